@@ -55,36 +55,45 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name, prefix string, r
 			return err
 		}
 	}
-	head := map[string]any{}
-	var running string
-	var states [2]iter.Seq2[history.Key, error]
-	if len(points) == 2 {
-		history.Share(&points[0], &points[1])
-	} else {
-		client, err := t.dial()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		var revision int64
-		if revision, states[1], err = runningKeys(ctx, client, keys); err != nil {
-			return err
-		}
-		head["to"] = map[string]any{"revision": revision}
-		running = fmt.Sprintf("to:   revision %d, of the running cluster", revision)
+	if len(points) == 1 {
+		return p.diffRunning(ctx, points[0], keys)
 	}
+	history.Share(&points[0], &points[1])
+	var states [2]dbfile.State
 	for i, point := range points {
-		if states[i], err = p.keys(ctx, point, keys); err != nil {
+		states[i].Revision = point.Revision
+		if states[i].File, err = p.database(ctx, point.Backup, point.Manifest); err != nil {
 			return err
 		}
-		side := [...]string{"from", "to"}[i]
-		t.printNote("%-5s %s", side+":", describe(point))
-		head[side] = map[string]any{"revision": point.Revision, "backup": point.Backup.ID}
 	}
-	if running != "" {
-		t.printNote("%s", running)
+	head := map[string]any{"from": a.noteSide("from", points[0]), "to": a.noteSide("to", points[1])}
+	return a.showDifferences(head, history.CompareFiles(ctx, states[0], states[1], keys))
+}
+
+// diffRunning prints the differences from a point to the running cluster.
+func (p *past) diffRunning(ctx context.Context, point history.Point, keys dbfile.KeyRange) error {
+	client, err := p.dial()
+	if err != nil {
+		return err
 	}
-	return a.showDifferences(head, history.Compare(states[0], states[1]))
+	defer client.Close()
+	revision, after, err := runningKeys(ctx, client, keys)
+	if err != nil {
+		return err
+	}
+	before, err := p.keys(ctx, point, keys)
+	if err != nil {
+		return err
+	}
+	head := map[string]any{"from": p.noteSide("from", point), "to": map[string]any{"revision": revision}}
+	p.printNote("to:   revision %d, of the running cluster", revision)
+	return p.showDifferences(head, history.Compare(before, after))
+}
+
+// noteSide prints which point one side of the comparison is, and returns the same for JSON.
+func (a *app) noteSide(side string, point history.Point) map[string]any {
+	a.printNote("%-5s %s", side+":", describe(point))
+	return map[string]any{"revision": point.Revision, "backup": point.Backup.ID}
 }
 
 // runningKeys returns the keys of the running cluster, and their revision.

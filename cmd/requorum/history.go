@@ -106,7 +106,7 @@ func (p *past) keys(ctx context.Context, point history.Point, keys dbfile.KeyRan
 		return nil, err
 	}
 	versions := dbfile.ReadState(ctx, f, point.Revision, dbfile.HistoryOptions{Keys: keys})
-	return history.InBackup(versions, f, point.Backup.Line), nil
+	return history.InBackup(versions, f), nil
 }
 
 // lastChange returns the last change up to a point, or a zero Version if the history in the backup has no change.
@@ -231,6 +231,7 @@ type keyJSON struct {
 	Size           int64   `json:"size"`            // of the value, in bytes
 	Value          *string `json:"value,omitempty"`
 	ValueBase64    []byte  `json:"value_base64,omitempty"` // if the value is not UTF-8
+	Uncertain      bool    `json:"uncertain,omitempty"`    // see [history.Key]
 }
 
 func newKeyJSON(v dbfile.Version) keyJSON {

@@ -86,7 +86,7 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 	reply := childReply{options: o}
 	request := request{Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision}
 	err := runChild(ctx, childProcess{
-		role: role, file: f, request: request, stall: o.Stall,
+		role: role, files: []*os.File{f}, request: request, stall: o.Stall,
 		prepare: func() error {
 			if o.Fill != nil {
 				if err := o.Fill(); err != nil {
@@ -114,7 +114,7 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 // childProcess describes a child process that reads a database file.
 type childProcess struct {
 	role    string
-	file    *os.File
+	files   []*os.File    // from descriptor 3 on
 	request any           // is sent as JSON
 	stall   time.Duration // see CheckOptions.Stall
 
@@ -162,7 +162,7 @@ func runChild(ctx context.Context, p childProcess) error {
 	cmd.Args = []string{"requorum-" + p.role}
 	// Frequent garbage collections keep the heap small. They are cheap, because nearly everything stays in use.
 	cmd.Env = append(os.Environ(), childVariable+"="+p.role, "GOGC=20")
-	cmd.ExtraFiles = []*os.File{p.file}
+	cmd.ExtraFiles = p.files
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ type Version struct {
 
 	ValueSize int64 // in bytes
 	ValueAt   int64 // offset of the value in the database file
+	InOther   bool  // the version is from the second state of ReadUnshared
 }
 
 // ReadValue returns the value of v. f must be the file that v was read from.
@@ -77,23 +78,41 @@ type HistoryOptions struct {
 // unlinked. The child needs 16 bytes for each key in the range, and at most 14 MiB per million keys that were changed
 // or deleted: 133 MiB for 2.3 million keys, half of them changed (BenchmarkReadState).
 func ReadState(ctx context.Context, f *os.File, revision int64, o HistoryOptions) iter.Seq2[Version, error] {
-	return readHistory(ctx, f, historyRequest{Last: revision}, o)
+	return readHistory(ctx, historyRequest{Last: revision}, o, f)
 }
 
 // ReadHistory yields every change from revision first to revision last, from the oldest to the newest. Last 0 means the
 // newest revision. A database has all changes after its compacted revision. For other revisions, the error is an
 // *OutsideError. For everything else, see ReadState.
 func ReadHistory(ctx context.Context, f *os.File, first, last int64, o HistoryOptions) iter.Seq2[Version, error] {
-	return readHistory(ctx, f, historyRequest{First: first, Last: last, Changes: true}, o)
+	return readHistory(ctx, historyRequest{First: first, Last: last, Changes: true}, o, f)
 }
 
-func readHistory(ctx context.Context, f *os.File, request historyRequest, o HistoryOptions) iter.Seq2[Version, error] {
+// State is a revision in a database file.
+type State struct {
+	File     *os.File
+	Revision int64
+}
+
+// ReadUnshared yields the versions that are in only one of two states, in key order. If both have a version of a key,
+// that of the first state comes first. The child needs memory only for these keys, and for those with a history. For
+// everything else, see ReadState.
+func ReadUnshared(ctx context.Context, first, other State, o HistoryOptions) iter.Seq2[Version, error] {
+	return readHistory(ctx, historyRequest{Last: first.Revision, Other: &other.Revision}, o, first.File, other.File)
+}
+
+func readHistory(ctx context.Context, request historyRequest, o HistoryOptions,
+	files ...*os.File) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
 		request.From, request.To = []byte(o.Keys.From), []byte(o.Keys.To)
-		info, err := f.Stat()
-		if err != nil {
-			yield(Version{}, err)
-			return
+		var size int64 // of the largest file
+		for _, f := range files {
+			info, err := f.Stat()
+			if err != nil {
+				yield(Version{}, err)
+				return
+			}
+			size = max(size, info.Size())
 		}
 		enough := false // the caller does not want more
 		read := func(r io.Reader, w *watchdog) error {
@@ -112,10 +131,10 @@ func readHistory(ctx context.Context, f *os.File, request historyRequest, o Hist
 				case m.End:
 					return nil
 				case o.Progress != nil:
-					o.Progress(min(m.Done, info.Size()), info.Size())
+					o.Progress(min(m.Done, size), size)
 				}
 				for _, v := range m.Versions {
-					if v.ValueSize < 0 || v.ValueAt < 0 || v.ValueAt > info.Size()-v.ValueSize {
+					if v.ValueSize < 0 || v.ValueAt < 0 || v.ValueAt > size-v.ValueSize {
 						return damaged("the value of key %q is outside the file", v.Key)
 					}
 					if enough = !yield(v, nil); enough {
@@ -124,8 +143,8 @@ func readHistory(ctx context.Context, f *os.File, request historyRequest, o Hist
 				}
 			}
 		}
-		err = runChild(ctx, childProcess{
-			role: historyRole, file: f, request: request, read: read, stage: func() string { return StageRows },
+		err := runChild(ctx, childProcess{
+			role: historyRole, files: files, request: request, read: read, stage: func() string { return StageRows },
 		})
 		if err != nil && !enough {
 			yield(Version{}, err)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"unsafe"
@@ -24,6 +25,7 @@ type historyRequest struct {
 	From, To    []byte // a KeyRange; JSON would change strings that are not UTF-8
 	Changes     bool
 	First, Last int64
+	Other       *int64 // if set, the state is compared with this revision of the file with descriptor 4
 }
 
 // historyMessage is a part of the reply. The last message has End, Outside or Failure.
@@ -73,6 +75,19 @@ type historyScan struct {
 var errEnough = errors.New("everything was found")
 
 func (h *historyScan) read(f *os.File) error {
+	return h.open(f, func(rows bucket) error {
+		switch {
+		case h.Changes:
+			return h.sendChanges(rows)
+		case h.Other != nil:
+			return h.sendUnshared(rows, os.NewFile(4, "other database"))
+		}
+		return h.sendState(rows)
+	})
+}
+
+// open calls use with the key bucket of f, if f has the requested revisions.
+func (h *historyScan) open(f *os.File, use func(rows bucket) error) error {
 	var current, compact int64
 	err := withPagesOf(f, func(p *pages, buckets map[string]bucket) (err error) {
 		current, compact, err = p.revisions(buckets)
@@ -96,11 +111,7 @@ func (h *historyScan) read(f *os.File) error {
 	}
 	return withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
 		h.pages = p
-		rows := buckets[string(schema.Key.Name())]
-		if h.Changes {
-			return h.sendChanges(rows)
-		}
-		return h.sendState(rows)
+		return use(buckets[string(schema.Key.Name())])
 	})
 }
 
@@ -117,7 +128,7 @@ func (h *historyScan) sendChanges(rows bucket) error {
 			case r.main < h.First || !h.selects(kv):
 				continue
 			}
-			if err := h.send(r, kv); err != nil {
+			if err := h.send(h.pages.version(r, kv)); err != nil {
 				return err
 			}
 		}
@@ -129,11 +140,24 @@ func (h *historyScan) sendChanges(rows bucket) error {
 	return h.flush()
 }
 
-// sendState reads from the newest row to the oldest. As in scan, a row contains the state of its key if the key did not
-// appear before.
 func (h *historyScan) sendState(rows bucket) error {
-	seen := newKeyset()
 	var live []foundRow
+	add := func(_ rowKey, _ []byte, at int64) { live = append(live, foundRow{at: at}) }
+	if err := h.eachLive(rows, add, h.sendProgress); err != nil {
+		return err
+	}
+	for v := range h.pages.sortedVersions(live) {
+		if err := h.send(v); err != nil {
+			return err
+		}
+	}
+	return h.flush()
+}
+
+// eachLive calls live for the rows that contain the state at h.Last, from the newest to the oldest. As in scan, these
+// are the rows whose key did not appear before. at is for a foundRow.
+func (h *historyScan) eachLive(rows bucket, live func(r rowKey, value []byte, at int64), afterPage func() error) error {
+	seen := newKeyset()
 	err := h.pages.eachLeafAhead(rows, descending, func(g page) error {
 		for i := g.count - 1; i >= 0; i-- {
 			k, v, _ := g.element(i)
@@ -145,29 +169,31 @@ func (h *historyScan) sendState(rows bucket) error {
 				continue
 			}
 			if !seen.has(kv.key, kv.version != 1) && !r.tombstone {
-				live = append(live, foundRow{at: h.pages.offset(g.b) + pageHeaderSize + int64(i)*elementSize})
+				live(r, v, h.pages.offset(g.b)+pageHeaderSize+int64(i)*elementSize)
 			}
 			if h.keys.isOneKey() {
 				return errEnough
 			}
 		}
-		return h.sendProgress()
+		return afterPage()
 	})
-	if err != nil && !errors.Is(err, errEnough) {
-		return err
+	if errors.Is(err, errEnough) {
+		return nil
 	}
-	h.pages.sortByKey(live, 0)
-	for _, found := range live {
-		k, v := h.pages.row(found)
-		r, kv, err := parseRow(k, v)
-		if err != nil {
-			return &CheckError{Stage: StageRows, Err: err}
-		}
-		if err := h.send(r, kv); err != nil {
-			return err
+	return err
+}
+
+// sortedVersions sorts rows by key, and yields their versions.
+func (p *pages) sortedVersions(rows []foundRow) iter.Seq[Version] {
+	p.sortByKey(rows, 0)
+	return func(yield func(Version) bool) {
+		for _, found := range rows {
+			r, kv, _ := parseRow(p.row(found)) // succeeded before
+			if !yield(p.version(r, kv)) {
+				return
+			}
 		}
 	}
-	return h.flush()
 }
 
 // selects reports whether the range contains a key. Clients never see the empty key, which marks the revision of an
@@ -176,14 +202,18 @@ func (h *historyScan) selects(kv keyValue) bool {
 	return len(kv.key) > 0 && h.keys.Contains(unsafe.String(unsafe.SliceData(kv.key), len(kv.key)))
 }
 
-func (h *historyScan) send(r rowKey, kv keyValue) error {
+func (p *pages) version(r rowKey, kv keyValue) Version {
 	v := Version{
 		Key: string(kv.key), Deleted: r.tombstone, ModRevision: r.main,
 		CreateRevision: kv.create, Version: kv.version, Lease: kv.lease, ValueSize: int64(len(kv.value)),
 	}
 	if len(kv.value) > 0 {
-		v.ValueAt = h.pages.offset(kv.value)
+		v.ValueAt = p.offset(kv.value)
 	}
+	return v
+}
+
+func (h *historyScan) send(v Version) error {
 	if h.next.Versions = append(h.next.Versions, v); len(h.next.Versions) < versionsPerMessage {
 		return nil
 	}

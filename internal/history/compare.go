@@ -2,6 +2,8 @@ package history
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"io"
 	"iter"
 	"strings"
@@ -14,7 +16,9 @@ import (
 // Key is a key in one state of a cluster.
 type Key struct {
 	dbfile.Version
-	line  string      // of the backup; empty in the running cluster
+	// Uncertain means that the key is from an earlier state, and may have been changed or deleted since. See [Gap.Keys].
+	Uncertain bool
+
 	file  io.ReaderAt // contains the value, if the key is from a backup
 	value []byte      // otherwise
 }
@@ -28,10 +32,10 @@ func (k Key) Value() ([]byte, error) {
 }
 
 // InBackup returns keys that were read from the database file of a backup.
-func InBackup(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt, line string) iter.Seq2[Key, error] {
+func InBackup(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
 		for v, err := range versions {
-			if !yield(Key{Version: v, file: f, line: line}, err) {
+			if !yield(Key{Version: v, file: f}, err) {
 				return
 			}
 		}
@@ -72,6 +76,53 @@ func (d Difference) Key() string {
 // Compare yields the keys that were added, deleted or got another value between two states, in key order. Both states
 // must be in key order. An error is yielded last.
 func Compare(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
+	return withoutEqual(pairs(before, after))
+}
+
+// CompareFiles does the same as [Compare] for a range of keys in two database files.
+func CompareFiles(ctx context.Context, before, after dbfile.State, keys dbfile.KeyRange) iter.Seq2[Difference, error] {
+	return withoutEqual(func(yield func(Difference, error) bool) {
+		var pair, empty Difference
+		for v, err := range dbfile.ReadUnshared(ctx, before, after, dbfile.HistoryOptions{Keys: keys}) {
+			if err != nil {
+				yield(empty, err)
+				return
+			}
+			if pair != empty && pair.Key() != v.Key {
+				if !yield(pair, nil) {
+					return
+				}
+				pair = empty
+			}
+			if v.InOther {
+				pair.After = &Key{Version: v, file: after.File}
+			} else {
+				pair.Before = &Key{Version: v, file: before.File}
+			}
+		}
+		if pair != empty {
+			yield(pair, nil)
+		}
+	})
+}
+
+// withoutEqual leaves out the keys that have the same value in both states.
+func withoutEqual(all iter.Seq2[Difference, error]) iter.Seq2[Difference, error] {
+	return func(yield func(Difference, error) bool) {
+		for pair, err := range all {
+			same := false
+			if pair.Before != nil && pair.After != nil {
+				same, err = sameValue(*pair.Before, *pair.After)
+			}
+			if !same && !yield(pair, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// pairs yields every key of two states once, also if it does not differ.
+func pairs(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
 	return func(yield func(Difference, error) bool) {
 		nextBefore, stopBefore := iter.Pull2(before)
 		defer stopBefore()
@@ -80,8 +131,8 @@ func Compare(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
 		b, errB, moreB := nextBefore()
 		a, errA, moreA := nextAfter()
 		for moreB || moreA {
-			if errB != nil || errA != nil {
-				yield(Difference{}, firstError(errB, errA))
+			if err := cmp.Or(errB, errA); err != nil {
+				yield(Difference{}, err)
 				return
 			}
 			order := strings.Compare(b.Key, a.Key)
@@ -90,15 +141,7 @@ func Compare(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
 			} else if !moreB {
 				order = 1
 			}
-			same := false
-			if order == 0 {
-				var err error
-				if same, err = sameValue(b, a); err != nil {
-					yield(Difference{}, err)
-					return
-				}
-			}
-			if !same && !yield(difference(b, a, order), nil) {
+			if !yield(difference(b, a, order), nil) {
 				return
 			}
 			if order <= 0 {
@@ -122,25 +165,13 @@ func difference(before, after Key, order int) (d Difference) {
 	return d
 }
 
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// sameValue compares the values of a key in two states. Within a line, equal revisions are the same change, so the
-// values need not be read.
+// sameValue reports whether a key has the same value in two states.
 func sameValue(a, b Key) (bool, error) {
-	if a.line != "" && a.line == b.line && a.ModRevision == b.ModRevision && a.Version.Version == b.Version.Version {
-		return true, nil
-	}
 	if a.ValueSize != b.ValueSize {
 		return false, nil
 	}
 	valueA, errA := a.Value()
 	valueB, errB := b.Value()
-	return bytes.Equal(valueA, valueB), firstError(errA, errB)
+	err := cmp.Or(errA, errB)
+	return err == nil && bytes.Equal(valueA, valueB), err
 }
