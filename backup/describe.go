@@ -140,18 +140,19 @@ func (r *backupRun) compareKeys(last *catalog.Manifest, keys int64) {
 	}
 }
 
-// joinMoments returns when the cluster had the revisions in the history of the backup m: according to the last backup,
-// to what was observed since, and to this run.
+// joinMoments returns when the cluster had the revisions in the history of the backup m and since the last backup:
+// according to the last backup, to what was observed since, and to this run.
 func (r *backupRun) joinMoments(source *clusterState, last *catalog.Manifest, m catalog.Manifest) catalog.Moments {
 	var earlier, later catalog.Moments
+	first := max(1, m.CompactRevision)
 	if last != nil && last.Line == source.line.Line {
-		earlier = last.Moments
+		earlier, first = last.Moments, min(first, last.Revision)
 	}
 	if r.Moments != nil {
 		later = r.Moments(m.ClusterID)
 	}
 	later = slices.Concat(later, catalog.Moments{}.Add(source.asked, source.revision))
-	return earlier.Join(later, max(1, m.CompactRevision), m.Revision)
+	return earlier.Join(later, first, m.Revision)
 }
 
 // lastOfLine returns the backup with the highest revision in a line, the newest of several. Backups that failed their

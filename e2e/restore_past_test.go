@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -128,28 +129,23 @@ func TestMoment(t *testing.T) {
 	client := s.Client(t)
 	etcdtest.Put(t, client, "/app/config", "old")
 	first := s.backup()
-	address := fmt.Sprintf("127.0.0.1:%d", etcdtest.FreePort(t))
-	s.file("token", "secret")
-	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '%s', token_file: token, watch: 1s}\nspool_dir:", address))
-	s.replace("    members:", "    schedules: {snapshot: '@every 24h'}\n    members:")
-	s.start("serve")
 	good := etcdtest.Put(t, client, "/app/config", "good")
-	moment := time.Now().Add(5 * time.Second)
-	until(t, "the moment", func() bool { return time.Now().After(moment.Add(time.Second)) })
+	api := s.serveAPI()
+	observedAfter := func(at time.Time) {
+		until(t, "an observation", func() bool {
+			var seen struct {
+				Time     time.Time
+				Revision int64
+			}
+			err := json.Unmarshal([]byte(api(http.MethodGet, "/api/v1/clusters/dcs/observation")), &seen)
+			return err == nil && seen.Revision == good && seen.Time.After(at)
+		})
+	}
+	observedAfter(first.Time.Add(2 * time.Second)) // a manifest has one moment for each second
+	moment := time.Now().Add(2 * time.Second).Truncate(time.Second)
+	observedAfter(moment.Add(time.Second)) // the time of a backup is rounded down
 	etcdtest.Delete(t, client, "/app/config")
-	until(t, "the start of a backup", func() bool {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
-			"http://"+address+"/api/v1/clusters/dcs/backup", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Authorization", "Bearer secret")
-		response, err := http.DefaultClient.Do(r)
-		if err != nil {
-			return false
-		}
-		return response.Body.Close() == nil && response.StatusCode == http.StatusAccepted
-	})
+	until(t, "the start of a backup", func() bool { return api(http.MethodPost, "/api/v1/clusters/dcs/backup") != "" })
 	until(t, "the backup", func() bool { return len(s.list()) == 2 })
 
 	at := moment.UTC().Format(time.RFC3339)

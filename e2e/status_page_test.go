@@ -36,6 +36,7 @@ func statuses() map[string]service.Status {
 			Drill:    &service.DrillState{Time: now.AddDate(0, 0, -20), RPO: 1380, RTO: 28.4}, Stores: both,
 			Listed:  ago(4 * time.Minute),
 			Members: members,
+			Ranges:  catalog.Ranges{{State: catalog.RangeExact, First: 1_000_041_823, Last: 1_482_190_331}},
 			Agents: []service.AgentState{{Name: "patroni /service/main", Leader: "db1", Live: true},
 				{Name: "leased /locks/"}},
 			History: service.NewHistory(runs, now), RPO: 90 * time.Minute}

@@ -47,7 +47,7 @@ func newLogCommand(a *app) *cobra.Command {
 		Use:   "log CLUSTER [KEY]",
 		Short: "All changes of keys in order, from the backups",
 		Long: `Prints every put and every deletion since the last compaction before the newest backup. With --since,
-earlier backups are read too. etcd stores no times: a change happened between the two backups whose times are shown.
+earlier backups are read too. etcd stores no times: a change happened between the two times that are shown.
 --since and --until also print what may have happened just before or after a moment.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -213,17 +213,11 @@ func (c keyChange) kind() string {
 }
 
 func (c keyChange) print(w io.Writer) error {
-	clock := func(t time.Time) string {
-		if t.IsZero() {
-			return "-"
-		}
-		return t.Format(time.RFC3339)
-	}
 	size := fmt.Sprint(c.ValueSize)
 	if c.Deleted {
 		size = "-"
 	}
-	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, clock(c.after), clock(c.before), c.kind(), size,
+	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, timeOrDash(c.after), timeOrDash(c.before), c.kind(), size,
 		printable(c.Key))
 	if err == nil && c.value != nil {
 		text := strings.TrimSuffix(printableLines(string(c.value)), "\n")

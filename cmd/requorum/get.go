@@ -28,7 +28,8 @@ func newGetCommand(a *app) *cobra.Command {
 		Short: "Keys and values as they were, from a backup",
 		Long: `Prints a key and its value as etcdctl get does, from the newest backup or as they were at --at. A
 backup contains every revision since the last compaction. For a moment, it is the last revision that is
-known before it. Metadata is in -o json.`,
+known before it. If this revision is compacted, the next backup has the keys that did not change.
+Metadata is in -o json.`,
 		Args: a.exactArgs("CLUSTER", "KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.get(cmd.Context(), f, args[0], args[1]) },
 	}
@@ -65,7 +66,7 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 		return err
 	}
 	defer p.close()
-	point, err := p.find(ctx, f.at)
+	point, gap, err := p.findOrGap(ctx, f.at)
 	if err != nil {
 		return err
 	}
@@ -73,13 +74,16 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if f.prefix {
 		selected = dbfile.WithPrefix(key)
 	}
+	if gap != nil {
+		return p.getInGap(ctx, f, gap, selected)
+	}
 	keys, err := p.keys(ctx, point, selected)
 	if err != nil {
 		return err
 	}
 	a.printNote("%s", describe(point))
 	if a.json() {
-		return a.getJSON(f, point, keys)
+		return a.getJSON(f, getHead(point), keys)
 	}
 	count, err := a.printKeys(f, keys)
 	if err == nil && count == 0 {
@@ -88,14 +92,19 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	return err
 }
 
-func (a *app) getJSON(f getFlags, point history.Point, keys iter.Seq2[history.Key, error]) error {
-	head := map[string]any{"revision": point.Revision, "backup": point.Backup.ID, "backup_time": point.Backup.Time}
+// getHead returns the fields that precede the keys in JSON.
+func getHead(point history.Point) map[string]any {
+	return map[string]any{"revision": point.Revision, "backup": point.Backup.ID, "backup_time": point.Backup.Time}
+}
+
+func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Key, error]) error {
 	return a.streamJSON(head, "keys", func(add func(any) error) error {
 		for k, err := range keys {
 			if err != nil {
 				return err
 			}
 			out := newKeyJSON(k.Version)
+			out.Uncertain = k.Uncertain
 			if !f.keysOnly {
 				value, err := k.Value()
 				if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,16 +17,30 @@ import (
 
 func newListCommand(a *app) *cobra.Command {
 	var from sourceFlags
+	var ranges bool
 	cmd := &cobra.Command{
 		Use:        "list [CLUSTER]",
 		SuggestFor: []string{"ls", "backups", "snapshots"},
 		Short:      "Backups, lines, verdicts",
-		Long: `Lists the backups of one cluster or of all, oldest first. Everything shown comes from listings of the
-stores and the small objects that open lines; no manifest is read. A backup that the retention does not keep has the
-date of its deletion; "requorum keep" keeps it.`,
+		Long: `Lists the backups of one cluster or of all, oldest first. The table needs only listings of the stores and
+the small objects that open lines. A backup that the retention does not keep has the date of its deletion;
+"requorum keep" keeps it. --ranges reads manifests, and lists which revisions --at finds exactly.`,
 		Args: maxArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.list(cmd.Context(), from, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			targets, err := a.targets(&from, args)
+			if err != nil {
+				return err
+			}
+			if from.given() && len(args) == 0 && from.path == "" {
+				targets = targets[0].all(cmd.Context())
+			}
+			if ranges {
+				return a.listRanges(cmd.Context(), targets)
+			}
+			return a.list(cmd.Context(), targets)
+		},
 	}
+	cmd.Flags().BoolVar(&ranges, "ranges", false, "the revisions that can be restored exactly, and the gaps")
 	from.addStores(cmd)
 	return cmd
 }
@@ -98,79 +113,74 @@ func (t *target) all(ctx context.Context) []*target {
 	return all
 }
 
-func (a *app) list(ctx context.Context, from sourceFlags, args []string) error {
-	targets, err := a.targets(&from, args)
-	if err != nil {
-		return err
-	}
-	if from.given() && len(args) == 0 && from.path == "" {
-		targets = targets[0].all(ctx)
-	}
+func (a *app) list(ctx context.Context, targets []*target) error {
 	rows := []listed{}
-	lines := make(map[string]catalog.Snapshot) // the newest backup of each
-	var away error
+	var snaps []catalog.Snapshot // of the last cluster
+	var unread error
 	for _, t := range targets {
 		repo, err := t.repository(ctx)
 		if err != nil {
 			return err
 		}
-		snaps, err := repo.Marked(ctx)
-		away = errors.Join(away, err)
-		rows = append(rows, backupRows(t.cluster.Name, snaps)...)
-		for _, s := range snaps {
-			if old, ok := lines[s.Line]; !ok || !s.Time.Before(old.Time) { // of one second the later
-				lines[s.Line] = s
-			}
-		}
+		snaps, err = repo.Marked(ctx)
+		rows, unread = append(rows, backupRows(t.cluster.Name, snaps)...), errors.Join(unread, err)
 	}
-	if away != nil && len(rows) == 0 {
-		return away
+	if unread != nil && len(rows) == 0 {
+		return unread
 	}
-	partly := a.warnUnread(away)
+	partly := a.warnUnread(unread)
 	if a.json() {
-		if err := a.printJSON(rows); err != nil {
-			return err
-		}
-		return partly
+		return cmp.Or(a.printJSON(rows), partly)
 	}
-	header, table := listTable(rows, len(targets) > 1, time.Now())
-	if err := a.table(header, table); err != nil {
+	if err := a.table(listTable(rows, len(targets) > 1, time.Now())); err != nil {
 		return err
 	}
 	if len(rows) == 0 {
-		advice := targets[0].adviseOtherClusters(ctx)
-		if advice == "" {
-			advice = "take one with: requorum backup CLUSTER"
-		}
-		a.printNote("no backups; %s", advice)
-	} else {
-		a.printNote("%s", commonFacts(rows))
+		a.printNote("no backups; %s",
+			cmp.Or(targets[0].adviseOtherClusters(ctx), "take one with: requorum backup CLUSTER"))
+		return partly
 	}
-	if len(lines) > 1 && len(targets) == 1 {
-		a.printNote("%d lines of history; the newest backup of each:", len(lines))
-		byTime := slices.SortedFunc(maps.Values(lines), func(x, y catalog.Snapshot) int {
-			return x.Time.Compare(y.Time)
-		})
-		for _, s := range byTime {
-			note := ""
-			switch {
-			case s.Imported:
-				note = " (import)"
-			case s.Current:
-				note = " (current)"
-			}
-			a.printNote("  %s%s  %s at revision %d, %s old", s.Line, note, s.ID, s.Revision, ageOf(time.Now(), s.Time))
+	a.printNote("%s", commonFacts(rows))
+	if len(targets) == 1 {
+		a.noteLines(snaps)
+		if unread == nil {
+			targets[0].noteRanges(ctx, snaps)
 		}
 	}
 	return partly
 }
 
-// warnUnread warns of what could not be seen beside what a command shows, and gives the error to end it with.
-func (a *app) warnUnread(away error) error {
-	if away == nil {
+// noteLines prints the newest backup of each line, if there are several lines.
+func (a *app) noteLines(snaps []catalog.Snapshot) {
+	newest := make(map[string]catalog.Snapshot)
+	for _, s := range snaps {
+		if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // within one second, the later one counts
+			newest[s.Line] = s
+		}
+	}
+	if len(newest) < 2 {
+		return
+	}
+	a.printNote("%d lines of history; the newest backup of each:", len(newest))
+	byTime := func(x, y catalog.Snapshot) int { return x.Time.Compare(y.Time) }
+	for _, s := range slices.SortedFunc(maps.Values(newest), byTime) {
+		note := ""
+		switch {
+		case s.Imported:
+			note = " (import)"
+		case s.Current:
+			note = " (current)"
+		}
+		a.printNote("  %s%s  %s at revision %d, %s old", s.Line, note, s.ID, s.Revision, ageOf(time.Now(), s.Time))
+	}
+}
+
+// warnUnread warns that a part of the stores could not be read. It returns the error that the command ends with.
+func (a *app) warnUnread(unread error) error {
+	if unread == nil {
 		return nil
 	}
-	a.printNote("warning: %v", away)
+	a.printNote("warning: %v", unread)
 	return codeError{exitPartly}
 }
 

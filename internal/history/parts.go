@@ -110,7 +110,7 @@ func (b *Backups) FirstChange(ctx context.Context, ref string) (int64, error) {
 	return b.bound(ctx, ref, 1, func(at time.Time) int64 {
 		for _, t := range b.timelines {
 			i := t.FirstAfter(at)
-			before, _ := b.around(ctx, t, i, at)
+			before, _ := b.around(ctx, t, at)
 			if i > 0 {
 				before = max(before, t[i-1].Revision)
 			}
@@ -131,8 +131,8 @@ func (b *Backups) LastChange(ctx context.Context, ref string) (int64, error) {
 				return last
 			}
 			last = t[i].Revision
-			if _, after := b.around(ctx, t, i, at); after > 0 {
-				last = after
+			if _, after := b.around(ctx, t, at); after > 0 {
+				last = min(last, after)
 			}
 			if i > 0 {
 				return last
@@ -142,13 +142,14 @@ func (b *Backups) LastChange(ctx context.Context, ref string) (int64, error) {
 	})
 }
 
-// around returns the revisions that the cluster had before and after a time, according to backup i. They are 0 if
-// unknown.
-func (b *Backups) around(ctx context.Context, t catalog.Timeline, i int, at time.Time) (before, after int64) {
+// around returns the revisions that the cluster had before and after a time, according to the next backups. They are 0
+// if unknown.
+func (b *Backups) around(ctx context.Context, t catalog.Timeline, at time.Time) (before, after int64) {
+	i := t.FirstAfter(at)
 	if i == len(t) {
 		return 0, 0
 	}
-	m, err := b.repo.Manifest(ctx, t[i])
+	m, err := t.ReadAround(i, at, func(s catalog.Snapshot) (catalog.Manifest, error) { return b.repo.Manifest(ctx, s) })
 	if err != nil { // the times of the backups are enough
 		return 0, 0
 	}

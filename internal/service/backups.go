@@ -204,6 +204,7 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	if c.Drilled != nil {
 		stored.Drill, stored.DrillErr = c.Drilled(list)
 	}
+	stored.readRanges(list, c.Repository)
 	select {
 	case <-ctx.Done():
 		return false

@@ -127,9 +127,10 @@ type Stored struct {
 	Restores    []catalog.Run // the last record of each restore and rollback, see [repository.Repository.Restores]
 	RestoresErr error
 
-	History *History     // nil: unknown
-	Agents  []AgentState // in the newest backup; nil: unknown, or no agent is configured
-	newest  string       // the backup of Agents
+	Ranges  catalog.Ranges // the revisions that Backups contain
+	History *History       // nil: unknown
+	Agents  []AgentState   // in the newest backup; nil: unknown, or no agent is configured
+	newest  string         // the backup of Agents
 
 	Drill    *LastDrill // the newest that proved a restore, or nil
 	DrillErr error      // why it is not known

@@ -39,7 +39,8 @@ const apiTimeout = 2 * time.Minute
 //	GET  /api/v1/clusters                     the state of each cluster
 //	GET  /api/v1/alerts                       the open problems
 //	GET  /api/v1/list, /api/v1/schedules      the output of these commands for all clusters
-//	GET  /api/v1/clusters/{cluster}/list, …/schedules, …/check, …/observation
+//	GET  /api/v1/ranges                       the output of list --ranges
+//	GET  /api/v1/clusters/{cluster}/list, …/ranges, …/schedules, …/check, …/observation
 //	POST /api/v1/clusters/{cluster}/backup    begins a backup: 202
 //
 // If a token is configured, all requests except /healthz and /readyz need it. POST always needs it. For GET, it can
@@ -58,6 +59,8 @@ func (a API) Handler() http.Handler {
 		"clusters":                       a.queryStates,
 		"alerts":                         a.queryProblems,
 		"list":                           a.queryAll(backupsOf),
+		"ranges":                         a.queryAll(rangesOf),
+		"clusters/{cluster}/ranges":      a.queryOne(rangesOf),
 		"schedules":                      a.queryAll(schedulesOf),
 		"clusters/{cluster}/list":        a.queryOne(backupsOf),
 		"clusters/{cluster}/schedules":   a.queryOne(schedulesOf),
@@ -120,6 +123,14 @@ func notFound(w http.ResponseWriter, r *http.Request) {
 type clusterQuery func(ctx context.Context, c Cluster, r *http.Request) (any, error)
 
 func backupsOf(ctx context.Context, c Cluster, _ *http.Request) (any, error) { return c.List(ctx) }
+
+func rangesOf(ctx context.Context, c Cluster, _ *http.Request) (any, error) {
+	ranges, err := c.Repository.AllRanges(ctx)
+	if len(ranges) == 0 {
+		return ranges, err
+	}
+	return ranges, nil // the ranges show what is unknown
+}
 
 func checkOf(ctx context.Context, c Cluster, _ *http.Request) (any, error) { return c.Check(ctx) }
 

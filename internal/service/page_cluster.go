@@ -22,11 +22,12 @@ type clusterView struct {
 	Listed      time.Time // zero if the stores have not been listed yet
 	Error       error     // of the stores
 	Backups     []catalog.Snapshot
+	Ranges      catalog.Ranges
 	Drills      []repository.StoredDrill
 	DrillsError error
 }
 
-// clusterPage shows the backups and drills of a cluster, the newest first.
+// clusterPage shows the ranges, backups and drills of a cluster, the newest first.
 func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 	u, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
@@ -37,6 +38,8 @@ func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 	v := clusterView{Cluster: c.Name}
 	if stored := u.current().Stored; stored != nil {
 		v.Listed, v.Error, v.Backups = stored.At, stored.Err, slices.Clone(stored.Backups)
+		v.Ranges = slices.Clone(stored.Ranges)
+		slices.Reverse(v.Ranges)
 	}
 	slices.SortFunc(v.Backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	ctx, cancel := context.WithTimeout(r.Context(), smallTimeout)

@@ -34,11 +34,12 @@ type ClusterState struct {
 	Listed *time.Time   `json:"listed_at,omitempty"` // when the stores were listed
 
 	// Only the page uses the following fields.
-	Members []MemberState `json:"-"`
-	Agents  []AgentState  `json:"-"`
-	History *History      `json:"-"`
-	Outages []Outage      `json:"-"`
-	RPO     time.Duration `json:"-"`
+	Members []MemberState  `json:"-"`
+	Agents  []AgentState   `json:"-"`
+	History *History       `json:"-"`
+	Ranges  catalog.Ranges `json:"-"`
+	Outages []Outage       `json:"-"`
+	RPO     time.Duration  `json:"-"`
 }
 
 // Rehearsed is what a drill found about a backup.
@@ -85,7 +86,7 @@ func (c *ClusterState) stored(s Stored) {
 	if n := len(s.Backups); s.Known() {
 		c.Backups = &n
 	}
-	c.Listed, c.History, c.Agents = &s.At, s.History, s.Agents
+	c.Listed, c.History, c.Agents, c.Ranges = &s.At, s.History, s.Agents, s.Ranges
 	for _, b := range s.Backups {
 		if b.Failed() {
 			c.Failed++
@@ -116,6 +117,16 @@ func (s Stored) newestGood() (newest *catalog.Snapshot) {
 		}
 	}
 	return newest
+}
+
+// rangeReads limits the manifests that one listing reads for the ranges. The next listing continues with older ones.
+const rangeReads = 50
+
+// readRanges finds the revisions that the listed backups contain. They are unknown if a store was not listed.
+func (s *Stored) readRanges(ctx context.Context, repo *repository.Repository) {
+	if s.Err == nil && len(s.Backups) > 0 {
+		s.Ranges, _ = repo.Ranges(ctx, s.Backups, rangeReads) // the ranges show what is unknown
+	}
 }
 
 // readAgents reads the agents in the newest backup, unless an earlier listing did.

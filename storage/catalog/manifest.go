@@ -99,7 +99,7 @@ type Manifest struct {
 	AuthHash        string `json:"auth_hash,omitempty"`
 	AuthEnabled     bool   `json:"auth_enabled,omitempty"`
 
-	// Moments show when the cluster had revisions that the history of the database contains.
+	// Moments show when the cluster had the revisions in the database's history, and those since the last backup.
 	Moments Moments `json:"moments,omitempty"`
 
 	Proofs   []Proof  `json:"proofs"`

@@ -37,7 +37,7 @@ func (m Moments) Add(at time.Time, revision int64) Moments {
 	return append(m, Moment{at, revision}).thin()
 }
 
-// Join returns the moments of both that a backup can use: its history contains the revisions from first to last.
+// Join returns the moments of both that have a revision from first to last.
 func (m Moments) Join(later Moments, first, last int64) (joined Moments) {
 	all := slices.Concat(m, later)
 	slices.SortStableFunc(all, func(a, b Moment) int { return a.Time.Compare(b.Time) })

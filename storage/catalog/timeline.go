@@ -179,7 +179,7 @@ func (t Timeline) findMoment(at time.Time, read func(Snapshot) (Manifest, error)
 	if i == len(t) {
 		return nil, nil
 	}
-	m, err := read(t[i])
+	m, err := t.ReadAround(i, at, read)
 	if err != nil {
 		return nil, fmt.Errorf("backup %s may contain a later state, but its manifest cannot be read: %w", t[i].ID, err)
 	}
@@ -196,6 +196,31 @@ func (t Timeline) findMoment(at time.Time, read func(Snapshot) (Manifest, error)
 		c.Note = joinNotes(c.Note, "from the history of the backup")
 	}
 	return c, nil
+}
+
+// Limits of the search for moments in later backups.
+const (
+	preciseEnough = 30 * time.Second
+	laterBackups  = 3
+)
+
+// ReadAround returns the manifest of backup i. If its moments around a time are far apart, ReadAround adds those of the
+// next backups, because a backup that a person takes does not have what serve has seen.
+func (t Timeline) ReadAround(i int, at time.Time, read func(Snapshot) (Manifest, error)) (Manifest, error) {
+	m, err := read(t[i])
+	if err != nil {
+		return m, err
+	}
+	for _, s := range t[i+1 : min(len(t), i+1+laterBackups)] {
+		before, after := m.Moments.Around(at)
+		if at.Sub(before.Time) <= preciseEnough || before.Revision > 0 && before.Revision == after.Revision {
+			break
+		}
+		if later, err := read(s); err == nil { // without it, the result is only less precise
+			m.Moments = m.Moments.Join(later.Moments, 1, t[i].Revision)
+		}
+	}
+	return m, nil
 }
 
 // past returns a revision in the history of backup i, which has the manifest m.

@@ -75,12 +75,13 @@ type Repository struct {
 	log        *slog.Logger
 	now        func() time.Time
 	sweepAfter time.Duration
+	oldest     *oldestCache
 }
 
 // New returns a Repository without accessing a store.
 func New(o Options) (*Repository, error) {
 	r := &Repository{cluster: o.Cluster, recipients: o.Recipients, identities: o.Identities, log: o.Log, now: o.Now,
-		sweepAfter: o.SweepAfter}
+		sweepAfter: o.SweepAfter, oldest: new(oldestCache)}
 	if o.Cluster == "" {
 		return nil, errors.New("repository: no cluster is named")
 	}

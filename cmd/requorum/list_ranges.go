@@ -1,0 +1,61 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// summaryReads is the number of manifests that list reads for the line about ranges below its table.
+const summaryReads = 10
+
+// listRanges prints which revisions can be restored exactly, and the gaps between them.
+func (a *app) listRanges(ctx context.Context, targets []*target) error {
+	rows := catalog.Ranges{}
+	var unread error
+	for _, t := range targets {
+		repo, err := t.repository(ctx)
+		if err != nil {
+			return err
+		}
+		ranges, err := repo.AllRanges(ctx)
+		rows, unread = append(rows, ranges...), errors.Join(unread, err)
+	}
+	if unread != nil && len(rows) == 0 {
+		return unread
+	}
+	partly := a.warnUnread(unread)
+	if a.json() {
+		return cmp.Or(a.printJSON(rows), partly)
+	}
+	var table [][]string
+	for _, r := range rows {
+		table = append(table, []string{r.Cluster, r.Line, string(r.State), fmt.Sprintf("%d-%d", r.First, r.Last),
+			timeOrDash(r.From), timeOrDash(r.Until)})
+	}
+	return cmp.Or(a.table([]string{"CLUSTER", "LINE", "STATE", "REVISIONS", "FROM", "UNTIL"}, table), partly)
+}
+
+// noteRanges prints one line about the ranges of the cluster's backups.
+func (t *target) noteRanges(ctx context.Context, snaps []catalog.Snapshot) {
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return // the listing has reported it
+	}
+	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
+	if len(ranges) > 0 {
+		t.printNote("restorable: %s (see --ranges)", ranges.Summary())
+	}
+}
+
+// timeOrDash returns a time for a table, or a dash if the time is unknown.
+func timeOrDash(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.Format(time.RFC3339)
+}
