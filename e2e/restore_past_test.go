@@ -141,7 +141,7 @@ func TestMoment(t *testing.T) {
 			return err == nil && seen.Revision == good && seen.Time.After(at)
 		})
 	}
-	observedAfter(first.Time.Add(2 * time.Second)) // a manifest has one moment for each second
+	observedAfter(first.Time)
 	moment := time.Now().Add(2 * time.Second).Truncate(time.Second)
 	observedAfter(moment.Add(time.Second)) // the time of a backup is rounded down
 	etcdtest.Delete(t, client, "/app/config")

@@ -29,6 +29,11 @@ func (m Moments) Add(at time.Time, revision int64) Moments {
 	switch {
 	case n > 0 && revision < m[n-1].Revision:
 		return Moments{{at, revision}}
+	case n > 0 && at.Equal(m[n-1].Time) && revision > m[n-1].Revision: // each second has its last revision
+		replaced := m[n-1]
+		if m = m[:n-1]; n > 1 && m[n-2].Revision == replaced.Revision {
+			m = m.Add(at.Add(-time.Second), replaced.Revision) // nothing was written until then
+		}
 	case n > 0 && !at.After(m[n-1].Time): // the clock was set back
 		return m
 	case n > 1 && m[n-2].Revision == revision && m[n-1].Revision == revision:

@@ -45,6 +45,15 @@ func TestMomentsAdd(t *testing.T) {
 	}
 }
 
+// TestMomentsInOneSecond fails if a backup hides what serve has seen in the same second.
+func TestMomentsInOneSecond(t *testing.T) {
+	later := testTime.Add(time.Minute)
+	got := Moments{{testTime, 2}}.Join(Moments{{testTime, 3}, {later, 3}, {later, 4}}, 1, 4)
+	if want := (Moments{{testTime, 3}, {later.Add(-time.Second), 3}, {later, 4}}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // TestMomentsThin watches a busy cluster for a week. The distance between two moments stays below 2% of their age.
 func TestMomentsThin(t *testing.T) {
 	var m Moments
