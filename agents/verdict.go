@@ -28,7 +28,7 @@ type Verdict struct {
 	Checks  []Check `json:"checks"`
 	// Unfinished describes work for this agent that the next call of the restore must complete, or "".
 	Unfinished string `json:"unfinished,omitempty"`
-	// Next tells the operator what to do if the verdict is not OK, with a command to paste. It is "" if the checks are
+	// Next is what the operator should do if the verdict is not OK, with a command to paste. It is "" if the checks are
 	// enough.
 	Next string `json:"next,omitempty"`
 	// WritableSeconds is the time from healthy etcd until the programs' primary was first seen to accept writes. It is

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-// holders are the ids of the backups that a store holds.
+// holders returns the ids of the backups that a store contains.
 func holders(t *testing.T, repo *repository.Repository, store string) (ids []string) {
 	t.Helper()
 	snaps, _ := repo.Snapshots(t.Context())
@@ -28,7 +28,7 @@ func holders(t *testing.T, repo *repository.Repository, store string) (ids []str
 // A store that was away gets what retention keeps, and nothing that it would delete again or that is damaged.
 func TestMakeUpCopies(t *testing.T) {
 	first, second := memory.New(nil), memory.New(nil)
-	s := newShelf(t, 5, first)
+	s := newTestStores(t, 5, first)
 	if snaps, err := s.repo.Snapshots(t.Context()); err != nil {
 		t.Fatal(err)
 	} else if err := s.repo.Mark(t.Context(), snaps[3], false); err != nil { // the last but one is damaged

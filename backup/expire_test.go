@@ -18,8 +18,8 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-// shelf is a repository with backups that hold nothing of interest.
-type shelf struct {
+// testStores is a repository with backups that hold nothing of interest.
+type testStores struct {
 	stores []repository.Named
 	repo   *repository.Repository
 	line   catalog.Line
@@ -28,9 +28,9 @@ type shelf struct {
 	keys   int64    // of backups to add
 }
 
-func newShelf(t *testing.T, count int, stores ...storage.Store) *shelf {
+func newTestStores(t *testing.T, count int, stores ...storage.Store) *testStores {
 	t.Helper()
-	s := &shelf{now: time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC)}
+	s := &testStores{now: time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC)}
 	for i, store := range stores {
 		s.stores = append(s.stores, repository.Named{Name: []string{"main", "offsite"}[i], Store: store})
 	}
@@ -48,12 +48,12 @@ func newShelf(t *testing.T, count int, stores ...storage.Store) *shelf {
 	return s
 }
 
-func (s *shelf) open(t *testing.T) *repository.Repository {
+func (s *testStores) open(t *testing.T) *repository.Repository {
 	t.Helper()
 	return s.openAt(t, time.Now)
 }
 
-func (s *shelf) openAt(t *testing.T, now func() time.Time) *repository.Repository {
+func (s *testStores) openAt(t *testing.T, now func() time.Time) *repository.Repository {
 	t.Helper()
 	r, err := repository.New(repository.Options{Cluster: "dcs", Stores: s.stores, SweepAfter: time.Hour, Now: now})
 	if err != nil {
@@ -62,7 +62,7 @@ func (s *shelf) openAt(t *testing.T, now func() time.Time) *repository.Repositor
 	return r
 }
 
-func (s *shelf) add(t *testing.T, at time.Time, revision int64) {
+func (s *testStores) add(t *testing.T, at time.Time, revision int64) {
 	t.Helper()
 	u, err := s.repo.Begin(t.Context(), catalog.NewSnapshot(s.line.Line, at, revision, false))
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *shelf) add(t *testing.T, at time.Time, revision int64) {
 	s.ids = append(s.ids, m.ID)
 }
 
-func (s *shelf) expire(t *testing.T, policy catalog.Policy, dryRun bool) (backup.Expiry, error) {
+func (s *testStores) expire(t *testing.T, policy catalog.Policy, dryRun bool) (backup.Expiry, error) {
 	t.Helper()
 	return backup.Expire(t.Context(), policy, dryRun, backup.ExpireOptions{Repository: s.repo, Now: func() time.Time {
 		return s.now
@@ -94,7 +94,7 @@ func (s *shelf) expire(t *testing.T, policy catalog.Policy, dryRun bool) (backup
 }
 
 // left lists the ids of backups in one store, the oldest first.
-func (s *shelf) left(t *testing.T, store string) (ids []string) {
+func (s *testStores) left(t *testing.T, store string) (ids []string) {
 	t.Helper()
 	snaps, err := s.open(t).Snapshots(t.Context())
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *shelf) left(t *testing.T, store string) (ids []string) {
 }
 
 func TestExpire(t *testing.T) {
-	s := newShelf(t, 5, memory.New(time.Now), memory.New(time.Now))
+	s := newTestStores(t, 5, memory.New(time.Now), memory.New(time.Now))
 	policy := catalog.Policy{Last: 2}
 	plan, err := s.expire(t, policy, true)
 	if err != nil || len(plan.Verdicts) != 10 || len(s.left(t, "main")) != 5 {
@@ -145,7 +145,7 @@ func TestExpire(t *testing.T) {
 
 // A copy that failed its verification protects nothing in its store, whatever the other store's copy is.
 func TestExpireJudgesEachCopy(t *testing.T) {
-	s := newShelf(t, 4, memory.New(time.Now), memory.New(time.Now))
+	s := newTestStores(t, 4, memory.New(time.Now), memory.New(time.Now))
 	snaps, err := s.repo.Snapshots(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +169,7 @@ func TestExpireJudgesEachCopy(t *testing.T) {
 func TestExpireDeletesNothing(t *testing.T) {
 	policy := catalog.Policy{Last: 1}
 	t.Run("when a store cannot be listed", func(t *testing.T) {
-		s := newShelf(t, 3, memory.New(time.Now), memory.New(time.Now))
+		s := newTestStores(t, 3, memory.New(time.Now), memory.New(time.Now))
 		whole := s.stores[1].Store
 		s.stores[1].Store = storagetest.Refused(whole, storagetest.ErrInjected)
 		s.repo = s.open(t)
@@ -183,7 +183,7 @@ func TestExpireDeletesNothing(t *testing.T) {
 	})
 	t.Run("when a line cannot be read", func(t *testing.T) {
 		inner := memory.New(time.Now)
-		s := newShelf(t, 3, inner)
+		s := newTestStores(t, 3, inner)
 		s.stores[0].Store = storagetest.Break(inner, storagetest.Faults{Get: func(key string, _ int64) error {
 			if strings.Contains(key, "/lines/") {
 				return storagetest.ErrInjected
@@ -199,7 +199,7 @@ func TestExpireDeletesNothing(t *testing.T) {
 		}
 	})
 	t.Run("while a restore is under way", func(t *testing.T) {
-		s := newShelf(t, 3, memory.New(time.Now))
+		s := newTestStores(t, 3, memory.New(time.Now))
 		hold := catalog.Hold{Run: catalog.NewID(catalog.KindRun), Cluster: "dcs", Owner: "someone", Started: s.now}
 		if err := s.repo.CreateHold(t.Context(), hold); err != nil {
 			t.Fatal(err)
@@ -226,7 +226,7 @@ func TestExpireDeletesNothing(t *testing.T) {
 
 func TestExpireReportsWhatItMustKeep(t *testing.T) {
 	inner := memory.New(time.Now)
-	s := newShelf(t, 4, inner)
+	s := newTestStores(t, 4, inner)
 	refuse := func(kind error, id string) *repository.Repository {
 		s.stores[0].Store = storagetest.Break(inner, storagetest.Faults{Delete: func(key string) error {
 			if strings.Contains(key, id) {
@@ -259,7 +259,7 @@ func TestExpireReportsWhatItMustKeep(t *testing.T) {
 // Records of runs must not pile up for ever; what a restore, a schedule or an auditor may ask for stays.
 func TestExpireRemovesOldRecords(t *testing.T) {
 	const day = 24 * time.Hour
-	s := newShelf(t, 0, memory.New(time.Now))
+	s := newTestStores(t, 0, memory.New(time.Now))
 	record := func(kind, outcome string, age time.Duration) string {
 		t.Helper()
 		r := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: kind, Outcome: outcome, Cluster: "dcs",
@@ -336,7 +336,7 @@ func TestExpireRemovesOldRecords(t *testing.T) {
 func TestAnEmptyClusterDoesNotAgeTheGoodBackupsOut(t *testing.T) {
 	policy := catalog.Policy{Last: 24, Within: 48 * time.Hour, Hourly: 48, Daily: 7, Minimum: 3,
 		OldLines: 90 * 24 * time.Hour}
-	s := newShelf(t, 0, memory.New(time.Now))
+	s := newTestStores(t, 0, memory.New(time.Now))
 	friday := time.Date(2026, 11, 20, 18, 0, 0, 0, time.UTC)
 	monday := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 	var good []string

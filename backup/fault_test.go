@@ -189,7 +189,8 @@ func (h hanging) Put(ctx context.Context, key string, r io.Reader) (storage.Obje
 	return storage.Object{}, context.Cause(ctx)
 }
 
-// What a corrupt member sends is whole, and no database. That is told at once, and not when the store has taken it all.
+// What a corrupt member sends is complete, but not a database. This is reported at once, and not when the store has
+// taken it all.
 func TestCorruptMemberBesideAStoreThatHangs(t *testing.T) {
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin := servers.Client(t)
@@ -213,7 +214,7 @@ func TestCorruptMemberBesideAStoreThatHangs(t *testing.T) {
 	}
 }
 
-// corruptLeaves damages the pages of a database that hold keys and values, while its server runs: it does not look at
+// corruptLeaves damages the pages of a database that hold keys and values, while its server runs: it does not read
 // them again by itself.
 func corruptLeaves(t *testing.T, path string) {
 	t.Helper()
@@ -226,8 +227,8 @@ func corruptLeaves(t *testing.T, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// bbolt's page begins with its id, flags, count and overflow; a leaf goes on with the flags, place and key size of
-	// its first element. Revisions have 17 bytes.
+	// bbolt's page begins with its id, flags, count and overflow; a leaf continues with the flags, place and key size
+	// of its first element. Revisions have 17 bytes.
 	const pageSize, flags, keySize, leaf = 4096, 8, 24, 2
 	damaged := 0
 	for at := int64(0); at < info.Size(); at += pageSize {
@@ -496,7 +497,7 @@ const (
 	killSpool    = "BACKUP_TEST_SPOOL"
 )
 
-// takeChild is the process that is killed: it says so when the stage has come, and then goes no further.
+// takeChild is the process that is killed: it reports when it has reached the stage, and then waits.
 func takeChild() {
 	stage := os.Getenv(killStage)
 	if stage == "" {

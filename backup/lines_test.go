@@ -51,7 +51,7 @@ func TestRebuildUnderTheSameURLsAndToken(t *testing.T) {
 	}
 }
 
-// A restore by etcdutl keeps the cluster id, and goes on from the revision of its snapshot.
+// A restore by etcdutl keeps the cluster id, and continues from the revision of its snapshot.
 func TestRebuildByHand(t *testing.T) {
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin := servers.Client(t)

@@ -16,7 +16,7 @@ import (
 )
 
 // hourly takes count backups, one an hour, and expires after each.
-func (s *shelf) hourly(t *testing.T, policy catalog.Policy, count int, keys int64) {
+func (s *testStores) hourly(t *testing.T, policy catalog.Policy, count int, keys int64) {
 	t.Helper()
 	for range count {
 		s.now = s.now.Add(time.Hour)
@@ -31,7 +31,7 @@ func (s *shelf) hourly(t *testing.T, policy catalog.Policy, count int, keys int6
 // After all keys were deleted by mistake, retention must stop before it gives up the last full backup, and keep that
 // one until a person confirms the loss.
 func TestExpireKeepsTheLastBackupBeforeALoss(t *testing.T) {
-	s := newShelf(t, 0, memory.New(nil))
+	s := newTestStores(t, 0, memory.New(nil))
 	policy := catalog.Policy{Last: 2}
 	s.hourly(t, policy, 4, 1000)
 	full := s.ids[3]
@@ -61,7 +61,7 @@ func TestAnswersToALoss(t *testing.T) {
 	for name, answer := range map[string]func(context.Context, *repository.Repository, catalog.Snapshot, string) error{
 		"keep": backup.Protect, "keep --release": backup.Release,
 	} {
-		s := newShelf(t, 0, memory.New(nil))
+		s := newTestStores(t, 0, memory.New(nil))
 		policy := catalog.Policy{Last: 2}
 		s.hourly(t, policy, 3, 1000)
 		s.hourly(t, policy, 1, 3)
@@ -82,7 +82,7 @@ func TestAnswersToALoss(t *testing.T) {
 
 // A confirmed loss must not be asked about again when an older backup is the last one before it.
 func TestReleaseConfirmsTheLossForOlderBackups(t *testing.T) {
-	s := newShelf(t, 0, memory.New(nil))
+	s := newTestStores(t, 0, memory.New(nil))
 	s.hourly(t, catalog.Policy{Last: 6}, 3, 1000)
 	s.hourly(t, catalog.Policy{Last: 6}, 3, 3)
 	last := s.snapshot(t, s.ids[2])
@@ -97,7 +97,7 @@ func TestReleaseConfirmsTheLossForOlderBackups(t *testing.T) {
 
 // A person who releases a backup after the loss has not confirmed the loss.
 func TestReleaseOfAnotherBackupConfirmsNoLoss(t *testing.T) {
-	s := newShelf(t, 0, memory.New(nil))
+	s := newTestStores(t, 0, memory.New(nil))
 	s.hourly(t, catalog.Policy{Last: 3}, 3, 1000)
 	s.hourly(t, catalog.Policy{Last: 3}, 2, 3)
 	after := s.snapshot(t, s.ids[4])
@@ -113,7 +113,7 @@ func TestReleaseOfAnotherBackupConfirmsNoLoss(t *testing.T) {
 
 // Nothing may be given up while it is unknown whether keys were lost.
 func TestExpireWithoutManifests(t *testing.T) {
-	s := newShelf(t, 3, memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil))
 	s.stores[0].Store = storagetest.Break(s.stores[0].Store, storagetest.Faults{Get: func(key string, _ int64) error {
 		if strings.HasSuffix(key, "/manifest.json") {
 			return storagetest.ErrInjected

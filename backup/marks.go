@@ -124,7 +124,7 @@ func removeMarks(ctx context.Context, repo *repository.Repository, verdicts []Ve
 	return group.Wait()
 }
 
-// Protect keeps a backup until [Release], whatever the retention says, and removes the marks for its deletion. With
+// Protect keeps a backup until [Release], regardless of the retention, and removes the marks for its deletion. With
 // [ErrPartial] the backup is protected, but not every store did all of that.
 func Protect(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot, why string) error {
 	done, err := putMark(ctx, repo, catalog.BackupMark{Kind: catalog.MarkKeep, Backup: snap.ID}, why)

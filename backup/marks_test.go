@@ -21,7 +21,7 @@ const (
 )
 
 // cautiously expires as the command does.
-func (s *shelf) cautiously(t *testing.T, policy catalog.Policy,
+func (s *testStores) cautiously(t *testing.T, policy catalog.Policy,
 	change ...func(*backup.ExpireOptions)) (backup.Expiry, error) {
 	t.Helper()
 	now := func() time.Time { return s.now }
@@ -32,7 +32,7 @@ func (s *shelf) cautiously(t *testing.T, policy catalog.Policy,
 	return backup.Expire(t.Context(), policy, false, o)
 }
 
-func (s *shelf) snapshot(t *testing.T, id string) catalog.Snapshot {
+func (s *testStores) snapshot(t *testing.T, id string) catalog.Snapshot {
 	t.Helper()
 	snaps, err := s.repo.Marked(t.Context())
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *shelf) snapshot(t *testing.T, id string) catalog.Snapshot {
 	return snaps[i]
 }
 
-func (s *shelf) marks(t *testing.T) (keys []string) {
+func (s *testStores) marks(t *testing.T) (keys []string) {
 	t.Helper()
 	for _, named := range s.stores {
 		for o, err := range named.Store.List(t.Context(), "dcs/"+catalog.MarksPrefix, "") {
@@ -60,7 +60,7 @@ func (s *shelf) marks(t *testing.T) (keys []string) {
 
 // A backup that no rule keeps must be there until its date, which a listing shows, and no longer.
 func TestExpireMarksFirst(t *testing.T) {
-	s := newShelf(t, 4, memory.New(nil), memory.New(nil))
+	s := newTestStores(t, 4, memory.New(nil), memory.New(nil))
 	policy := catalog.Policy{Last: 2}
 	first, err := s.cautiously(t, policy)
 	if err != nil || len(s.left(t, "main")) != 4 {
@@ -104,7 +104,7 @@ func TestExpireMarksFirst(t *testing.T) {
 
 // A mark with a date that is too late, by a clock that was ahead, must not keep a backup for ever.
 func TestExpireCorrectsDates(t *testing.T) {
-	s := newShelf(t, 3, memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil))
 	late := catalog.BackupMark{Kind: catalog.MarkExpire, Backup: s.ids[0], Time: s.now.Add(365 * day)}
 	if err := s.repo.PutMark(t.Context(), late, "test"); err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestExpireCorrectsDates(t *testing.T) {
 
 // Without the right to write marks nothing may be deleted, and the message names that right.
 func TestExpireWithoutTheRightToMark(t *testing.T) {
-	s := newShelf(t, 3, memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil))
 	s.stores[0].Store = storagetest.Break(s.stores[0].Store, storagetest.Faults{Put: func(key string) error {
 		if strings.Contains(key, "/marks/") {
 			return storage.ErrDenied
@@ -135,7 +135,7 @@ func TestExpireWithoutTheRightToMark(t *testing.T) {
 
 // What a person protects stays, also without a delay, and until it is released.
 func TestProtect(t *testing.T) {
-	s := newShelf(t, 4, memory.New(nil), memory.New(nil))
+	s := newTestStores(t, 4, memory.New(nil), memory.New(nil))
 	policy := catalog.Policy{Last: 1}
 	if _, err := s.cautiously(t, policy); err != nil {
 		t.Fatal(err)
@@ -172,7 +172,7 @@ func TestProtect(t *testing.T) {
 
 // A store that joins later must learn which backups are protected, so that it protects them if it is the only one left.
 func TestProtectionReachesEveryStore(t *testing.T) {
-	s := newShelf(t, 3, memory.New(nil), memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil), memory.New(nil))
 	keep := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: s.ids[0]}
 	if err := s.repo.PutMark(t.Context(), keep, "test", "main"); err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestProtectionReachesEveryStore(t *testing.T) {
 
 // While a store cannot list its marks, any backup may be protected there, and nothing may be deleted.
 func TestExpireWithoutMarks(t *testing.T) {
-	s := newShelf(t, 3, memory.New(nil), memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil), memory.New(nil))
 	s.stores[1].Store = storagetest.Break(s.stores[1].Store, storagetest.Faults{List: func(prefix, _ string) error {
 		if strings.Contains(prefix, "/marks/") {
 			return storagetest.ErrInjected

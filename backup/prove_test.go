@@ -98,7 +98,7 @@ func flipping(t *testing.T, target string, at int64) string {
 	return "http://" + l.Addr().String()
 }
 
-// The trailer tells a stream that was damaged on its way; the next member's is taken.
+// The trailer reveals a stream that was damaged on its way; the next member's is taken.
 func TestDamagedOnTheWay(t *testing.T) {
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	etcdtest.MustFill(t, servers.Client(t), etcdtest.FillOptions{Keys: 6000, ValueSize: 2000, Random: true})

@@ -80,7 +80,7 @@ type Result struct {
 //
 // After an error without [ErrPartial], also if ctx ended, no backup exists, and its objects were removed as far as the
 // store allows. With ErrPartial the result is valid. [ErrVerify] and dbfile.CheckError mean that the cluster's data is
-// damaged. A *cluster.Unusable says why no member can be backed up.
+// damaged. A *cluster.Unusable reports why no member can be backed up.
 func Take(ctx context.Context, o TakeOptions) (Result, error) {
 	r := newBackupRun(o, "backup")
 	return r.finish(ctx, func() (Result, error) {

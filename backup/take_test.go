@@ -172,7 +172,7 @@ func (b *bed) empty(t *testing.T) {
 	b.noObjects(t)
 }
 
-// noObjects fails the test if a store holds data of a backup, or a line.
+// noObjects fails the test if a store contains data of a backup, or a line.
 func (b *bed) noObjects(t *testing.T) {
 	t.Helper()
 	for _, s := range b.stores {

@@ -19,7 +19,7 @@ func TestExportHasNoNameBeforeItIsWhole(t *testing.T) {
 		t.Skipf("files need a name in %s: %v", dir, err)
 	}
 	_ = unix.Close(fd)
-	s := newShelf(t, 1, memory.New(nil))
+	s := newTestStores(t, 1, memory.New(nil))
 	snaps, err := s.repo.Snapshots(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func TestExportHasNoNameBeforeItIsWhole(t *testing.T) {
 	}}
 	err = backup.Export(t.Context(), snaps[0], filepath.Join(dir, "snapshot.db"),
 		backup.ExportOptions{Repository: s.repo, Progress: progress})
-	if err == nil || !progress.has(backup.StageCheck) { // it is whole by then; what this shelf holds is no database
+	if err == nil || !progress.has(backup.StageCheck) { // complete by then, but not a database
 		t.Errorf("%v after the stages %v", err, progress.done)
 	}
 }

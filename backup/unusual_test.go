@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/storage/memory"
 )
 
-// refused checks that an expiry stops with a reason, marks and deletes nothing, and goes on if that is accepted.
-func (s *shelf) refused(t *testing.T, policy catalog.Policy, reason string) {
+// refused checks that an expiry stops with a reason, marks and deletes nothing, and continues if that is accepted.
+func (s *testStores) refused(t *testing.T, policy catalog.Policy, reason string) {
 	t.Helper()
 	before := fmt.Sprint(s.left(t, "main"), s.marks(t))
 	if _, err := s.cautiously(t, policy); !errors.Is(err, backup.ErrUnusual) || !strings.Contains(err.Error(), reason) {
@@ -29,7 +29,7 @@ func (s *shelf) refused(t *testing.T, policy catalog.Policy, reason string) {
 
 // An old configuration on a laptop gives up nearly all backups.
 func TestExpireRefusesToGiveUpMostBackups(t *testing.T) {
-	s := newShelf(t, 9, memory.New(nil))
+	s := newTestStores(t, 9, memory.New(nil))
 	s.refused(t, catalog.Policy{Last: 1}, "gives up more than half of the backups in store main")
 }
 
@@ -42,12 +42,12 @@ func TestExpireAsksNothingInOrdinaryCases(t *testing.T) {
 		"few backups":  {5, catalog.Policy{Last: 1}},
 		"half of them": {12, catalog.Policy{Last: 6}},
 	} {
-		s := newShelf(t, test.backups, memory.New(nil))
+		s := newTestStores(t, test.backups, memory.New(nil))
 		if _, err := s.cautiously(t, test.policy); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	s := newShelf(t, 3, memory.New(nil))
+	s := newTestStores(t, 3, memory.New(nil))
 	policy := catalog.Policy{Last: 3}
 	if _, err := s.cautiously(t, policy); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestExpireAsksNothingInOrdinaryCases(t *testing.T) {
 
 func TestExpireRefusesImplausibleTimes(t *testing.T) {
 	t.Run("a backup from the future", func(t *testing.T) {
-		s := newShelf(t, 5, memory.New(nil))
+		s := newTestStores(t, 5, memory.New(nil))
 		s.add(t, s.now.Add(365*day), 100)
 		s.refused(t, catalog.Policy{Last: 3}, "backup "+s.ids[5]+" has a date in the future")
 		if err := backup.Protect(t.Context(), s.repo, s.snapshot(t, s.ids[5]), "test"); err != nil {
@@ -75,7 +75,7 @@ func TestExpireRefusesImplausibleTimes(t *testing.T) {
 	})
 	t.Run("a clock that differs from the store's", func(t *testing.T) {
 		var ahead time.Duration
-		s := newShelf(t, 3, memory.New(func() time.Time { return time.Now().Add(ahead) }))
+		s := newTestStores(t, 3, memory.New(func() time.Time { return time.Now().Add(ahead) }))
 		ahead = 12 * time.Minute
 		s.refused(t, catalog.Policy{Last: 1}, "the clock of store main is 10m ahead of this machine's")
 		ahead = -365 * day
@@ -84,7 +84,7 @@ func TestExpireRefusesImplausibleTimes(t *testing.T) {
 }
 
 // fail records failed verdicts as a verification at this moment does.
-func (s *shelf) fail(t *testing.T, ids ...string) {
+func (s *testStores) fail(t *testing.T, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
 		if err := s.repo.Mark(t.Context(), s.snapshot(t, id), false); err != nil {
@@ -95,7 +95,7 @@ func (s *shelf) fail(t *testing.T, ids ...string) {
 
 // A machine without threads marks all good backups as failed.
 func TestExpireRefusesIfMostBackupsFailed(t *testing.T) {
-	s := newShelf(t, 8, memory.New(nil))
+	s := newTestStores(t, 8, memory.New(nil))
 	s.fail(t, s.ids...)
 	s.refused(t, catalog.Policy{Last: 3}, "most backups in store main failed their verification")
 }
@@ -105,7 +105,7 @@ func TestExpireRefusesIfMostBackupsFailed(t *testing.T) {
 func TestExpireWaitsForASecondFailure(t *testing.T) {
 	clock := time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC)
 	now := func() time.Time { return clock }
-	s := newShelf(t, 6, memory.New(now))
+	s := newTestStores(t, 6, memory.New(now))
 	s.repo = s.openAt(t, now)
 	policy := catalog.Policy{Last: 3}
 	given := func() bool {

@@ -1,4 +1,4 @@
-// Package deploy holds what is shipped beside the program; this test holds it to the program.
+// Package deploy contains the files that are shipped with the program. This test compares them with the program.
 package deploy
 
 import (
@@ -143,7 +143,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// What systemd itself says of the unit: no key that it does not know, and little exposure.
+// systemd knows every key of the unit, and rates its exposure as low.
 func TestUnit(t *testing.T) {
 	tool, err := exec.LookPath("systemd-analyze")
 	if err != nil {
@@ -244,7 +244,7 @@ type policy struct {
 	}
 }
 
-// allows says whether the policy lets an action be done to a key.
+// allows reports whether the policy lets an action be done to a key.
 func (p policy) allows(action, key string) bool {
 	for _, s := range p.Statement {
 		for _, a := range s.Action {

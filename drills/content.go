@@ -144,7 +144,7 @@ func (c *Content) check() error {
 	return nil
 }
 
-// emptyNote returns what to look at if a restored cluster has no keys. That is correct for a new cluster and for one
+// emptyNote returns what to check if a restored cluster has no keys. That is correct for a new cluster and for one
 // that only elects leaders.
 func emptyNote(keys int64) string {
 	if keys == 0 {

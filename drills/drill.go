@@ -465,7 +465,7 @@ func (d *drill) checkCluster(ctx context.Context) error {
 					want.CompactRevision),
 				found: fmt.Sprintf("etcd serves %08x at revision %d, compacted at %d",
 					got.Hash, got.Revision, got.CompactRevision),
-				try: "take another backup; keep this one for whoever looks into it",
+				try: "take another backup; keep this one for an investigation",
 			}
 		}
 		return []string{fmt.Sprintf(

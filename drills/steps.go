@@ -187,7 +187,7 @@ type stepError struct {
 func (e *stepError) Error() string { return fmt.Sprintf("drill step %q: %v", e.step, e.err) }
 func (e *stepError) Unwrap() error { return e.err }
 
-// mismatch is an error that says what a step expected, what it found, and what to try.
+// mismatch is an error that reports what a step expected, what it found, and what to try.
 type mismatch struct {
 	expected, found, try string
 	err                  error // determines the exit code; can be nil

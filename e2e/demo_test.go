@@ -93,7 +93,7 @@ func TestDemoInterrupted(t *testing.T) {
 			demo.Signal(t, c.signal)
 			release()
 			demo.Wait(t).Exits(t, c.code)
-			if c.signal == syscall.SIGKILL { // nobody was there to remove the directory
+			if c.signal == syscall.SIGKILL { // no one was there to remove the directory
 				for _, dir := range d.left(t) {
 					until(t, "the members to end", func() bool { return len(using(t, d.tmp)) == 0 })
 					if err := os.RemoveAll(dir); err != nil {

@@ -127,17 +127,17 @@ func TestKilledBackup(t *testing.T) {
 				func() bool {
 					s.run("expire", "dcs").Exits(t, command.ExitOK)
 					all = s.list()
-					whole, stray := 0, 0
+					whole, leftovers := 0, 0
 					for _, key := range s.snapshots() {
 						switch {
 						case strings.HasPrefix(key, "upload of "),
 							!slices.ContainsFunc(all, func(l listed) bool { return strings.Contains(key, l.ID) }):
-							stray++
+							leftovers++
 						case strings.HasSuffix(key, "manifest.json"):
 							whole++
 						}
 					}
-					return stray == 0 && whole == len(all)
+					return leftovers == 0 && whole == len(all)
 				})
 			t.Logf("%d backups survived, up to %d objects stood there", len(all), left)
 			for _, l := range before {
@@ -207,7 +207,7 @@ func TestFaultyStore(t *testing.T) {
 	proxy.Set(etcdtest.Fault{UpRate: 2 << 20, Delay: 5 * time.Millisecond})
 	s.backup()
 	proxy.Set(etcdtest.Fault{CutDown: 1 << 20})
-	s.run("verify", "dcs").Exits(t, command.ExitOK) // a cut download goes on from where it was
+	s.run("verify", "dcs").Exits(t, command.ExitOK) // a cut download continues from where it was
 	if all := s.list(); len(all) != 1 || all[0].Failed {
 		t.Errorf("a cut connection is no verdict on the backup: %+v", all)
 	}

@@ -42,7 +42,7 @@ func TestTotalLoss(t *testing.T) {
 				t.Errorf("nothing was compared with a running member: %+v", taken.Proofs)
 			}
 			oldID := s.Members[0].Status(t).Header.ClusterId
-			for i := range 20 { // after the backup: lost, but somebody watched it
+			for i := range 20 { // after the backup: lost, but someone watched it
 				etcdtest.Put(t, client, fmt.Sprintf("/late/%d", i), "lost")
 			}
 			last := etcdtest.Revision(t, client)

@@ -115,7 +115,7 @@ func (s *site) haltAfter(step string, args ...string) (*command.Command, *halt.P
 // killed runs a command that is killed after a stage, before anything of the next one is done.
 func (s *site) killed(stage string, args ...string) {
 	s.t.Helper()
-	if stage == "predict" { // it is no step of the plan: what comes next is that the hosts are told
+	if stage == "predict" { // it is no step of the plan: what comes next is that the hosts are notified
 		c, point := s.haltBeyond(stage, s.states(), args...)
 		c.WaitStage(s.t, stage)
 		c.Kill(s.t).Exits(s.t, -1)
@@ -153,7 +153,7 @@ func (s *site) settled() {
 	if len(runs) != 1 || runs[0].Unfinished != nil {
 		s.t.Errorf("runs says %+v", runs)
 	}
-	for _, key := range s.objects() { // what a killed process had not uploaded to the end is none yet
+	for _, key := range s.objects() { // an unfinished upload is not a backup
 		if strings.HasPrefix(key, "dcs/holds/") {
 			s.t.Errorf("the hold %s is left", key)
 		}
@@ -211,7 +211,7 @@ func TestRefusals(t *testing.T) {
 	want := s.rows()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "is healthy", "--replace-healthy dcs")
 	s.run("restore", "dcs", "--yes", "--replace-healthy", "other").Exits(t, command.ExitUsage, "is dcs")
-	s.run("restore", "dcs", "--replace-healthy", "dcs").Exits(t, command.ExitUsage, "--yes") // nobody can be asked
+	s.run("restore", "dcs", "--replace-healthy", "dcs").Exits(t, command.ExitUsage, "--yes") // no one can be asked
 	s.run("restore", "dcs", "--yes", "--at", "bzzzzzzz").Exits(t, command.ExitNothing)
 	s.run("restore", "dcs", "--yes", "--at", "2001-01-01T00:00:00Z").Exits(t, command.ExitNothing)
 	s.run("restore", "dcs", "--yes", "--at", "tomorrow").Exits(t, command.ExitUsage)

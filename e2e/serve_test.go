@@ -300,7 +300,7 @@ func newManager(t *testing.T, path string) *manager {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	m := &manager{conn, make(chan string, 100_000)} // more than a watchdog is told in hours
+	m := &manager{conn, make(chan string, 100_000)} // enough for hours of watchdog messages
 	go func() {
 		b := make([]byte, 4096)
 		for {

@@ -24,7 +24,7 @@ type site struct {
 	dir string
 	env []string
 
-	store  string // as it stands in the configuration
+	store  string // as in the configuration
 	second string // another one, called offsite; "" for none
 	bucket string // with S3
 	s3     *storagetest.S3Server
@@ -296,7 +296,7 @@ func (s *site) snapshots() []string {
 	return slices.DeleteFunc(s.objects(), func(key string) bool { return !strings.Contains(key, "snapshots/") })
 }
 
-// spooled lists what lies in the spool.
+// spooled lists what is in the spool.
 func (s *site) spooled() []string {
 	s.t.Helper()
 	found, err := filepath.Glob(filepath.Join(s.spool, "*"))

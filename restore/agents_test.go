@@ -76,7 +76,7 @@ func connect(config *tls.Config, user, password string) func([]string) (*cluster
 	}
 }
 
-// A listener collects what a restore says between its stages.
+// A listener collects what a restore reports between its stages.
 type listener struct {
 	restore.Progress
 	said *string
@@ -114,7 +114,7 @@ func TestAgentsVerdicts(t *testing.T) {
 		report.HealthySeconds == 0 {
 		t.Fatalf("restore without the agent: %v, %+v", err, report)
 	}
-	b.settled(t) // the cluster stands: nothing is left to be done
+	b.settled(t) // the cluster serves: nothing is left to be done
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var agent sync.WaitGroup
@@ -238,7 +238,7 @@ func TestChoiceIsAsked(t *testing.T) {
 	}
 }
 
-// Without any backup the error says what was looked at.
+// Without any backup the error names what was searched.
 func TestNothingToRestore(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
@@ -259,7 +259,7 @@ func TestNothingToRestore(t *testing.T) {
 	}
 }
 
-// What the configuration says is compared with the settings of the running etcd.
+// The configuration is compared with the settings of the running etcd.
 func TestFlagsAreCompared(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})

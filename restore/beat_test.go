@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// beaten is a host whose lock another holds, or nobody.
+// beaten is a host whose lock another holds, or no one.
 type beaten struct {
 	Host
 	lock *Lock
@@ -17,7 +17,7 @@ func (b beaten) Apply(context.Context, ApplyRequest) error {
 	return &HostError{Code: HostLocked, Lock: b.lock}
 }
 
-// At a run's end members give their locks back one after the other: that is nobody taking the run over.
+// At a run's end members give their locks back one after the other: this is not a takeover of the run.
 func TestBeat(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -183,7 +183,7 @@ func predict(ctx context.Context, spool, db string, rev int64) (dbfile.HashKV, e
 
 const setupVariable = "REQUORUM_RESTORE_TEST"
 
-// runCommand is a command in a process of its own, if the environment says so: what a person runs, and what can be
+// runCommand is a command in a process of its own, if the environment requests it: what a person runs, and what can be
 // killed.
 func runCommand() {
 	text := os.Getenv(setupVariable)
@@ -309,7 +309,7 @@ func (b *bed) run(change ...func(*restore.Options)) restore.Report {
 	return report
 }
 
-// process runs a verb in a process of its own, which is killed at the point; killed says whether it got there.
+// process runs a verb in a process of its own, which is killed at the point; killed reports whether it got there.
 func (b *bed) process(verb, point string) (output string, killed bool, err error) {
 	b.t.Helper()
 	s := b.setup
@@ -363,7 +363,7 @@ func (b *bed) fill(keys int) *clientv3.Client {
 	return c
 }
 
-// places returns where every member stands.
+// places returns the state of every member's data dir.
 func (b *bed) places(run string) map[string]restore.State {
 	b.t.Helper()
 	states := map[string]restore.State{}

@@ -112,7 +112,7 @@ func TestElsewhere(t *testing.T) {
 		if !strings.Contains(plan.Text(), from+" serves at") || plan.Elsewhere != from || plan.Cluster != name {
 			t.Errorf("the plan does not say that the old cluster serves:\n%s", plan.Text())
 		}
-		// Cut off in the middle, it says how to go on.
+		// Cut off in the middle, it reports how to continue.
 		ctx, cancel := context.WithCancel(t.Context())
 		asked := errors.New("nobody can be asked")
 		unasked := watcher{t: t, never: "fetch"}
@@ -143,7 +143,7 @@ func TestElsewhere(t *testing.T) {
 			"requorum restore "+from+" --as "+name+" --members FILE") {
 			t.Fatalf("cut off: %v", err)
 		}
-		r.Askable = func(restore.Plan) error { return asked } // what was agreed to goes on unasked
+		r.Askable = func(restore.Plan) error { return asked } // what was agreed to continues unasked
 		report, err := r.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -211,7 +211,7 @@ func (watcher) Advance(string, int64) {}
 func (watcher) Done(string, string)   {}
 func (watcher) Say(string, ...any)    {}
 
-// What a member of a lost cluster still holds, in its raft log alone too, becomes a cluster of its own elsewhere,
+// What a member of a lost cluster still contains, in its raft log alone too, becomes a cluster of its own elsewhere,
 // whether it runs without a quorum or is stopped. Nothing of the lost cluster is changed; while it serves, or while a
 // run is unfinished on its hosts, nothing of it is taken.
 func TestElsewhereFromSurvivor(t *testing.T) {

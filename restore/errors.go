@@ -69,7 +69,7 @@ func (e *LockedError) Error() string {
 	}
 	advice := "wait for it to end"
 	if e.Dead || e.Age > StaleAfter {
-		advice = fmt.Sprintf("if it is really dead, go on in its place with --take-over %s", e.Lock.Run)
+		advice = fmt.Sprintf("if it is really dead, continue in its place with --take-over %s", e.Lock.Run)
 	}
 	return fmt.Sprintf("%s: run %s of %s on %s (pid %d, since %s) holds the lock of member %s; %s: %s",
 		ErrLocked, e.Lock.Run, e.Lock.User, e.Lock.Host, e.Lock.PID, e.Lock.Since.Format(time.RFC3339), e.Member, state,

@@ -22,7 +22,7 @@ import (
 	"github.com/requorum/requorum/restore/local"
 )
 
-// Somebody who starts a member in the middle of the swap, by other means than the service's, gets neither an empty
+// Someone who starts a member in the middle of the swap, by other means than the service's, gets neither an empty
 // member nor a second cluster nor a mixture, and the restore ends whole.
 func TestStartedBySomebodyElse(t *testing.T) {
 	t.Parallel()
@@ -145,7 +145,8 @@ func TestDamagedBetweenStageAndSwap(t *testing.T) {
 	b.settled(t)
 }
 
-// A port that something else took ends with what stands where; when it is free again the same command goes on.
+// A port that something else took ends the run with the state of each member; when it is free again the same command
+// continues.
 func TestPortTakenAtStart(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 2})
@@ -261,7 +262,7 @@ func fillDisk(path, dir string) error {
 	return syscall.Fallocate(int(f.Fd()), 0, 0, int64(st.Bavail)*int64(st.Bsize)-(24<<20))
 }
 
-// A rollback after clients wrote says how much it discards, asks, and restores what was there before without its
+// A rollback after clients wrote reports how much it discards, asks, and restores what was there before without its
 // ghosts, above every revision that a client can have seen.
 func TestRollbackAfterClientsWrote(t *testing.T) {
 	t.Parallel()
@@ -321,8 +322,8 @@ func TestRollbackAfterClientsWrote(t *testing.T) {
 	}
 }
 
-// What requorum's proof wrote is nobody's loss, whoever was killed before it noted that. But when etcd has forgotten
-// what was written, it is asked about.
+// What requorum's proof wrote is not a loss, even if the run was killed before it noted that. But when etcd has
+// forgotten what was written, it is asked about.
 func TestRollbackOverProbes(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
@@ -385,7 +386,7 @@ func TestHealthyIsRefused(t *testing.T) {
 	}
 }
 
-// A second run is told who holds the lock; a dead owner on another machine gives way only when named, and not before
+// A second run reports who holds the lock; a dead owner on another machine gives way only when named, and not before
 // its heartbeat is old.
 func TestLock(t *testing.T) {
 	t.Parallel()

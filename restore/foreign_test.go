@@ -25,8 +25,8 @@ func (m manifests) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Mani
 	return found, nil
 }
 
-// Another cluster under the same name is told from an earlier state of this one, and its members are not taken for this
-// one's.
+// Another cluster under the same name is distinguished from an earlier state of this one, and its members are not taken
+// for this one's.
 func TestForeign(t *testing.T) {
 	here, away := "http://10.0.0.1:2380", "http://10.1.0.1:2380"
 	live := func(line string) catalog.Line { return catalog.Line{Line: line, Source: catalog.LineLive} }

@@ -39,7 +39,7 @@ func killAtEachPoint(t *testing.T, f func(t *testing.T, b *bed, point string)) {
 	}
 }
 
-// Killed at any point and followed by a reboot of all hosts, the same command goes on to a whole restore.
+// Killed at any point and followed by a reboot of all hosts, the same command continues to a whole restore.
 func TestKilledThenResumed(t *testing.T) {
 	t.Parallel()
 	killAtEachPoint(t, func(t *testing.T, b *bed, point string) {
@@ -231,7 +231,7 @@ func TestKilledRollback(t *testing.T) {
 			b.kill(t, "rollback", c.rollback)
 			b.reboot(t)
 			if _, err := b.restorer(nil, overHealthy).Run(t.Context()); err == nil || !strings.Contains(err.Error(),
-				`go on with "requorum rollback dcs"`) {
+				`continue with "requorum rollback dcs"`) {
 				t.Errorf("a restore over an unfinished rollback: %v", err)
 			}
 			if out, _, err := b.process("rollback", ""); err != nil {
@@ -270,7 +270,7 @@ func TestKilledThenRolledBack(t *testing.T) {
 			b.forbid(t)
 		}
 		if out, _, err := b.process("rollback", ""); err != nil {
-			// No host knew of the run yet: a prediction goes on beside the locking and staging, and may come before
+			// No host knew of the run yet: a prediction continues beside the locking and staging, and may come before
 			// both.
 			unknown := strings.Contains(out, "killed while it was planned") ||
 				strings.Contains(out, "no host remembers a run")
@@ -379,7 +379,7 @@ func (b *bed) declined(t *testing.T) {
 	}
 }
 
-// kill runs a verb that is killed at the point, and looks at what stands then.
+// kill runs a verb that is killed at the point, and checks the members afterwards.
 func (b *bed) kill(t *testing.T, verb, point string) {
 	t.Helper()
 	out, killed, err := b.process(verb, point)
@@ -389,13 +389,13 @@ func (b *bed) kill(t *testing.T, verb, point string) {
 	b.sane(t)
 }
 
-// sane fails the test if a member is empty, stands on a mixture, or if two clusters run. It returns the members'
+// sane fails the test if a member is empty, runs on a mixture, or if two clusters run. It returns the members'
 // states.
 func (b *bed) sane(t *testing.T) map[string]restore.State {
 	t.Helper()
 	run, states := "", b.places("")
 	for name, s := range states {
-		// Members are exchanged side by side: the end of the process may have cut one's exchange off, and nobody can
+		// Members are exchanged side by side: the end of the process may have cut one's exchange off, and no one can
 		// start that one.
 		if s.Place == restore.PlaceUnknown || s.Place == restore.PlaceHalf && !s.Inhibited {
 			t.Errorf("%s: %s %s, inhibited %v", name, s.Place, s.Detail, s.Inhibited)
@@ -407,7 +407,7 @@ func (b *bed) sane(t *testing.T) map[string]restore.State {
 			run = s.Journal.Run
 		}
 	}
-	// A member that finds no quorum serves nobody, and so is no cluster.
+	// A member that finds no quorum serves no one, and so is no cluster.
 	c, err := b.restorer(nil).Connect(b.Endpoints())
 	if err != nil {
 		t.Fatal(err)

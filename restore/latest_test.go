@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestLatest says which run the hosts' journals make the latest, and whether it has ended.
+// TestLatest tests which run the hosts' journals make the latest, and whether it has ended.
 func TestLatest(t *testing.T) {
 	begun := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	journal := func(run string, after time.Duration, ended, abandoned bool, done int) State {

@@ -11,10 +11,10 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// A client that had logged in before a disaster goes on after the restore: its token, which names an index of the lost
-// cluster's raft log, is refused at once, and it logs in anew. From a log that began lower etcd would let it wait for
-// ever. That holds after the second restore of one backup and after a rollback as well. (TestPreparedClustersStart has
-// a token refused by every version.)
+// A client that had logged in before a disaster continues after the restore: its token, which names an index of the
+// lost cluster's raft log, is refused at once, and it logs in anew. From a log that began lower etcd would let it wait
+// for ever. This is true after the second restore of one backup and after a rollback as well.
+// (TestPreparedClustersStart has a token refused by every version.)
 func TestClientsThatHadLoggedIn(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})

@@ -38,7 +38,7 @@ type Member struct {
 // Commands are run by /bin/sh -c, each in a session of its own, without a terminal, and without requorum's standard
 // streams.
 //
-//   - Start brings etcd up and returns; etcd must go on in the background. It may be called while etcd runs, and may
+//   - Start brings etcd up and returns; etcd must continue in the background. It may be called while etcd runs, and may
 //     wait until etcd is ready: requorum starts all members at once.
 //   - Stop returns once the process is gone. It may be called while etcd does not run.
 //   - Status exits with 0 if the process exists, and with anything else if not.
@@ -105,7 +105,7 @@ func checkDirs(s setting.Section, key, otherKey string, m, other Member) {
 	}
 }
 
-// isInside reports whether a path is dir or lies in it.
+// isInside reports whether a path is dir or is in it.
 func isInside(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
 func (m Member) check(s setting.Section, key string) {
@@ -122,10 +122,10 @@ func (m Member) check(s setting.Section, key string) {
 	switch {
 	case m.WALDir == "" || m.DataDir == "":
 	case isInside(m.WALDir, m.DataDir):
-		s.Add(key+".wal_dir", "it lies in data_dir",
+		s.Add(key+".wal_dir", "it is inside data_dir",
 			"a restore needs etcd's --wal-dir outside of its --data-dir; remove the key if etcd has none")
 	case isInside(m.DataDir, m.WALDir):
-		s.Add(key+".wal_dir", "data_dir lies in it", "name the directory that etcd has as --wal-dir")
+		s.Add(key+".wal_dir", "data_dir is inside it", "name the directory that etcd has as --wal-dir")
 	}
 }
 

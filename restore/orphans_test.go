@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestLeftBy says whether a run has ended on some member because the others were rolled back without the rest.
+// TestLeftBy tests whether a run has ended on some member because the others were rolled back without the rest.
 func TestLeftBy(t *testing.T) {
 	at := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	state := func(place Place, ended, abandoned bool) State {

@@ -137,17 +137,17 @@ func (x *execution) resumeLine(verb string, flags []string) string {
 	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
 		flags = slices.Concat(flags, []string{"--replace-healthy " + x.Cluster})
 	}
-	return x.commandLine(verb, flags...) + "  (goes on from here)"
+	return x.commandLine(verb, flags...) + "  (continues from here)"
 }
 
 // nextOfRevert returns the command for a rollback by renames that has stopped.
 func (x *execution) nextOfRevert(bool) []string {
-	return []string{x.commandLine("rollback", x.repeatFlags()...) + "  (goes on putting the old data dirs back)"}
+	return []string{x.commandLine("rollback", x.repeatFlags()...) + "  (continues to put the old data dirs back)"}
 }
 
 // nextOfRetirement returns the command for a retirement that has stopped.
 func (x *execution) nextOfRetirement(bool) []string {
-	return []string{x.commandLine("rollback") + "  (goes on putting the old data dir back)"}
+	return []string{x.commandLine("rollback") + "  (continues to put the old data dir back)"}
 }
 
 // describe describes the state for a person.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Attempts that failed are part of the RTO, what lies between them is not.
+// Attempts that failed are part of the RTO, what is between them is not.
 func TestAttemptsCount(t *testing.T) {
 	begun := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	plan := &Plan{Started: begun, Steps: []Step{{Kind: StepStage, Begun: begun, Done: begun.Add(2 * time.Second),

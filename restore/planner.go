@@ -61,7 +61,7 @@ func (r *restoration) refuseUnfinished(ctx context.Context) error {
 
 // unfinishedError is the error of a command that cannot begin because of an unfinished run.
 func (r *restoration) unfinishedError(last *HostRun) error {
-	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): go on with %q",
+	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
 		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
 		len(last.Plan.Steps), r.resumeCommand(last.Plan))
 	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) && !last.Plan.isRemovalBegun() {

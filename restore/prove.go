@@ -218,7 +218,7 @@ func checkExit(m Placed, s State, looks map[string]exitRecord) error {
 	}
 	return &HostError{Code: HostCommand, Member: m.Name,
 		What:   fmt.Sprintf("its etcd was started%s, and has ended again%s", onHost(m.Host), said),
-		Advice: "its own log there says why; mend that and run the same command again"}
+		Advice: "its log there has the reason; repair that and run the same command again"}
 }
 
 // checkIdentities returns why to wait for the members, and an error if waiting does not help.
@@ -366,7 +366,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		}
 	}
 	if unfinished != "" {
-		return "", fmt.Errorf("%w: the restore goes on waiting when it is called again:%s", ErrAgents, unfinished)
+		return "", fmt.Errorf("%w: the restore continues to wait when it is called again:%s", ErrAgents, unfinished)
 	}
 	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
 }

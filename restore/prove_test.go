@@ -29,7 +29,7 @@ func (h *shown) Inspect(context.Context, InspectRequest) (State, error) {
 }
 
 // A member whose etcd ends again and again, or has ended for good, is not waited for until the deadline; one that
-// stumbled at first is, also where nobody could look.
+// stumbled at first is, also where it could not be inspected.
 func TestEnded(t *testing.T) {
 	runs := func(exits int) *State {
 		return &State{Active: true, Exits: exits, StatusOutput: "etcd.service is looping"}
@@ -38,7 +38,7 @@ func TestEnded(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		states []*State
-		after  int // looks, 0: it goes on waiting
+		after  int // inspections; 0: it keeps waiting
 	}{
 		{"it runs, and does not answer", []*State{runs(0), runs(0), runs(0), runs(0)}, 0},
 		{"it stumbled once", []*State{runs(1), runs(1), runs(1), runs(1)}, 0},
@@ -79,7 +79,7 @@ func TestEnded(t *testing.T) {
 	}
 }
 
-// A proof goes on after an election or a lost answer, until the deadline; what it finds wrong ends it at once.
+// A proof continues after an election or a lost answer, until the deadline; what it finds wrong ends it at once.
 func TestProofGoesOn(t *testing.T) {
 	noLeader := fmt.Errorf("write and read a key: %w", cluster.ErrNoLeader)
 	away := &cluster.Error{Op: "hash", Err: cluster.ErrUnreachable}

@@ -80,7 +80,7 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 		return x.execute(ctx)
 	}
 	if r.Resume {
-		return Report{}, fmt.Errorf("--resume: member %s of cluster %s has no unfinished run to go on with",
+		return Report{}, fmt.Errorf("--resume: member %s of cluster %s has no unfinished run to continue",
 			name, r.Cluster)
 	}
 	plan, err := one.planReplace(ctx, name)
@@ -407,7 +407,7 @@ func (p Plan) describeReplacement(line lineWriter) {
 
 // nextOfReplacement returns the commands for a replacement that has stopped.
 func (x *execution) nextOfReplacement(bool) []string {
-	next := []string{x.commandLine("replace-member", x.plan.Replace.Member) + "  (goes on from here)"}
+	next := []string{x.commandLine("replace-member", x.plan.Replace.Member) + "  (continues from here)"}
 	if !x.plan.isRemovalBegun() {
 		next = append(next, x.commandLine("rollback")+"  (starts what was there before; the cluster has not "+
 			"removed it yet)")
@@ -430,7 +430,7 @@ func (r *restoration) refuseReplaced(plan Plan, ended bool) error {
 			plan.Run, plan.Replace.Member, r.commandLine("runs"))
 	case plan.isRemovalBegun():
 		return fmt.Errorf("run %s has begun to remove the old member %s from the cluster, which never lets it "+
-			"back in: go on with %q",
+			"back in: continue with %q",
 			plan.Run, plan.Replace.Member, r.commandLine("replace-member", plan.Replace.Member))
 	}
 	return nil

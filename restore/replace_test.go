@@ -28,7 +28,7 @@ func connectWithin(timeout time.Duration) func([]string) (*cluster.Client, error
 }
 
 // A lost disk: the cluster serves on while its member is replaced, whose service still has the flags that once founded
-// the cluster. It is cut off after every step, and the same command goes on; no write that the others acknowledged
+// the cluster. It is cut off after every step, and the same command continues; no write that the others acknowledged
 // meanwhile is lost.
 func TestReplaceMember(t *testing.T) {
 	t.Parallel()
@@ -36,7 +36,7 @@ func TestReplaceMember(t *testing.T) {
 	client := b.fill(100)
 	b.backup()
 	impatient := b.Options.Connect
-	b.Options.Connect = connectWithin(time.Minute) // a member that is slow to answer is none that is lost
+	b.Options.Connect = connectWithin(time.Minute) // a member that is slow to answer is not lost
 	lost := b.Leader(t)
 	place := b.setup.Members[slices.Index(b.Members(), lost)]
 

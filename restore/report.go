@@ -72,7 +72,7 @@ type ReportSource struct {
 	Note     string    `json:"note,omitempty"`
 }
 
-// isTimed reports whether the time of the source is known. Nobody knows what a cluster had that is replaced by an empty
+// isTimed reports whether the time of the source is known. No one knows what a cluster had that is replaced by an empty
 // one, nor when a revision was written that is older than the first backup.
 func (s ReportSource) isTimed() bool { return s.Kind != FromEmpty && !s.Time.IsZero() }
 

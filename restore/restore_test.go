@@ -13,7 +13,7 @@ import (
 )
 
 // The whole way on every version of etcd: after total loss every unleased row is back exactly as it was, leased ones
-// are gone, and a watch that had been open is told that its history is compacted instead of waiting in silence.
+// are gone, and a watch that had been open learns that its history is compacted instead of waiting in silence.
 func TestRestoreAfterTotalLoss(t *testing.T) {
 	t.Parallel()
 	for _, version := range etcdtest.Versions() {

@@ -56,7 +56,7 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 		r.Progress.Say("%s", outdated.note())
 	}
 	if r.Resume {
-		return Report{}, fmt.Errorf("--resume: cluster %s has no unfinished run to go on with", r.Cluster)
+		return Report{}, fmt.Errorf("--resume: cluster %s has no unfinished run to continue", r.Cluster)
 	}
 	if outdated != nil && outdated.opened && outdated.serves { // whether the new plan is carried out or not
 		if err := r.endRun(ctx, outdated.plan); err != nil {
@@ -137,7 +137,7 @@ func (r *restoration) refuseLeftBehind(ctx context.Context, last *HostRun) error
 	}
 	if name != "" {
 		left := strings.Join(last.Members, ", ")
-		return fmt.Errorf("run %s was rolled back on %s while %s could not be reached: nothing goes on with "+
+		return fmt.Errorf("run %s was rolled back on %s while %s could not be reached: nothing can continue "+
 			"it. Take %s out of the cluster that is no more with %q, and add it to the present one with %q",
 			last.Plan.Run, name, left, left, r.commandLine("rollback"),
 			r.commandLine("replace-member", last.Members[0]))

@@ -46,7 +46,7 @@ func TestSavedSteps(t *testing.T) {
 	}
 }
 
-// Whoever shows the stages of a restore can say what each does.
+// Every stage of a restore has a description.
 func TestDescribeStage(t *testing.T) {
 	for _, d := range restoreRun.steps {
 		if does, _ := DescribeStage(string(d.kind)); does == "" || strings.Contains(does, "{") {

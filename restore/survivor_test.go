@@ -21,7 +21,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// An account holds what etcd acknowledged.
+// An account contains what etcd acknowledged.
 type account struct {
 	mu    sync.Mutex
 	acked map[string]string
@@ -29,7 +29,7 @@ type account struct {
 	end   context.CancelFunc
 }
 
-// write puts keys from many writers at once until they are told otherwise.
+// write puts keys from many writers at once until they are stopped.
 func (b *bed) write(writers int) *account {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(b.t.Context())
@@ -56,7 +56,7 @@ func (b *bed) write(writers int) *account {
 				a.mu.Lock()
 				a.acked[key] = value
 				a.mu.Unlock()
-				if n >= 100 { // enough for a full log; later writes only need to go on
+				if n >= 100 { // enough for a full log; later writes only need to continue
 					select {
 					case <-ctx.Done():
 					case <-time.After(50 * time.Millisecond):
@@ -139,7 +139,7 @@ func logOf(t *testing.T, m *etcdtest.Member) dbfile.Log {
 	return log
 }
 
-// The power goes on all members in mid-write, and two of three disks with it: from the one that holds most, every
+// All members lose power during writes, and two of three disks are lost: from the one that contains most, every
 // acknowledged write is back, whatever version of etcd wrote it; the backup, which is older, is passed over and named.
 // A rollback afterwards has them all again, from the data dirs that were kept.
 func TestSurvivorOfPowerLoss(t *testing.T) {
@@ -194,8 +194,8 @@ func TestSurvivorOfPowerLoss(t *testing.T) {
 	}
 }
 
-// A follower goes, and later the leader, under load: the one that is left runs on without a quorum, and holds every
-// acknowledged write, some of them in its log alone. It is read while it runs.
+// A follower is lost, and later the leader, under load: the one that is left runs on without a quorum, and contains
+// every acknowledged write, some of them in its log alone. It is read while it runs.
 func TestRunningSurvivor(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{})
@@ -230,7 +230,7 @@ func TestRunningSurvivor(t *testing.T) {
 // may choose otherwise.
 func TestSurvivorsCompared(t *testing.T) {
 	t.Parallel()
-	// The database files are not written out while the members run: nothing but the logs tells how far they are.
+	// The database files are not written out while the members run: nothing but the logs shows how far they are.
 	b := newBed(t, etcdtest.Options{ExtraFlags: []string{"--backend-batch-interval=1h"}})
 	client := b.fill(50)
 	// One disk is old: its member was away while the others went on.
@@ -292,7 +292,7 @@ func TestSurvivorsCompared(t *testing.T) {
 		t.Errorf("planned with an old disk and a newer backup:\n%s", p.Text())
 	}
 
-	// A cluster of its own that somebody began on the other hosts is another history.
+	// A cluster of its own that someone began on the other hosts is another history.
 	for _, m := range rest {
 		m.Args = append(slices.DeleteFunc(slices.Clone(m.Args), func(a string) bool {
 			return strings.HasPrefix(a, "--initial-cluster=")

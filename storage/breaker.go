@@ -51,7 +51,7 @@ const busyBesideOthers = 30 * time.Second
 
 type otherStoresKey struct{}
 
-// withOtherStores tells the retries below that other stores can serve.
+// withOtherStores signals to the retries below that other stores can serve.
 func withOtherStores(ctx context.Context) context.Context {
 	return context.WithValue(ctx, otherStoresKey{}, true)
 }

@@ -16,7 +16,7 @@ func TestSpareSuite(t *testing.T) {
 	storagetest.Run(t, func(*testing.T) storage.Store { return storage.Spare(memory.New(nil), time.Minute, nil) })
 }
 
-// A store that is away is waited for once, and not at every step; and it is asked again when it has had its rest.
+// A store that is unreachable is waited for once, and not at every step; and it is asked again after a pause.
 func TestSpare(t *testing.T) {
 	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
 	inner, fault, asked := memory.New(nil), error(nil), 0
@@ -81,7 +81,7 @@ func TestSpare(t *testing.T) {
 	}
 }
 
-// What the caller gave up does not tell that a store is away.
+// A cancelled request does not show that a store is unreachable.
 func TestSpareAndCallersThatGiveUp(t *testing.T) {
 	asked := 0
 	s := storage.Spare(storagetest.Break(memory.New(nil), storagetest.Faults{Get: func(string, int64) error {

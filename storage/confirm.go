@@ -18,7 +18,7 @@ type Want struct {
 // Confirmer is an optional interface of stores that can prove the content of an object without sending it, or in a
 // better way than [ReadBack].
 type Confirmer interface {
-	// Confirm proves that the object under key is what want says, asking the store itself and not the memory of
+	// Confirm proves that the object under key matches want, asking the store itself and not the memory of
 	// an upload wherever the rights allow it. It returns how it was proven, in words for a manifest:
 	// "server checksum CRC64NVME", "read back sha256". An object that differs is [ErrMismatch], a missing one
 	// fs.ErrNotExist; any other error means that nothing is known. Calls may run at once.

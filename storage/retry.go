@@ -208,7 +208,7 @@ func (r *resumed) Read(p []byte) (int, error) {
 			r.err = io.EOF
 		default:
 			if r.err = r.backoff.wait(r.ctx, err); r.err == nil {
-				_ = r.body.Close() // it broke: what closing says about it is no news
+				_ = r.body.Close() // it has failed already
 				r.err = r.open()
 			}
 		}

@@ -2,7 +2,7 @@
 // every store speaks, and decorators over stores. It knows nothing of backups.
 //
 // The adapters are storage/s3, storage/file and storage/memory; each passes the suite storage/storagetest.
-// This package imports none of them: whoever wires a program chooses the adapter.
+// This package imports none of them: the program chooses the adapter.
 //
 // What an adapter can do beyond [Store] is an optional second interface: [Confirmer] to prove what is
 // stored, [Sweeper] to find uploads that never finished. The functions and decorators of this package

@@ -13,7 +13,7 @@ type Unfinished struct {
 	// the key it was meant for; with a slash at its end, a directory in which nothing was stored yet
 	Key     string
 	Size    int64         // bytes stored so far; 0 if the store does not tell
-	ID      string        // tells several uploads of one key apart
+	ID      string        // distinguishes several uploads of one key
 	Started time.Time     // by the store's clock; for a directory, when the last byte was written
 	Age     time.Duration // since Started, by the store's clock
 }

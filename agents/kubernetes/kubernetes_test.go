@@ -35,7 +35,7 @@ func row(name, holder string, seconds int32, at time.Time) (key, value string) {
 	return "/registry/leases/" + name, agentstest.KubernetesLease(namespace, object, holder, seconds, at)
 }
 
-// controlPlane is a backup of two API servers, leaders, nodes, events, and leases that nobody renews any more.
+// controlPlane is a backup of two API servers, leaders, nodes, events, and leases that no one renews any more.
 func controlPlane() *agentstest.Backup {
 	kv := agentstest.NewBackup().Grant(1, 15).Grant(2, 15).Grant(3, 3660)
 	put := func(name, holder string, seconds int32, at time.Time) {

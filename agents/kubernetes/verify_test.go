@@ -175,7 +175,7 @@ func TestVerify(t *testing.T) {
 			name: "a write that renews nothing",
 			play: func(l live) {
 				l.everyone("scheduler")
-				l.every(time.Second, func() { // as somebody who sets a label does
+				l.every(time.Second, func() { // as someone who sets a label does
 					key, value := row("kube-system/kube-scheduler", "cp1_0c8b", 15, renewed)
 					l.Put(key, value, 0)
 				})

@@ -27,7 +27,7 @@ func (c *Config) Owns(keep string) (where string, kept bool) {
 // Check reports values that do not fit each other.
 func (c *Config) Check(s setting.Section) {
 	if c.Count > 0 && len(c.Expect) > 0 {
-		s.Add("count", "count and expect are both written", "keep expect, which says more")
+		s.Add("count", "count and expect are both written", "keep expect, which is more precise")
 	}
 	s.Distinct(c.Expect, setting.Item("expect"), "the key")
 	for i, e := range c.Expect {

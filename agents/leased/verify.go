@@ -61,7 +61,7 @@ type proof struct {
 	pollErr  error               // error of the last poll
 }
 
-// keyState tells how much of the proof for one key is complete.
+// keyState is how much of the proof for one key is complete.
 type keyState struct {
 	anew    bool   // registered after the restore
 	renewed bool   // and the lease was renewed

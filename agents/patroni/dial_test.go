@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestDial asks agents that this machine does not reach by a dialer of the caller's, which is told host and port of
+// TestDial asks agents that this machine does not reach by a dialer of the caller's, which receives host and port of
 // each URL.
 func TestDial(t *testing.T) {
 	l := newLab(t, 2, "4.1.4")

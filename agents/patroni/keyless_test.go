@@ -8,7 +8,7 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 )
 
-// A configured scope without keys is told with both causes, and restored only if its agents show that this is safe:
+// A configured scope without keys is reported with both causes, and restored only if its agents show that this is safe:
 // nothing can open it paused.
 func TestScopeWithoutKeys(t *testing.T) {
 	kv := agentstest.NewBackup().Put("/service/other/config", dynamic, 0)

@@ -15,7 +15,7 @@ func TestFindLeader(t *testing.T) {
 	at := func(name string, timeline int64, led string) nodeState {
 		return nodeState{URL: "http://" + name, Name: name, Led: led, Position: position{Timeline: timeline, LSN: 1}}
 	}
-	nameless := nodeState{URL: "http://10.0.0.1:8008", Position: position{Timeline: 3, LSN: 1}}
+	unnamed := nodeState{URL: "http://10.0.0.1:8008", Position: position{Timeline: 3, LSN: 1}}
 	tests := []struct {
 		name     string
 		base     baseline
@@ -55,7 +55,7 @@ func TestFindLeader(t *testing.T) {
 			Led: "its PostgreSQL went down as the primary"}}}, unknown, false, "no agent that answered"},
 		{"nobody was promoted since, and nothing shows who led", baseline{Then: promotion{Timeline: 3, Leader: "a"},
 			Agents: []nodeState{at("a", 3, ""), at("b", 3, "")}}, unknown, false, "nothing shows"},
-		{"the agents cannot be named", baseline{Then: promotion{Timeline: 3, Leader: "a"}, Agents: []nodeState{nameless}},
+		{"the agents cannot be named", baseline{Then: promotion{Timeline: 3, Leader: "a"}, Agents: []nodeState{unnamed}},
 			unknown, true, "nothing shows"},
 		{"the backup does not know the timeline", baseline{Agents: []nodeState{at("a", 3, "")}}, unknown, true,
 			"promoted to timeline 3 after the backup, and"},
@@ -119,7 +119,7 @@ func joined(t *testing.T, version string) (*lab, *agentstest.Backup) {
 	return l, backup
 }
 
-// All agents that the backup names answer, and somebody else was promoted since. Nobody may be promoted before that
+// All agents that the backup names answer, and someone else was promoted since. No one may be promoted before that
 // node is back.
 func TestPromotedSinceTheBackup(t *testing.T) {
 	for _, version := range []string{"3.0.2", "4.1.4"} {

@@ -18,7 +18,7 @@ const (
 )
 
 // openPaused is a scope as --open-paused restored it after a cold start: everyone is registered, PostgreSQL is down,
-// nobody leads.
+// no one leads.
 func openPaused(t *testing.T, version string) (*lab, agents.Restored) {
 	l := newLab(t, 2, version)
 	l.etcd.Delete(dir + "leader")
@@ -28,7 +28,7 @@ func openPaused(t *testing.T, version string) (*lab, agents.Restored) {
 		n.role, n.lock, n.state, n.streams, n.writes = "replica", false, "stopped", nil, false
 		n.extra = `,"pause":true,"cluster_unlocked":true`
 	}
-	l.nodes[0].role = l.nodes[0].leaderRole() // as its data directory says
+	l.nodes[0].role = l.nodes[0].leaderRole() // according to its data directory
 	done := l.restored()
 	done.Written = map[string]bool{dir + "config": true}
 	done.Change = l.etcd.Change

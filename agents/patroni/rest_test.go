@@ -269,7 +269,7 @@ func TestGateDuringADemotion(t *testing.T) {
 }
 
 // Before etcd opens, a primary that is about to notice its loss is waited for: elected while it restarts, another node
-// would lack its last rows. Nobody waits if it never gives up, or has seen etcd just now.
+// would lack its last rows. No one waits if it never gives up, or has seen etcd just now.
 func TestGateBeforeADemotion(t *testing.T) {
 	for _, test := range []struct {
 		name  string

@@ -72,7 +72,7 @@ func (s *scope) add(k *mvccpb.KeyValue) {
 		return
 	}
 	if !slices.Contains(plainKeys(), rel) {
-		if !strings.Contains(rel, "/") { // what lies deeper may be another scope, such as a group of Citus
+		if !strings.Contains(rel, "/") { // what is deeper may be another scope, such as a group of Citus
 			s.others[rel] = k
 		}
 		return

@@ -57,7 +57,7 @@ func (t *scopeEdits) decideSync(value []byte) {
 
 // outcome is the consequence of an answer.
 type outcome struct {
-	harm   decision // whether rows are lost, or nobody can be promoted
+	harm   decision // whether rows are lost, or no one can be promoted
 	detail string
 }
 

@@ -28,7 +28,7 @@ func (a *app) ask(ctx context.Context, question string) (string, error) {
 // a typing mistake, but not after an empty line or a no.
 func (t *target) askName(ctx context.Context) (bool, error) {
 	for range 3 {
-		answer, err := t.ask(ctx, "Type "+t.cluster.Name+" to go on: ")
+		answer, err := t.ask(ctx, "Type "+t.cluster.Name+" to continue: ")
 		switch {
 		case err != nil:
 			return false, err

@@ -21,7 +21,7 @@ func newCopyCommand(a *app) *cobra.Command {
 		Use:   "copy CLUSTER --to STORE",
 		Short: "Bring every backup to another store",
 		Long: `Copies the backups that STORE does not hold, the stored bytes as they are: checked against the manifest on
-the way, never decrypted, the manifest last. Interrupted, the same command goes on.`,
+the way, never decrypted, the manifest last. Interrupted, the same command continues.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.copy(cmd.Context(), args[0], to, dryRun) },
 	}

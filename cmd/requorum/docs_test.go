@@ -21,7 +21,7 @@ const (
 	generated = "<!-- From here on written by `go test ./cmd/requorum -update`. -->\n"
 )
 
-// TestReferenceIsWhole holds docs/reference/commands.md to the commands and flags that there are.
+// TestReferenceIsWhole compares docs/reference/commands.md with the existing commands and flags.
 func TestReferenceIsWhole(t *testing.T) {
 	b, err := os.ReadFile(reference)
 	if err != nil {

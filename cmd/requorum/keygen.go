@@ -84,7 +84,7 @@ func (a *app) signingKey(to string) error {
 		return a.printJSON(map[string]string{"public_key": signer.Public().String(), "file": to,
 			"public_file": to + ".pub"})
 	}
-	a.printNote("the signing key is in %s, its public half in %s.pub; give the latter to whoever checks "+
+	a.printNote("the signing key is in %s, its public half in %s.pub; give the latter to those who check "+
 		"reports", to, to)
 	fmt.Fprintln(a.out, signer.Public())
 	return nil

@@ -99,7 +99,7 @@ func (a *app) targets(from *sourceFlags, args []string) ([]*target, error) {
 	return all, nil
 }
 
-// all are the clusters whose backups lie in the stores of t, each by its path; t itself if there are none.
+// all returns the clusters with backups in the stores of t, each by its path, or else t itself.
 func (t *target) all(ctx context.Context) []*target {
 	var all []*target
 	for _, path := range t.storedPaths(ctx) {

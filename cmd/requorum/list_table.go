@@ -9,7 +9,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// listTable returns the backups as a table for a terminal of 80 columns. A column that says nothing is left out.
+// listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
 func listTable(rows []listed, severalClusters bool, now time.Time) (header []string, table [][]string) {
 	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
 	columns := []struct {

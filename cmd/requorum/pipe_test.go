@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// closed is a pipe that nobody reads any more.
+// closed is a pipe that no one reads any more.
 func closed(t *testing.T) *os.File {
 	t.Helper()
 	r, w, err := os.Pipe()
@@ -37,7 +37,7 @@ func TestClosedPipe(t *testing.T) {
 
 	var out strings.Builder
 	cmd := exec.Command(exe)
-	cmd.Args = []string{"requorum", "keygen", "-f", "a.key"} // which says where the key is on stderr, and then prints
+	cmd.Args = []string{"requorum", "keygen", "-f", "a.key"} // which reports where the key is on stderr, and then prints
 	cmd.Stdout, cmd.Stderr = &out, closed(t)
 	if err := cmd.Run(); err != nil || !strings.HasPrefix(out.String(), "age1") {
 		t.Errorf("with stderr closed: %v, printed %q", err, out.String())

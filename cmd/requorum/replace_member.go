@@ -15,7 +15,7 @@ func newReplaceMemberCommand(a *app) *cobra.Command {
 begins with nothing but its identity, catches up, and then gets its vote. The old data dir is kept as
 DIR.before-RUN. What the member's service says about the initial cluster does not matter.
 
-It is refused (exit code 14) for a member that serves. Interrupted at any point, the same command goes on.`,
+It is refused (exit code 14) for a member that serves. Interrupted at any point, the same command continues.`,
 		Args: a.exactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.replaceMember(cmd.Context(), args[0], args[1], f)
@@ -25,8 +25,8 @@ It is refused (exit code 14) for a member that serves. Interrupted at any point,
 	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
 	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
-	flags.BoolVar(&f.resume, "resume", false, "go on with an unfinished run, and begin none")
-	flags.StringVar(&f.takeOver, "take-over", "", "go on in place of `RUN`, whose process is dead")
+	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
+	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
 	flags.StringVar(&f.replaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false,
 		"replace the member although its disk has data of another cluster")

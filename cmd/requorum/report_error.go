@@ -110,7 +110,7 @@ func adviceFor(err error) string {
 	case errors.Is(err, context.Canceled), errors.Is(err, errReported), errors.Is(err, restore.ErrNothingToRollBack):
 		return ""
 	case errors.Is(err, restore.ErrDeclined):
-		return "nothing was changed; to go on, the name of the cluster must be typed as it stands in the configuration"
+		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
 	case errors.Is(err, seal.ErrCannotDecrypt):
 		return "give the key that fits as identity_file in the configuration; show, verify and export also take " +
 			"--identity-file FILE"

@@ -20,7 +20,7 @@ swaps them in barriers over all members, starts them, and proves that etcd and e
 dirs are kept as DIR.before-RUN.
 
 Whatever is in doubt is refused (exit code 14) with the flag that would allow it and what that risks; --yes answers
-none of these. Interrupted at any point, the same command goes on, and "requorum rollback" undoes it.`,
+none of these. Interrupted at any point, the same command continues, and "requorum rollback" undoes it.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
@@ -44,7 +44,7 @@ none of these. Interrupted at any point, the same command goes on, and "requorum
 			"(default the freshest of backups and, without a quorum, members' own data)")
 	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
 	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
-	flags.BoolVar(&f.resume, "resume", false, "go on with an unfinished run, and begin none")
+	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.replaceHealthy, "replace-healthy", "",
 		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")
 	flags.StringVar(&f.as, "as", "",

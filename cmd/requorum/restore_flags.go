@@ -44,7 +44,7 @@ type restoreFlags struct {
 func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
-	flags.StringVar(&f.takeOver, "take-over", "", "go on in place of `RUN`, whose process is dead")
+	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
 	flags.StringVar(&f.members, "members", "",
 		"`FILE` with the members: of NAME, as in a configuration, if NAME is not configured")
 	flags.StringArrayVar(&f.without, "without", nil, "leave the member `NAME` out; may be repeated")

@@ -8,7 +8,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// Every run says what it worked on, restores from something else than a backup too.
+// Every run reports what it worked on, restores from something else than a backup too.
 func TestRunsSayWhat(t *testing.T) {
 	of := func(kind, id string, members ...string) json.RawMessage {
 		r := restore.Report{Source: restore.ReportSource{Kind: kind, ID: id}}

@@ -26,7 +26,7 @@ func TestLooksAgainSoonAfterAnAlert(t *testing.T) {
 	}
 }
 
-// While a restore rebuilds the members, nobody may start them by hand: check and serve both name the run.
+// While a restore rebuilds the members, no one may start them by hand: check and serve both name the run.
 func TestLostQuorumDuringRestore(t *testing.T) {
 	a := &app{streams: streams{out: io.Discard, err: io.Discard}, tunnels: &tunnels{}}
 	from := sourceFlags{endpoints: []string{fmt.Sprintf("http://127.0.0.1:%d", etcdtest.FreePort(t))},

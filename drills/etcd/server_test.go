@@ -31,7 +31,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// The report of a drill must say why another etcd program did not start.
+// The report of a drill must report why another etcd program did not start.
 func TestProgramRejectsFlags(t *testing.T) {
 	t.Setenv("ETCD_NAME", "of-the-service")
 	dir := t.TempDir()

@@ -45,7 +45,7 @@ func (to backupStore) backup(b *testing.B, endpoint string) *task {
 		"--store", to.dir, "--recipient", to.identity.Recipient().String(), "--spool-dir", to.spool)
 }
 
-// taken is what a backup says of itself.
+// taken is the output of requorum backup.
 type taken struct {
 	ID      string
 	Keys    int64

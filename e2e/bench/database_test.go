@@ -28,7 +28,7 @@ func (d database) String() string {
 	return fmt.Sprintf("%dMB-of-%dB", d.bytes/1e6, d.value)
 }
 
-// contents say what a filled database came to.
+// contents describe a filled database.
 type contents struct {
 	Keys  int64
 	Bytes int64 // of the database file

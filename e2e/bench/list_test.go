@@ -87,7 +87,7 @@ type bucket struct {
 	name   string
 }
 
-// fake puts the objects of n backups into the bucket, empty: nobody reads them. They are written behind the server's
+// fake puts the objects of n backups into the bucket, empty: no one reads them. They are written behind the server's
 // back, which takes seconds instead of minutes.
 func (to bucket) fake(b *testing.B, n int) (objects int) {
 	b.Helper()
@@ -109,7 +109,7 @@ func (to bucket) fake(b *testing.B, n int) (objects int) {
 	return objects
 }
 
-// A requestCounter stands in front of an S3 server.
+// A requestCounter is a proxy for an S3 server.
 type requestCounter struct {
 	endpoint string
 

@@ -130,7 +130,7 @@ func field(status []byte, name string) (n int64) {
 	return n
 }
 
-// commandLine tells a program from its children; "" for one that has ended.
+// commandLine distinguishes a program from its children; "" for one that has ended.
 func commandLine(pid int) string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
@@ -139,7 +139,7 @@ func commandLine(pid int) string {
 	return string(text)
 }
 
-// load is the machine's load average over a minute: above 1 or so somebody else is measured too.
+// load is the machine's load average over a minute: above 1 or so someone else is measured too.
 func load() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

@@ -130,7 +130,7 @@ func restore(b *testing.B, servers *etcdtest.Cluster, config, id string) (second
 	return seconds, e
 }
 
-// restored is what a restore says of itself.
+// restored is the output of requorum restore.
 type restored struct {
 	OK     bool
 	Stages []struct {
@@ -156,7 +156,7 @@ type stageTimes struct {
 	seconds []series
 }
 
-// restore does what the manual of etcd says. The processor time of the result is that of the tools, without the
+// restore follows the manual of etcd. The processor time of the result is that of the tools, without the
 // members.
 func (t *stageTimes) restore(b *testing.B, servers *etcdtest.Cluster, from backupStore, id, snapshot string) execution {
 	b.Helper()

@@ -12,12 +12,12 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// settings come from the environment, so that one can look at a small run before a long one.
+// settings come from the environment, so that one can try a small run before a long one.
 //
 //	REQUORUM_BENCH_QUICK=1    a twentieth of every size, two pairs
 //	REQUORUM_BENCH_SCALE=0.2  other sizes
 //	REQUORUM_BENCH_PAIRS=7    other numbers of pairs
-//	REQUORUM_BENCH_DIR=/mnt   where servers, spools and restored members lie: another disk
+//	REQUORUM_BENCH_DIR=/mnt   where servers, spools and restored members are: another disk
 type settings struct {
 	scale float64
 	pairs int
@@ -72,7 +72,7 @@ func requorum(b *testing.B) string {
 }
 
 // workDir returns an empty directory on the disk of REQUORUM_BENCH_DIR, or of the cache: the directory for temporary
-// files may lie in memory, where neither a spool nor a comparison of disks belongs.
+// files may be in memory, where neither a spool nor a comparison of disks belongs.
 func workDir(b *testing.B) string {
 	b.Helper()
 	disk := os.Getenv("REQUORUM_BENCH_DIR")

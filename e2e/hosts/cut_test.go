@@ -62,7 +62,7 @@ func (s *site) heavy(t testing.TB, d *desk) []etcdtest.Row {
 	return rows
 }
 
-var goesOn = regexp.MustCompile(`goes on after (\d+) of (\d+) MB`)
+var continuesAfter = regexp.MustCompile(`continues after (\d+) of (\d+) MB`)
 
 // TestLinkCut disconnects a host during the transfer. The error names the host, and the same command continues the
 // transfer at the same position.
@@ -78,7 +78,7 @@ func TestLinkCut(t *testing.T) {
 	until(t, "a part of the database on h3", func() bool { return h3.arrived(t) > 8<<20 })
 	h3.unplug(t)
 	begun := time.Now()
-	c.Wait(t).Exits(t, command.ExitError, "ssh://root@"+h3.addr, "stopped at \"stage\"", "goes on from here")
+	c.Wait(t).Exits(t, command.ExitError, "ssh://root@"+h3.addr, "stopped at \"stage\"", "continues from here")
 	t.Logf("the dead link was an error after %.0f s", time.Since(begun).Seconds())
 	part := h3.arrived(t)
 	if part == 0 {
@@ -86,9 +86,9 @@ func TestLinkCut(t *testing.T) {
 	}
 	h3.mend(t)
 	h3.slow(t, 1000)
-	r := d.run(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "stage h3 goes on after")
-	if m := goesOn.FindStringSubmatch(r.Stderr); m == nil || m[1] == "0" {
-		t.Errorf("the transfer of h3, of which %d bytes were there, did not go on:\n%s", part, r)
+	r := d.run(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "stage h3 continues after")
+	if m := continuesAfter.FindStringSubmatch(r.Stderr); m == nil || m[1] == "0" {
+		t.Errorf("the transfer of h3, of which %d bytes were there, did not continue:\n%s", part, r)
 	}
 	etcdtest.MustEqual(t, want, s.rows(t, s.hosts...))
 
@@ -102,7 +102,7 @@ func TestLinkCut(t *testing.T) {
 	h3.exec(t, "sh", "-c", "for p in /proc/[0-9]*; do grep -q 'ssh[d]: root' $p/cmdline && kill -9 ${p#/proc/}; "+
 		"done; true")
 	h3.slow(t, 1000)
-	c.Wait(t).Exits(t, command.ExitOK, "stage h3 goes on after")
+	c.Wait(t).Exits(t, command.ExitOK, "stage h3 continues after")
 	etcdtest.MustEqual(t, want, s.rows(t, s.hosts...))
 }
 

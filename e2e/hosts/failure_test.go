@@ -34,7 +34,7 @@ func TestSingleFailures(t *testing.T) {
 		name  string
 		step  string // when this is recorded everywhere it breaks; "": before the start
 		harm  func(t *testing.T)
-		says  []string // of the cause, and of where the others stand
+		says  []string // of the cause, and of the state of the others
 		typed string   // the command that is typed then
 	}{
 		{"disk full while staging", "lock", func(t *testing.T) {

@@ -24,7 +24,7 @@ func (h *host) disk(path ...string) string {
 	return filepath.Join(append([]string{h.dir}, path...)...)
 }
 
-// furnish writes what lies in the host's /etc: users root, op (who may become root by sudo) and guest (who may not),
+// furnish writes what is in the host's /etc: users root, op (who may become root by sudo) and guest (who may not),
 // and the SSH server's configuration.
 func (h *host) furnish(t testing.TB) {
 	t.Helper()
@@ -40,7 +40,7 @@ func (h *host) furnish(t testing.TB) {
 		hosts += fmt.Sprintf("%s%d h%d\n", network, n+11, n+1)
 	}
 	shadow := ""
-	for line := range strings.Lines(h.users) { // whom nobody knows there has no right to sudo
+	for line := range strings.Lines(h.users) { // an unknown user has no right to sudo
 		name, _, _ := strings.Cut(line, ":")
 		shadow += name + ":*:19000:0:99999:7:::\n"
 	}

@@ -151,8 +151,8 @@ Match final all
 	gate.off(t)
 	gate.on(t)
 	h3.slow(t, 1000)
-	r = c.Wait(t).Exits(t, command.ExitOK, "stage h3 goes on after")
-	if m := goesOn.FindStringSubmatch(r.Stderr); m == nil || m[1] == "0" {
+	r = c.Wait(t).Exits(t, command.ExitOK, "stage h3 continues after")
+	if m := continuesAfter.FindStringSubmatch(r.Stderr); m == nil || m[1] == "0" {
 		t.Errorf("the transfer of h3 began anew:\n%s", r)
 	}
 	etcdtest.MustEqual(t, want, s.rows(t, members...))

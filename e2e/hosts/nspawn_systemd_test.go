@@ -208,7 +208,7 @@ func TestSystemd(t *testing.T) {
 		missing := s.debianDesk(t, "desk3", "{systemd: etcd-server}", debianData, hosts)
 		missing.run(t, "restore", "dcs", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitError,
 			"no unit etcd-server.service")
-		// Whoever restored by hand as root left a dir that etcd's own user cannot open.
+		// A restore by hand as root left a dir that etcd's own user cannot open.
 		hosts[1].exec(t, "chown", "root:root", debianData)
 		r := d.run(t, "restore", "dcs", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitError,
 			hosts[1].name+": owner", "nothing was changed")

@@ -33,7 +33,7 @@ type site struct {
 	desk  string // network namespace of the desks
 	net   string // network namespace of the bridge
 
-	view string // network namespace from which the test itself looks at etcd
+	view string // network namespace from which the test itself connects to etcd
 
 	key gossh.Signer // what the hosts let in
 }
@@ -51,7 +51,7 @@ type host struct {
 	name string // its host name, too
 	addr string
 	ns   string // network namespace
-	dir  string // holds its disk: srv, var-tmp and etc
+	dir  string // contains its disk: srv, var-tmp and etc
 	tmp  string // its /var/tmp, as this machine sees it
 	bin  string // the directory whose programs its SSH server finds first, as this machine sees it
 

@@ -151,7 +151,7 @@ func TestStrangeHosts(t *testing.T) {
 	c.Kill(t)
 	s.nothingBrought(t)
 
-	// And the restore, with a program that lies beside requorum.
+	// And the restore, with a program that is beside requorum.
 	beside := filepath.Join(filepath.Dir(requorum), "requorum-linux-386")
 	if err := os.Rename(program, beside); err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func relabelled(t testing.TB, from, to string, machine uint16) string {
 	return to
 }
 
-// watch looks at the command lines and environments of all processes on the hosts, until its answer is asked for.
+// watch reads the command lines and environments of all processes on the hosts, until its answer is asked for.
 func (s *site) watch(t testing.TB) func() map[string]string {
 	stop := make(chan struct{})
 	seen := map[string]string{} // environments by command lines
@@ -261,7 +261,7 @@ func (s *site) watch(t testing.TB) func() map[string]string {
 // agentLine is how requorum runs on a host.
 var agentLine = regexp.MustCompile(`^(sudo -n -- )?/\S+/requorum-\d+/requorum-[0-9a-f]{16} host-agent (serve|keep)$`)
 
-// secret fails the test if anything that is secret was seen on a host, or lies on its disk.
+// secret fails the test if anything that is secret was seen on a host, or is on its disk.
 func secret(t testing.TB, s *site, seen map[string]string, identity string) {
 	t.Helper()
 	agents, home := 0, false
@@ -417,7 +417,7 @@ func (s *site) keys(t *testing.T, h *host) {
 	d.file(t, ".ssh/config", "IdentitiesOnly yes\nIdentityFile ~/.ssh/other1\n")
 	check("another key, and no other", command.ExitUsage, "user op is not let in")
 
-	// A certificate that does not lie beside the key.
+	// A certificate that is not beside the key.
 	newKey(t, file("plain"))
 	newKey(t, file("users"))
 	must(t, "ssh-keygen", "-q", "-s", file("users"), "-I", "op", "-n", "op", file("plain.pub"))

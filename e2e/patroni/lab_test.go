@@ -107,7 +107,7 @@ func newLab(t *testing.T, o labOptions) *lab {
 	}
 	t.Cleanup(func() {
 		if !t.Failed() {
-			_ = os.RemoveAll(dir) // what is left lies in the system's temporary directory
+			_ = os.RemoveAll(dir) // what is left is in the system's temporary directory
 		}
 	})
 	if err := os.Chmod(dir, 0o755); err != nil {

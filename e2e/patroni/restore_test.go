@@ -169,7 +169,7 @@ func (l *lab) restoring(flags ...string) func(verdict string) restored {
 		if v := r.verdict(l.t); v.Verdict != verdict && verdict != "" || !v.OK {
 			l.t.Errorf("verdict %s, want %s", v.Verdict, verdict)
 		}
-		// Nobody asks the nodes of a scope that is not configured, so it is unknown when all primaries accept writes.
+		// No one asks the nodes of a scope that is not configured, so it is unknown when all primaries accept writes.
 		asked := !slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return v.Verdict == agents.Unknown })
 		if !r.Resumed && l.upstream == nil && asked && (r.Writable < r.Healthy || r.Writable > r.RTO) {
 			l.t.Errorf("writes after %.1f s, etcd after %.1f s, agents after %.1f s", r.Writable, r.Healthy, r.RTO)

@@ -105,7 +105,7 @@ func TestStaleSyncKept(t *testing.T) {
 
 // Quorum commit: any of the replicas may have the newest row. The nodes that the backup's sync key names are gone for
 // good, replaced by a node that joined since, which has all rows. With the old key it would need their votes, and
-// nobody would ever lead.
+// no one would ever lead.
 func TestQuorumVotersAreGone(t *testing.T) {
 	inLab(t)
 	t.Parallel()

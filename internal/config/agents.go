@@ -21,7 +21,7 @@ type Agent struct {
 // AgentSettings are the settings of one kind of agent, the Config of its package. They can implement
 // [setting.FileChecker] and [Unconfigured] too.
 type AgentSettings interface {
-	// Name tells agents of one kind apart; "" if the name is not known.
+	// Name distinguishes agents of one kind; "" if the name is not known.
 	Name() string
 	// Owns returns where the agent's registrations are, "" if that is not known, and reports whether keep_leased of a
 	// prefix would keep them.

@@ -264,7 +264,7 @@ func (k *checker) repositories() {
 				continue
 			}
 			told[[2]string{a.key, b.key}] = true
-			k.Add(a.key+".path", "its backups would lie among those of "+b.key,
+			k.Add(a.key+".path", "its backups would be among those of "+b.key,
 				"give each cluster a path of its own that is not inside the other's")
 		}
 	}

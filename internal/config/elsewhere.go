@@ -34,7 +34,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 	}
 	for _, other := range c.Clusters {
 		if isInside(other.Path, name) || isInside(name, other.Path) {
-			return nil, fmt.Errorf("--as %s: its backups would lie in that path of the stores, where those of cluster "+
+			return nil, fmt.Errorf("--as %s: its backups would be in that path of the stores, where those of cluster "+
 				"%s are (%s): choose another name", name, other.Name, other.Path)
 		}
 	}

@@ -75,7 +75,7 @@ func (c *Config) warnInline(f *os.File) {
 	s.written(c.source, reflect.TypeFor[Config](), "", func(string) bool { return true })
 	k := newChecker(c)
 	for _, key := range s.Missing {
-		k.Warn(key, "a secret stands in a file that everyone on this machine may read",
+		k.Warn(key, "a secret is in a file that everyone on this machine may read",
 			"chmod 600 "+c.File+", or move the secret into a file of its own")
 	}
 	c.Warnings.Sort()

@@ -73,7 +73,7 @@ func TestInlineSecretInAReadableFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	text := strings.Replace(small, "    stores", "    username: ${U}\n    password: \"123\"\n    stores", 1)
 	for mode, want := range map[os.FileMode]string{
-		0o644: file + ":4: clusters.dcs.password: a secret stands in a file that everyone on this machine may read; " +
+		0o644: file + ":4: clusters.dcs.password: a secret is in a file that everyone on this machine may read; " +
 			"chmod 600 " + file + ", or move the secret into a file of its own",
 		0o600: "",
 	} {
@@ -93,7 +93,7 @@ func TestInlineSecretInAReadableFile(t *testing.T) {
 	}
 }
 
-// A broken configuration is still there for config check to go on with.
+// A broken configuration is still there for config check to continue with.
 func TestProblemsLeaveTheRest(t *testing.T) {
 	c, err := Parse("x.yaml", []byte(small+"nonsense: 1\n"), env(nil))
 	if err == nil || c == nil || len(c.Clusters["dcs"].Endpoints) != 2 {

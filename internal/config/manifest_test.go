@@ -130,7 +130,7 @@ func TestFromManifestRefuses(t *testing.T) {
 			t.Errorf("%q gave %s", raw, out)
 		}
 	}
-	// Whatever a manifest holds, no line of it gets out of a comment or a text.
+	// Whatever a manifest contains, no line of it gets out of a comment or a text.
 	out, _, err := FromManifest(
 		[]byte(`{"config": {"clusters": {"a": {"path": "x\nspool_dir: /evil", "n": null, ` +
 			`"etcd_binary": "b\nstores: {}"}}}, ` +
@@ -146,7 +146,7 @@ func TestFromManifestRefuses(t *testing.T) {
 	}
 }
 
-// Manifests come from a store that others may write to: whatever one holds, the file written from it is one YAML
+// Manifests come from a store that others may write to: whatever one contains, the file written from it is one YAML
 // document, with nothing beside what was under config.
 func FuzzFromManifest(f *testing.F) {
 	f.Add([]byte(`{"config": {"clusters": {"a": {"path": "x\ny", "tls": {"ca": "b"}, "stores": ["s", 1, null, {}]}}, ` +

@@ -257,7 +257,7 @@ func (r *reader) checkFile(p string) error {
 		}
 		return setting.NewError("there is no file "+p, "relative paths start at "+start)
 	case err != nil:
-		return setting.NewError("cannot look at the file: "+err.Error(), "check the path and its permissions")
+		return setting.NewError("cannot inspect the file: "+err.Error(), "check the path and its permissions")
 	case info.IsDir():
 		return setting.NewError(p+" is a directory", "name the file in it")
 	}

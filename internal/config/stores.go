@@ -35,7 +35,7 @@ type StoreSettings interface {
 	// Check reports values that do not fit each other. It connects to nothing. Values that were reported already are
 	// empty.
 	Check(s setting.Section)
-	// Place tells places of one kind apart; "" if the place is not known.
+	// Place distinguishes places of one kind; "" if the place is not known.
 	Place() string
 	// Open returns the store, and reads the files of secrets for it. It connects to nothing.
 	Open(ctx context.Context) (storage.Store, error)

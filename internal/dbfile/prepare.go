@@ -61,8 +61,8 @@ type PrepareOptions struct {
 	// an edit changes a key that the Index does not know.
 	Index *Index
 
-	// Past means that Index is from a check with a past revision. The new file then has the state of this revision, with
-	// users, roles and leases as they are in the file.
+	// Past means that Index is from a check with a past revision. The new file then has the state of this revision,
+	// with users, roles and leases as they are in the file.
 	Past bool
 
 	// Staged starts writing the file to disk early. Set it if a member will use the file itself, not a copy.
@@ -150,7 +150,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 	return result, err
 }
 
-// unsyncedOptions returns the options for writing a database file that nobody uses yet.
+// unsyncedOptions returns the options for writing a database file that no one uses yet.
 func unsyncedOptions() *bolt.Options {
 	return &bolt.Options{
 		Timeout:        lockTimeout,

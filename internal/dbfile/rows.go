@@ -23,7 +23,7 @@ const (
 func parseRowKey(b []byte) (rowKey, error) {
 	if len(b) != rowKeySize && len(b) != tombstoneKeySize || b[8] != '_' ||
 		len(b) == tombstoneKeySize && b[rowKeySize] != 't' {
-		return rowKey{}, fmt.Errorf("row key %x is none of etcd's", b)
+		return rowKey{}, fmt.Errorf("row key %x is not in etcd's format", b)
 	}
 	k := rowKey{
 		main:      int64(binary.BigEndian.Uint64(b)),

@@ -44,7 +44,7 @@ func (d *demo) undoMistake(ctx context.Context) error {
 			back++
 		}
 	}
-	d.check("the deleted keys are back", back == len(settings), "%d of %d, while the application goes on", back,
+	d.check("the deleted keys are back", back == len(settings), "%d of %d, while the application continues", back,
 		len(settings))
 	return nil
 }

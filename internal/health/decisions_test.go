@@ -115,7 +115,7 @@ func TestServing(t *testing.T) {
 		}
 	}
 
-	// One endpoint of three members says nothing about the others.
+	// One endpoint of three members reveals nothing about the others.
 	o := members("alone")
 	o.Members, o.Healthy, o.Unasked = o.Members[:1], 0, 2
 	if p := Judge("dcs", o, usual); o.Serving() != ServingUnknown ||
@@ -141,7 +141,7 @@ func TestServing(t *testing.T) {
 func TestDecisions(t *testing.T) {
 	const day = 24 * time.Hour
 	seconds := func(s float64) *float64 { return &s }
-	silent := func(change func(*Observation)) Observation { // nothing that a member tells is known
+	silent := func(change func(*Observation)) Observation { // no member's status is known
 		o := members("hung", "hung", "hung")
 		for i := range o.Members {
 			o.Members[i] = Member{Name: o.Members[i].Name, Endpoint: o.Members[i].Endpoint,
@@ -178,7 +178,7 @@ func TestDecisions(t *testing.T) {
 	for name, tc := range map[string]struct {
 		problem          string // name
 		yes, no, unknown []Problem
-		severity         Severity // of the problem while it is unknown; "" if other problems say that nothing is known
+		severity         Severity // of the problem while it is unknown; "" if other problems report that nothing is known
 	}{
 		"does the cluster serve": {Quorum, observed(members("stopped", "stopped", "stopped")), observed(three(nil)),
 			observed(members("untrusted", "untrusted", "untrusted")), Unknown},

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// fake takes messages, or refuses them while err says so.
+// fake takes messages, or refuses them while err is set.
 type fake struct {
 	mu       sync.Mutex
 	err      error
@@ -171,7 +171,7 @@ func TestTargetsWantDifferentThings(t *testing.T) {
 	})
 }
 
-// A receiver that is down for hours is tried a bounded number of times, and then told what holds.
+// A receiver that is down for hours is tried a bounded number of times, and then gets the open problems.
 func TestOutageOfAReceiver(t *testing.T) {
 	f, other := &fake{err: &Error{What: "down"}}, &fake{}
 	sent := map[bool]int{}
@@ -246,7 +246,7 @@ func TestCriticalProblemDuringAnOutage(t *testing.T) {
 }
 
 // Receivers that take no messages are reported, also heartbeats, until they take one or are no longer configured.
-// Only the others are told.
+// Only the others are notified.
 func TestFailingReceivers(t *testing.T) {
 	dead, beat, critical := &fake{err: &Error{What: "it answered 500"}}, &fake{err: &Error{What: "no route"}}, &fake{}
 	var n *Notifier
@@ -355,7 +355,7 @@ func TestReceiversAskedWaitIsKept(t *testing.T) {
 	})
 }
 
-// Another replica takes over: what stands is its to tell, and nothing is called recovered that is not.
+// Another replica takes over: it reports the open problems, and no recovery is reported.
 func TestForget(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Repeat: time.Hour}}, func(n *Notifier) {
@@ -376,7 +376,7 @@ func TestForget(t *testing.T) {
 	})
 }
 
-// What nobody has seen recover is not called recovered.
+// A recovery is reported only if it was observed.
 func TestDrop(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}}}, func(n *Notifier) {
@@ -426,8 +426,8 @@ func TestHeartbeats(t *testing.T) {
 	})
 }
 
-// A reload changes whom to tell while problems stand: who was told is not told again, who is new is told what stands,
-// and who is gone hears nothing more than what was waiting for him.
+// A reload changes the receivers while problems are open: old ones are not notified again, new ones get the open
+// problems, and who is gone hears nothing more than what was waiting for him.
 func TestReplace(t *testing.T) {
 	kept, gone, fresh, oldBeat, newBeat := &fake{}, &fake{}, &fake{}, &fake{}, &fake{}
 	before := Audience{Targets: []Target{{Receiver: gone}, {Receiver: kept}},
@@ -472,7 +472,7 @@ func TestReplace(t *testing.T) {
 	})
 }
 
-// News is told once, to whoever wants to hear of more than what is critical, and waits for a receiver that is out.
+// News is sent once to the receivers that want more than critical problems, and waits for one that is unreachable.
 func TestNews(t *testing.T) {
 	all, critical, other := &fake{}, &fake{}, &fake{}
 	run(t, Options{Audience: Audience{Repeat: time.Hour, Targets: []Target{
@@ -506,7 +506,7 @@ func TestNews(t *testing.T) {
 	})
 }
 
-// Clusters behind one dead etcd are one problem, and what a lost quorum explains is told with it, or not at all.
+// Clusters behind one dead etcd are one problem, and what a lost quorum explains is reported with it, or not at all.
 func TestOneMessageForOneCause(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Wait: 30 * time.Second,

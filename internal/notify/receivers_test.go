@@ -446,7 +446,7 @@ func TestEmail(t *testing.T) {
 	}
 }
 
-// What an error says may hold line breaks: they must not become headers.
+// The text of an error may contain line breaks: they must not become headers.
 func TestNoHeaderIsSmuggledIn(t *testing.T) {
 	e, err := NewEmail(EmailOptions{Server: "h:25", Security: Plain, From: "a@example.com", To: "b@example.com"})
 	if err != nil {

@@ -79,7 +79,7 @@ func (s *sealer) Close() error {
 	return nil
 }
 
-// Open returns a reader of the data that was written to Seal. encrypted tells Open whether Seal had recipients; Open
+// Open returns a reader of the data that was written to Seal. encrypted states whether Seal had recipients; Open
 // never guesses this from the data. ids may contain identities that do not match.
 //
 // The reader ends with io.EOF only if r contained exactly the output of Seal. Truncated, changed or extended data is

@@ -87,7 +87,7 @@ type Result struct {
 	Seconds     map[string]float64 // by stage: of the closed set of package backup
 
 	News   string   // message to people about a successful run, or ""
-	Alerts []string // what a person should look at though the run succeeded: a shrunken backup, a foreign line
+	Alerts []string // what a person should check though the run succeeded: a shrunken backup, a foreign line
 
 	doubts catalog.Run // the record of Alerts
 }
@@ -219,7 +219,7 @@ const (
 // fit for labels. Each kind of run has two more: snapshot_failed, and snapshot_partly if it did not reach every store.
 // drill_partly means that an objective was missed.
 const (
-	// SuspiciousBackup is a backup that a person should look at: shrunken, or of a foreign line.
+	// SuspiciousBackup is a backup that a person should check: shrunken, or of a foreign line.
 	SuspiciousBackup = "suspicious_backup"
 	NotSupported     = "not_supported"   // something configured is not done by this version
 	ReloadRefused    = "reload_refused"  // a changed configuration has mistakes, the old one stays

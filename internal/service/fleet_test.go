@@ -49,7 +49,7 @@ func counters(b *testing.B, endpoint string) map[string]float64 {
 	return sums
 }
 
-// starts notes when runs of each cluster began, whoever began them.
+// starts notes when runs of each cluster began, on any replica.
 type starts struct {
 	noEvents
 	mu  sync.Mutex

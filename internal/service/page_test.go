@@ -54,7 +54,7 @@ func TestPageEscapes(t *testing.T) {
 	}
 }
 
-// The page and the API say the same of a cluster: its newest good backup with verdict and drill, stores that do not
+// The page and the API show the same for a cluster: its newest good backup with verdict and drill, stores that do not
 // answer, the last drill.
 func TestStates(t *testing.T) {
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)

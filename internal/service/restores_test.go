@@ -14,7 +14,7 @@ import (
 )
 
 // A restore that did not prove everything is reported once, through an outage of the stores and a new start, and is
-// over soon after somebody acknowledged it.
+// over soon after someone acknowledged it.
 func TestUnprovenRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool

@@ -215,7 +215,7 @@ func TestChainAndMakingUp(t *testing.T) {
 		if role := j.state("dcs").Role; role != "" {
 			t.Errorf("the role after the end is %q", role)
 		}
-		time.Sleep(5 * time.Hour) // nobody is there
+		time.Sleep(5 * time.Hour) // no one is there
 		_, j, stop = serve(t, Options{}, c)
 		time.Sleep(30 * time.Minute)
 		if n := j.count("snapshot ok"); n != 1 {
@@ -272,8 +272,8 @@ func TestUnusualRetention(t *testing.T) {
 	})
 }
 
-// What looks at backups waits for the first one, and after downtime for the one that is made up; but not for a cluster
-// that is down, nor for backups that take longer than their interval.
+// A job that reads backups waits for the first one, and after downtime for the one that is made up; but not for a
+// cluster that is down, nor for backups that take longer than their interval.
 func TestDrillsWaitForTheBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
@@ -330,7 +330,7 @@ func TestDrillsWaitForTheBackup(t *testing.T) {
 	})
 }
 
-// A failing run is tried again, told of when it keeps failing, and its recovery is told. Another store's outage does
+// A failing run is tried again, is reported when it keeps failing, and so is its recovery. Another store's outage does
 // not make it fail.
 func TestFailuresAreToldAndTheirEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -368,7 +368,8 @@ func TestFailuresAreToldAndTheirEnd(t *testing.T) {
 	})
 }
 
-// A drill that missed an objective is done in every store: the alert says what was missed, until a drill that meets it.
+// A drill that missed an objective is done in every store: the alert reports what was missed, until a drill that meets
+// it.
 func TestAMissedObjectiveIsToldAsOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
@@ -395,7 +396,7 @@ func TestAMissedObjectiveIsToldAsOne(t *testing.T) {
 	})
 }
 
-// A backup that exists is told as one, also when its deadline ends while copies and records are made.
+// A backup that exists is reported as one, also when its deadline ends while copies and records are made.
 func TestABackupThatExistsIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Cluster{Name: "dcs", Repository: memoryRepository(t, "dcs"), Deadline: time.Minute,
@@ -453,7 +454,7 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 	})
 }
 
-// Somebody who acknowledges a suspicious backup ends the report within minutes, also after a new start, and until
+// Someone who acknowledges a suspicious backup ends the report within minutes, also after a new start, and until
 // another backup shows the same.
 func TestSuspiciousBackupIsAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -500,7 +501,7 @@ func TestSuspiciousBackupIsAcknowledged(t *testing.T) {
 	})
 }
 
-// A reload holds at once and stops no run; the run's kind is not run twice meanwhile.
+// A reload applies at once and stops no run; the run's kind is not run twice meanwhile.
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
@@ -679,8 +680,8 @@ func (e *eye) Observe(context.Context) (Observation, error) {
 	return Observation{Seen: seen, Problems: e.problems, Undecided: e.undecided, Down: e.down}, nil
 }
 
-// A restore must know the highest revision that the cluster ever showed, so it is recorded each hour, once whoever
-// leads.
+// A restore must know the highest revision that the cluster ever showed, so it is recorded each hour, once, whichever
+// replica leads.
 func TestWatching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
@@ -727,7 +728,7 @@ func TestWatching(t *testing.T) {
 	})
 }
 
-// A cluster that cannot be watched now, since a certificate is away, is watched when it can be.
+// A cluster that cannot be watched now, since a certificate is missing, is watched when it can be.
 func TestWatchingBeginsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tries atomic.Int32

@@ -19,7 +19,7 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-// aged judges as the real one does: a backup older than ten minutes is a problem, and what is not known is none.
+// aged judges as the real one does: a backup older than ten minutes is a problem, and an unknown age is not.
 func aged(now time.Time, s Stored) []Problem {
 	var all []Problem
 	if n := len(s.Backups); n == 0 && s.Complete || n > 0 && now.Sub(s.Backups[n-1].Time) > 10*time.Minute {
@@ -34,8 +34,8 @@ func aged(now time.Time, s Stored) []Problem {
 	return all
 }
 
-// An objective that is missed is told though no run ends, since a store hangs; what stands is not called over when the
-// store cannot be read.
+// An objective that is missed is reported though no run ends, since a store hangs; an open problem is not closed when
+// the store cannot be read.
 func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -130,7 +130,7 @@ func TestBackupsOfOthersCount(t *testing.T) {
 	})
 }
 
-// A run that is due and gets no place is told of, and one that is under way for as long is not.
+// A run that is due and gets no place is reported, and one that is under way for as long is not.
 func TestRunsThatWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		job := func(takes time.Duration) map[Kind]Job {
@@ -169,7 +169,7 @@ func (stuck) Observe(ctx context.Context) (Observation, error) {
 	return Observation{}, ctx.Err()
 }
 
-// A look may take longer than the time between two, and one that never ends is told of.
+// An observation may take longer than its interval, and one that never ends is reported.
 func TestLooksThatTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := &eye{problems: []Problem{{Name: "quorum", Severity: Critical, What: "two of three hang"}}}
@@ -204,8 +204,8 @@ func (d delayed) Observe(ctx context.Context) (Observation, error) {
 	}
 }
 
-// A store that is away is told of once, however many clusters and runs do without it. A run that could not reach a
-// store which answers by its listing is a fault of its own.
+// A store that is unreachable is reported once, however many clusters and runs do without it. A run that could not
+// reach a store which answers by its listing is a fault of its own.
 func TestOneStoreIsOneProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken, halting atomic.Bool

@@ -119,7 +119,7 @@ func (s Section) Private(key string, f File) {
 	}
 }
 
-// URLs reports a list that names a server twice or mixes http and https. what says what the URLs are.
+// URLs reports a list that names a server twice or mixes http and https. what describes the URLs.
 func (s Section) URLs(key, what string, list []URL) {
 	s.Distinct(Texts(list), Item(key), "the "+what)
 	https := false

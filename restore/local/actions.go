@@ -151,7 +151,7 @@ func (h *Host) exchange(ctx context.Context, p *memberDirs) error {
 		}
 		ok, why, err := p.compareStaged(ctx, j.Here)
 		if err != nil {
-			return fmt.Errorf("%s: look at what is staged: %w", p.member.Name, err)
+			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		}
 		if !ok {
 			return p.hostError(restore.HostNotStaged, "run the same command again: it stages anew", "%s", why)
@@ -254,7 +254,7 @@ func (p *memberDirs) swapUnits(ctx context.Context, j *restore.Journal, move, ba
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 	}
-	// Whoever opened the database meanwhile waits for its lock, with the other paths still to open:
+	// A process that opened the database meanwhile waits for its lock, with the other paths still to open:
 	// going on it would run on a mixture. One that opened the dirs which are in place now does no harm here.
 	var intruders []restore.Process
 	for _, unit := range j.Here.Units {

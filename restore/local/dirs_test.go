@@ -90,7 +90,7 @@ func holds(t *testing.T, path, name string) {
 	}
 }
 
-// A directory that somebody else put in the way is neither moved nor replaced.
+// A directory that someone else put in the way is neither moved nor replaced.
 func TestExchangeRefusesStrangers(t *testing.T) {
 	dir := t.TempDir()
 	u := restore.Unit{Live: filepath.Join(dir, "d"), Staged: filepath.Join(dir, "d.staged-r"),

@@ -118,11 +118,11 @@ func splitWords(text string) (words []string, plain bool) {
 type settingsOrigin struct {
 	from     string // for a person
 	cwd      string // that relative paths refer to, empty if not known
-	root     string // where the file system lies that paths are of, empty for this one
+	root     string // the root of the file system that paths refer to, empty for this one
 	program  string
 	complete bool // all settings were seen
 	defaults bool // the working directory is known for sure, so even etcd's own data dir is
-	// where a path of a container lies on this machine, empty if nowhere; nil: root applies
+	// where a path of a container is on this machine, empty if nowhere; nil: root applies
 	host func(path string) string
 }
 

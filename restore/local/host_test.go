@@ -26,7 +26,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// A rig is one member without a server: its status command says so.
+// A rig is one member without a server: its status command reports that.
 type rig struct {
 	t      *testing.T
 	h      *Host
@@ -84,7 +84,7 @@ func (r *rig) must(actions ...restore.Action) {
 	}
 }
 
-// newDatabase is a database that holds nothing but what a prepared one has: where its raft log begins.
+// newDatabase is a database that contains nothing but what a prepared one has: where its raft log begins.
 var newDatabase = sync.OnceValue(func() []byte {
 	dir, err := os.MkdirTemp("", "database-")
 	if err != nil {
@@ -153,7 +153,7 @@ func (r *rig) db() string {
 	return string(b)
 }
 
-// wal is what the member's WAL dir holds: old, new or nothing.
+// wal is what the member's WAL dir contains: old, new or nothing.
 func (r *rig) wal() string {
 	r.t.Helper()
 	dir := r.member.WALDir
@@ -351,7 +351,7 @@ func TestStageIsWholeOrNothing(t *testing.T) {
 	}
 }
 
-// A file that nobody else needs is moved, where it lies on the same file system.
+// A file that no one else needs is moved, where it is on the same file system.
 func TestStageTakesTheFile(t *testing.T) {
 	for name, dir := range map[string]string{"the same file system": t.TempDir(), "another file system": "/dev/shm"} {
 		t.Run(name, func(t *testing.T) {
@@ -406,7 +406,7 @@ type readMark struct {
 
 func (r readMark) Read(p []byte) (int, error) { *r.read = true; return r.Reader.Read(p) }
 
-// A process that opens the old database in the middle of the exchange would go on with the new WAL: everything goes
+// A process that opens the old database in the middle of the exchange would continue with the new WAL: everything goes
 // back.
 func TestIntruderInTheExchange(t *testing.T) {
 	r := newRig(t, t.TempDir())
@@ -458,7 +458,7 @@ func TestIntruderInTheExchange(t *testing.T) {
 }
 
 // A lock whose owner was killed after it had ended its run, but before it gave the lock back, keeps no other run out;
-// one whose run goes on does.
+// one whose run continues does.
 func TestLockOfAnEndedRun(t *testing.T) {
 	for _, ended := range []bool{true, false} {
 		r := newRig(t, t.TempDir())
@@ -613,7 +613,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// A run that began to exchange the whole data dir goes on like that, and comes back like that, although the data dir
+// A run that began to exchange the whole data dir continues like that, and comes back like that, although the data dir
 // has other files: so earlier versions began every run. Etcd finds its configuration at the start.
 func TestRunOfAnEarlierVersion(t *testing.T) {
 	r := newRig(t, t.TempDir())

@@ -96,7 +96,7 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 	if req.Verify && here.Staged != nil {
 		var why string
 		if s.Intact, why, err = p.compareStaged(ctx, here); err != nil {
-			return fmt.Errorf("%s: look at what is staged: %w", p.member.Name, err)
+			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		}
 		if !s.Intact && s.Detail == "" {
 			s.Detail = why
@@ -112,7 +112,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.problems...)
 	if dir := p.unitDir(); o.owner.lacksAccess(dir) {
-		s.Problems = append(s.Problems, problem("owner", "%s belongs to somebody else than whom etcd is run as, user "+
+		s.Problems = append(s.Problems, problem("owner", "%s belongs to another user than that of etcd, user "+
 			"%d, who may not write there: it would not start, and the new dir gets the old one's owner: chown -R "+
 			"%[2]d:%[3]d %[1]s", dir, o.owner.uid, o.owner.gid))
 	}

@@ -28,7 +28,7 @@ func (p *memberDirs) journal(run string) (*restore.Journal, error) {
 		return nil, fmt.Errorf("%s: the journal %s is unreadable: %w", p.member.Name, p.journalFile(run), err)
 	}
 	if j.Format > restore.PlanFormat {
-		return nil, fmt.Errorf("%s: the journal %s has format %d, which a newer requorum wrote: go on with "+
+		return nil, fmt.Errorf("%s: the journal %s has format %d, which a newer requorum wrote: continue with "+
 			"that version",
 			p.member.Name, p.journalFile(run), j.Format)
 	}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Both ways to ask the kernel who listens see every listener, at its address and as the same socket, and nobody who is
+// Both ways to ask the kernel who listens see every listener, at its address and as the same socket, and no one who is
 // only connected.
 func TestListeners(t *testing.T) {
 	var opened []net.Listener
@@ -24,7 +24,7 @@ func TestListeners(t *testing.T) {
 		defer l.Close()
 		opened = append(opened, l)
 	}
-	for range 300 { // more than one message tells
+	for range 300 { // more than fit into one message
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

@@ -1,7 +1,7 @@
 // Package local carries out a restore's requests on the machine that it runs on: it is the [restore.Host] of members
 // with `host: local`, and what a remote host runs on its side.
 //
-// All state lies beside the member's data dir D, in plain files that a person can read:
+// All state is beside the member's data dir D, in plain files that a person can read:
 //
 //	D.requorum/lock            the run that may change this place, with its owner's heartbeat
 //	D.requorum/RUN.json        the journal: the whole plan and what was done here

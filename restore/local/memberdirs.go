@@ -18,7 +18,7 @@ type memberDirs struct {
 	member restore.Member
 	run    string // may be empty
 	data   string // the data dir
-	wal    string // the WAL dir, also if it lies in the data dir
+	wal    string // the WAL dir, also if it is in the data dir
 	apart  bool   // the WAL dir is a unit of its own
 	inner  bool   // the data dir stays, and only its member directory is exchanged
 	state  string // directory of lock, journals and marker
@@ -46,7 +46,7 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	}
 	p.apart = !isInside(p.wal, p.unitDir())
 	if isInside(p.data, p.wal) {
-		return nil, fmt.Errorf("%s: data_dir %s lies in wal_dir %s: give them places of their own", m.Name, m.DataDir,
+		return nil, fmt.Errorf("%s: data_dir %s is inside wal_dir %s: give them places of their own", m.Name, m.DataDir,
 			m.WALDir)
 	}
 	return p, nil
@@ -176,12 +176,12 @@ func resolveLinks(path string) (string, error) {
 	}
 	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
 	if err != nil {
-		return "", fmt.Errorf("the directory that it should lie in: %w", err)
+		return "", fmt.Errorf("its parent directory: %w", err)
 	}
 	return filepath.Join(parent, filepath.Base(path)), nil
 }
 
-// isInside reports whether path is dir or lies in it.
+// isInside reports whether path is dir or is in it.
 func isInside(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }

@@ -23,7 +23,7 @@ func controlFile(id uint64) []byte {
 	return data
 }
 
-// A Patroni without etcd answers nobody. What it has on its disk must be found, or the operator must look for it during
+// A Patroni without etcd answers no one. What it has on its disk must be found, or the operator must look for it during
 // an outage; and of a damaged file nothing is used, because with a wrong identifier every node would stop PostgreSQL.
 func TestPatroniNodes(t *testing.T) {
 	if runtime.GOOS != "linux" {

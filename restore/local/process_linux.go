@@ -292,7 +292,7 @@ func commandOf(pid int) string {
 	return filepath.Base(argv[0])
 }
 
-// listening returns who listens on the ports of URLs, according to the kernel. It looks at the likely processes first,
+// listening returns who listens on the ports of URLs, according to the kernel. It inspects the likely processes first,
 // because a search through all of them takes long.
 func listening(ctx context.Context, likely []restore.Process, urls ...string) ([]restore.Port, error) {
 	all, err := listeners()

@@ -169,7 +169,7 @@ func TestAlone(t *testing.T) {
 	later := make(chan error, 1)
 	go func() { later <- r.h.Apply(t.Context(), req) }()
 	taken := restore.Lock{Run: r.run, Owner: restore.Owner{Token: "somebody else"}}
-	if err := p.writeLock(taken); err != nil { // whoever is quicker: the later request must see it
+	if err := p.writeLock(taken); err != nil { // in either order: the later request must see it
 		t.Fatal(err)
 	}
 	close(release)
@@ -185,7 +185,7 @@ func TestAlone(t *testing.T) {
 	}
 }
 
-// TestGone shows that a lock is taken over at once when the owner's machine says that the owner is gone, and for no
+// TestGone shows that a lock is taken over at once when the owner's machine reports that the owner is gone, and for no
 // other reason.
 func TestGone(t *testing.T) {
 	r := newRig(t, t.TempDir())

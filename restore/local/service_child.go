@@ -15,7 +15,7 @@ type Child interface {
 	Running() bool
 }
 
-// child is a Child as a service. Nobody else starts it, so there is nothing to forbid.
+// child is a Child as a service. No one else starts it, so there is nothing to forbid.
 type child struct {
 	*memberDirs
 	Child

@@ -22,7 +22,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// staticPod is a pod that the kubelet runs for as long as its manifest lies in the directory that it watches.
+// staticPod is a pod that the kubelet runs for as long as its manifest is in the directory that it watches.
 //
 // To stop it, the manifest is moved into the state directory, under its own name and heldSuffix, and back to start it.
 // It is copied, made durable and only then removed, so that at every moment one of the two places has it. The kubelet
@@ -478,7 +478,7 @@ func (s staticPod) forecast(context.Context) (o startForecast) {
 	}
 	set, complete := c.settings()
 	if dir := set["data-dir"]; dir != "" && p.hostPath(c, dir) == "" {
-		o.problem("flags", "data dir %s of %s lies on no hostPath of the pod: what a restore puts on the host "+
+		o.problem("flags", "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
 			"would not be there", dir, path)
 	}
 	o.flags = s.flagsOf(set, settingsOrigin{from: "manifest " + s.manifest, complete: complete,

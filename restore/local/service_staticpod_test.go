@@ -113,7 +113,7 @@ func names(t *testing.T, dir string) (all []string) {
 	return all
 }
 
-// expect fails the test unless the manifests dir holds exactly these files, as they were.
+// expect fails the test unless the manifests dir contains exactly these files, as they were.
 func expect(t *testing.T, what, dir string, files map[string]string, gone ...string) {
 	t.Helper()
 	var want []string
@@ -283,7 +283,7 @@ func TestAdviceStopsContainers(t *testing.T) {
 	}
 }
 
-// A move that was cut off anywhere is completed, and a manifest that somebody else writes meanwhile is not overwritten.
+// A move that was cut off anywhere is completed, and a manifest that someone else writes meanwhile is not overwritten.
 func TestManifestsAreNotLost(t *testing.T) {
 	r, dir, files := newPods(t)
 	r.must(restore.ActLock)
@@ -353,7 +353,7 @@ func TestManifestsAreNotLost(t *testing.T) {
 	}
 }
 
-// What a pod would start etcd with is read from its manifest, paths as they lie on the host.
+// What a pod would start etcd with is read from its manifest, paths as they are on the host.
 func TestManifestSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "etcd.yaml")
 	write := func(text string) {
@@ -377,7 +377,7 @@ func TestManifestSettings(t *testing.T) {
 		t.Errorf("version %q, owner %+v", o.version, o.owner)
 	}
 	for what, c := range map[string]struct{ from, to, problem string }{
-		"no volume":      {"path: /data/etcd", "", "lies on no hostPath"},
+		"no volume":      {"path: /data/etcd", "", "is on no hostPath"},
 		"no pod":         {"kind: Pod", "kind: Deployment", "kind \"Deployment\""},
 		"no YAML":        {"kind: Pod", "kind: [", "is no manifest"},
 		"something else": {"- etcd\n", "- nginx\n", ""},

@@ -69,7 +69,7 @@ func (s systemd) show(ctx context.Context, names ...string) (properties, error) 
 	out, err := s.systemctl(ctx, s.timeout(), "show", "--property="+strings.Join(names, ","), "--", s.unit)
 	if err == nil && !strings.Contains(out, "=") {
 		err = s.hostError(restore.HostCommand, "is this machine run by systemd?",
-			"systemctl show %s says nothing", s.unit)
+			"systemctl show %s prints nothing", s.unit)
 	}
 	return parseProperties(out), err
 }
@@ -228,7 +228,7 @@ func (s systemd) stop(ctx context.Context) error {
 		if _, err = s.systemctl(ctx, limit, "stop", "--job-mode=ignore-requirements", "--", s.unit); err == nil {
 			return nil
 		}
-		// Somebody who starts the unit at this moment cancels its stop. That start fails, as it is forbidden; the unit
+		// Someone who starts the unit at this moment cancels its stop. That start fails, as it is forbidden; the unit
 		// may be down, or not.
 		if p, lookErr := s.show(ctx, "ActiveState"); lookErr == nil && p.get("ActiveState") != "" &&
 			!isUp(p.get("ActiveState")) {

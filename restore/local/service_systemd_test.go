@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// systemctlText is what systemctl show says of a unit, with the values that a test gives; %s is a directory of the
+// systemctlText is what systemctl show prints for a unit, with the values that a test gives; %s is a directory of the
 // test.
 const systemctlText = `Id=etcd.service
 LoadState=loaded
@@ -278,7 +278,7 @@ func TestUnitStarts(t *testing.T) {
 	}
 }
 
-// A stop that somebody's start cancels is asked for again, until the unit is down.
+// A stop that someone's start cancels is asked for again, until the unit is down.
 func TestUnitStops(t *testing.T) {
 	for _, c := range []struct {
 		state string // after the stop was canceled

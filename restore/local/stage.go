@@ -40,7 +40,7 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 	}
 	if j.Here.Staged != nil && j.Here.Staged.Checksum == req.Checksum {
 		if ok, _, err := p.compareStaged(ctx, j.Here); err != nil {
-			return fmt.Errorf("%s: look at what is staged: %w", p.member.Name, err)
+			return fmt.Errorf("%s: inspect the staged data: %w", p.member.Name, err)
 		} else if ok {
 			return nil
 		}

@@ -127,7 +127,7 @@ func (a *agent) readRequests(ctx context.Context, in io.Reader) error {
 		case frameOffset:
 			var p part
 			if err := json.Unmarshal(payload, &p); err != nil || j == nil {
-				return fmt.Errorf("read where the database goes on: %w", err)
+				return fmt.Errorf("read where the database continues: %w", err)
 			}
 			select {
 			case j.offset <- p:

@@ -280,7 +280,7 @@ func (h *Host) Stage(ctx context.Context, req restore.StageRequest, db io.Reader
 		} else if ok {
 			from = has.Size
 			h.progress(func(p restore.Progress) {
-				p.Say("%s goes on after %d of %d MB that it has already", name, from/1e6, req.Size/1e6)
+				p.Say("%s continues after %d of %d MB that it has already", name, from/1e6, req.Size/1e6)
 			})
 		}
 		started = true

@@ -188,8 +188,8 @@ func TestTransferContinues(t *testing.T) {
 		t.Fatal(err)
 	}
 	requireSameFile(t, db, stage.Member.DataDir)
-	if !strings.Contains(c.progress.String(), "stage etcd1 goes on after") ||
-		strings.Contains(c.progress.String(), "goes on after 0 of") {
+	if !strings.Contains(c.progress.String(), "stage etcd1 continues after") ||
+		strings.Contains(c.progress.String(), "continues after 0 of") {
 		t.Errorf("the transfer did not continue where it stopped:\n%s", c.progress)
 	}
 
@@ -324,7 +324,7 @@ func TestOtherMachines(t *testing.T) {
 	}
 	s.path = "/nonexistent"
 	_, h := c.newHost(s.addr, nil)
-	if err := h.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "look at host") {
+	if err := h.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "inspect host") {
 		t.Errorf("a host without programs: %v", err)
 	}
 }

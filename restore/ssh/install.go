@@ -196,7 +196,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, name string, siz
 	script := strings.NewReplacer("NAME", name, "SUDO", sudo, "NEED", strconv.FormatInt(need, 10)).Replace(probeScript)
 	out, err := runCommand(ctx, client, sh(script), nil)
 	if err != nil {
-		return machine{}, fmt.Errorf("look at host %s: %w", h.url, err)
+		return machine{}, fmt.Errorf("inspect host %s: %w", h.url, err)
 	}
 	found := map[string]string{}
 	for line := range strings.Lines(string(out)) {
@@ -213,7 +213,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, name string, siz
 	_, complete := found["end"]
 	switch {
 	case !complete:
-		return m, fmt.Errorf("look at host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
+		return m, fmt.Errorf("inspect host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
 			h.url, shorten(out))
 	case sudo == "yes" && m.uid != "0" && m.sudo != "ok":
 		return m, fmt.Errorf("host %s: user %s may not become root by sudo without a password and a terminal "+

@@ -47,7 +47,7 @@ func TestUnsupported(t *testing.T) {
 	check("no right key, but ssh has a connection", s.addr, "controlpath "+control, "pkcs11provider /lib/token.so")
 }
 
-// TestHardwareKey shows that a login that fails for want of a hardware key says how to use it.
+// TestHardwareKey shows that a login that fails for want of a hardware key reports how to use it.
 func TestHardwareKey(t *testing.T) {
 	c := newClient(t)
 	right, _ := newSigner(t)

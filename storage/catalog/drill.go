@@ -60,7 +60,7 @@ func ParseDrillKey(key string) (d Drill, file string, ok bool) {
 	return d, file, true
 }
 
-// FailureKey returns the key of the record of d as a drill that failed. The record says why.
+// FailureKey returns the key of the record of d as a drill that failed. The record has the reason.
 func (d Drill) FailureKey() string {
 	return RunKey(Run{ID: d.ID, Kind: DrillRecords, Outcome: DrillFailed, Started: d.Time})
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A key that is read wrongly would hide a report, or show one that is none.
+// A key that is read wrongly would hide a report, or show another object as a report.
 func TestDrillKeys(t *testing.T) {
 	d := Drill{ID: "d0123456789a", Time: time.Date(2026, 11, 22, 5, 55, 1, 999, time.UTC)}
 	if err := d.Check(); err != nil {

@@ -24,8 +24,8 @@ const alphabet = "0123456789abcdefghjkmnpqrstvwxyz"
 // idLength is that of a whole id in bytes: the kind and 55 random bits.
 const idLength = 12
 
-// NewID returns a fresh id: the letter of its kind and 11 random characters, so that ids never meet, whoever
-// makes them. They begin with a letter, which tells them from revisions, and hold no '-'.
+// NewID returns a fresh id: the letter of its kind and 11 random characters, so that ids never collide, whichever
+// process makes them. They begin with a letter, which distinguishes them from revisions, and contain no '-'.
 func NewID(kind Kind) string {
 	var b [idLength]byte
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead

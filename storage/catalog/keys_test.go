@@ -21,7 +21,7 @@ func testSnapshot(revision int64) Snapshot {
 	return Snapshot{ID: testBackup, Line: testLine, Time: testTime, DataRevision: revision}.At(revision)
 }
 
-// TestKeys holds the stored format still.
+// TestKeys fails if the stored format changes.
 func TestKeys(t *testing.T) {
 	s := testSnapshot(1234)
 	const folder = "snapshots/l0123456789a/20261122T055500Z-0000000000000001234-babcdefghjkm/"

@@ -168,7 +168,7 @@ func TestContinueRestored(t *testing.T) {
 	if current, _ := Current(h.lines); current.Line != restored {
 		t.Errorf("current is %s, want the restored line", current.Line)
 	}
-	// Somebody put an even older state under the restored cluster's own id.
+	// Someone put an even older state under the restored cluster's own id.
 	if _, open, _ := h.backup(4, clusterB, 50, 2); open == nil || open.Parent != restored || open.ParentKnown {
 		t.Errorf("opened %+v, want one whose parent is likely %s", open, restored)
 	}
@@ -179,7 +179,7 @@ func TestContinueRestored(t *testing.T) {
 	}
 }
 
-// TestContinueBelowFirstRevision: a restored line without any backup yet already says how far it is.
+// TestContinueBelowFirstRevision: a restored line without any backup yet already reports how far it is.
 func TestContinueBelowFirstRevision(t *testing.T) {
 	h := &history{t: t, newest: map[string]Seen{}}
 	h.open(Line{ClusterID: clusterA, Time: hour(1), FirstRevision: 1000, RaftTerm: 3, ParentKnown: true,

@@ -24,7 +24,7 @@ const (
 	MarkRelease MarkKind = "release"
 )
 
-// BackupMark is a small object that says what becomes of one backup. Its key has all fields; its contents are for
+// BackupMark is a small object that records what happens to one backup. Its key has all fields; its contents are for
 // people.
 type BackupMark struct {
 	Kind   MarkKind

@@ -7,7 +7,7 @@ import (
 )
 
 // The keys of marks are part of the stored format. Versions without marks list the other folders only, so a mark must
-// lie in none of them.
+// are in none of them.
 func TestMarkKeys(t *testing.T) {
 	at := time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC)
 	for key, want := range map[string]BackupMark{

@@ -112,7 +112,7 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 //     moment, in any other but imports.
 //
 // The newest backup is the one with the highest revision. Backups that failed their verification are skipped, unless
-// ref is the backup's own id. note tells a person about the choice, such as skipped backups, and may be empty. If no
+// ref is the backup's own id. note describes the choice for a person, such as skipped backups, and may be empty. If no
 // backup matches, the error is [ErrNothingToRestore].
 func Find(lines []Line, snaps []Snapshot, ref string, now time.Time) (found Snapshot, note string, err error) {
 	return finder{now: now}.find(lines, snaps, ref)

@@ -72,9 +72,9 @@ func day(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC)
 }
 
-// Decide says of each committed backup whether the policy keeps it. It depends on nothing but its arguments; current is
-// the line that backups continue, "" when there is none. Decisions come in order: the current line first, then the
-// others, the one with the youngest backup first; in each the highest revision first.
+// Decide reports for each committed backup whether the policy keeps it. It depends on nothing but its arguments;
+// current is the line that backups continue, "" when there is none. Decisions come in order: the current line first,
+// then the others, the one with the youngest backup first; in each the highest revision first.
 //
 // Each line is decided by itself, in the order of revisions. A backup whose newest verdict is failed neither counts nor
 // protects. In the current line the rules count backups and buckets that have one, and Within goes back from the newest
@@ -161,7 +161,7 @@ func newestFirst(a, b Snapshot) int {
 	return cmp.Or(cmp.Compare(b.Revision, a.Revision), b.Time.Compare(a.Time), cmp.Compare(b.ID, a.ID))
 }
 
-// decideCurrent applies the rules to the line that goes on, newest first.
+// decideCurrent applies the rules to the line that continues, newest first.
 func (p Policy) decideCurrent(now time.Time, line []Decision) {
 	p.newest(line, p.Last, func(n int) string { return fmt.Sprintf("last %d: number %d", p.Last, n) })
 	p.newest(line, p.Minimum, func(n int) string { return fmt.Sprintf("minimum %d: number %d", p.Minimum, n) })
@@ -215,7 +215,7 @@ func (p Policy) within(end time.Time, line []Decision) {
 	}
 }
 
-// buckets keeps the newest of each bucket that does not lie before since.
+// buckets keeps the newest of each bucket that is not before since.
 func (p Policy) buckets(line []Decision, since func(b bucket, n int) time.Time) {
 	for _, b := range buckets {
 		n := b.keep(p)

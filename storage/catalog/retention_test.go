@@ -47,7 +47,7 @@ func failedAt(s Snapshot, at time.Time) Snapshot {
 	return s
 }
 
-// TestDecideGolden holds whole decisions still, reasons included.
+// TestDecideGolden compares whole decisions with golden files, reasons included.
 func TestDecideGolden(t *testing.T) {
 	now := date("2026-11-22T06:10:00Z") // a Sunday
 	design := Policy{Last: 24, Within: 48 * time.Hour, Hourly: 48, Daily: 7, Weekly: 5, Monthly: 12, Yearly: 3,
@@ -238,7 +238,7 @@ func TestDecideProperties(t *testing.T) {
 	}
 }
 
-// TestDecideRunningOut: a line that has ended is gone in the end, but for what minimum holds.
+// TestDecideRunningOut: a line that has ended is gone in the end, except what minimum keeps.
 func TestDecideRunningOut(t *testing.T) {
 	end := date("2026-01-10T00:00:00Z")
 	policy := Policy{Last: 5, Daily: 7, Monthly: 3, Minimum: 2, OldLines: 30 * 24 * time.Hour}

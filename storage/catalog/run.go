@@ -147,7 +147,7 @@ type Hold struct {
 	Cluster string    `json:"cluster"`
 	Owner   string    `json:"owner"` // user, host and process, for people
 	Started time.Time `json:"started"`
-	Command string    `json:"command,omitempty"` // that goes on with the run
+	Command string    `json:"command,omitempty"` // that continues with the run
 }
 
 // GoOn returns the command that finishes the run.

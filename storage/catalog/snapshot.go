@@ -136,7 +136,7 @@ func (s Snapshot) Owns(key string) bool {
 }
 
 // IsManifest reports whether key is that of a manifest. While an upload runs its folder is not known from its data: a
-// manifest that appears may lie in another one.
+// manifest that appears may be in another one.
 func IsManifest(key string) bool {
 	o, ok := parseObject(key)
 	return ok && o.name == manifestName

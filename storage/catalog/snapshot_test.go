@@ -63,7 +63,7 @@ func TestGroup(t *testing.T) {
 }
 
 // What drills found is read from names alone: the newest finding counts, of a listing and of several stores', and what
-// is no drill's name is none.
+// is no drill's name is ignored.
 func TestDrilled(t *testing.T) {
 	found := func(minutes int, id string, failed bool) Rehearsal {
 		return Rehearsal{Drill{ID: id, Time: testTime.Add(time.Duration(minutes) * time.Minute)}, failed}

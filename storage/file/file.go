@@ -2,7 +2,7 @@
 //
 // A key is the path below the directory. An upload grows in .unfinished/, which listings never show, and is linked to
 // its name only when it is whole and synced, so nothing partial is ever visible and nothing is ever overwritten,
-// whoever else writes. Files are 0600 and directories 0700. Every step that makes an object exist is synced,
+// even with other writers. Files are 0600 and directories 0700. Every step that makes an object exist is synced,
 // directories too: after Put returned, a power loss does not take it away.
 package file
 
@@ -31,7 +31,7 @@ type Options struct {
 	// [storage.ErrNoBucket], because it rather means that a disk is not mounted or a path is misspelt.
 	Dir string
 
-	// Mounted says that the directory is on another disk than the system. While it is not, nothing is read or written,
+	// Mounted means that the directory is on another disk than the system. While it is not, nothing is read or written,
 	// and the error is [storage.ErrNoBucket]: an empty mount point looks like a new store, and would fill the system's
 	// disk.
 	Mounted bool
@@ -78,7 +78,7 @@ func (s *Store) wrapError(op, key string, err error) error {
 		e.Kind = storage.ErrKey
 	case errors.Is(err, syscall.ESTALE), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOTCONN),
 		errors.Is(err, syscall.EHOSTDOWN), errors.Is(err, syscall.ETIMEDOUT):
-		e.Kind, e.Advice = storage.ErrUnreachable, "check the disk or the mount: dmesg tells more"
+		e.Kind, e.Advice = storage.ErrUnreachable, "check the disk or the mount: see dmesg"
 	}
 	return e
 }

@@ -33,8 +33,8 @@ func TestStore(t *testing.T) {
 	storagetest.Run(t, func(t *testing.T) storage.Store { return open(t, filepath.Join(t.TempDir(), "store")) })
 }
 
-// An empty mount point looks like a new store. Where the configuration says that the store has a disk of its own, it is
-// none.
+// An empty mount point looks like a new store. Where the configuration states that the store has a disk of its own, it
+// is none.
 func TestNotMounted(t *testing.T) {
 	s, err := file.New(file.Options{Dir: "/not-mounted", Mounted: true}) // beside the system's own files
 	if err != nil {

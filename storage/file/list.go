@@ -97,7 +97,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 	return nil
 }
 
-// emptyRoot tells a store that nothing was put to yet from a path that cannot be right.
+// emptyRoot distinguishes a store that is still empty from a path that cannot be right.
 func (w *walk) emptyRoot() error {
 	if _, err := os.Stat(filepath.Dir(w.s.dir)); errors.Is(err, fs.ErrNotExist) {
 		return w.s.missingParent()

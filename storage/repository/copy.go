@@ -24,7 +24,7 @@ func (r *Repository) Copy(ctx context.Context, snap catalog.Snapshot, toStore st
 	}
 	i := slices.IndexFunc(r.stores, func(s Named) bool { return s.Name == toStore })
 	if i < 0 {
-		return fmt.Errorf("copying %s: store %q is none of those of cluster %s: %q", snap.ID, toStore,
+		return fmt.Errorf("copying %s: store %q is not a store of cluster %s: %q", snap.ID, toStore,
 			r.cluster, r.Stores())
 	}
 	to := r.stores[i]

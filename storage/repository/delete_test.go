@@ -119,7 +119,7 @@ func TestHeld(t *testing.T) {
 	if err := open(t, Options{Stores: named(other)}).CreateHold(t.Context(), hold); err != nil {
 		t.Fatal(err)
 	}
-	// The run goes on in another process: the hold is there already.
+	// The run continues in another process: the hold is there already.
 	again := hold
 	again.Owner = "another@host"
 	if err := open(t, Options{Stores: named(other)}).CreateHold(t.Context(), again); err != nil {
@@ -135,7 +135,7 @@ func TestHeld(t *testing.T) {
 		t.Errorf("holds: %+v, %v", holds, err)
 	}
 
-	// If a store cannot say, nothing is deleted either.
+	// If a store does not answer, nothing is deleted either.
 	blind := open(t, Options{Stores: named(s, storagetest.Refused(other, storage.ErrUnreachable)),
 		SweepAfter: time.Nanosecond})
 	wantError(t, "delete", blind.Delete(t.Context(), snap), storage.ErrUnreachable)
@@ -318,7 +318,7 @@ func TestSweepUnfinished(t *testing.T) {
 	<-done
 }
 
-// signalling tells when it is first read.
+// signalling reports when it is first read.
 type signalling struct {
 	to chan struct{}
 	r  io.Reader
@@ -329,7 +329,7 @@ func (s *signalling) Read(p []byte) (int, error) {
 	return s.r.Read(p)
 }
 
-// TestUnfinishedUnknown: a store that cannot say what is unfinished is an error, not a clean bill.
+// TestUnfinishedUnknown: a store that cannot list unfinished uploads is an error, not an empty list.
 func TestUnfinishedUnknown(t *testing.T) {
 	r := open(t, Options{Stores: named(blindSweeper{memory.New(nil)})})
 	_, err := r.Sweep(t.Context())

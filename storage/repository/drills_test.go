@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-// A report that is stored in every store is listed once and read back; half of one is none.
+// A report that is stored in every store is listed once and read back; an incomplete one is not listed.
 func TestDrillReports(t *testing.T) {
 	a, b := memory.New(nil), memory.New(nil)
 	r := open(t, Options{Stores: named(a, b)})
@@ -74,8 +74,8 @@ func TestDrillReportWithAStoreThatFails(t *testing.T) {
 	}
 }
 
-// What drills found about a backup stands in its listing, one marker for each finding, and why one failed in its
-// record; the backup stays what its verifications say.
+// What drills found about a backup is in its listing, one marker for each finding, and why one failed in its
+// record; the backup keeps the result of its verifications.
 func TestMarkDrilled(t *testing.T) {
 	a, b := memory.New(nil), memory.New(nil)
 	r := open(t, Options{Stores: named(a, b)})

@@ -30,7 +30,7 @@ type VerifyError struct {
 	Key    string
 	Stage  string // missing, manifest, decrypt, decompress, stored size, stored sha256, swapped, raw sha256
 	What   string // what was found, for people
-	Err    error  // what lies below, may be nil
+	Err    error  // the cause; may be nil
 }
 
 func (e *VerifyError) Error() string {

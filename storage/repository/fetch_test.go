@@ -37,7 +37,7 @@ func sealedFor(t *testing.T, data []byte, to ...age.Recipient) []byte {
 	return b.Bytes()
 }
 
-// TestDamage: every way in which what is stored can differ is told apart, and another store's good copy is used
+// TestDamage: every way in which what is stored can differ is distinguished, and another store's good copy is used
 // instead.
 func TestDamage(t *testing.T) {
 	to, id := newKey(t)

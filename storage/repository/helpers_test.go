@@ -149,7 +149,7 @@ func target(t testing.TB) *os.File {
 	return f
 }
 
-// fetched fails the test unless the backup can be read and holds data.
+// fetched fails the test unless the backup can be read and contains data.
 func fetched(t testing.TB, r *Repository, snap catalog.Snapshot, data []byte) {
 	t.Helper()
 	m, err := r.Manifest(t.Context(), snap)

@@ -67,7 +67,7 @@ func (r *Repository) scan(ctx context.Context, s Named) ([]catalog.Snapshot, err
 		}
 	})
 	if strange > 0 {
-		r.log.Warn("objects that are none of a backup lie among the backups; they are left alone", "store",
+		r.log.Warn("unknown objects are among the backups; they are left alone", "store",
 			s.Name, "count",
 			strange, "first", first)
 	}
@@ -75,7 +75,7 @@ func (r *Repository) scan(ctx context.Context, s Named) ([]catalog.Snapshot, err
 }
 
 // Find returns the backup that ref selects; see [catalog.Find]. If a store cannot be listed, Find chooses among the
-// backups of the others, and note says so.
+// backups of the others, and note mentions this.
 func (r *Repository) Find(ctx context.Context, ref string, now time.Time) (found catalog.Snapshot, note string,
 	err error) {
 	return r.find(ctx, ref, now, catalog.Find)

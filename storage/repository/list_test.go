@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
-// fill puts the objects of n backups that nobody will read.
+// fill puts the objects of n backups that no one will read.
 func fill(t testing.TB, s storage.Store, n int) {
 	t.Helper()
 	for i := range n {
@@ -83,7 +83,7 @@ func TestFewRequests(t *testing.T) {
 	}
 }
 
-// TestOneStoreDown: the others' backups are shown, with an error that says whose are missing.
+// TestOneStoreDown: the others' backups are shown, with an error that reports whose are missing.
 func TestOneStoreDown(t *testing.T) {
 	first, second := memory.New(nil), memory.New(nil)
 	r := open(t, Options{Stores: named(first, second)})

@@ -264,7 +264,7 @@ func get(ctx context.Context, s storage.Store, key string) ([]byte, error) {
 		return nil, err
 	}
 	if len(b) > maxSmall {
-		return nil, fmt.Errorf("%s: longer than %d bytes: it is none of ours", key, maxSmall)
+		return nil, fmt.Errorf("%s: longer than %d bytes: requorum did not write it", key, maxSmall)
 	}
 	return b, nil
 }

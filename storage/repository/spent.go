@@ -15,7 +15,7 @@ import (
 // Spent contains the records in one store that are not needed any more.
 type Spent struct {
 	Store string
-	Runs  []catalog.Run // the oldest first; of each what its key says
+	Runs  []catalog.Run // the oldest first; only the fields that are in its key
 }
 
 // Spent returns the old records of each store: those that [catalog.Spent] selects from runs that started before the

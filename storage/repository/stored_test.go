@@ -65,7 +65,7 @@ func TestStored(t *testing.T) {
 	}
 }
 
-// TestSlowStore: a store that lags loses nothing, and holds nobody's memory.
+// TestSlowStore: a store that lags loses nothing, and needs no more memory.
 func TestSlowStore(t *testing.T) {
 	r := open(t, Options{Stores: named(storagetest.Slow(memory.New(nil), 4<<20))})
 	data := database(1<<20, 1)

@@ -266,7 +266,7 @@ func TestCommitFails(t *testing.T) {
 	}
 }
 
-// answerLost stores manifests and says that it has not.
+// answerLost stores manifests and returns an error.
 type answerLost struct{ storage.Store }
 
 func (s answerLost) Put(ctx context.Context, key string, r io.Reader) (storage.Object, error) {
@@ -364,7 +364,7 @@ func TestPutAndListSuffice(t *testing.T) {
 	}
 }
 
-// confirmed is a store that vouches for what it holds without being read.
+// confirmed is a store that vouches for what it contains without being read.
 type confirmed struct{ storage.Store }
 
 func (confirmed) Confirm(context.Context, string, storage.Want) (string, error) {
@@ -426,7 +426,7 @@ func TestUploadMemory(t *testing.T) {
 	}
 }
 
-// chunks gives the same bytes as long as next says so.
+// chunks gives the same bytes as long as next returns true.
 type chunks struct {
 	chunk, rest []byte
 	next        func() bool

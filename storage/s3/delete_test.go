@@ -122,7 +122,7 @@ func TestDeleteLocked(t *testing.T) {
 	}
 }
 
-// Other servers say it differently; some only deny access, and then the object shows its lock.
+// Other servers report it differently; some only deny access, and then the object shows its lock.
 func TestDeleteLockedElsewhere(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	for _, test := range []struct {

@@ -54,7 +54,7 @@ func (s skewed) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request
 	return s.signer.SignHTTP(ctx, c, r, hash, service, region, at.Add(s.by), f...)
 }
 
-// Each mistake of an operator has its own class and says what to try, on a real server.
+// Each mistake of an operator has its own class and reports what to try, on a real server.
 func TestMistakes(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	bucket := server.Bucket(t)
@@ -100,7 +100,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// What only other servers say, as they say it.
+// The errors of other servers, in their own words.
 func TestClassify(t *testing.T) {
 	for _, test := range []struct {
 		status int

@@ -26,8 +26,8 @@ import (
 )
 
 // The SDK's own uploader (feature/s3/transfermanager) is not used: it hides how often a request was repeated, without
-// which a 412 after a lost answer cannot be told from a taken key; it does not go on without what a server lacks; its
-// part size for streams is fixed at what fits a smaller object; and it holds one part more than it sends.
+// which a 412 after a lost answer cannot be distinguished from a taken key; it does not continue without what a server
+// lacks; its part size for streams is fixed at what fits a smaller object; and it holds one part more than it sends.
 const (
 	// partSize is the same for all parts, because some servers demand that, and 10,000 of them, the most there can be,
 	// hold 125 GB.
@@ -275,7 +275,7 @@ type part struct {
 // putParts stores an object in parts. first is the first part, and r has the rest.
 func (s *Store) putParts(ctx context.Context, key string, first []byte, r io.Reader) (o storage.Object, err error) {
 	// The condition is checked when the upload is complete. Asking first saves sending it all in vain; if
-	// the answer is an error, that of the upload itself says more.
+	// the answer is an error, that of the upload itself is more useful.
 	if taken, err := s.objectExists(ctx, key); err == nil && taken {
 		s.returnBuffer(first)
 		return storage.Object{}, s.exists(key)

@@ -55,7 +55,7 @@ func step(r *http.Request) string {
 	return r.Method
 }
 
-// An answer that is lost makes us repeat a request that was carried out: whatever the server says then, the Put
+// An answer that is lost makes us repeat a request that was carried out: whatever the server responds then, the Put
 // has succeeded.
 func TestLostAnswers(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
@@ -259,7 +259,7 @@ func TestStall(t *testing.T) {
 		t.Error("no new connection was made")
 	}
 
-	// A download that stalls ends with an error; the decorator then goes on where it broke.
+	// A download that stalls ends with an error; the decorator then continues where it broke.
 	proxy.Set(etcdtest.Fault{StallDown: 300 << 10})
 	proxy.Reset()
 	again("a download that stalls on its way", func() bool {
@@ -281,7 +281,7 @@ func TestStall(t *testing.T) {
 			t.Errorf("%s without an answer: %v, want ErrUnreachable", op, err)
 		}
 	}
-	// Whoever asks a question learns that soon, and is not made to wait for it again and again.
+	// A caller with a small request learns that soon, and is not made to wait for it again and again.
 	if w.answer > 20*time.Second {
 		t.Errorf("a question is given up after %v", w.answer)
 	}
@@ -438,7 +438,7 @@ func TestChecksumsStay(t *testing.T) {
 	}
 }
 
-// What the options say is in the requests that create an object.
+// The options are in the requests that create an object.
 func TestUploadHeaders(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	o := options(server, server.Bucket(t))
