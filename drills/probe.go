@@ -156,87 +156,120 @@ func (p *probe) Verify(ctx context.Context, _ agents.Baseline, done agents.Resto
 	if err != nil {
 		return agents.Verdict{}, err
 	}
-	v := agents.Verdict{Verdict: ProbesRegister, OK: true}
-	check := func(name string, ok bool, format string, args ...any) {
-		c := agents.Check{Name: name, OK: ok, Detail: fmt.Sprintf(format, args...)}
-		if ok {
-			c.Seconds = time.Since(done.HealthyAt).Seconds()
-		} else {
-			v.OK, v.Verdict = false, ProbesFail
-		}
-		v.Checks = append(v.Checks, c)
-		if done.Tell != nil {
-			done.Tell(v)
-		}
+	run := probeRun{probe: p, etcd: r, done: done, verdict: agents.Verdict{Verdict: ProbesRegister, OK: true}}
+	defer run.revokeLeases(ctx)
+	if err := run.checkFree(ctx, registrations); err != nil || !run.verdict.OK {
+		return run.verdict, err
 	}
+	if err := run.checkElection(ctx, election); err != nil {
+		return run.verdict, err
+	}
+	registered, err := run.register(ctx, registrations, election)
+	if registered {
+		run.renewLeases(ctx)
+	}
+	return run.verdict, err
+}
 
+// probeRun is one call of [probe.Verify].
+type probeRun struct {
+	*probe
+	etcd    Registrar
+	done    agents.Restored
+	verdict agents.Verdict
+	leases  []int64
+}
+
+// check adds a check to the verdict.
+func (r *probeRun) check(name string, ok bool, format string, args ...any) {
+	c := agents.Check{Name: name, OK: ok, Detail: fmt.Sprintf(format, args...)}
+	if ok {
+		c.Seconds = time.Since(r.done.HealthyAt).Seconds()
+	} else {
+		r.verdict.OK, r.verdict.Verdict = false, ProbesFail
+	}
+	r.verdict.Checks = append(r.verdict.Checks, c)
+	if r.done.Tell != nil {
+		r.done.Tell(r.verdict)
+	}
+}
+
+func (r *probeRun) checkFree(ctx context.Context, keys []string) error {
 	var ghosts []string
-	for _, key := range registrations {
-		found, err := done.Live.Get(ctx, key)
+	for _, key := range keys {
+		found, err := r.done.Live.Get(ctx, key)
 		if err != nil {
-			return v, err
+			return err
 		}
 		if len(found) > 0 && string(found[0].Key) == key {
 			ghosts = append(ghosts, key)
 		}
 	}
-	check("free", len(ghosts) == 0, "%s", describeGhosts(registrations, ghosts))
-	if len(ghosts) > 0 {
-		return v, nil
-	}
+	r.check("free", len(ghosts) == 0, "%s", describeGhosts(keys, ghosts))
+	return nil
+}
 
-	var leases []int64
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseSlack)
-		defer cancel()
-		for _, lease := range leases {
-			_ = r.Revoke(ctx, lease) // errors do not matter, because the sandbox is removed
-		}
-	}()
-	if election != "" {
-		winners, lease, err := race(ctx, r, election, p.id)
-		if err != nil {
-			return v, err
-		}
-		if lease != 0 {
-			leases = append(leases, lease)
-		}
-		check("taken once", winners == 1, "two contenders raced for %s, %d of them got it", election, winners)
+// checkElection lets two contenders race for the key, unless it is empty.
+func (r *probeRun) checkElection(ctx context.Context, key string) error {
+	if key == "" {
+		return nil
 	}
-	made := 0
-	for _, key := range registrations {
+	winners, lease, err := race(ctx, r.etcd, key, r.id)
+	if err != nil {
+		return err
+	}
+	if lease != 0 {
+		r.leases = append(r.leases, lease)
+	}
+	r.check("taken once", winners == 1, "two contenders raced for %s, %d of them got it", key, winners)
+	return nil
+}
+
+// register registers the keys, except that of the election, and reports whether all of them exist afterwards.
+func (r *probeRun) register(ctx context.Context, keys []string, election string) (bool, error) {
+	for _, key := range keys {
 		if key != election {
-			lease, taken, err := r.Register(ctx, key, p.id, probeTTL)
+			lease, taken, err := r.etcd.Register(ctx, key, r.id, probeTTL)
 			if err != nil {
-				return v, err
+				return false, err
 			}
 			if taken {
-				check("registers", false, "%s was free and is taken: something else writes to the sandbox", key)
-				return v, nil
+				r.check("registers", false, "%s was free and is taken: something else writes to the sandbox", key)
+				return false, nil
 			}
-			leases = append(leases, lease)
+			r.leases = append(r.leases, lease)
 		}
-		why, ok, err := p.isRegistered(ctx, done, key)
+		why, ok, err := r.isRegistered(ctx, r.done, key)
 		if err != nil {
-			return v, err
+			return false, err
 		}
 		if !ok {
-			check("registers", false, "%s: %s", key, why)
-			return v, nil
-		}
-		made++
-	}
-	check("registers", true,
-		"%d of the agent's keys were registered anew above revision %d, each under a lease of its own", made,
-		done.Revision)
-	for _, lease := range leases {
-		if err := r.KeepAlive(ctx, lease); err != nil {
-			check("renews", false, "lease %016x: %v", lease, err)
-			return v, nil
+			r.check("registers", false, "%s: %s", key, why)
+			return false, nil
 		}
 	}
-	check("renews", true, "%s renewed", catalog.Count(len(leases), "lease"))
-	return v, nil
+	r.check("registers", true,
+		"%d of the agent's keys were registered anew above revision %d, each under a lease of its own", len(keys),
+		r.done.Revision)
+	return true, nil
+}
+
+func (r *probeRun) renewLeases(ctx context.Context) {
+	for _, lease := range r.leases {
+		if err := r.etcd.KeepAlive(ctx, lease); err != nil {
+			r.check("renews", false, "lease %016x: %v", lease, err)
+			return
+		}
+	}
+	r.check("renews", true, "%s renewed", catalog.Count(len(r.leases), "lease"))
+}
+
+func (r *probeRun) revokeLeases(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseSlack)
+	defer cancel()
+	for _, lease := range r.leases {
+		_ = r.etcd.Revoke(ctx, lease) // errors do not matter, because the sandbox is removed
+	}
 }
 
 // isRegistered reports whether key was registered after the restore. If not, why is the reason.

@@ -1,51 +1,255 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
+	"slices"
 	"strings"
-	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/history"
 )
 
-// plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)". With -v, another log also writes times and
-// levels.
-type plainLog struct {
-	mu    *sync.Mutex
-	w     io.Writer
-	level slog.Level
-	attrs []slog.Attr
+type changesFlags struct {
+	from         sourceFlags
+	prefix       prefixFlag
+	since, until string
+	values       bool
 }
 
-func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
+// prefixFlag is a switch: KEY is a prefix. --prefix=KEY names the prefix itself.
+type prefixFlag struct {
+	set bool
+	key string
+}
 
-func (l plainLog) Handle(_ context.Context, r slog.Record) error {
-	word := "warning"
-	if r.Level >= slog.LevelError {
-		word = "error"
+func (p *prefixFlag) String() string { return "" }
+
+func (*prefixFlag) Type() string { return "bool" }
+
+// Set implements [pflag.Value].
+func (p *prefixFlag) Set(value string) error {
+	p.set = true
+	if value != "true" {
+		p.key = value
 	}
-	var more []string
-	for _, a := range l.attrs {
-		more = append(more, a.String())
+	return nil
+}
+
+func newLogCommand(a *app) *cobra.Command {
+	var f changesFlags
+	cmd := &cobra.Command{
+		Use:   "log CLUSTER [KEY]",
+		Short: "All changes of keys in order, from the backups",
+		Long: `Prints every put and every deletion since the last compaction before the newest backup. With --since,
+earlier backups are read too. etcd stores no times: a change happened between the two times that are shown.
+--since and --until also print what may have happened just before or after a moment.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return a.missingArgument(cmd, "CLUSTER")
+			}
+			return maxArgs(2)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, keys, err := a.changedKeys(f.prefix, args)
+			if err != nil {
+				return err
+			}
+			return a.changes(cmd.Context(), f, name, keys)
+		},
 	}
-	r.Attrs(func(a slog.Attr) bool {
-		more = append(more, a.String())
-		return true
-	})
-	text := word + ": " + r.Message
-	if len(more) > 0 {
-		text += " (" + strings.Join(more, ", ") + ")"
+	flags := cmd.Flags()
+	flags.Var(&f.prefix, "prefix", "all keys that begin with KEY")
+	flags.Lookup("prefix").NoOptDefVal = "true"
+	flags.StringVar(&f.since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
+	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default the newest backup)")
+	flags.BoolVar(&f.values, "values", false, "also print values")
+	f.from.addStores(cmd)
+	f.from.addIdentity(cmd)
+	f.from.addSpool(cmd)
+	return cmd
+}
+
+// changedKeys returns the cluster and the keys that the arguments name. "--prefix KEY" can also come before CLUSTER.
+func (a *app) changedKeys(prefix prefixFlag, args []string) (name string, keys dbfile.KeyRange, err error) {
+	name = args[0]
+	key := prefix.key
+	if len(args) == 2 {
+		if key != "" {
+			return "", keys, usage("either KEY or --prefix=%s", key)
+		}
+		key = args[1]
+		if i := slices.Index(a.args, "--prefix"); i >= 0 && i+1 < len(a.args) && a.args[i+1] == name &&
+			a.configured().Clusters[name] == nil {
+			name, key = key, name
+		}
+		if key == "" && !prefix.set {
+			return "", keys, usage("KEY is empty: for all keys, leave it out")
+		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, err := fmt.Fprintln(l.w, text)
+	if prefix.set || len(args) == 1 {
+		return name, dbfile.WithPrefix(key), nil
+	}
+	return name, dbfile.OneKey(key), nil
+}
+
+func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbfile.KeyRange) error {
+	t, err := a.targetOr(&f.from, name)
+	if err != nil {
+		return err
+	}
+	p, err := t.openPast(ctx)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	parts, err := p.findParts(ctx, f)
+	if err != nil {
+		return err
+	}
+	var gaps []map[string]int64
+	for _, part := range parts {
+		if part.IsGap() {
+			gaps = append(gaps, map[string]int64{"first": part.First, "last": part.Last})
+		} else {
+			t.printNote("revisions %d to %d, from backup %s of %s", part.First, part.Last, part.Backup.ID,
+				part.Backup.Time.Format(time.RFC3339))
+		}
+	}
+	if a.json() {
+		return a.streamJSON(map[string]any{"gaps": gaps}, "changes", func(add func(any) error) error {
+			return p.eachChange(ctx, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
+		})
+	}
+	for _, part := range parts {
+		switch {
+		case !part.IsGap():
+		case part.NextLine != "":
+			t.printNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
+				"out", part.First, part.Last, part.NextLine)
+		default:
+			t.printNote("warning: revisions %d to %d are in no backup: they were compacted before the next one",
+				part.First, part.Last)
+		}
+	}
+	w := bufio.NewWriter(a.out)
+	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
+	if err := p.eachChange(ctx, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// findParts returns the parts of the history between --since and --until.
+func (p *past) findParts(ctx context.Context, f changesFlags) ([]history.Part, error) {
+	var first, last int64
+	for _, bound := range []struct {
+		ref  string
+		find func(context.Context, string) (int64, error)
+		to   *int64
+	}{{f.since, p.backups.FirstChange, &first}, {f.until, p.backups.LastChange, &last}} {
+		if bound.ref == "" {
+			continue
+		}
+		ref, err := p.backupRef(bound.ref)
+		if err != nil {
+			return nil, err
+		}
+		if *bound.to, err = bound.find(ctx, ref); err != nil {
+			return nil, err
+		}
+	}
+	if last > 0 && first > last {
+		return nil, usage("--since %s is after --until %s", f.since, f.until)
+	}
+	parts, err := p.backups.Parts(ctx, first, last)
+	if err != nil {
+		return nil, p.addOtherClusters(ctx, err)
+	}
+	return parts, nil
+}
+
+const changeColumns = "%-10v  %-20s  %-20s  %-6s  %8v  %s\n"
+
+// keyChange is a put or a deletion, which happened between two times. They are zero if unknown.
+type keyChange struct {
+	dbfile.Version
+	after, before time.Time
+	value         []byte // nil if it is not wanted
+}
+
+// eachChange calls do for every change of the keys, with its value if values is true.
+func (p *past) eachChange(ctx context.Context, parts []history.Part, keys dbfile.KeyRange, values bool,
+	do func(keyChange) error) error {
+	for _, part := range parts {
+		if part.IsGap() {
+			continue
+		}
+		db, err := p.database(ctx, part.Backup, part.Manifest)
+		if err != nil {
+			return err
+		}
+		o := dbfile.HistoryOptions{Keys: keys}
+		for v, err := range dbfile.ReadHistory(ctx, db, part.First, part.Last, o) {
+			if err != nil {
+				return err
+			}
+			c := keyChange{Version: v}
+			c.after, c.before = part.Written(v.ModRevision)
+			if values && !v.Deleted {
+				if c.value, err = v.ReadValue(db); err != nil {
+					return err
+				}
+			}
+			if err := do(c); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c keyChange) kind() string {
+	if c.Deleted {
+		return "delete"
+	}
+	return "put"
+}
+
+func (c keyChange) print(w io.Writer) error {
+	size := fmt.Sprint(c.ValueSize)
+	if c.Deleted {
+		size = "-"
+	}
+	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, timeOrDash(c.after), timeOrDash(c.before), c.kind(), size,
+		printable(c.Key))
+	if err == nil && c.value != nil {
+		text := strings.TrimSuffix(printableLines(string(c.value)), "\n")
+		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
+	}
 	return err
 }
 
-func (l plainLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	l.attrs = append(append([]slog.Attr{}, l.attrs...), attrs...)
-	return l
+func (c keyChange) json() any {
+	out := struct {
+		Change string     `json:"change"` // put or delete
+		After  *time.Time `json:"after,omitempty"`
+		Before *time.Time `json:"before,omitempty"`
+		keyJSON
+	}{Change: c.kind(), keyJSON: newKeyJSON(c.Version)}
+	if !c.after.IsZero() {
+		out.After = &c.after
+	}
+	if !c.before.IsZero() {
+		out.Before = &c.before
+	}
+	if c.value != nil {
+		out.setValue(c.value)
+	}
+	return out
 }
-
-func (l plainLog) WithGroup(string) slog.Handler { return l }

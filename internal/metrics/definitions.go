@@ -51,6 +51,17 @@ func (d *definitions) counter(name, help string, labels ...string) *prometheus.D
 
 func define() *definitions {
 	d := &definitions{}
+	d.defineService()
+	d.defineBackups()
+	d.defineRuns()
+	d.defineReplicas()
+	d.defineClusters()
+	d.defineMembers()
+	d.defineStores()
+	return d
+}
+
+func (d *definitions) defineService() {
 	d.group = "The service"
 	d.build = d.gauge("requorum_build_info", "Always 1. The labels have the version.", "version", "commit", "go_version")
 	d.clusters = d.gauge("requorum_clusters", "Clusters in the configuration.")
@@ -61,7 +72,9 @@ func define() *definitions {
 	d.notifications = d.counter("requorum_notifications_total",
 		"Notifications by kind of receiver (webhook, slack, email, heartbeat) and outcome (ok, failed).",
 		"receiver", "outcome")
+}
 
+func (d *definitions) defineBackups() {
 	d.group = "Backups"
 	d.lastTime = d.gauge("requorum_backup_last_timestamp_seconds",
 		"The moment that the newest proven backup shows; an import, or a backup that failed its verification, "+
@@ -86,7 +99,9 @@ func define() *definitions {
 	d.drillRTO = d.gauge("requorum_drill_last_rto_seconds", "The RTO that this drill measured.", "cluster")
 	d.objective = d.gauge("requorum_objective_seconds",
 		"Configured objectives: rpo, rto, drill_age. Absent without one.", "cluster", "objective")
+}
 
+func (d *definitions) defineRuns() {
 	d.group = "Runs"
 	d.runs = d.counter("requorum_runs_total",
 		"Runs that ended, by kind (snapshot, expire, copy, verify, drill) and outcome (ok, partly, failed, "+
@@ -106,14 +121,18 @@ func define() *definitions {
 		"cluster", "kind")
 	d.retention = d.gauge("requorum_retention_backups",
 		"What the last expiry did in a store, by result: kept, deleted, locked, failed.", "cluster", "store", "result")
+}
 
+func (d *definitions) defineReplicas() {
 	d.group = "Replicas"
 	d.role = d.gauge("requorum_election_role",
 		"1 for the role of this replica, 0 for the others: leader, follower, orphan (the coordination etcd is "+
 			"gone).", "cluster", "role")
 	d.hold = d.gauge("requorum_restore_hold",
 		"Whether a restore is under way: nothing is expired and no scheduled backup is taken.", "cluster")
+}
 
+func (d *definitions) defineClusters() {
 	d.group = "Clusters"
 	d.observed = d.gauge("requorum_cluster_observed_timestamp_seconds",
 		"When the cluster was last observed, whatever was found.", "cluster")
@@ -137,7 +156,9 @@ func define() *definitions {
 	d.problem = d.gauge("requorum_problem",
 		"1 while a problem exists, by its name and severity (warning, critical, unknown). check and "+
 			"notifications use the same names.", "cluster", "name", "severity")
+}
 
+func (d *definitions) defineMembers() {
 	d.group = "Members"
 	d.memberHealthy = d.gauge("requorum_member_healthy",
 		"Whether the member behind an endpoint answered a linearizable read; learners need not.", "cluster", "endpoint")
@@ -153,7 +174,9 @@ func define() *definitions {
 			"seen.", "cluster", "endpoint")
 	d.memberCertificate = d.gauge("requorum_member_certificate_expiry_timestamp_seconds",
 		"When the first of the certificates that it presents expires. Absent without TLS.", "cluster", "endpoint")
+}
 
+func (d *definitions) defineStores() {
 	d.group = "Stores"
 	d.operations = d.counterVec("requorum_store_operations_total",
 		"Operations (put, get, list, delete, confirm) on a store by outcome: ok, missing, exists, locked, "+
@@ -165,7 +188,6 @@ func define() *definitions {
 	d.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name: name, Help: help, Buckets: []float64{.01, .05, .25, 1, 5, 30, 120, 600},
 	}, labels)
-	return d
 }
 
 func (d *definitions) counterVec(name, help string, labels ...string) *prometheus.CounterVec {
