@@ -39,10 +39,14 @@ HOST_PROGRAMS := sshd sudo ip nft systemd-nspawn debootstrap
 # Tests wait for elections most of the time, so one more runs than there are processors.
 AT_ONCE   := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 TESTFLAGS := -count 1 -vet=off -ldflags=-w -p $(AT_ONCE) -parallel $(AT_ONCE)
-# The race detector needs cgo, and so a C compiler.
-RACE      := $(shell printf '\043include <stdlib.h>\n' | gcc -E - >/dev/null 2>&1 && echo CGO_ENABLED=1 $(GO) test -race -vet=off -ldflags=-w)
+# The race detector needs cgo, and so a C compiler. By default it lets each process wait a second before its end, and
+# checks the pointer of each byte that zstd reads.
+RACEFLAGS := -race -vet=off -ldflags=-w -gcflags=github.com/klauspost/compress/...=-d=checkptr=0
+RACE      := $(shell printf '\043include <stdlib.h>\n' | gcc -E - >/dev/null 2>&1 && \
+               echo CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACEFLAGS))
 # The packages that take longest begin first, so that no processor is idle while the last one ends.
-SLOWEST   := ./restore ./e2e ./e2e/hosts ./e2e/patroni ./internal/dbfile ./backup ./storage/s3 ./internal/cluster
+SLOWEST   := ./restore ./e2e ./e2e/hosts ./e2e/patroni ./internal/dbfile ./backup ./storage/s3 ./internal/cluster \
+             ./restore/local ./schedules
 # A file for the names of tests that failed once and then passed alone; without it none is repeated.
 UNSTABLE  :=
 RACED     := ./...
@@ -115,7 +119,8 @@ soak: servers ## serve under load while members, store and replicas fail at rand
 	REQUORUM_SOAK=$(SOAK) $(GO) test ./e2e -run '^TestSoak$$' -v -timeout 60m
 
 chaos: servers ## kill backups, restores and rollbacks at random moments, and compare every row (ROUNDS=1000, SEED=n continues)
-	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v -timeout 10h
+	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
+	  -parallel $$((2 * $(AT_ONCE))) -timeout 10h
 
 deb: build ## dist/requorum_VERSION_ARCH.deb
 	deploy/debian/build.sh bin/requorum $$($(GO) env GOARCH) '$(VERSION)' dist

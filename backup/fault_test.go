@@ -36,6 +36,7 @@ func proving(o *backup.TakeOptions) { o.Prove = true }
 
 // How members fail, and which one is taken instead.
 func TestMembers(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	admin := servers.Client(t)
 	etcdtest.MustFill(t, admin, etcdtest.FillOptions{Keys: 12000, ValueSize: 2000, Random: true})
@@ -272,6 +273,7 @@ func TestTLSAndAuth(t *testing.T) {
 
 // What stores do, in a cluster of one that is large enough to be in the middle of.
 func TestStores(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	etcdtest.MustFill(t, servers.Client(t), etcdtest.FillOptions{Keys: 12000, ValueSize: 2000, Random: true})
 

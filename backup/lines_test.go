@@ -152,6 +152,7 @@ func TestTwoBackupsOpenALineAtOnce(t *testing.T) {
 
 // The backup of a member that is a few entries behind must not open a line.
 func TestBackupsInQuickSuccession(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	admin := servers.Client(t)
 	b := newBed(t, servers)

@@ -300,6 +300,7 @@ func leasedFacts() backup.Agents {
 }
 
 func TestTakeEveryVersion(t *testing.T) {
+	t.Parallel()
 	for _, version := range etcdtest.Versions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

@@ -62,6 +62,7 @@ func replace(t *testing.T, s storage.Store, key string, change func([]byte) []by
 }
 
 func TestVerify(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin := servers.Client(t)
 	etcdtest.MustFill(t, admin, etcdtest.FillOptions{Keys: 500})

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,13 +19,9 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-const (
-	// chaosRounds is the number of rounds with one cluster: a long history of restores is a case of its own, and so is
-	// a short one.
-	chaosRounds = 25
-	// chaosViolations is the number of violations that end the campaign. Until then, it continues with a new cluster.
-	chaosViolations = 5
-)
+// chaosRounds is the number of rounds with one cluster: a long history of restores is a case of its own, and so is a
+// short one. Several clusters run at the same time. A violation ends the rounds of its cluster.
+const chaosRounds = 25
 
 // TestChaos kills commands at random moments, repeats them or rolls them back, and compares every row with the expected
 // state. `make chaos` runs 1,000 rounds.
@@ -35,37 +32,36 @@ const (
 //
 // Processes are killed, and the system is not. So a TMPDIR in memory is enough, and faster.
 func TestChaos(t *testing.T) {
-	if testing.Short() { // before the loop, which ends only when rounds are done
-		t.Skip("it starts servers")
-	}
 	t.Parallel()
 	rounds, first := intFromEnv(t, "REQUORUM_CHAOS", 4), intFromEnv(t, "REQUORUM_CHAOS_SEED", 1)
 	k := newKiller()
-	kinds := map[string]int{}
-	violations := 0
-	for seed, end := first, first+rounds; seed < end && violations < chaosViolations; {
-		group := seed / chaosRounds
-		members := []int{3, 1}[group%2]
-		ok := t.Run(fmt.Sprintf("%d members from %d", members, seed), func(t *testing.T) {
+	var mu sync.Mutex
+	kinds, done, violations := map[string]int{}, 0, 0
+	t.Cleanup(func() { t.Logf("%d rounds from seed %d, %d violations: %v\n%s", done, first, violations, kinds, k) })
+	end := first + rounds
+	for group := first / chaosRounds; group*chaosRounds < end; group++ {
+		members, from := []int{3, 1}[group%2], max(first, group*chaosRounds)
+		t.Run(fmt.Sprintf("%d members from %d", members, from), func(t *testing.T) {
+			t.Parallel()
 			c := newChaos(t, k, members)
-			for ok := true; ok && seed < min((group+1)*chaosRounds, end); seed++ {
-				ok = t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			for seed := from; seed < min((group+1)*chaosRounds, end) && !t.Failed(); seed++ {
+				kind := "failed"
+				ok := t.Run(strconv.Itoa(seed), func(t *testing.T) {
 					c.site = c.in(t)
 					c.random = rand.New(rand.NewPCG(uint64(seed), 0))
-					kinds[c.round()]++
+					kind = c.round()
 				})
-				if !ok {
-					t.Logf("repeat this round with: make chaos ROUNDS=1 SEED=%d", seed)
+				mu.Lock()
+				kinds[kind]++
+				if done++; !ok {
+					violations++
+					t.Logf("repeat this round with: make chaos ROUNDS=%d SEED=%d", seed-from+1, from)
 				}
+				mu.Unlock()
 			}
 			c.site = c.in(t)
 			c.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
 		})
-		if !ok {
-			violations++
-		}
-		t.Logf("%d rounds, %d violations: %v\n%scontinue with: make chaos SEED=%d", seed-first, violations, kinds, k,
-			seed)
 	}
 }
 

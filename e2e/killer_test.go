@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 
 // killer kills commands at random moments. Every stage of a command is hit equally often, also the short ones.
 type killer struct {
+	mu     sync.Mutex
 	stages map[string][]stageEnd     // the stages of each command, once it was watched
 	kills  map[string]map[string]int // how often each command was killed after which stage
 	missed map[string]int            // how often each command had ended before it was killed
@@ -78,9 +80,12 @@ func await(cmd *command.Command, n int) (ends []stageEnd) {
 func (k *killer) watch(s *site, args ...string) command.Result {
 	s.t.Helper()
 	cmd := s.start(args...)
-	if stages := await(cmd, math.MaxInt); len(stages) > len(k.stages[args[0]]) {
+	stages := await(cmd, math.MaxInt)
+	k.mu.Lock()
+	if len(stages) > len(k.stages[args[0]]) {
 		k.stages[args[0]] = stages
 	}
+	k.mu.Unlock()
 	r := cmd.Wait(s.t)
 	s.t.Log(r.Stderr)
 	return r
@@ -89,7 +94,9 @@ func (k *killer) watch(s *site, args ...string) command.Result {
 // kill starts a command, and kills all its processes at a random moment of a random stage, or one of them.
 func (k *killer) kill(s *site, random *rand.Rand, args ...string) command.Result {
 	s.t.Helper()
+	k.mu.Lock()
 	stages := k.stages[args[0]]
+	k.mu.Unlock()
 	if stages == nil {
 		stages = []stageEnd{{after: 2 * time.Second}} // a guess, until the command was watched
 	}
@@ -116,6 +123,8 @@ func (k *killer) kill(s *site, random *rand.Rand, args ...string) command.Result
 	}
 	r := cmd.Wait(s.t)
 	s.t.Logf("%d processes were killed after %s:\n%s", len(processes), after, r.Stderr)
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if len(processes) == 0 {
 		k.missed[args[0]]++
 		return r

@@ -268,16 +268,13 @@ func TestFlagsAreCompared(t *testing.T) {
 	b.Stop(t)
 	b.Members()[0].Args = append(b.Members()[0].Args, "--quota-backend-bytes=16384")
 	b.Start(t)
-	b.setup.Members[0].Name = "another"
-	_, err := b.restorer(nil, overHealthy).Run(t.Context())
-	var checks *restore.ChecksError
-	if !errors.As(err, &checks) {
-		t.Fatalf("restore with a wrong name: %v", err)
-	}
-	for _, part := range []string{"name is another in the configuration, etcd1 by process",
-		"raise --quota-backend-bytes"} {
-		if !strings.Contains(err.Error(), part) {
-			t.Errorf("the checks do not say %q:\n%v", part, err)
+	// The name is checked before the database is fetched, and the quota when its size without history is known.
+	for name, want := range map[string]string{"another": "name is another in the configuration, etcd1 by process",
+		"etcd1": "raise --quota-backend-bytes"} {
+		b.setup.Members[0].Name = name
+		_, err := b.restorer(nil, overHealthy).Run(t.Context())
+		if _, ok := errors.AsType[*restore.ChecksError](err); !ok || !strings.Contains(err.Error(), want) {
+			t.Errorf("restore of %s: %v; want a failed check with %q", name, err, want)
 		}
 	}
 }

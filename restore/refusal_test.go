@@ -43,6 +43,7 @@ func (c byteCounter) Write(p []byte) (int, error) {
 // A restore that is refused because of the manifest, the configuration or the state of the hosts reads nothing of the
 // database, which may have gigabytes. Only a dry run over a healthy cluster does, because its plan is complete.
 func TestRefusedBeforeTheFetch(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
 	b.fill(50)
 	b.EnableAuth(t, "secret")

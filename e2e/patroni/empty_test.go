@@ -69,6 +69,7 @@ func TestDangerEmptyRunning(t *testing.T) {
 
 // After a power failure, the first node that finds the empty etcd becomes the leader.
 func TestDangerEmptyAfterPowerFailure(t *testing.T) {
+	t.Parallel()
 	inDanger(t)
 	for name, ahead := range map[string]time.Duration{"20s": 20 * time.Second, "3s": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -112,6 +113,7 @@ func TestEmptyRunning(t *testing.T) {
 // After a power failure, no node is promoted before all nodes are back, even if the one that lags behind is the first.
 // The settings and the system identifier come from its disk, because Patroni's REST API does not start without etcd.
 func TestEmptyAfterPowerFailure(t *testing.T) {
+	t.Parallel()
 	for name, ahead := range map[string]time.Duration{"20s": 20 * time.Second, "3s": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			if name != "3s" {

@@ -167,6 +167,7 @@ func TestCombinationsArePairwise(t *testing.T) {
 // The settings that change who may become the primary, in pairs. The node that the backup names as the leader lags
 // behind, and must not be promoted. `make lab` runs all combinations, every other run of the tests the first few.
 func TestSettings(t *testing.T) {
+	t.Parallel()
 	const seed, few = 1, 2
 	all := combinations(seed)
 	for i, c := range all {

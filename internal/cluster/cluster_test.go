@@ -238,6 +238,7 @@ func TestEveryVersion(t *testing.T) {
 }
 
 func TestRejectedMembers(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	learner := servers.AddLearner(t)
 	followers := servers.Followers(t)
@@ -297,6 +298,7 @@ func TestRejectedMembers(t *testing.T) {
 
 // A member without a quorum still responds, and a snapshot of it works, but Choose rejects it.
 func TestWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	survivor := servers.Members[1]
 	servers.Members[0].Kill(t)
@@ -343,6 +345,7 @@ func TestWithoutQuorum(t *testing.T) {
 }
 
 func TestAuth(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{etcdtest.V34, etcdtest.Latest} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
@@ -424,6 +427,7 @@ func TestAuth(t *testing.T) {
 }
 
 func TestConnectionErrors(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, TLS: true})
 	plain := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Name: "plain"})
 	certs, secure := servers.Certs, servers.Endpoints()[0]
@@ -538,6 +542,7 @@ func silentServer(t *testing.T) string {
 }
 
 func TestSnapshotStream(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin := servers.Client(t)
 	etcdtest.MustFill(t, admin, etcdtest.FillOptions{Keys: 16000, ValueSize: 2000, Random: true})
@@ -616,6 +621,7 @@ func TestSnapshotStream(t *testing.T) {
 
 // A follower without a connection to the others still responds, with old data.
 func TestLaggingMember(t *testing.T) {
+	t.Parallel()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{})
 	c := dial(t, cluster.Options{Endpoints: servers.Endpoints(), DialTimeout: 2 * time.Second})
 	follower, leader := servers.Followers(t)[0], servers.Leader(t)

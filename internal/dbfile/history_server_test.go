@@ -48,6 +48,7 @@ func eachHistory(t *testing.T, seed int, test func(t *testing.T, cluster *etcdte
 // TestPastStatesAgreeWithServer records what a server serves while its keys change at random, takes snapshots, and
 // reads the recorded revisions from every later snapshot.
 func TestPastStatesAgreeWithServer(t *testing.T) {
+	t.Parallel()
 	const firstSeed, rounds = 4, 24
 	eachHistory(t, firstSeed, func(t *testing.T, cluster *etcdtest.Cluster, seed int) {
 		client := cluster.Client(t)

@@ -16,6 +16,7 @@ import (
 // first start of the cluster. With the staged directory, the member joins as a learner and is promoted. With an empty
 // directory, these flags would end the server or create a second cluster.
 func TestJoiningIgnoresFlags(t *testing.T) {
+	t.Parallel()
 	for _, version := range etcdtest.Versions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

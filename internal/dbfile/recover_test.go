@@ -59,6 +59,7 @@ func recoverDatabase(t testing.TB, dataDir string) (dbfile.Report, dbfile.Recove
 // whole log because it is the only member. A difference is a lost write, or an entry that the etcd version of this
 // program applies differently.
 func TestRecoverAgreesWithServers(t *testing.T) {
+	t.Parallel()
 	for _, version := range etcdtest.Versions() {
 		for _, torn := range []bool{false, true} {
 			name := version

@@ -17,6 +17,7 @@ import (
 // TestRewoundFilesAgreeWithServer records states and hashes of a server while its keys change at random. A later
 // snapshot is rewound to each of these revisions.
 func TestRewoundFilesAgreeWithServer(t *testing.T) {
+	t.Parallel()
 	const firstSeed, rounds = 7, 10
 	eachHistory(t, firstSeed, func(t *testing.T, cluster *etcdtest.Cluster, seed int) {
 		client := cluster.Client(t)

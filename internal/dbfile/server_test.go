@@ -136,6 +136,7 @@ func hashKV(t testing.TB, c *clientv3.Client, endpoint string, revision int64) d
 
 // TestCheckAgreesWithServers compares the check of snapshots with the responses of servers of every version.
 func TestCheckAgreesWithServers(t *testing.T) {
+	t.Parallel()
 	type server struct {
 		version string
 		slow    []string // flags that slow down compactions
@@ -241,6 +242,7 @@ type oldCluster struct {
 // TestPreparedClustersStart restores databases of every version to clusters of every version. Each database has an
 // alarm, and leases that the restore drops. Clusters of the version that wrote the database have three members.
 func TestPreparedClustersStart(t *testing.T) {
+	t.Parallel()
 	for _, from := range etcdtest.Versions() {
 		t.Run(from, func(t *testing.T) {
 			t.Parallel()

@@ -17,6 +17,7 @@ import (
 )
 
 func TestVersions(t *testing.T) {
+	t.Parallel()
 	for _, version := range Versions() {
 		t.Run(version, func(t *testing.T) {
 			c := StartCluster(t, Options{Version: version})
@@ -54,6 +55,7 @@ func TestVersions(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
+	t.Parallel()
 	c := StartCluster(t, Options{})
 	client := c.Client(t)
 	leader := c.Leader(t)
@@ -104,6 +106,7 @@ func TestFaults(t *testing.T) {
 }
 
 func TestTLSAndAuth(t *testing.T) {
+	t.Parallel()
 	c := StartCluster(t, Options{Members: 1, TLS: true, PeerTLS: true})
 	c.EnableAuth(t, "secret", User{Name: "reader", Password: "pw", Read: []string{"/a/"}})
 	c.WaitHealthy(t)

@@ -55,6 +55,7 @@ func through(f func(next s3.HTTPClient, r *http.Request) (*http.Response, error)
 }
 
 func TestStore(t *testing.T) {
+	t.Parallel()
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	t.Run("Plain", func(t *testing.T) {
 		storagetest.Run(t, func(t *testing.T) storage.Store { return opened(t, options(server, server.Bucket(t))) })

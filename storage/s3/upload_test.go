@@ -196,6 +196,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // A connection over which nothing moves is given up; one that is slow but moves is not.
 func TestStall(t *testing.T) {
+	t.Parallel()
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	proxy := etcdtest.NewProxy(t, server.Addr)
 	o := options(server, server.Bucket(t))
@@ -275,6 +276,10 @@ func TestStall(t *testing.T) {
 	}
 
 	// A server that never answers.
+	if w.answer > 20*time.Second {
+		t.Errorf("a question is given up after %v", w.answer)
+	}
+	w.answer = patience
 	proxy.Set(etcdtest.Fault{Stall: true})
 	for op, call := range operations {
 		if err := call(t.Context(), adjustedOnce(s)); !errors.Is(err, storage.ErrUnreachable) {
@@ -282,10 +287,6 @@ func TestStall(t *testing.T) {
 		}
 	}
 	// A caller with a small request learns that soon, and is not made to wait for it again and again.
-	if w.answer > 20*time.Second {
-		t.Errorf("a question is given up after %v", w.answer)
-	}
-	w.answer = patience
 	for op, call := range map[string]func() error{
 		"list":    func() error { return operations["list"](t.Context(), s) },
 		"put":     func() error { return operations["put"](t.Context(), s) },
