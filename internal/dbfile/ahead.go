@@ -46,7 +46,7 @@ func (p *pages) from(id uint64) []byte {
 }
 
 // dense returns the first page of a window for the child pages of g from element i on, in the given order. ok is false
-// if fewer than a quarter of the pages in the window would be needed.
+// if fewer than an eighth of the pages in the window would be needed, not counting overflow pages.
 func (p *pages) dense(g page, i int, o order) (first uint64, ok bool) {
 	size := uint64(windowSize / p.pageSize)
 	_, _, low := g.element(i)
@@ -60,7 +60,7 @@ func (p *pages) dense(g page, i int, o order) (first uint64, ok bool) {
 		low, high = newLow, newHigh
 		needed++
 	}
-	return low, needed > 1 && needed >= size/4 && low < p.pages
+	return low, needed > 1 && needed >= size/8 && low < p.pages
 }
 
 // eachLeafInWindows does the same as eachLeaf, but reads adjacent pages from p.file. A page is valid only during the

@@ -53,10 +53,7 @@ func (l *loader) addTo(level int, k, v []byte, child uint64) error {
 	if level == len(l.levels) {
 		l.levels = append(l.levels, loaderPage{})
 	}
-	full := func(p *loaderPage) bool { // as in sizeEstimate
-		return len(p.elements) >= 2 && p.size()+elementSize+len(k)+len(v) > l.pageSize || len(p.elements) == maxElements
-	}
-	if full(&l.levels[level]) {
+	if p := &l.levels[level]; isFull(len(p.elements), p.size(), elementSize+len(k)+len(v), l.pageSize) {
 		if err := l.finishPage(level); err != nil {
 			return err
 		}
@@ -65,6 +62,14 @@ func (l *loader) addTo(level int, k, v []byte, child uint64) error {
 	p.elements = append(p.elements, loaderElement{uint32(len(k)), uint32(len(v)), child})
 	p.data = append(append(p.data, k...), v...)
 	return nil
+}
+
+// isFull reports whether the next row begins a new page. Sizes are in bytes, with headers. As in bbolt, a page has at
+// least two rows. Unlike there, a page that would leave more than an eighth unused gets an overflow page: with values
+// of 2 kB, a third of the file would be empty otherwise.
+func isFull(rows, size, next, pageSize int) bool {
+	unused := -size & (pageSize - 1) // page sizes are powers of two
+	return rows >= 2 && next > unused && 8*unused <= size+unused || rows == maxElements
 }
 
 func (p *loaderPage) size() int { return pageHeaderSize + len(p.elements)*elementSize + len(p.data) }

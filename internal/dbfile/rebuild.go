@@ -245,10 +245,9 @@ type sizeEstimate struct {
 	rows, used int   // number and bytes of the rows on the current page
 }
 
-// add adds a row of n bytes, including its element header. Like bbolt, it puts at least two rows on a page, which gets
-// overflow pages if necessary.
+// add adds a row of n bytes, including its element header.
 func (p *sizeEstimate) add(n int) {
-	if p.rows >= 2 && pageHeaderSize+p.used+n > p.pageSize {
+	if isFull(p.rows, pageHeaderSize+p.used, n, p.pageSize) {
 		p.full, p.rows, p.used = p.size(), 0, 0
 	}
 	p.rows++
