@@ -46,7 +46,7 @@ type Options struct {
 	Connect func(endpoints []string) (*cluster.Client, error)
 	// Credentials are what Connect logs in with; they are compared with the users in the backup.
 	Credentials Credentials
-	// Predict starts an etcd once, in a child process, on a copy of the prepared database, and returns the HashKV at
+	// Predict proves in a child process that etcd accepts the prepared database, and returns its HashKV at
 	// revision rev. It must not change the file.
 	Predict func(ctx context.Context, db string, rev int64) (dbfile.HashKV, error) // needed
 	// RevisionBefore returns the revision before the last change of a key. It is needed if At begins with BeforeKey.

@@ -80,7 +80,7 @@ func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *prepar
 	}
 	plan.Prepared.Hash, plan.Prepared.HashCompactRev = hash.Hash, hash.CompactRevision
 	plan.Checks = append(plan.Checks, Check{Name: "prediction", Status: CheckOK,
-		Detail: fmt.Sprintf("etcd starts on the prepared database and computes hash %08x at revision %d", hash.Hash,
+		Detail: fmt.Sprintf("a trial etcd starts, and the prepared database has hash %08x at revision %d", hash.Hash,
 			plan.Prepared.Revision)})
 	return nil
 }

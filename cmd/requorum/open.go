@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/claim"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/member"
@@ -47,21 +45,16 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 		return err
 	}
 	a.printNote("%s", describe(point))
-	spool := string(t.cfg.SpoolDir)
-	sweepTrials(spool)
-	dir, err := claim.Dir(spool, trialPrefix)
+	dir, remove, err := newTrialDir(string(t.cfg.SpoolDir))
 	if err != nil {
-		return fmt.Errorf("a directory for the copy: %w", err)
+		return err
 	}
-	defer func() {
-		_ = os.RemoveAll(dir.Name()) // a sweep removes what is left
-		_ = dir.Close()              // nothing was written to it
-	}()
-	data := filepath.Join(dir.Name(), "data")
+	defer remove()
+	data := filepath.Join(dir, "data")
 	if err := p.stage(ctx, point, data); err != nil {
 		return err
 	}
-	socket, err := filepath.Abs(filepath.Join(dir.Name(), "etcd.sock"))
+	socket, err := filepath.Abs(filepath.Join(dir, "etcd.sock"))
 	if err != nil {
 		return err
 	}

@@ -15,16 +15,12 @@ import (
 // serveOnce starts an etcd with one member on a copy of a database, and returns the hash that it serves at a revision
 // (0: the current one). The server does not listen on the network. The copy is in dir and is removed afterwards.
 func serveOnce(ctx context.Context, dir string, db io.Reader, revision int64) (member.Served, error) {
-	sweepTrials(dir)
-	trial, err := claim.Dir(dir, trialPrefix)
+	trial, remove, err := newTrialDir(dir)
 	if err != nil {
-		return member.Served{}, fmt.Errorf("a directory to start etcd in: %w", err)
+		return member.Served{}, err
 	}
-	defer func() {
-		_ = os.RemoveAll(trial.Name()) // the next sweep removes the rest
-		_ = trial.Close()              // nothing was written to it
-	}()
-	data := filepath.Join(trial.Name(), "data")
+	defer remove()
+	data := filepath.Join(trial, "data")
 	if err := dbfile.StageAlone(ctx, data, db); err != nil {
 		return member.Served{}, fmt.Errorf("a data dir to start etcd on: %w", err)
 	}
@@ -42,13 +38,15 @@ func sweepTrials(dir string) {
 	claim.Sweep(dir, trialPrefix+"*", func(path string) { _ = os.RemoveAll(path) }) // the next sweep removes the rest
 }
 
-// predict returns the hash that every member must have that starts on the prepared database at path.
-func predict(ctx context.Context, path string, revision int64) (dbfile.HashKV, error) {
-	db, err := os.Open(path)
+// newTrialDir creates a directory in parent for the copy of a database. The caller must call remove.
+func newTrialDir(parent string) (dir string, remove func(), err error) {
+	sweepTrials(parent)
+	trial, err := claim.Dir(parent, trialPrefix)
 	if err != nil {
-		return dbfile.HashKV{}, err
+		return "", nil, fmt.Errorf("a directory to start etcd in: %w", err)
 	}
-	defer db.Close()
-	served, err := serveOnce(ctx, filepath.Dir(path), db, revision)
-	return dbfile.HashKV(served.Hash), err
+	return trial.Name(), func() {
+		_ = os.RemoveAll(trial.Name()) // the next sweep removes the rest
+		_ = trial.Close()              // nothing was written to it
+	}, nil
 }
