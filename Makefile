@@ -54,11 +54,12 @@ FUZZTIME  := 10s
 SOAK      := 4m
 ROUNDS    := 1000
 SEED      := $(shell date +%s)
-MBPS      := 300
+MBPS      := 125
+HISTORIES := 40
 BENCH     := Tools
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes help build demo check test race race-short lint fmt vet bench bench-disk fuzz soak chaos deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes help build demo check test race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos deb image clean packages servers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -91,11 +92,15 @@ fmt:
 vet:
 	$(GO) vet ./...
 
-bench: packages servers ## a table of speed against etcd's own tools, in 10 minutes (BENCH=. measures more)
+bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
+	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
+	REQUORUM_HISTORIES=$(HISTORIES) $(GO) test $(TESTFLAGS) -run 'AgreeWithServer$$' -timeout 60m ./internal/dbfile
+
+bench-fast: packages servers ## a table of speed against etcd's own tools (BENCH=. measures more)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m ./e2e/bench
 
-bench-disk: packages servers ## the same on a disk held to 300 MB/s (needs root; MBPS=125)
-	e2e/bench/on-disk.sh $(MBPS) $(BENCH)
+bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
+	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
 
 lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (20 minutes, root; PATRONI=3, 4 or a path)
 	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 60m ./e2e/patroni

@@ -20,9 +20,10 @@ import (
 // A site is a machine room: etcd servers, a store, and a configuration for both in a directory of its own.
 type site struct {
 	*etcdtest.Cluster
-	t   *testing.T
-	dir string
-	env []string
+	t       *testing.T
+	dir     string
+	env     []string
+	program string // the requorum that runs
 
 	store  string // as in the configuration
 	second string // another one, called offsite; "" for none
@@ -48,7 +49,7 @@ type siteOptions struct {
 
 func newSite(t *testing.T, o siteOptions) *site {
 	t.Helper()
-	s := &site{t: t, dir: t.TempDir(), cluster: o.cluster}
+	s := &site{t: t, program: program, dir: t.TempDir(), cluster: o.cluster}
 	s.Cluster = etcdtest.StartCluster(t, o.etcd)
 	s.endpoints, s.spool = s.Endpoints(), filepath.Join(s.dir, "spool")
 	s.store = fmt.Sprintf("{file: {path: %s}}", s.storeDir())
@@ -141,7 +142,7 @@ func (s *site) replace(before, after string) {
 // start starts requorum in the site's directory, where it finds the configuration.
 func (s *site) start(args ...string) *command.Command {
 	s.t.Helper()
-	return start(s.t, s.dir, s.env, args...)
+	return command.Start(s.t, command.Options{Dir: s.dir, Env: s.env}, append([]string{s.program}, args...)...)
 }
 
 // run runs requorum to its end.

@@ -233,7 +233,7 @@ func TestLostClusterIsRestored(t *testing.T) {
 	})
 	t.Run("the site is destroyed and there are new machines", func(t *testing.T) {
 		s.lose()
-		n := &site{t: t, dir: s.dir, store: s.store, spool: s.spool}
+		n := &site{t: t, program: program, dir: s.dir, store: s.store, spool: s.spool}
 		n.Cluster = etcdtest.StartCluster(t, etcdtest.Options{Name: "new", TLS: true, NotStarted: true})
 		n.endpoints = n.Endpoints()
 		n.configure()

@@ -22,6 +22,7 @@ type backupStore struct {
 	dir, spool   string
 	identity     *age.X25519Identity
 	identityFile string
+	program      string // the requorum that uses the store
 }
 
 func newBackupStore(b *testing.B) backupStore {
@@ -35,22 +36,23 @@ func newBackupStore(b *testing.B) backupStore {
 	if err := os.WriteFile(path, []byte(identity.String()+"\n"), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	return backupStore{filepath.Join(dir, "store"), filepath.Join(dir, "spool"), identity, path}
+	return backupStore{filepath.Join(dir, "store"), filepath.Join(dir, "spool"), identity, path, requorum(b)}
 }
 
 // backup is a command that takes a backup of the member at the endpoint.
 func (to backupStore) backup(b *testing.B, endpoint string) *task {
 	b.Helper()
-	return newTask(b, requorum(b), "backup", "dcs", "-q", "-o", "json", "--endpoints", endpoint,
+	return newTask(b, to.program, "backup", "dcs", "-q", "-o", "json", "--endpoints", endpoint,
 		"--store", to.dir, "--recipient", to.identity.Recipient().String(), "--spool-dir", to.spool)
 }
 
 // taken is the output of requorum backup.
 type taken struct {
-	ID      string
-	Keys    int64
-	Seconds map[string]float64
-	Data    struct {
+	ID       string
+	Revision int64
+	Keys     int64
+	Seconds  map[string]float64
+	Data     struct {
 		Bytes       int64
 		StoredBytes int64 `json:"stored_bytes"`
 	}

@@ -2,8 +2,8 @@
 // binary. Every number is a ratio to its baseline in the same run, taken in alternating pairs. Results are in
 // docs/measured.md.
 //
-//	make bench                                             # BenchmarkTools: one table
-//	make bench BENCH=.                                     # all benchmarks
-//	make bench BENCH=Tools/750MB-of-256B/restore           # one row
-//	REQUORUM_BENCH_QUICK=1 make bench                      # small sizes, two pairs
+//	make bench                                        # BenchmarkTools on this disk and a slow one, and random histories
+//	make bench-fast BENCH=.                           # all benchmarks, on this disk
+//	make bench-fast BENCH=Tools/750MB-of-256B/restore # one row
+//	REQUORUM_BENCH_QUICK=1 make bench-fast            # small sizes, two pairs
 package bench

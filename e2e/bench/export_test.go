@@ -11,21 +11,25 @@ func compareExports(b *testing.B, s settings, from backupStore, holds contents, 
 	path := filepath.Join(workDir(b), "snapshot")
 	c := &comparison{what: "read a backup", of: holds, oursIs: "requorum export", baseIs: "age -d | zstd -d", unit: "s",
 		target: 1.3}
-	c.compareRuns(s.pairs, func() execution {
-		settle(b)
-		t := newTask(b, requorum(b), "export", "dcs", id, "-q", "--store", from.dir,
-			"--identity-file", from.identityFile, "-f", path)
-		t.watch = true
-		e := t.run(b)
-		remove(b, path)
-		return e
-	}, func() execution {
+	c.compareRuns(s.pairs, func() execution { return from.export(b, id) }, func() execution {
 		settle(b)
 		e := from.decrypt(b, id, path)
 		remove(b, path)
 		return e
 	})
 	return c
+}
+
+// export writes the database of a backup to a file with requorum, and removes the file.
+func (to backupStore) export(b *testing.B, id string) execution {
+	b.Helper()
+	settle(b)
+	path := filepath.Join(filepath.Dir(to.dir), "exported")
+	defer remove(b, path)
+	t := newTask(b, to.program, "export", "dcs", id, "-q", "--store", to.dir, "--identity-file", to.identityFile,
+		"-f", path)
+	t.watch = true
+	return t.run(b)
 }
 
 // decrypt writes the database of a backup to path with the plain tools.

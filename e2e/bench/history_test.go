@@ -61,3 +61,16 @@ func BenchmarkHistory(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkPastRestore compares the restore of the last revision but one with that of the whole backup.
+func BenchmarkPastRestore(b *testing.B) {
+	s := readSettings(b)
+	filled := newBackupStore(b)
+	holds, id := database{s.of(0.75e9), 2000}.store(b, filled)
+	r := newRestoreSite(b, filled, id)
+	c := comparison{what: "restore a past revision", of: holds, oursIs: "--at REVISION", baseIs: "--at ID", unit: "s",
+		target: 1.05}
+	c.compareRuns(s.pairs, func() execution { return r.restore(b, fmt.Sprint(r.taken.Revision-1)) },
+		func() execution { return r.restore(b, r.taken.ID) })
+	c.report(b)
+}

@@ -17,44 +17,54 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 )
 
-// compareRestores compares restores to three members on this machine, until all of them answer a linearizable read.
-// What requorum proves after that is not included. The three members first get the database of a backup in the store
-// filled, and are backed up themselves: so a backup of this cluster is restored.
+// restoreSite is a cluster of three members on this machine, with a backup and a configuration.
+type restoreSite struct {
+	backupStore
+	servers          *etcdtest.Cluster
+	config, snapshot string // paths
+	taken            taken
+}
+
+// newRestoreSite starts three members on the database of a backup in the store filled, and backs them up. So restores
+// use a backup of this cluster.
+func newRestoreSite(b *testing.B, filled backupStore, id string) restoreSite {
+	b.Helper()
+	dir := workDir(b)
+	r := restoreSite{backupStore: newBackupStore(b), snapshot: filepath.Join(dir, "snapshot")}
+	r.servers = etcdtest.StartCluster(b, etcdtest.Options{Members: 3, Dir: filepath.Join(dir, "cluster"),
+		QuotaBytes: quota, NotStarted: true})
+	r.config = r.configure(b, r.servers, dir)
+	new(stageTimes).restore(b, r.servers, filled, id, r.snapshot)
+	r.taken = r.backup(b, r.servers.Endpoints()[0]).run(b).taken(b)
+	return r
+}
+
+// compareRestores compares restores until all members answer a linearizable read. What requorum proves after that is
+// not included.
 func compareRestores(b *testing.B, s settings, filled backupStore, holds contents, id string) *comparison {
 	b.Helper()
-	dir, from := workDir(b), newBackupStore(b)
-	servers := etcdtest.StartCluster(b, etcdtest.Options{Members: 3, Dir: filepath.Join(dir, "cluster"),
-		QuotaBytes: quota, NotStarted: true})
-	config := from.configure(b, servers, dir)
-	new(stageTimes).restore(b, servers, filled, id, filepath.Join(dir, "snapshot"))
-	id = from.backup(b, servers.Endpoints()[0]).run(b).taken(b).ID
+	r := newRestoreSite(b, filled, id)
 	c := &comparison{what: "restore, until three members serve", of: holds, oursIs: "requorum restore",
 		baseIs: "age, zstd, 3 × etcdutl", unit: "s", target: 0.33}
-	var whole series
 	stages := map[string]series{}
 	var order []string
 	var manual stageTimes
 	c.compareRuns(s.pairs, func() execution {
-		loseMembers(b, servers)
-		healthy, e := restore(b, servers, config, id)
-		whole = append(whole, e.seconds)
+		e := r.restore(b, r.taken.ID)
 		for _, stage := range e.restored(b).Stages {
 			if stages[stage.Name] == nil {
 				order = append(order, stage.Name)
 			}
 			stages[stage.Name] = append(stages[stage.Name], stage.Seconds)
 		}
-		e.seconds = healthy
 		return e
 	}, func() execution {
-		loseMembers(b, servers)
-		return manual.restore(b, servers, from, id, filepath.Join(dir, "snapshot"))
+		loseMembers(b, r.servers)
+		return manual.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot)
 	})
-	loseMembers(b, servers)
 	for _, stage := range order {
 		c.remark("  %-24s %s", stage, stages[stage].text("s"))
 	}
-	c.remark("%-26s %s", "the whole command", whole.text("s"))
 	for i, stage := range manual.names {
 		c.remark("  by hand: %-15s %s", stage, manual.seconds[i].text("s"))
 	}
@@ -109,25 +119,23 @@ func (to backupStore) configure(b *testing.B, servers *etcdtest.Cluster, dir str
 	return path
 }
 
-// restore has requorum restore a backup and returns how long it took until the members were healthy. The newest one
-// would be that of the cluster restored before, which has no history.
-func restore(b *testing.B, servers *etcdtest.Cluster, config, id string) (seconds float64, e execution) {
+// restore loses the members, and lets requorum restore the state at. The seconds of the result end when the members
+// are healthy.
+func (r restoreSite) restore(b *testing.B, at string) execution {
 	b.Helper()
-	t := newTask(b, requorum(b), "-c", config, "-q", "-o", "json", "restore", "dcs", "--yes", "--at", id)
-	begun := time.Now()
-	healthy := make(chan error, 1)
-	go func() { healthy <- untilHealthy(b.Context(), servers) }()
-	ended := make(chan struct{})
+	loseMembers(b, r.servers)
+	t := newTask(b, r.program, "-c", r.config, "-q", "-o", "json", "restore", "dcs", "--yes", "--at", at)
+	t.watch = true
+	begun, healthy := time.Now(), make(chan time.Duration, 1)
 	go func() {
-		defer close(ended)
-		if err := <-healthy; err != nil {
+		if err := untilHealthy(b.Context(), r.servers); err != nil {
 			b.Error(err)
 		}
-		seconds = time.Since(begun).Seconds()
+		healthy <- time.Since(begun)
 	}()
-	e = t.run(b)
-	<-ended
-	return seconds, e
+	e := t.run(b)
+	e.seconds = (<-healthy).Seconds()
+	return e
 }
 
 // restored is the output of requorum restore.

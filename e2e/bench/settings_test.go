@@ -25,7 +25,7 @@ type settings struct {
 
 func readSettings(b *testing.B) settings {
 	b.Helper()
-	s := settings{scale: 1, pairs: 5}
+	s := settings{scale: 1, pairs: 3}
 	if os.Getenv("REQUORUM_BENCH_QUICK") == "1" {
 		s = settings{scale: 0.05, pairs: 2}
 	}
@@ -55,6 +55,9 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	path := filepath.Join(cache, "bench", "requorum")
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
+	}
 	if err := command.Build(path); err != nil {
 		return "", err
 	}

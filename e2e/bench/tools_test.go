@@ -11,7 +11,7 @@ import (
 func BenchmarkTools(b *testing.B) {
 	s := readSettings(b)
 	var rows []string
-	for _, d := range []database{{s.of(0.75e9), 2000}, {s.of(0.75e9), 256}} {
+	for _, d := range []database{{s.of(2.5e9), 2000}, {s.of(0.75e9), 256}} {
 		b.Run(d.String(), func(b *testing.B) {
 			store := newBackupStore(b)
 			servers, holds := d.start(b)
@@ -19,7 +19,7 @@ func BenchmarkTools(b *testing.B) {
 				b.Run(name, func(b *testing.B) {
 					c := compare(b)
 					c.report(b)
-					rows = append(rows, c.row(fmt.Sprintf("%d B", d.value)))
+					rows = append(rows, c.row(d.String()))
 				})
 			}
 			row("backup", func(b *testing.B) *comparison {
@@ -31,7 +31,7 @@ func BenchmarkTools(b *testing.B) {
 			row("restore", func(b *testing.B) *comparison { return compareRestores(b, s, store, holds, id) })
 		})
 	}
-	say("\n| values | | requorum | etcd's tools | | ratio | of processor time | target |")
+	say("\n| database | | requorum | etcd's tools | | ratio | of processor time | target |")
 	say("| --- | --- | --- | --- | --- | --- | --- | --- |")
 	for _, row := range rows {
 		say("%s", row)
@@ -39,8 +39,8 @@ func BenchmarkTools(b *testing.B) {
 }
 
 // row is the comparison as a row of a table: medians, with the smallest and the largest.
-func (c *comparison) row(values string) string {
-	return fmt.Sprintf("| %s | %s | %s | %s | `%s` | **%s** | %s | %s |", values, c.what, c.ours.text(c.unit),
+func (c *comparison) row(database string) string {
+	return fmt.Sprintf("| %s | %s | %s | %s | `%s` | **%s** | %s | %s |", database, c.what, c.ours.text(c.unit),
 		c.base.text(c.unit), strings.ReplaceAll(c.baseIs, "|", `\|`), c.pairs().around(c.ratio()),
 		number(c.oursCPU.median()/c.baseCPU.median()),
 		number(c.target))

@@ -54,22 +54,14 @@ func compareHosts(b *testing.B, mb string, megabits int) {
 	id := firstBackup(b, d)
 	snapshot := filepath.Join(d.dir, "snapshot")
 	d.run(b, "export", "dcs", id, "-f", snapshot).Exits(b, command.ExitOK)
-	fresh := func() {
-		for _, h := range s.hosts {
-			h.off(b)
-			h.on(b)
-			h.wipe(b)
-			h.exec(b, "rm", "-f", "/srv/snapshot")
-		}
-	}
 	var hand, ours, healthy float64
 	for b.Loop() {
-		fresh()
+		s.loseAll(b)
 		begun := time.Now()
 		s.byHand(b, d, snapshot)
 		hand += time.Since(begun).Seconds()
 
-		fresh()
+		s.loseAll(b)
 		begun = time.Now()
 		var r struct {
 			HealthySeconds float64 `json:"healthy_seconds"`
@@ -89,6 +81,43 @@ func compareHosts(b *testing.B, mb string, megabits int) {
 	b.ReportMetric(ours/n, "requorum-ended-s")
 	b.ReportMetric(healthy/hand, "ratio")
 	b.ReportMetric(0, "ns/op")
+}
+
+// BenchmarkReleased restores a small database on three hosts, with this version and the first released one in turn. So
+// it compares the cost of SSH. The ratio is that of the times until the members are proven.
+func BenchmarkReleased(b *testing.B) {
+	programs := [2]string{requorum, command.Released(b)}
+	defer func() { requorum = programs[0] }()
+	s := newSite(b, 3)
+	etcdtest.MustFill(b, s.found(b, s.hosts...), etcdtest.FillOptions{Keys: 10_000, ValueSize: 2000})
+	d := s.newDesk(b, "desk1", s.hosts...)
+	d.configure(b)
+	d.run(b, "backup", "dcs").Exits(b, command.ExitOK)
+	id := firstBackup(b, d)
+	var seconds [2]float64
+	for b.Loop() {
+		for i, program := range programs {
+			requorum = program
+			s.loseAll(b)
+			var r struct {
+				HealthySeconds float64 `json:"healthy_seconds"`
+			}
+			d.run(b, "-o", "json", "restore", "dcs", "--yes", "--at", id).Exits(b, command.ExitOK).Decode(b, &r)
+			seconds[i] += r.HealthySeconds
+		}
+	}
+	b.ReportMetric(seconds[0]/seconds[1], "x-released")
+	b.ReportMetric(0, "ns/op")
+}
+
+// loseAll reboots all hosts, and removes their data.
+func (s *site) loseAll(b *testing.B) {
+	for _, h := range s.hosts {
+		h.off(b)
+		h.on(b)
+		h.wipe(b)
+		h.exec(b, "rm", "-f", "/srv/snapshot")
+	}
 }
 
 // byHand restores with etcd's tools in a script, as a runbook without requorum does.

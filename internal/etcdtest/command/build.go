@@ -53,7 +53,7 @@ func Build(path string) error {
 		return fmt.Errorf("build requorum: %w", err)
 	}
 	built := filepath.Join(cache, "requorum")
-	if err := build(built); err != nil {
+	if err := build("", built); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(built)
@@ -66,10 +66,11 @@ func Build(path string) error {
 	return nil
 }
 
-func build(path string) error {
+// build builds the program from the source in dir; "" means this tree.
+func build(dir, path string) error {
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", path,
 		"github.com/requorum/requorum/cmd/requorum")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build requorum: %w\n%s", err, out)
 	}

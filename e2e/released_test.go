@@ -1,0 +1,38 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// TestReleasedVersion fails if this version and the first released one cannot read each other's backups, or if this
+// one cannot finish a restore of the other.
+func TestReleasedVersion(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	released := s.in(t)
+	released.program = command.Released(t)
+	etcdtest.MustFill(t, s.Client(t), etcdtest.FillOptions{Keys: 3000, ValueSize: 2000}) // several zstd frames
+	want := s.rows()
+	old, ours := released.backup(), s.backup()
+	released.run("verify", "dcs", ours.ID).Exits(t, command.ExitOK)
+	s.run("verify", "dcs", old.ID).Exits(t, command.ExitOK)
+	size := func(b taken) int { return len(read(t, filepath.Join(s.storeDir(), "dcs", b.Data.Key))) }
+	if size(ours) > size(old)*102/100 {
+		t.Errorf("%d bytes are stored, more than 2 %% above the %d of the released version", size(ours), size(old))
+	}
+	for _, stage := range []string{"stop", "exchange"} {
+		released.killed(stage, "restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", old.ID)
+		if err := os.RemoveAll(s.spool); err != nil {
+			t.Fatal(err)
+		}
+		if r := s.restore(); !r.Resumed || r.Source.ID != old.ID {
+			t.Errorf("after %s, the run was not continued: %+v", stage, r)
+		}
+		etcdtest.MustEqual(t, want, s.rows())
+	}
+}
