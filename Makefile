@@ -35,13 +35,13 @@ HOST_PACKAGES := openssh-server sudo iproute2 nftables systemd-container deboots
 HOST_PROGRAMS := sshd sudo ip nft systemd-nspawn debootstrap
 
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
-# vet. Without debugging information, linking takes half of the time.
+# vet. Without symbols, linking takes half of the time.
 # Tests wait for elections most of the time, so one more runs than there are processors.
 AT_ONCE   := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
-TESTFLAGS := -count 1 -vet=off -ldflags=-w -p $(AT_ONCE) -parallel $(AT_ONCE)
+TESTFLAGS := -count 1 -vet=off -ldflags=-s -p $(AT_ONCE) -parallel $(AT_ONCE)
 # The race detector needs cgo, and so a C compiler. By default it lets each process wait a second before its end, and
 # checks the pointer of each byte that zstd reads.
-RACEFLAGS := -race -vet=off -ldflags=-w -gcflags=github.com/klauspost/compress/...=-d=checkptr=0
+RACEFLAGS := -race -vet=off -ldflags=-s -gcflags=github.com/klauspost/compress/...=-d=checkptr=0
 RACE      := $(shell printf '\043include <stdlib.h>\n' | gcc -E - >/dev/null 2>&1 && \
                echo CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACEFLAGS))
 # The packages that take longest begin first, so that no processor is idle while the last one ends.
@@ -59,7 +59,7 @@ HISTORIES := 40
 BENCH     := Tools
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes help build demo check test race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes help build demo check test test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos deb image clean packages servers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,7 +73,13 @@ demo: build ## the whole job on this machine in a minute, nothing else needed
 check: build fmt vet ## the inner loop: build, gofmt, vet, tests that start no servers
 	$(GO) test -short -timeout 5m ./...
 
-test: packages servers fmt lint race-short $(GOTESTSUM) ## everything: lint, and all tests on real etcd and S3 servers
+# Tests start thousands of short processes, which spend a third of their time on garbage collection by default.
+check test chaos: export GOGC := 400
+
+test: packages servers fmt lint ## everything: lint, and all tests on real etcd and S3 servers
+	@$(MAKE) --no-print-directory -j 2 race-short test-all
+
+test-all: $(GOTESTSUM)
 	$(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(UNSTABLE),--rerun-fails=1 --rerun-fails-run-root-test --rerun-fails-report=$(UNSTABLE)) \
 	  --packages "$(SLOWEST) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOWEST))" | tr '\n' ' ')" -- $(TESTFLAGS) -timeout 40m
 

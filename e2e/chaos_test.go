@@ -29,8 +29,6 @@ const chaosRounds = 25
 // REQUORUM_CHAOS is the number of rounds, and REQUORUM_CHAOS_SEED the seed of the first one. Each round has its own
 // seed, so that a campaign can be continued, and a failed round repeated. The seed decides what is killed and when, but
 // not what the cluster has experienced before.
-//
-// Processes are killed, and the system is not. So a TMPDIR in memory is enough, and faster.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	rounds, first := intFromEnv(t, "REQUORUM_CHAOS", 4), intFromEnv(t, "REQUORUM_CHAOS_SEED", 1)

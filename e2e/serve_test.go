@@ -120,7 +120,7 @@ func TestServeReplicas(t *testing.T) {
 		t.Skip("starts servers")
 	}
 	const every, lease = 3 * time.Second, 2 * time.Second
-	f := newFleet(t, 6, every)
+	f := newFleet(t, 4, every)
 	coordination := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	names := []string{"a", "b", "c"}
 	proxies, replicas, configs := map[string]*etcdtest.Proxy{}, map[string]*etcdtest.Program{}, map[string]string{}

@@ -68,7 +68,7 @@ PasswordAuthentication no
 PidFile none
 UseDNS no
 MaxStartups 100
-SetEnv PATH=/etc/ssh/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin GOMAXPROCS=1
+SetEnv PATH=/etc/ssh/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin GOMAXPROCS=1 GOGC=400
 Subsystem sftp internal-sftp
 `, h.addr), 0o644},
 	} {

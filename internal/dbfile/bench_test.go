@@ -170,6 +170,9 @@ func peakAnon(stop chan struct{}) (peak int64) {
 
 // TestKeysetMemory checks the memory that the comment of keyset promises.
 func TestKeysetMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("processes much data")
+	}
 	const n = 1_000_000
 	var before, after runtime.MemStats
 	runtime.GC()

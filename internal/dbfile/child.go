@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -165,6 +166,9 @@ func RunChild() {
 		return
 	}
 	child.LeaveSignals()
+	// Frequent garbage collections keep the heap small. They are cheap, because nearly everything stays in use. From
+	// the start on, they would double the cost of checking a small file.
+	time.AfterFunc(progressInterval, func() { debug.SetGCPercent(20) })
 	if err := run(os.NewFile(3, "database"), os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -57,8 +57,7 @@ func (p childProcess) command(ctx context.Context) (*exec.Cmd, error) {
 	}
 	cmd := exec.CommandContext(ctx, exe)
 	cmd.Args = []string{"requorum-" + p.role}
-	// Frequent garbage collections keep the heap small. They are cheap, because nearly everything stays in use.
-	cmd.Env = append(os.Environ(), childVariable+"="+p.role, "GOGC=20")
+	cmd.Env = append(os.Environ(), childVariable+"="+p.role, "GOGC=400") // at first: see RunChild
 	cmd.ExtraFiles = p.files
 	return cmd, nil
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -296,6 +297,10 @@ func TestSealReportsWriteErrors(t *testing.T) {
 
 // TestMemory checks that memory use does not grow with the amount of data.
 func TestMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("processes much data")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
 	to, id := newKey(t)
 	chunk := jsonLike(1 << 20)
 	peak := func(mib int) int {

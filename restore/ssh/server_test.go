@@ -275,7 +275,7 @@ func (s *server) session(channel gossh.Channel, requests <-chan *gossh.Request) 
 		_ = r.Reply(true, nil)
 		script := "echo a login shell that prints; " + strings.ReplaceAll(command.Text, "/var/tmp /tmp", s.dir)
 		cmd := exec.Command("/bin/sh", "-c", script)
-		cmd.Env = []string{"PATH=" + s.path, "HOME=" + s.dir}
+		cmd.Env = []string{"PATH=" + s.path, "HOME=" + s.dir, "GORACE=" + os.Getenv("GORACE")}
 		cmd.Stdout, cmd.Stderr = channel, channel.Stderr()
 		stdin, err := cmd.StdinPipe()
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -98,6 +99,9 @@ func TestConfirmEarly(t *testing.T) {
 // TestGrowingSource: the first store takes some and then refuses, while the spool still grows; the second one gets all
 // of it.
 func TestGrowingSource(t *testing.T) {
+	if testing.Short() {
+		t.Skip("processes much data")
+	}
 	data := database(114<<20, 2)
 	for name, faults := range map[string]storagetest.Faults{
 		"before the first byte": {Put: refuse("db.zst", storage.ErrDenied)},
@@ -396,6 +400,10 @@ func TestBeginRefusesNonsense(t *testing.T) {
 
 // TestUploadMemory: what is held does not grow with the database.
 func TestUploadMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("processes much data")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
 	chunk := database(1<<20, 7)
 	to, _ := newKey(t)
 	peak := func(mib int) int {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -513,6 +514,7 @@ func TestDamagedOnTheWay(t *testing.T) {
 
 // Memory does not grow with the object.
 func TestBoundedMemory(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	s := adjusted(t, options(server, server.Bucket(t)))
 	runtime.GC()
