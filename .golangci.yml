@@ -368,6 +368,14 @@ linters:
             - go.etcd.io/etcd
             - go.uber.org/zap
             - github.com/requorum/requorum/internal/child$
+        trial:
+          list-mode: strict
+          files: ["${base-path}/internal/trial/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/internal/claim$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/member$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]

@@ -101,7 +101,7 @@ func TestLinks(t *testing.T) {
 
 // The call paths in DESIGN.md name functions that exist in the packages beside them.
 func TestCallPaths(t *testing.T) {
-	line := regexp.MustCompile(`(?m)^([a-z0-9/]+) {2,}(?:(\w+)\.)?(\w+) {2,}\S`) // package, type, function
+	line := regexp.MustCompile(`(?m)^ *([a-z0-9/]+) {2,}(?:(\w+)\.)?(\w+) {2,}\S`) // package, type, function
 	steps := line.FindAllStringSubmatch(pages(t)["../DESIGN.md"], -1)
 	if len(steps) < 20 {
 		t.Fatalf("DESIGN.md has %d steps of a backup and a restore", len(steps))

@@ -27,6 +27,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
@@ -140,9 +141,7 @@ func (s setup) options(meet func(string), say func(string)) (restore.Options, er
 				DialTimeout: 2 * time.Second})
 		}
 	}
-	o.Predict = func(ctx context.Context, db string, rev int64) (dbfile.HashKV, error) {
-		return predict(ctx, s.Spool, db, rev)
-	}
+	o.Predict = trial.Predict
 	o.Replay = member.Replay
 	o.AgentOptions.KeepLeased = s.KeepLeased
 	if s.Leased != "" {
@@ -161,25 +160,6 @@ func (s setup) options(meet func(string), say func(string)) (restore.Options, er
 type writer func(string)
 
 func (w writer) Write(p []byte) (int, error) { w(strings.TrimSpace(string(p))); return len(p), nil }
-
-func predict(ctx context.Context, spool, db string, rev int64) (dbfile.HashKV, error) {
-	dir, err := os.MkdirTemp(spool, "predict-")
-	if err != nil {
-		return dbfile.HashKV{}, err
-	}
-	defer os.RemoveAll(dir)
-	f, err := os.Open(db)
-	if err != nil {
-		return dbfile.HashKV{}, err
-	}
-	defer f.Close()
-	data := filepath.Join(dir, "data")
-	if err := dbfile.StageAlone(ctx, data, f); err != nil {
-		return dbfile.HashKV{}, err
-	}
-	s, err := member.HashOf(ctx, data, rev)
-	return dbfile.HashKV(s.Hash), err
-}
 
 const setupVariable = "REQUORUM_RESTORE_TEST"
 

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/trial"
 )
 
 func newOpenCommand(a *app) *cobra.Command {
@@ -45,7 +46,7 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 		return err
 	}
 	a.printNote("%s", describe(point))
-	dir, remove, err := newTrialDir(string(t.cfg.SpoolDir))
+	dir, remove, err := trial.NewDir(string(t.cfg.SpoolDir))
 	if err != nil {
 		return err
 	}

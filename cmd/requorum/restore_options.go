@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -58,7 +59,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 		Connect: t.dialTo,
 		Credentials: restore.Credentials{Username: conn.Username, Password: conn.Password,
 			CommonName: commonName(conn.TLS)},
-		Predict: predict, Replay: member.Replay,
+		Predict: trial.Predict, Replay: member.Replay,
 		Backup: func(ctx context.Context, run string) (string, error) {
 			result, err := t.take(ctx, repo, takeFlags{run: run}, t.reporter)
 			return result.ID, err
@@ -76,7 +77,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 			return yes, err
 		}
 	}
-	sweepTrials(o.SpoolDir)
+	trial.Sweep(o.SpoolDir)
 	return restore.New(o)
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -17,7 +18,7 @@ func (a *app) sweep(ctx context.Context, dir string) {
 	if a.resumes {
 		return
 	}
-	sweepTrials(dir)
+	trial.Sweep(dir)
 	restore.Sweep(dir, a.log())
 	drills.Sweep(ctx, dir, a.log())
 }

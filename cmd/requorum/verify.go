@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -190,7 +191,7 @@ func (t *target) servePast(ctx context.Context, db *os.File, revision int64) err
 	if _, err := db.Seek(0, 0); err != nil {
 		return err
 	}
-	served, err := serveOnce(ctx, string(t.cfg.SpoolDir), db, revision)
+	served, err := trial.Serve(ctx, string(t.cfg.SpoolDir), db, revision)
 	if err != nil {
 		return err
 	}
@@ -208,7 +209,7 @@ func (t *target) serveBackup(ctx context.Context, db *os.File, m catalog.Manifes
 	if _, err := db.Seek(0, 0); err != nil {
 		return catalog.HashKV{}, err
 	}
-	served, err := serveOnce(ctx, string(t.cfg.SpoolDir), db, m.Revision)
+	served, err := trial.Serve(ctx, string(t.cfg.SpoolDir), db, m.Revision)
 	return catalog.HashKV(served.Hash), err
 }
 

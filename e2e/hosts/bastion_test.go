@@ -27,6 +27,7 @@ import (
 func TestBastion(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3)
+	s.installProgram(t)
 	member, gate, apart := s.hosts[0], s.hosts[1], s.hosts[2]
 	member.sshOnlyFrom(t, gate)
 	apart.sshOnlyFrom(t)

@@ -97,7 +97,10 @@ func TestCheckThroughWindows(t *testing.T) {
 		return r, err
 	}
 	var rejected int
-	const rounds = 300
+	rounds := 300
+	if testing.Short() {
+		rounds = 30
+	}
 	for round := range rounds {
 		rnd := rand.New(rand.NewPCG(uint64(round), 5))
 		data := bytes.Clone(samples[round%2])

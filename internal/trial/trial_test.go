@@ -1,4 +1,4 @@
-package main
+package trial
 
 import (
 	"os"
@@ -6,7 +6,15 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/claim"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/member"
 )
+
+func TestMain(m *testing.M) {
+	dbfile.RunChild()
+	member.RunChild()
+	os.Exit(m.Run())
+}
 
 // The copies of killed processes are removed, and those of living processes stay.
 func TestSweepTrials(t *testing.T) {
@@ -18,11 +26,11 @@ func TestSweepTrials(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	held, err := claim.Dir(dir, trialPrefix)
+	held, err := claim.Dir(dir, dirPrefix)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sweepTrials(dir)
+	Sweep(dir)
 	if _, err := os.Stat(filepath.Join(dir, "trial-1")); !os.IsNotExist(err) {
 		t.Errorf("the copy of a dead process still exists (%v)", err)
 	}
@@ -34,7 +42,7 @@ func TestSweepTrials(t *testing.T) {
 	if err := held.Close(); err != nil { // as the end of the process does
 		t.Fatal(err)
 	}
-	sweepTrials(dir)
+	Sweep(dir)
 	if _, err := os.Stat(held.Name()); !os.IsNotExist(err) {
 		t.Errorf("the process of %s has ended, and the copy still exists (%v)", held.Name(), err)
 	}

@@ -1,4 +1,4 @@
-package main
+package trial
 
 import (
 	"errors"
@@ -49,16 +49,16 @@ func TestPredictBySample(t *testing.T) {
 	if err != nil || !agrees {
 		t.Fatalf("etcd agrees on the sample: %t, %v", agrees, err)
 	}
-	if whole, err := serveOnce(t.Context(), dir, db, revision); err != nil || dbfile.HashKV(whole.Hash) != hash {
+	if whole, err := Serve(t.Context(), dir, db, revision); err != nil || dbfile.HashKV(whole.Hash) != hash {
 		t.Errorf("predicted %+v, but etcd has %+v, %v", hash, whole.Hash, err)
 	}
 	if _, err := db.WriteAt(make([]byte, 64<<10), dbfile.SampleAbove/2); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := predict(t.Context(), path, revision); !errors.As(err, new(*dbfile.CheckError)) {
+	if _, err := Predict(t.Context(), path, revision); !errors.As(err, new(*dbfile.CheckError)) {
 		t.Errorf("a damaged database gives %v, want a failed check", err)
 	}
-	if left, _ := filepath.Glob(filepath.Join(dir, trialPrefix+"*")); left != nil {
+	if left, _ := filepath.Glob(filepath.Join(dir, dirPrefix+"*")); left != nil {
 		t.Errorf("copies of the database are left: %q", left)
 	}
 }

@@ -1,4 +1,5 @@
-package main
+// Package trial starts etcd on a scratch copy of a database, to prove that etcd accepts it.
+package trial
 
 import (
 	"context"
@@ -12,10 +13,10 @@ import (
 	"github.com/requorum/requorum/internal/member"
 )
 
-// serveOnce starts an etcd with one member on a copy of a database, and returns the hash that it serves at a revision
+// Serve starts an etcd with one member on a copy of a database, and returns the hash that it serves at a revision
 // (0: the current one). The server does not listen on the network. The copy is in dir and is removed afterwards.
-func serveOnce(ctx context.Context, dir string, db io.Reader, revision int64) (member.Served, error) {
-	trial, remove, err := newTrialDir(dir)
+func Serve(ctx context.Context, dir string, db io.Reader, revision int64) (member.Served, error) {
+	trial, remove, err := NewDir(dir)
 	if err != nil {
 		return member.Served{}, err
 	}
@@ -31,17 +32,17 @@ func serveOnce(ctx context.Context, dir string, db io.Reader, revision int64) (m
 	return served, nil
 }
 
-const trialPrefix = "trial-"
+const dirPrefix = "trial-"
 
-// sweepTrials removes the copies of databases that killed processes left in dir.
-func sweepTrials(dir string) {
-	claim.Sweep(dir, trialPrefix+"*", func(path string) { _ = os.RemoveAll(path) }) // the next sweep removes the rest
+// Sweep removes the copies of databases that killed processes left in dir.
+func Sweep(dir string) {
+	claim.Sweep(dir, dirPrefix+"*", func(path string) { _ = os.RemoveAll(path) }) // the next sweep removes the rest
 }
 
-// newTrialDir creates a directory in parent for the copy of a database. The caller must call remove.
-func newTrialDir(parent string) (dir string, remove func(), err error) {
-	sweepTrials(parent)
-	trial, err := claim.Dir(parent, trialPrefix)
+// NewDir creates a directory in parent for the copy of a database. The caller must call remove.
+func NewDir(parent string) (dir string, remove func(), err error) {
+	Sweep(parent)
+	trial, err := claim.Dir(parent, dirPrefix)
 	if err != nil {
 		return "", nil, fmt.Errorf("a directory to start etcd in: %w", err)
 	}

@@ -1,4 +1,4 @@
-package main
+package trial
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 )
 
-// predict returns the hash that every member must have that starts on the prepared database at path, and proves that
+// Predict returns the hash that every member must have that starts on the prepared database at path, and proves that
 // etcd accepts the database. "The trial start" in restore/DESIGN.md explains why a sample of a large one is enough.
-func predict(ctx context.Context, path string, revision int64) (dbfile.HashKV, error) {
+func Predict(ctx context.Context, path string, revision int64) (dbfile.HashKV, error) {
 	db, err := os.Open(path)
 	if err != nil {
 		return dbfile.HashKV{}, err
@@ -22,7 +22,7 @@ func predict(ctx context.Context, path string, revision int64) (dbfile.HashKV, e
 			return hash, err
 		}
 	}
-	served, err := serveOnce(ctx, filepath.Dir(path), db, revision)
+	served, err := Serve(ctx, filepath.Dir(path), db, revision)
 	return dbfile.HashKV(served.Hash), err
 }
 
@@ -33,7 +33,7 @@ func predictBySample(ctx context.Context, db *os.File, revision int64) (hash dbf
 	if err != nil {
 		return hash, false, err
 	}
-	dir, remove, err := newTrialDir(filepath.Dir(db.Name()))
+	dir, remove, err := NewDir(filepath.Dir(db.Name()))
 	if err != nil {
 		return hash, false, err
 	}
@@ -51,6 +51,6 @@ func predictBySample(ctx context.Context, db *os.File, revision int64) (hash dbf
 	if err != nil {
 		return hash, false, fmt.Errorf("the sample of the database: %w", err)
 	}
-	served, err := serveOnce(ctx, dir, sample, revision)
+	served, err := Serve(ctx, dir, sample, revision)
 	return whole.HashKV, dbfile.HashKV(served.Hash) == computed.HashKV, err
 }
