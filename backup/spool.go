@@ -48,8 +48,11 @@ func (s Spool) Create(size int64) (f *os.File, err error) {
 	if err := s.Ready(size); err != nil {
 		return nil, err
 	}
-	// For an instant the file has a name. The new directory protects it then, even if other users can read Dir, such as
-	// /var/tmp.
+	if f, err := openTemp(filepath.Join(s.Dir, "db")); err == nil {
+		return f, nil
+	}
+	// On other file systems, the file has a name for an instant. The new directory protects it then, even if other
+	// users can read Dir, such as /var/tmp.
 	dir, err := os.MkdirTemp(s.Dir, "spool-")
 	if err != nil {
 		return nil, fmt.Errorf("%w %s: %w (choose another with spool_dir)", ErrSpool, s.Dir, err)

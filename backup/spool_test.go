@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,6 +32,26 @@ func TestSpoolFileHasNoName(t *testing.T) {
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 0 {
 		t.Errorf("the spool directory shows %v, %v; want nothing", entries, err)
+	}
+}
+
+// TestSpoolFileNeverHasAName fails if a process that is killed inside Create could leave something behind.
+func TestSpoolFileNeverHasAName(t *testing.T) {
+	dir, past := t.TempDir(), time.Unix(1e9, 0)
+	probe, err := openTemp(filepath.Join(dir, "probe"))
+	if err != nil {
+		t.Skipf("this file system has no files without a name: %v", err)
+	}
+	if err := errors.Join(probe.Close(), os.Chtimes(dir, past, past)); err != nil {
+		t.Fatal(err)
+	}
+	f, err := Spool{Dir: dir}.Create(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if info, err := os.Stat(dir); err != nil || !info.ModTime().Equal(past) {
+		t.Errorf("an entry of the spool directory was created or removed: %v", err)
 	}
 }
 
