@@ -22,13 +22,12 @@ const rowsPerBatch = 4096
 // sendUnshared sends the versions that only one of two states has. Rows are ordered by revision, and a row has the
 // same revision in every file. So both files are read side by side, and only the rows that differ are sorted by key.
 func (h *historyScan) sendUnshared(rows bucket, f *os.File) error {
-	other := historyScan{historyRequest: historyRequest{Last: *h.Other}, keys: h.keys}
+	other := historyScan{historyRequest: historyRequest{Last: *h.Other}, keys: h.keys, reply: h.reply}
 	return other.open(f, func(otherRows bucket) error {
 		seed := maphash.MakeSeed()
 		a, b := h.startLiveRows(rows, seed), other.startLiveRows(otherRows, seed)
 		var onlyA, onlyB []foundRow
-		var sendErr error
-		for n := 0; a.more() || b.more(); n++ {
+		for a.more() || b.more() {
 			switch order := a.compare(b); {
 			case order > 0:
 				onlyA = append(onlyA, a.take())
@@ -38,11 +37,8 @@ func (h *historyScan) sendUnshared(rows bucket, f *os.File) error {
 				a.take()
 				b.take()
 			}
-			if n%rowsPerBatch == 0 && sendErr == nil {
-				sendErr = h.flush() // as a sign of progress
-			}
 		}
-		if err := cmp.Or(a.err, b.err, sendErr); err != nil {
+		if err := cmp.Or(a.err, b.err); err != nil {
 			return err
 		}
 		return h.sendMerged(h.pages.sortedVersions(onlyA), other.pages.sortedVersions(onlyB))
@@ -90,7 +86,7 @@ func (h *historyScan) startLiveRows(rows bucket, seed maphash.Seed) *liveRowRead
 				r.batches <- slices.Clone(batch)
 				batch = batch[:0]
 			}
-		}, func() error { return nil })
+		})
 		r.batches <- batch
 	}()
 	return r

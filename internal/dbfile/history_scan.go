@@ -143,7 +143,7 @@ func (h *historyScan) sendChanges(rows bucket) error {
 func (h *historyScan) sendState(rows bucket) error {
 	var live []foundRow
 	add := func(_ rowKey, _ []byte, at int64) { live = append(live, foundRow{at: at}) }
-	if err := h.eachLive(rows, add, h.sendProgress); err != nil {
+	if err := h.eachLive(rows, add); err != nil {
 		return err
 	}
 	for v := range h.pages.sortedVersions(live) {
@@ -156,7 +156,7 @@ func (h *historyScan) sendState(rows bucket) error {
 
 // eachLive calls live for the rows that contain the state at h.Last, from the newest to the oldest. As in scan, these
 // are the rows whose key did not appear before. at is for a foundRow.
-func (h *historyScan) eachLive(rows bucket, live func(r rowKey, value []byte, at int64), afterPage func() error) error {
+func (h *historyScan) eachLive(rows bucket, live func(r rowKey, value []byte, at int64)) error {
 	seen := newKeyset()
 	err := h.pages.eachLeafAhead(rows, descending, func(g page) error {
 		for i := g.count - 1; i >= 0; i-- {
@@ -175,7 +175,7 @@ func (h *historyScan) eachLive(rows bucket, live func(r rowKey, value []byte, at
 				return errEnough
 			}
 		}
-		return afterPage()
+		return h.sendProgress()
 	})
 	if errors.Is(err, errEnough) {
 		return nil
