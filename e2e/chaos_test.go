@@ -187,12 +187,17 @@ func (c *chaos) killRestore(newest []etcdtest.Row, lost bool) string {
 	restore := []string{"restore", "dcs", "--yes", "--at", source.backup, "--replace-healthy", "dcs"}
 	known := c.journals()
 	before := newest // the state before the last restore, which a rollback brings back
+	reachedHost := func() bool {
+		return slices.ContainsFunc(c.journals(), func(run string) bool { return !slices.Contains(known, run) })
+	}
 	for n := 1 + c.random.IntN(4)/3; n > 0; n-- {
-		succeeded := c.interrupt(restore...)
-		if succeeded && n > 1 {
-			before = source.rows
-		}
+		c.interrupt(restore...)
 		c.neverEmpty()
+		// The exit code does not show whether the run has ended: its process can be killed after that.
+		if n > 1 && reachedHost() && c.unfinished() == nil {
+			c.write()
+			before, known = c.rows(), c.journals()
+		}
 	}
 	if lost || c.random.IntN(2) == 0 {
 		c.watch(c.site, restore...).Exits(c.t, command.ExitOK)
@@ -200,7 +205,7 @@ func (c *chaos) killRestore(newest []etcdtest.Row, lost bool) string {
 		return "repeated"
 	}
 	rollback := []string{"rollback", "dcs", "--yes"}
-	begun := slices.ContainsFunc(c.journals(), func(run string) bool { return !slices.Contains(known, run) })
+	begun := reachedHost()
 	if begun {
 		rollback = append(rollback, "--discard-writes")
 		if c.random.IntN(2) == 0 {
@@ -234,15 +239,13 @@ func (c *chaos) write() {
 	}
 }
 
-// interrupt starts a command that is killed at a random moment, and reports whether it succeeded nevertheless. If only
-// the process was killed that checked the first backup of a restored cluster, a person has to take one.
-func (c *chaos) interrupt(args ...string) (succeeded bool) {
+// interrupt starts a command that is killed at a random moment. If only the process was killed that checked the first
+// backup of a restored cluster, a person has to take one.
+func (c *chaos) interrupt(args ...string) {
 	c.t.Helper()
-	r := c.kill(c.site, c.random, args...)
-	if r.Code == command.ExitPartly {
+	if r := c.kill(c.site, c.random, args...); r.Code == command.ExitPartly {
 		c.save()
 	}
-	return r.Code == command.ExitOK || r.Code == command.ExitPartly
 }
 
 // journals returns the names of the journals on all hosts, one for each run that has reached the host.

@@ -145,13 +145,22 @@ func (s *site) killed(stage string, args ...string) {
 	}
 }
 
-// settled fails the test if a run that has ended left something to be done.
-func (s *site) settled() {
+// unfinished returns the unfinished run that requorum runs shows, or nil.
+func (s *site) unfinished() any {
 	s.t.Helper()
 	var runs []struct{ Unfinished any }
 	s.run("-o", "json", "runs", "dcs").Exits(s.t, command.ExitOK).Decode(s.t, &runs)
-	if len(runs) != 1 || runs[0].Unfinished != nil {
-		s.t.Errorf("runs says %+v", runs)
+	if len(runs) != 1 {
+		s.t.Fatalf("runs shows %+v, want one cluster", runs)
+	}
+	return runs[0].Unfinished
+}
+
+// settled fails the test if a run that has ended left something to be done.
+func (s *site) settled() {
+	s.t.Helper()
+	if run := s.unfinished(); run != nil {
+		s.t.Errorf("a run is unfinished: %+v", run)
 	}
 	for _, key := range s.objects() { // an unfinished upload is not a backup
 		if strings.HasPrefix(key, "dcs/holds/") {
