@@ -275,4 +275,8 @@ func (c combination) change(l *lab) {
 		l.node("c").start()
 	}
 	l.streaming("b")
+	if l.node("c").removed && c[failsafe] == "true" && c[disaster] == "etcd is lost" {
+		// Until its lease ends, the others name c as a member, and a restore rightly waits for it.
+		l.until("c to leave the failsafe key", func() bool { return !strings.Contains(l.get("failsafe"), `"c"`) })
+	}
 }
