@@ -26,8 +26,8 @@ func (to backupStore) export(b *testing.B, id string) execution {
 	settle(b)
 	path := filepath.Join(filepath.Dir(to.dir), "exported")
 	defer remove(b, path)
-	t := newTask(b, to.program, "export", "dcs", id, "-q", "--store", to.dir, "--identity-file", to.identityFile,
-		"-f", path)
+	t := newTask(b, to.program, "export", "dcs", id, "-q", "--store", "file://"+to.dir,
+		"--identity-file", to.identityFile, "-f", path)
 	t.watch = true
 	return t.run(b)
 }
