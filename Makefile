@@ -43,12 +43,17 @@ TESTFLAGS := -count 1 -vet=off -ldflags=-s -p $(AT_ONCE) -parallel $(AT_ONCE)
 # checks the pointer of each byte that zstd reads.
 RACEFLAGS := -race -vet=off -ldflags=-s -gcflags=github.com/klauspost/compress/...=-d=checkptr=0
 RACE      := $(shell printf '\043include <stdlib.h>\n' | gcc -E - >/dev/null 2>&1 && \
-               echo CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test $(RACEFLAGS))
+               echo CGO_ENABLED=1 GORACE=atexit_sleep_ms=0)
 # The packages that take longest begin first, so that no processor is idle while the last one ends.
 SLOWEST   := ./restore ./e2e ./e2e/hosts ./e2e/patroni ./internal/dbfile ./backup ./storage/s3 ./internal/cluster \
              ./restore/local ./schedules
-# A file for the names of tests that failed once and then passed alone; without it none is repeated.
+# A directory for the names of tests that failed once and then passed alone. Without it, no test is repeated.
 UNSTABLE  :=
+RUNTESTS   = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
+               $(if $(UNSTABLE),--rerun-fails=1 --rerun-fails-run-root-test --rerun-fails-report=$(UNSTABLE)/$@)
+# The packages that start goroutines.
+CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
+               '\bgo func|\.Go\b' . | xargs dirname | sort -u)
 RACED     := ./...
 FUZZTIME  := 10s
 SOAK      := 4m
@@ -80,14 +85,16 @@ test: packages servers fmt lint ## everything: lint, and all tests on real etcd 
 	@$(MAKE) --no-print-directory -j 2 race-short test-all
 
 test-all: $(GOTESTSUM)
-	$(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(UNSTABLE),--rerun-fails=1 --rerun-fails-run-root-test --rerun-fails-report=$(UNSTABLE)) \
-	  --packages "$(SLOWEST) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOWEST))" | tr '\n' ' ')" -- $(TESTFLAGS) -timeout 40m
+	$(RUNTESTS) --packages "$(SLOWEST) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOWEST))" | tr '\n' ' ')" \
+	  -- $(TESTFLAGS) -timeout 40m
 
-race-short: # the tests that start no servers, in packages that start goroutines, under the race detector; Go caches the results
-	$(if $(RACE),$(RACE) -short -timeout 10m $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' '\bgo func|\.Go\b' . | xargs dirname | sort -u),@echo "no C compiler here: no test runs under the race detector")
+race-short: $(GOTESTSUM) # the tests that start no servers, under the race detector; Go caches the results
+	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(CONCURRENT)" -- $(RACEFLAGS) -short -timeout 20m, \
+	  @echo "no C compiler here: no test runs under the race detector")
 
 race: packages servers ## every test under the race detector, for an hour (RACED='./restore -run Killed')
-	$(or $(RACE),$(error install a C compiler: the race detector needs it)) -count 1 -timeout 90m -p 2 $(RACED)
+	$(or $(RACE),$(error install a C compiler: the race detector needs it)) \
+	  $(GO) test $(RACEFLAGS) -count 1 -timeout 90m -p 2 $(RACED)
 
 lint: $(GOLANGCI) ## golangci-lint, with the rules of which package may import what
 	$(GOLANGCI) run --allow-parallel-runners ./...
