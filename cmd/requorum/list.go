@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 func newListCommand(a *app) *cobra.Command {
@@ -115,11 +116,12 @@ func (t *target) all(ctx context.Context) []*target {
 
 func (a *app) list(ctx context.Context, targets []*target) error {
 	rows := []listed{}
-	var snaps []catalog.Snapshot // of the last cluster
+	var repo *repository.Repository // of the last cluster
+	var snaps []catalog.Snapshot    // in repo
 	var unread error
 	for _, t := range targets {
-		repo, err := t.repository(ctx)
-		if err != nil {
+		var err error
+		if repo, err = t.repository(ctx); err != nil {
 			return err
 		}
 		snaps, err = repo.Marked(ctx)
@@ -144,7 +146,7 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 	if len(targets) == 1 {
 		a.noteLines(snaps)
 		if unread == nil {
-			targets[0].noteRanges(ctx, snaps)
+			a.noteRanges(ctx, repo, snaps)
 		}
 	}
 	return partly

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // summaryReads is the number of manifests that list reads for the line about ranges below its table.
@@ -41,14 +42,10 @@ func (a *app) listRanges(ctx context.Context, targets []*target) error {
 }
 
 // noteRanges prints one line about the ranges of the cluster's backups.
-func (t *target) noteRanges(ctx context.Context, snaps []catalog.Snapshot) {
-	repo, err := t.repository(ctx)
-	if err != nil {
-		return // the listing has reported it
-	}
+func (a *app) noteRanges(ctx context.Context, repo *repository.Repository, snaps []catalog.Snapshot) {
 	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
 	if len(ranges) > 0 {
-		t.printNote("restorable: %s (see --ranges)", ranges.Summary())
+		a.printNote("restorable: %s (see --ranges)", ranges.Summary())
 	}
 }
 

@@ -48,8 +48,8 @@ func (b *Backups) FindGap(ctx context.Context, ref string, earlier *Point) (*Gap
 	return &Gap{Revision: revision, Earlier: earlier, Later: later}, nil
 }
 
-// firstRevision returns the revision at which a restore opened a line, or else 1. Lower revisions belong to the history
-// before the restore, in which the restored keys may have been changed.
+// firstRevision returns the revision at which a line was opened, or 1 if no other history came before it. Lower
+// revisions belong to the earlier history, in which the keys may have had other values.
 func (b *Backups) firstRevision(line string) int64 {
 	if i := slices.IndexFunc(b.lines, func(l catalog.Line) bool { return l.Line == line }); i >= 0 &&
 		(i > 0 || b.lines[i].Run != "") {

@@ -44,8 +44,7 @@ func (m Manifest) Oldest() Moment {
 
 // FindRanges returns which revisions [Choose] finds exactly, and the gaps between them. oldest returns
 // [Manifest.Oldest] of a backup, or false if that is unknown. It is called from the newest backup to the oldest, and
-// not for backups whose revision a later one contains, except the first of these. So a line that was never compacted
-// needs one call.
+// not for backups whose revision a later one contains. So a line that was never compacted needs one call.
 func FindRanges(lines []Line, snaps []Snapshot, oldest func(Snapshot) (Moment, bool)) Ranges {
 	all := Ranges{}
 	for _, t := range Timelines(lines, snaps) {
