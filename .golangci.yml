@@ -88,6 +88,7 @@ linters:
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/seal$
+            - github.com/requorum/requorum/internal/writeback$
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage$
@@ -149,6 +150,7 @@ linters:
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/storage$
             - github.com/requorum/requorum/internal/setting$
+            - github.com/requorum/requorum/internal/writeback$
             # A store may wrap another one.
             - github.com/requorum/requorum/storage/file$
             - github.com/requorum/requorum/storage/memory$
@@ -295,6 +297,11 @@ linters:
           files: ["${base-path}/internal/owner/**", "!$test"]
           allow:
             - $gostd
+        writeback:
+          list-mode: strict
+          files: ["${base-path}/internal/writeback/**", "!$test"]
+          allow:
+            - $gostd
         seal:
           list-mode: strict
           files: ["${base-path}/internal/seal/**", "!$test"]
@@ -310,6 +317,7 @@ linters:
           files: ["${base-path}/internal/dbfile/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/writeback$
             - golang.org/x/sync
             - golang.org/x/sys
             - go.etcd.io/etcd

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/writeback"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -115,7 +116,9 @@ type exportRun struct {
 func (r exportRun) writeWhole(ctx context.Context, file *os.File) error {
 	var disk errgroup.Group
 	err := r.check(ctx, file, func() (fetchedFile, error) {
-		fetched, err := r.fetch(ctx, file)
+		early := writeback.Start(file)
+		fetched, err := r.fetch(ctx, file, early.Advance)
+		disk.Go(early.Stop)
 		if err == nil {
 			disk.Go(file.Sync)
 		}
@@ -125,14 +128,12 @@ func (r exportRun) writeWhole(ctx context.Context, file *os.File) error {
 }
 
 // fetch writes the database to file. The sha256 is that of the manifest, and nothing else is checked.
-func (r exportRun) fetch(ctx context.Context, file *os.File) (fetchedFile, error) {
+func (r exportRun) fetch(ctx context.Context, file *os.File, onWrite func(n int64)) (fetchedFile, error) {
 	r.progress.Start(StageFetch, r.manifest.Data.Bytes)
 	defer r.progress.Done(StageFetch, "")
-	disk := dbfile.NewWriteback(file)
-	defer disk.Close()
 	return fetch(ctx, r.repo, r.snap, r.manifest, file, func(n int64) {
 		r.progress.Advance(StageFetch, n)
-		disk.Advance(n)
+		onWrite(n)
 	})
 }
 
@@ -156,7 +157,7 @@ func (r exportRun) writePast(ctx context.Context, path string, revision int64, f
 		return err
 	}
 	defer func() { err = errors.Join(err, whole.close()) }()
-	fetch := func() (fetchedFile, error) { return r.fetch(ctx, whole.File) }
+	fetch := func() (fetchedFile, error) { return r.fetch(ctx, whole.File, func(int64) {}) }
 	if err := r.check(ctx, whole.File, fetch); err != nil {
 		return err
 	}

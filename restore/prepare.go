@@ -197,7 +197,15 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 		o.Members = append(o.Members, dbfile.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
 	r.Progress.Start("edit", report.Size)
+	// Freeing the file that Prepare replaces can take seconds. Closing it last moves this beside the checksum.
+	replaced, err := os.Open(p.path)
+	if err != nil {
+		return fmt.Errorf("prepare the database: %w", err)
+	}
 	done, err := dbfile.Prepare(ctx, p.path, o)
+	var freeing sync.WaitGroup
+	freeing.Go(func() { _ = replaced.Close() }) // nothing was written to it
+	defer freeing.Wait()                        // staging may need its space
 	if err != nil {
 		return fmt.Errorf("prepare the database: %w", err)
 	}

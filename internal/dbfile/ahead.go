@@ -1,154 +1,133 @@
 package dbfile
 
-import "errors"
-
-// This file reads the leaf pages of a bucket ahead of the goroutine that uses them.
-
-const (
-	batchSize  = 64        // pages per batch
-	maxBatches = 4         // batches ahead of the goroutine that uses them
-	windowSize = 128 << 10 // bytes
+import (
+	"slices"
+	"sync"
 )
 
-// batch contains leaf pages. Some of them are in its window.
-type batch struct {
-	pages  []page
-	window []byte // is used again with the batch
+// This file reads the leaf pages of a bucket on several processors.
+//
+// One goroutine walks the tree. Ahead of it, others check and decode the leaf pages of one branch page each. They
+// change nothing and report no errors: they stop at the first page that is not an intact leaf, and the walk reads the
+// rest itself. So the result and the first error are always those of eachLeaf.
+
+// batchesAhead is the number of branch pages whose children are read at the same time.
+const batchesAhead = 6
+
+// eachLeafAhead does the same as eachLeaf, but checks the pages ahead of leaf.
+func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
+	return eachDecoded(p, b, o, func(page, *struct{}) error { return nil },
+		func(g page, _ *struct{}) error { return leaf(g) })
 }
 
-// window is a copy of adjacent pages, read from the file in one call. If most of them are needed, this takes less
-// processor time than the mapping, where the first access to each page is expensive, above all in a virtual machine.
-type window struct {
-	first uint64 // ID of the first page
-	b     []byte // empty if there is no copy
-}
-
-func (w window) contains(id uint64, pageSize int) bool {
-	return id >= w.first && id-w.first < uint64(len(w.b)/pageSize)
-}
-
-// readWindow reads a window into b. If the file cannot be read, the mapping is used instead.
-func (p *pages) readWindow(first uint64, b []byte) {
-	b = b[:min(uint64(len(b)), (p.pages-first)*uint64(p.pageSize))]
-	p.window = window{}
-	if _, err := p.file.ReadAt(b, int64(first)*int64(p.pageSize)); err == nil {
-		p.window = window{first, b}
-	}
-}
-
-// from returns the data from page id to the end of the window, or to the end of the file if the window does not contain
-// the page.
-func (p *pages) from(id uint64) []byte {
-	if p.window.contains(id, p.pageSize) {
-		return p.window.b[int(id-p.window.first)*p.pageSize:]
-	}
-	return p.data[int(id)*p.pageSize:]
-}
-
-// dense returns the first page of a window for the child pages of g from element i on, in the given order. ok is false
-// if fewer than an eighth of the pages in the window would be needed, not counting overflow pages.
-func (p *pages) dense(g page, i int, o order) (first uint64, ok bool) {
-	size := uint64(windowSize / p.pageSize)
-	_, _, low := g.element(i)
-	high, needed := low, uint64(0)
-	for ; i >= 0 && i < g.count; i += o.step() {
-		_, _, id := g.element(i)
-		newLow, newHigh := min(low, id), max(high, id)
-		if newHigh-newLow >= size-size/8 { // the last page can have overflow pages
-			break
+// eachDecoded calls decode and then use for every leaf page of a bucket.
+//
+// decode runs in several goroutines. It overwrites a T that may have been used before, and must not keep any bytes of
+// the page. use runs in the caller's goroutine and in the order o. Its page is in the mapping, where reading is slow.
+func eachDecoded[T any](p *pages, b bucket, o order, decode, use func(page, *T) error) error {
+	w := aheadWalk[T]{pages: p, order: o, use: use, decode: func(g page, into *T) error {
+		if err := g.checkOnlyRows(); err != nil {
+			return err
 		}
-		low, high = newLow, newHigh
-		needed++
+		return decode(g, into)
+	}}
+	if b.inline != nil {
+		return w.decodeAndUse(*b.inline)
 	}
-	return low, needed > 1 && needed >= size/8 && low < p.pages
+	return w.walk(reference{id: b.root}, nil)
 }
 
-// eachLeafInWindows does the same as eachLeaf, but reads adjacent pages from p.file. A page is valid only during the
-// call of leaf.
-func (p *pages) eachLeafInWindows(b bucket, o order, leaf func(page) error) error {
-	buffer := make([]byte, windowSize)
-	p.beforeChild = func(g page, i int) error {
-		if _, _, id := g.element(i); !p.window.contains(id, p.pageSize) {
-			if first, ok := p.dense(g, i, o); ok {
-				p.readWindow(first, buffer)
-			}
+// aheadWalk is a call of eachDecoded.
+type aheadWalk[T any] struct {
+	pages       *pages
+	order       order
+	decode, use func(page, *T) error
+}
+
+// batch contains the first children of a branch page, as far as they are intact leaves.
+type batch[T any] struct {
+	reading sync.WaitGroup
+	leaves  []decodedLeaf[T]
+}
+
+type decodedLeaf[T any] struct {
+	page    page
+	decoded T
+}
+
+// walk visits the tree that r refers to. ready are the first children of its top page.
+func (w *aheadWalk[T]) walk(r reference, ready []decodedLeaf[T]) error {
+	g, err := w.pages.follow(r)
+	if err != nil {
+		return err
+	}
+	if g.flags == flagLeaf {
+		return w.decodeAndUse(g)
+	}
+	for i := range ready {
+		if err := w.pages.markVisited(ready[i].page); err != nil {
+			return err
 		}
+		if err := w.use(ready[i].page, &ready[i].decoded); err != nil {
+			return err
+		}
+	}
+	if len(ready) == g.count {
 		return nil
 	}
-	defer func() { p.beforeChild, p.window = nil, window{} }()
-	return p.eachLeaf(b, o, leaf)
+	return w.walkChildren(&branch{g, r, w.order}, len(ready))
 }
 
-// eachLeafAhead does the same as eachLeaf, but visits the pages in a second goroutine, ahead of leaf. Following and
-// checking references takes about half as long as reading rows.
-//
-// If p.file is set, a page is valid only during the call of leaf, and it can be a copy outside p.data.
-func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
-	full, empty := make(chan batch, maxBatches), make(chan batch, maxBatches+2)
-	for range cap(empty) {
-		empty <- batch{pages: make([]page, 0, batchSize)}
+func (w *aheadWalk[T]) decodeAndUse(g page) error {
+	var decoded T
+	if err := w.decode(g, &decoded); err != nil {
+		return err
 	}
-	failed := make(chan struct{}) // closed after an error of leaf
-	errStop := errors.New("leaf has failed")
-	var walkErr error // valid after full is closed
-	go func() {
-		defer close(full)
-		next := <-empty
-		send := func() error {
-			select {
-			case full <- next:
-			case <-failed:
-				return errStop
-			}
-			next, p.window = <-empty, window{}
-			return nil
-		}
-		if p.file != nil {
-			p.beforeChild = func(g page, i int) error {
-				_, _, id := g.element(i)
-				if p.window.contains(id, p.pageSize) {
-					return nil
-				}
-				first, ok := p.dense(g, i, o)
-				if !ok {
-					return nil
-				}
-				if len(next.pages) > 0 { // they can be in the window of this batch
-					if err := send(); err != nil {
-						return err
-					}
-				}
-				if next.window == nil {
-					next.window = make([]byte, windowSize)
-				}
-				p.readWindow(first, next.window)
-				return nil
-			}
-		}
-		walkErr = p.eachLeaf(b, o, func(g page) error {
-			if next.pages = append(next.pages, g); len(next.pages) < batchSize {
-				return nil
-			}
-			return send()
-		})
-		p.beforeChild, p.window = nil, window{}
-		select {
-		case full <- next: // also after an error: leaf gets all pages before the error
-		case <-failed:
+	return w.use(g, &decoded)
+}
+
+// walkChildren visits the children of b from child first on. When it returns, no goroutine reads pages.
+func (w *aheadWalk[T]) walkChildren(b *branch, first int) error {
+	var batches [batchesAhead]batch[T]
+	defer func() {
+		for i := range batches {
+			batches[i].reading.Wait()
 		}
 	}()
-	recycle := func(done batch) { empty <- batch{done.pages[:0], done.window} }
-	for next := range full {
-		for _, g := range next.pages {
-			if err := leaf(g); err != nil {
-				close(failed)
-				for next := range full { // wait for the goroutine
-					recycle(next)
-				}
-				return err
-			}
+	for n, started := first, first; n < b.count; n++ {
+		for ; started < min(n+batchesAhead, b.count); started++ {
+			next, r := &batches[started%batchesAhead], b.child(started)
+			next.reading.Go(func() { next.leaves = w.readLeaves(r, next.leaves[:0]) })
 		}
-		recycle(next)
+		current := &batches[n%batchesAhead]
+		current.reading.Wait()
+		if err := w.walk(b.child(n), current.leaves); err != nil {
+			return err
+		}
 	}
-	return walkErr
+	return nil
+}
+
+// readLeaves returns the leaves of a batch for the page that r refers to. It uses the memory of the empty slice leaves.
+func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decodedLeaf[T] {
+	p := *w.pages // with its own window
+	g, err := p.read(r.id)
+	if err != nil || g.flags != flagBranch || r.check(g) != nil {
+		return leaves
+	}
+	p.openWindow()
+	defer p.closeWindow()
+	b := &branch{g, r, w.order}
+	leaves = slices.Grow(leaves, b.count)[:b.count]
+	for n := range leaves {
+		p.moveWindow(b, n)
+		child := b.child(n)
+		g, err := p.read(child.id)
+		if err != nil || g.flags != flagLeaf || child.check(g) != nil || w.decode(g, &leaves[n].decoded) != nil {
+			return leaves[:n]
+		}
+		g.b = p.data[int(g.id)*p.pageSize:][:len(g.b):len(g.b)]
+		leaves[n].page = g
+	}
+	return leaves
 }

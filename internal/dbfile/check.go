@@ -219,7 +219,7 @@ func (c *checker) walk(body []byte) (Report, []lease, error) {
 	c.setStage(StageRows)
 	s := newScan(p.pageSize, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
-	if err := p.eachLeafAhead(key, descending, s.addPage); err != nil {
+	if err := eachDecoded(p, key, descending, s.decodePage, s.addPage); err != nil {
 		return Report{}, nil, err
 	}
 	if err := p.checkFree(); err != nil {

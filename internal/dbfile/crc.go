@@ -15,10 +15,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func newSuffixCRC() suffixCRC { return suffixCRC{power: one} }
 
-// prepend adds n bytes with the checksum crc in front of the others.
-func (s *suffixCRC) prepend(crc uint32, n int64) {
-	s.crc ^= multiply(crc, s.power)
-	s.power = multiply(s.power, shift(n))
+// prepend adds the bytes of front in front of those of s.
+func (s *suffixCRC) prepend(front suffixCRC) {
+	s.crc ^= multiply(front.crc, s.power)
+	s.power = multiply(s.power, front.power)
 }
 
 // The functions below calculate with polynomials over GF(2) modulo the Castagnoli polynomial. Bits are reversed: the

@@ -119,7 +119,7 @@ func TestSuffixCRC(t *testing.T) {
 		for rest := b; len(rest) > 0; {
 			n := 1 + rnd.IntN(min(len(rest), 1+rnd.IntN(20_000)))
 			part := rest[len(rest)-n:]
-			s.prepend(crc32.Checksum(part, castagnoli), int64(n))
+			s.prepend(suffixCRC{crc32.Checksum(part, castagnoli), shift(int64(n))})
 			rest = rest[:len(rest)-n]
 		}
 		if want := crc32.Checksum(b, castagnoli); s.crc != want {

@@ -76,7 +76,7 @@ type liveRowReader struct {
 
 // startLiveRows reads the live rows in another goroutine.
 func (h *historyScan) startLiveRows(rows bucket, seed maphash.Seed) *liveRowReader {
-	r := &liveRowReader{batches: make(chan []liveRow, maxBatches)}
+	r := &liveRowReader{batches: make(chan []liveRow, batchesAhead)}
 	go func() {
 		defer close(r.batches)
 		var batch []liveRow

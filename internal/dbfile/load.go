@@ -3,6 +3,8 @@ package dbfile
 import (
 	"hash/fnv"
 	"io"
+	"slices"
+	"sync"
 )
 
 // loader writes a new bbolt file with one bucket, whose rows arrive in key order. It writes each page once, in large
@@ -16,6 +18,11 @@ type loader struct {
 	out      []byte       // finished pages that are not written yet
 	written  int64        // offset of out in the file
 	onWrite  func(n int64) error
+
+	// A goroutine writes the pages before out, while out is filled.
+	writing  sync.WaitGroup
+	previous []byte
+	err      error
 }
 
 // loaderPage is a page that still grows.
@@ -30,7 +37,8 @@ type loaderElement struct {
 }
 
 const (
-	loaderBuffer = 256 << 10 // bytes
+	loaderBuffer = 2 << 20   // bytes
+	loaderWrite  = 256 << 10 // bytes in one call; see writeSize in storage/repository
 	firstPage    = 4         // after two meta pages, the free list and the root
 	maxElements  = 0xFFFE    // per page; bbolt stores the number in 16 bits
 
@@ -38,7 +46,7 @@ const (
 )
 
 // newLoader returns a loader for an empty file. The loader calls onWrite after n more bytes were written. An error of
-// onWrite ends it.
+// onWrite ends it. A caller that does not call finish must wait for loader.writing.
 func newLoader(w io.WriterAt, pageSize int, onWrite func(n int64) error) *loader {
 	return &loader{
 		w: w, pageSize: pageSize, levels: make([]loaderPage, 1), next: firstPage,
@@ -124,13 +132,25 @@ func appendPageHeader(b []byte, id uint64, flags uint16, count, overflow int) []
 	return native.AppendUint32(b, uint32(overflow))
 }
 
+// flush waits until the previous pages are written, and starts to write the output.
 func (l *loader) flush() error {
-	n, err := l.w.WriteAt(l.out, l.written)
-	l.out, l.written = l.out[:0], l.written+int64(n)
-	if err != nil {
-		return err
+	if l.writing.Wait(); l.err != nil {
+		return l.err
 	}
-	return l.onWrite(int64(n))
+	full, at := l.out, l.written
+	l.out, l.previous, l.written = l.previous[:0], full, at+int64(len(full))
+	l.writing.Go(func() { l.err = l.write(full, at) })
+	return nil
+}
+
+func (l *loader) write(b []byte, at int64) error {
+	for part := range slices.Chunk(b, loaderWrite) {
+		if _, err := l.w.WriteAt(part, at); err != nil {
+			return err
+		}
+		at += int64(len(part))
+	}
+	return l.onWrite(int64(len(b)))
 }
 
 // finish writes the rest of the file, which has the rows in the bucket name. Without rows, the file has no bucket.
@@ -150,6 +170,9 @@ func (l *loader) finish(name []byte) error {
 	}
 	if err := l.flush(); err != nil {
 		return err
+	}
+	if l.writing.Wait(); l.err != nil {
+		return l.err
 	}
 	pages := l.next
 	for id := range uint64(2) {

@@ -52,7 +52,7 @@ func TestLoader(t *testing.T) {
 			}
 			if c.rows > 0 { // the strict check of this package
 				err := withPages(path, func(p *pages, buckets map[string]bucket) error {
-					err := p.walk(buckets[string(name)].root, ascending, func(page) error { return nil })
+					err := p.walk(reference{id: buckets[string(name)].root}, ascending, func(page) error { return nil })
 					return errors.Join(err, p.checkFree())
 				})
 				if err != nil {

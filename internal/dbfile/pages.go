@@ -34,7 +34,6 @@ const (
 	minPageSize = 1024
 	maxPageSize = 1024 << 14 // the largest size that bbolt tries
 
-	maxDepth = 64 // levels of the page tree; 2^48 bytes in pages of minPageSize need fewer
 )
 
 // native is the byte order of the numbers in the file: that of the machine that wrote it.
@@ -56,10 +55,8 @@ type pages struct {
 	reached bitmap        // visited pages; a second reference to one of them is damage
 	visited *atomic.Int64 // number of bytes in visited pages, for progress
 
-	// These fields are for eachLeafAhead.
-	file        io.ReaderAt // the file of data; nil if only data is used
-	window      window
-	beforeChild func(branch page, i int) error // if set, called before the visit of a child page
+	file   io.ReaderAt // the file of data, for windows; nil if only data is used
+	window window
 }
 
 func openPages(data []byte, visited *atomic.Int64) (*pages, error) {
@@ -142,6 +139,27 @@ func damaged(format string, args ...any) error {
 // visit returns a page. It returns an error if the page was visited before, because only one reference to it can be
 // valid.
 func (p *pages) visit(id uint64) (page, error) {
+	g, err := p.read(id)
+	if err != nil {
+		return page{}, err
+	}
+	return g, p.markVisited(g)
+}
+
+// markVisited returns an error if the page or one of its overflow pages was visited before.
+func (p *pages) markVisited(g page) error {
+	for id, n := g.id, 0; n < len(g.b); id, n = id+1, n+p.pageSize {
+		if p.reached.get(id) {
+			return damaged("page %d is referred to twice", id)
+		}
+		p.reached.set(id)
+	}
+	p.visited.Add(int64(len(g.b)))
+	return nil
+}
+
+// read returns a page with a valid header. It changes nothing.
+func (p *pages) read(id uint64) (page, error) {
 	if id < 2 || id >= p.pages {
 		return page{}, damaged("reference to page %d, but pages go from 2 to %d", id, p.pages-1)
 	}
@@ -153,14 +171,7 @@ func (p *pages) visit(id uint64) (page, error) {
 	if overflow >= p.pages-id {
 		return page{}, damaged("page %d has %d overflow pages, but the last page is %d", id, overflow, p.pages-1)
 	}
-	for i := id; i <= id+overflow; i++ {
-		if p.reached.get(i) {
-			return page{}, damaged("page %d is referred to twice", i)
-		}
-		p.reached.set(i)
-	}
 	n := int(overflow+1) * p.pageSize
-	p.visited.Add(int64(n))
 	if n > len(b) || native.Uint16(b[8:]) != flagLeaf { // a branch page is needed longer than a window
 		b = p.data[int(id)*p.pageSize:]
 	}
@@ -242,63 +253,6 @@ func (g page) checkElements(low, high []byte) error {
 	return nil
 }
 
-// order is the direction in which pages are read.
-type order bool
-
-const (
-	ascending  order = false
-	descending order = true
-)
-
-// step returns the distance from one element to the next.
-func (o order) step() int {
-	if o == descending {
-		return -1
-	}
-	return 1
-}
-
-// walk visits the tree below root and calls leaf for every leaf page, after checking the page.
-func (p *pages) walk(root uint64, o order, leaf func(page) error) error {
-	return p.walkBetween(root, nil, nil, o, 0, leaf)
-}
-
-func (p *pages) walkBetween(id uint64, low, high []byte, o order, depth int, leaf func(page) error) error {
-	if depth > maxDepth {
-		return damaged("page %d is more than %d levels deep", id, maxDepth)
-	}
-	g, err := p.visit(id)
-	if err != nil {
-		return err
-	}
-	if err := g.checkElements(low, high); err != nil {
-		return err
-	}
-	if g.flags == flagLeaf {
-		return leaf(g)
-	}
-	for n := range g.count {
-		i := n
-		if o == descending {
-			i = g.count - 1 - n
-		}
-		key, _, child := g.element(i)
-		end := high
-		if i+1 < g.count {
-			end, _, _ = g.element(i + 1)
-		}
-		if p.beforeChild != nil {
-			if err := p.beforeChild(g, i); err != nil {
-				return err
-			}
-		}
-		if err := p.walkBetween(child, key, end, o, depth+1, leaf); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // bucket is a top-level bucket. Its rows are in the tree below root, or in the page inline if the bucket is small.
 type bucket struct {
 	root   uint64
@@ -309,7 +263,7 @@ type bucket struct {
 // level.
 func (p *pages) buckets() (map[string]bucket, error) {
 	buckets := make(map[string]bucket)
-	err := p.walk(p.root, ascending, func(g page) error {
+	err := p.walk(reference{id: p.root}, ascending, func(g page) error {
 		for i := range g.count {
 			name, value, _ := g.element(i)
 			if !g.isBucket(i) {
@@ -337,23 +291,6 @@ func (p *pages) buckets() (map[string]bucket, error) {
 		return nil
 	})
 	return buckets, err
-}
-
-// eachLeaf calls leaf for every leaf page of a bucket.
-func (p *pages) eachLeaf(b bucket, o order, leaf func(page) error) error {
-	checked := func(g page) error {
-		for i := range g.count {
-			if g.isBucket(i) {
-				key, _, _ := g.element(i)
-				return damaged("bucket %x inside a bucket", key)
-			}
-		}
-		return leaf(g)
-	}
-	if b.inline != nil {
-		return checked(*b.inline)
-	}
-	return p.walk(b.root, o, checked)
 }
 
 // checkFree checks the stored list of free pages, if there is one. Every page that was not visited must be in the list.

@@ -495,7 +495,14 @@ func readIndex(path string, exact map[string]bool, last int64) (*Index, error) {
 		}
 		s := newScan(p.pageSize, m.compactRevision(), Select{})
 		s.exact, s.valueBudget, s.last = exact, math.MaxInt, last
-		if err := p.eachLeaf(buckets[string(schema.Key.Name())], descending, s.addPage); err != nil {
+		var d scannedPage // in this goroutine, which alone is protected from errors of the disk
+		err = p.eachLeaf(buckets[string(schema.Key.Name())], descending, func(g page) error {
+			if err := s.decodePage(g, &d); err != nil {
+				return err
+			}
+			return s.addPage(g, &d)
+		})
+		if err != nil {
 			return err
 		}
 		x.keys, x.live, x.count = s.sortedIndex(), s.live, s.keys

@@ -10,6 +10,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/requorum/requorum/internal/writeback"
+
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
@@ -102,16 +104,19 @@ func loadKeys(
 	defer func() { err = errors.Join(err, f.Close()) }()
 	onWrite := func(int64) error { return context.Cause(ctx) }
 	if o.Staged {
-		disk := NewWriteback(f)
-		defer disk.Close()
+		disk := writeback.Start(f)
+		defer func() { err = errors.Join(err, disk.Stop()) }()
 		onWrite = func(n int64) error {
 			disk.Advance(n)
 			return context.Cause(ctx)
 		}
 	}
 	l := newLoader(f, p.pageSize, onWrite)
+	defer l.writing.Wait()
 	if rows, ok := buckets[string(schema.Key.Name())]; ok {
-		err = p.eachLeafInWindows(rows, ascending, func(g page) error {
+		p.openWindow()
+		defer p.closeWindow()
+		err = p.eachLeaf(rows, ascending, func(g page) error {
 			for i := range g.count {
 				k, v, _ := g.element(i)
 				if ok, err := keepRow(k, v); err != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"unsafe"
 
+	"golang.org/x/sys/cpu"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
@@ -25,6 +27,9 @@ type scan struct {
 	sel     Select
 	exact   map[string]bool // additional selected keys
 	last    int64           // ignore the rows of later revisions; 0 means no limit
+	seen    *keyset
+
+	_ cpu.CacheLinePad // other processors read the fields above, while those below change
 
 	newest    rowKey
 	rows      int64
@@ -32,13 +37,11 @@ type scan struct {
 	liveCount int64 // live keys, with the empty key
 	live      rowMarks
 	packed    sizeEstimate // size of the live rows after Prepare
-	seen      *keyset
 
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
-	rowsOfPage              []scannedRow
-	inCovered, inEverything []bool // for each row of the current page
-	loaded                  uint64 // see keyset.load
+	inCovered, inEverything []bool    // for each row of the current page
+	loaded                  uint64    // see keyset.load
 
 	indexed     []*mvccpb.KeyValue
 	valueBudget int  // remaining bytes for values that are not selected
@@ -56,42 +59,51 @@ func newScan(pageSize int, compact int64, sel Select) *scan {
 	}
 }
 
-// scannedRow is a decoded row of the current page.
-type scannedRow struct {
-	rowKey
-	kv   keyValue
-	size int // of the key and the value of the row
-	hash keyHash
+// scannedPage is what a scan needs of most pages.
+type scannedPage struct {
+	rows []scannedRow
+	all  suffixCRC // checksum of all rows
 }
 
-// decodePage decodes the rows of a page.
-func (s *scan) decodePage(g page) error {
-	s.rowsOfPage = slices.Grow(s.rowsOfPage[:0], g.count)[:g.count]
+type scannedRow struct {
+	rowKey
+	hash     keyHash
+	size     int  // of the key and the value of the row
+	created  bool // the row is version 1 of its key
+	visible  bool // the key is not empty
+	selected bool
+	leased   bool
+}
+
+// decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.
+func (s *scan) decodePage(g page, d *scannedPage) error {
+	d.rows = slices.Grow(d.rows[:0], g.count)[:g.count]
 	for i := g.count - 1; i >= 0; i-- {
 		k, v, _ := g.element(i)
-		r := &s.rowsOfPage[i]
-		var err error
-		if r.rowKey, r.kv, err = parseRow(k, v); err != nil {
+		r, kv, err := parseRow(k, v)
+		if err != nil {
 			return &CheckError{Stage: StageRows, Err: err}
 		}
-		r.size, r.hash = len(k)+len(v), s.seen.hash(r.kv.key)
+		key := unsafe.String(unsafe.SliceData(kv.key), len(kv.key)) // valid only during this call
+		d.rows[i] = scannedRow{
+			rowKey: r, hash: s.seen.hash(kv.key), size: len(k) + len(v), created: kv.version == 1, visible: key != "",
+			selected: s.exact[key] || s.sel.Matches(key), leased: kv.lease != 0,
+		}
 	}
-	for i := range s.rowsOfPage {
-		s.loaded += s.seen.load(s.rowsOfPage[i].hash)
-	}
+	d.all = checksumRows(g, nil)
 	return nil
 }
 
-// addPage reads a leaf page of the key bucket. Every page must be older than the page before.
-func (s *scan) addPage(g page) error {
-	if err := s.decodePage(g); err != nil {
-		return err
+// addPage adds a decoded page. Every page must be older than the page before.
+func (s *scan) addPage(g page, d *scannedPage) error {
+	for i := range d.rows {
+		s.loaded += s.seen.load(d.rows[i].hash)
 	}
 	s.inCovered = slices.Grow(s.inCovered[:0], g.count)[:g.count]
 	s.inEverything = slices.Grow(s.inEverything[:0], g.count)[:g.count]
 	undecided := s.liveCount == 0
 	for i := g.count - 1; i >= 0; i-- {
-		r := &s.rowsOfPage[i]
+		r := &d.rows[i]
 		if s.rows == 0 {
 			s.newest = r.rowKey
 		}
@@ -101,33 +113,41 @@ func (s *scan) addPage(g page) error {
 			s.inCovered[i], s.inEverything[i] = false, false
 			continue
 		}
-		live := !s.seen.hasHash(r.hash, r.kv.version != 1) && !r.tombstone
+		live := !s.seen.hasHash(r.hash, !r.created) && !r.tombstone
 		s.live.add(live)
 		if live {
 			s.liveCount++
 			s.packed.add(elementSize + r.size)
-			if len(r.kv.key) > 0 {
+			if r.visible {
 				s.keys++
-				s.addToIndex(r.kv)
+				s.addToIndex(g, i, r)
 			}
 		}
 		s.inEverything[i] = r.main != s.compact || !r.tombstone
 		s.inCovered[i] = r.main > s.compact || live
 	}
-	prepend(&s.covered, g, s.inCovered)
+	s.covered.prepend(d.checksum(g, s.inCovered))
 	if undecided {
-		prepend(&s.everything, g, s.inEverything)
+		s.everything.prepend(d.checksum(g, s.inEverything))
 	}
 	return nil
 }
 
-// prepend adds the marked rows of a page in front of the rows in sum.
-func prepend(sum *suffixCRC, g page, marked []bool) {
+// checksum returns the checksum of the marked rows.
+func (d *scannedPage) checksum(g page, marked []bool) suffixCRC {
+	if slices.Contains(marked, false) {
+		return checksumRows(g, marked)
+	}
+	return d.all
+}
+
+// checksumRows computes the checksum of the marked rows of a page. nil marks all rows.
+func checksumRows(g page, marked []bool) suffixCRC {
 	var crc uint32
 	var n int64
 	var start, end int // adjacent marked rows, which are hashed together
 	for i := range g.count {
-		if !marked[i] {
+		if marked != nil && !marked[i] {
 			continue
 		}
 		from, to := g.rowBounds(i)
@@ -137,20 +157,18 @@ func prepend(sum *suffixCRC, g page, marked []bool) {
 		}
 		end, n = to, n+int64(to-from)
 	}
-	if n > 0 {
-		sum.prepend(crc32.Update(crc, castagnoli, g.b[start:end]), n)
-	}
+	return suffixCRC{crc32.Update(crc, castagnoli, g.b[start:end]), shift(n)}
 }
 
-// addToIndex adds a live key to the index if the key is leased or selected.
-func (s *scan) addToIndex(kv keyValue) {
-	key := unsafe.String(unsafe.SliceData(kv.key), len(kv.key)) // valid only during this call
-	selected := s.exact[key] || s.sel.Matches(key)
-	if kv.lease == 0 && !selected {
+// addToIndex adds the live key in row i to the index if the key is leased or selected.
+func (s *scan) addToIndex(g page, i int, r *scannedRow) {
+	if !r.leased && !r.selected {
 		return
 	}
+	_, v, _ := g.element(i)
+	kv, _ := parseKeyValue(v) // succeeded before
 	value := kv.value
-	if !selected {
+	if !r.selected {
 		if len(value) <= s.valueBudget {
 			s.valueBudget -= len(value)
 		} else {
@@ -170,7 +188,7 @@ func (s *scan) hashKV() uint32 {
 		sum = s.everything
 	}
 	name := []byte("key") // HashKV begins with the name of the bucket
-	sum.prepend(crc32.Checksum(name, castagnoli), int64(len(name)))
+	sum.prepend(suffixCRC{crc32.Checksum(name, castagnoli), shift(int64(len(name)))})
 	return sum.crc
 }
 

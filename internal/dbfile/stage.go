@@ -13,6 +13,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/requorum/requorum/internal/writeback"
+
 	"go.etcd.io/etcd/api/v3/version"
 )
 
@@ -38,9 +40,8 @@ type MemberDir struct {
 // created. If db is an *os.File, the kernel copies it, and shares the blocks if the file system can.
 func Stage(ctx context.Context, d MemberDir, db io.Reader) error {
 	err := stage(d, func(f *os.File) error {
-		w := NewWriteback(f)
-		defer w.Close()
-		return copyInto(ctx, f, db, w.Advance)
+		disk := writeback.Start(f)
+		return errors.Join(copyInto(ctx, f, db, disk.Advance), disk.Stop())
 	}, secureAndSync)
 	if err != nil {
 		return fmt.Errorf("stage member %s in %s: %w", d.Name, d.DataDir, err)

@@ -7,6 +7,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/writeback"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -137,6 +139,18 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// growingFile is a file that is synced while it grows.
+type growingFile struct {
+	f    *os.File
+	disk *writeback.Syncer
+}
+
+func (g growingFile) Write(p []byte) (int, error) {
+	n, err := g.f.Write(p)
+	g.disk.Advance(int64(n))
+	return n, err
+}
+
 // write makes a synced file of r and returns what it is on disk.
 func (s *Store) write(ctx context.Context, name string, r io.Reader) (fs.FileInfo, error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -145,9 +159,9 @@ func (s *Store) write(ctx context.Context, name string, r io.Reader) (fs.FileInf
 	}
 	defer f.Close()
 	owner.Inherit(name, s.dir)
-	// Hidden, because File.ReadFrom would copy in small steps of its own.
-	buffer := make([]byte, 256<<10)
-	if _, err := io.CopyBuffer(struct{ io.Writer }{f}, &source{ctx, r}, buffer); err != nil {
+	disk := writeback.Start(f)
+	_, err = io.CopyBuffer(growingFile{f, disk}, &source{ctx, r}, make([]byte, 256<<10))
+	if err := cmp.Or(err, disk.Stop()); err != nil {
 		return nil, err
 	}
 	if ctx.Err() != nil {
