@@ -2,10 +2,13 @@ package seal
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -74,8 +77,8 @@ func newCompressor(w io.Writer) (*compressor, error) {
 	// this encoder is notably faster, and without entropy coding the larger output costs more to hash, encrypt and
 	// send.
 	encoder, err := zstd.NewWriter(nil,
+		zstd.WithWindowSize(windowSize), // first: otherwise the level halves the blocks, which is slower both ways
 		zstd.WithEncoderLevel(zstd.SpeedFastest),
-		zstd.WithWindowSize(windowSize),
 		zstd.WithEncoderConcurrency(workers),
 		zstd.WithAllLitEntropyCompression(true),
 		zstd.WithZeroFrames(true))
@@ -87,16 +90,30 @@ func newCompressor(w io.Writer) (*compressor, error) {
 	return c, nil
 }
 
-func (c *compressor) Write(p []byte) (n int, err error) {
-	for len(p) > 0 && c.err == nil {
-		part := p[:min(len(p), frameSize-len(c.filling.in))]
-		c.filling.in = append(c.filling.in, part...)
-		p, n = p[len(part):], n+len(part)
-		if len(c.filling.in) == frameSize {
+func (c *compressor) Write(p []byte) (int, error) {
+	n, err := c.ReadFrom(bytes.NewReader(p))
+	return int(n), err
+}
+
+// readSize is the number of bytes in one read. They fit into the processor's cache, for a reader that hashes them.
+const readSize = 256 << 10
+
+// ReadFrom implements [io.ReaderFrom]. It reads directly into the frames.
+func (c *compressor) ReadFrom(r io.Reader) (total int64, err error) {
+	for err == nil && c.err == nil {
+		f := c.filling
+		start, n := len(f.in), min(readSize, frameSize-len(f.in))
+		f.in = slices.Grow(f.in, n)
+		n, err = r.Read(f.in[start : start+n])
+		f.in, total = f.in[:start+n], total+int64(n)
+		if len(f.in) == frameSize {
 			c.compress()
 		}
 	}
-	return n, c.err
+	if err == io.EOF {
+		err = nil
+	}
+	return total, cmp.Or(err, c.err)
 }
 
 // compress starts to compress the current frame. If all workers are busy, it first writes the oldest frame.
@@ -129,6 +146,7 @@ func (c *compressor) Close() error {
 }
 
 // decompressor reads frames of a compressor. Several goroutines decompress, and the caller reads.
+// zstd.WithDecodeFramesConcurrently is as fast, but accepts data that was cut off between two frames.
 type decompressor struct {
 	r       *bufio.Reader
 	decoder *zstd.Decoder

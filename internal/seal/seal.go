@@ -69,6 +69,8 @@ type sealer struct {
 
 func (s *sealer) Write(p []byte) (int, error) { return s.compressed.Write(p) }
 
+func (s *sealer) ReadFrom(r io.Reader) (int64, error) { return s.compressed.ReadFrom(r) }
+
 func (s *sealer) Close() error {
 	if err := s.compressed.Close(); err != nil {
 		return err

@@ -241,12 +241,6 @@ func describeDifference(size int64, sum string, wantSize int64, wantSum string) 
 // pieceSize is the number of bytes that are processed at once.
 const pieceSize = 1 << 20
 
-// copyLarge copies in large pieces.
-func copyLarge(w io.Writer, r io.Reader) error {
-	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, pieceSize))
-	return err
-}
-
 // meter counts and hashes what is read from r. It keeps the error with which r ended.
 type meter struct {
 	r   io.Reader

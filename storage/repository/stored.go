@@ -54,7 +54,7 @@ func (r *Repository) storedObject(ctx context.Context, s Named, snap catalog.Sna
 	}
 	defer body.Close()
 	got := &meter{r: body, h: sha256.New()}
-	if err := copyLarge(countingWriter(progress), got); err != nil {
+	if _, err := io.CopyBuffer(countingWriter(progress), got, make([]byte, pieceSize)); err != nil {
 		return &StoreError{s.Name, err}
 	}
 	switch {

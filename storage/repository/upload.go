@@ -295,7 +295,7 @@ func sealInto(ctx context.Context, w io.Writer, raw *meter, open Source, to []ag
 	if err != nil {
 		return err
 	}
-	if err := copyLarge(sealer, raw); err != nil {
+	if _, err := io.Copy(sealer, raw); err != nil {
 		_ = sealer.Close() // ends its workers; what they made is of no use
 		return err
 	}
