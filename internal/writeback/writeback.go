@@ -4,8 +4,9 @@
 // the next sync of any file on that disk waits for all of it.
 package writeback
 
-// step is the number of new bytes after which the next sync begins, unless one is running.
-const step = 16 << 20
+// step is the number of new bytes after which the next sync begins, unless one is running. With few processors,
+// smaller steps slow the writer down: Go lets a processor idle for a moment when a system call blocks.
+const step = 96 << 20
 
 // Syncer syncs a growing file in the background. One goroutine calls its methods at a time.
 type Syncer struct {
