@@ -3,8 +3,10 @@ package dbfile
 import (
 	"bytes"
 	"errors"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -14,7 +16,7 @@ import (
 )
 
 // TestEachLeafAhead checks that eachLeafAhead passes on the same pages as eachLeaf, with and without a file, up to
-// the first error of either side, and that its goroutine always ends.
+// the first error of either side, and that its goroutines always end.
 func TestEachLeafAhead(t *testing.T) {
 	data := sample(t, 5000, false)
 	t.Run("mapping", func(t *testing.T) { testEachLeafAhead(t, bytes.Clone(data), nil) })
@@ -72,18 +74,118 @@ func testEachLeafAhead(t *testing.T, data []byte, file io.ReaderAt) {
 	}
 }
 
+// deepTree returns a database with small pages, whose key bucket has four levels, and the offsets of its branch pages.
+func deepTree(t *testing.T) (data []byte, branches []int) {
+	t.Helper()
+	f, err := os.Create(tempFile(t, "db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	l := newLoader(f, minPageSize, func(int64) error { return nil })
+	for i := range 4000 {
+		err = errors.Join(err, l.add(rowKey{main: int64(i)}.bytes(), make([]byte, 400+i%150)))
+	}
+	if err := errors.Join(err, l.finish(schema.Key.Name())); err != nil || len(l.levels) < 5 {
+		t.Fatalf("%d levels, %v", len(l.levels)-1, err)
+	}
+	if data, err = os.ReadFile(f.Name()); err != nil {
+		t.Fatal(err)
+	}
+	for at := 0; at < len(data); at += minPageSize * (1 + int(native.Uint32(data[at+12:]))) {
+		if native.Uint16(data[at+8:]) == flagBranch {
+			branches = append(branches, at)
+		}
+	}
+	return data, branches
+}
+
+// TestDamageIsFoundAhead damages headers, elements and references of pages. eachDecoded must pass on the same pages as
+// eachLeaf, each with its own result of decode, and end with the same error.
+func TestDamageIsFoundAhead(t *testing.T) {
+	intact, branches := deepTree(t)
+	data := bytes.Clone(intact)
+	open := func() (*pages, bucket) {
+		p, err := openPages(data, new(atomic.Int64))
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, err := p.buckets()
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.file = bytes.NewReader(data)
+		return p, all[string(schema.Key.Name())]
+	}
+	rounds, rejected := 600, 0
+	if testing.Short() {
+		rounds = 60
+	}
+	for round := range rounds {
+		rnd := rand.New(rand.NewPCG(uint64(round), 6))
+		anyPage := func() int { return firstPage + rnd.IntN(len(data)/minPageSize-firstPage) }
+		anyBranch := func() int { return branches[rnd.IntN(len(branches))] }
+		copy(data, intact)
+		undecodable := uint64(0)
+		switch round % 6 {
+		case 0:
+			data[anyPage()*minPageSize+rnd.IntN(pageHeaderSize+2*elementSize)] ^= 1 << rnd.IntN(8)
+		case 1:
+			data[anyBranch()+rnd.IntN(minPageSize)] ^= 1 << rnd.IntN(8)
+		case 2:
+			data[anyPage()*minPageSize+12]++ // the next page becomes an overflow page, too
+		case 3:
+			native.PutUint64(data[anyBranch()+pageHeaderSize+8:], uint64(anyBranch()/minPageSize))
+		case 4:
+			data[anyPage()*minPageSize+pageHeaderSize] |= elementIsBucket
+		case 5:
+			undecodable = uint64(anyPage())
+		}
+		decode := func(g page, sum *uint32) error {
+			if *sum = crc32.Checksum(g.b, castagnoli); g.id == undecodable {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		}
+		o := order(rnd.IntN(2) == 0)
+		var got, want []uint32
+		p, rows := open()
+		wantErr := p.eachLeaf(rows, o, func(g page) (err error) {
+			var sum uint32
+			if err = decode(g, &sum); err == nil {
+				want = append(want, sum)
+			}
+			return err
+		})
+		p, rows = open()
+		err := eachDecoded(p, rows, o, decode, func(_ page, sum *uint32) error {
+			got = append(got, *sum)
+			return nil
+		})
+		if !slices.Equal(got, want) || !reflect.DeepEqual(err, wantErr) {
+			t.Errorf("round %d: %d pages, %v; want %d, %v", round, len(got), err, len(want), wantErr)
+		}
+		if err != nil {
+			rejected++
+		}
+	}
+	if rejected < rounds/3 || rejected == rounds {
+		t.Errorf("%d of %d files were rejected: the test needs both kinds", rejected, rounds)
+	}
+}
+
 // countingFile counts what is read from a file in memory. If broken is true, every read fails.
 type countingFile struct {
 	data   []byte
 	broken bool
-	bytes  int
+	bytes  atomic.Int64
 }
 
 func (f *countingFile) ReadAt(b []byte, at int64) (int, error) {
 	if f.broken {
 		return 0, errors.New("cannot read")
 	}
-	f.bytes += len(b)
+	f.bytes.Add(int64(len(b)))
 	return bytes.NewReader(f.data).ReadAt(b, at)
 }
 
@@ -121,9 +223,8 @@ func TestCheckThroughWindows(t *testing.T) {
 					want, wantErr)
 			}
 			if round < 2 && !broken {
-				t.Logf("%d of %d bytes read", file.bytes, len(data))
-				if file.bytes < len(data)/2 || file.bytes > 2*len(data) {
-					t.Errorf("%d bytes were read from a file of %d", file.bytes, len(data))
+				if n := int(file.bytes.Load()); n < len(data)/2 || n > 2*len(data) {
+					t.Errorf("%d bytes were read from a file of %d", n, len(data))
 				}
 			}
 		}

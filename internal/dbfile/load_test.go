@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
@@ -108,5 +109,38 @@ func TestLoader(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// failingOnce is a file that loses one write.
+type failingOnce struct{ writes, failing int }
+
+func (f *failingOnce) WriteAt(b []byte, _ int64) (int, error) {
+	if f.writes++; f.writes == f.failing {
+		return 0, syscall.ENOSPC
+	}
+	return len(b), nil
+}
+
+// TestLoaderReportsEveryWrite: no error is lost, although a loader writes in the background.
+func TestLoaderReportsEveryWrite(t *testing.T) {
+	value := make([]byte, 100_000)
+	load := func(f *failingOnce) error {
+		l := newLoader(f, 4096, func(int64) error { return nil })
+		for i := range 5 * loaderBuffer / 2 / len(value) {
+			if err := l.add(rowKey{main: int64(i)}.bytes(), value); err != nil {
+				return err
+			}
+		}
+		return l.finish([]byte("key"))
+	}
+	var whole failingOnce
+	if err := load(&whole); err != nil {
+		t.Fatal(err)
+	}
+	for n := 1; n <= whole.writes; n++ {
+		if err := load(&failingOnce{failing: n}); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("write %d of %d failed: got %v", n, whole.writes, err)
+		}
 	}
 }

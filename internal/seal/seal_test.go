@@ -2,6 +2,7 @@ package seal
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -291,6 +292,26 @@ func TestSealReportsWriteErrors(t *testing.T) {
 			if !errors.Is(err, io.ErrClosedPipe) {
 				t.Errorf("writer failed after %d bytes, %d recipients: %v", after, len(recipients), err)
 			}
+		}
+	}
+}
+
+// TestSealFromReader: the frames do not depend on how the data arrives, and an error of the reader is returned.
+func TestSealFromReader(t *testing.T) {
+	data := jsonLike(frameSize + 1000)
+	want := sealed(t, data)
+	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF} {
+		var got bytes.Buffer
+		w, err := Seal(&got, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := iotest.DataErrReader(io.MultiReader(bytes.NewReader(data), iotest.ErrReader(end)))
+		if n, err := io.Copy(w, r); n != int64(len(data)) || !errors.Is(cmp.Or(err, io.EOF), end) {
+			t.Errorf("a reader that ends with %v: %d of %d bytes, %v", end, n, len(data), err)
+		}
+		if err := w.Close(); err != nil || !bytes.Equal(got.Bytes(), want) {
+			t.Errorf("a reader that ends with %v: other frames than after one Write, or %v", end, err)
 		}
 	}
 }
