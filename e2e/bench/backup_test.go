@@ -76,7 +76,9 @@ func save(b *testing.B, endpoint, path string) *task {
 // that lets so much through.
 func BenchmarkBackupOverLink(b *testing.B) {
 	s := readSettings(b)
-	for _, d := range []database{{s.of(0.3e9), 2000}, {s.of(1.5e9), 2000}, {s.of(1.5e9), 256}} {
+	for _, d := range []database{
+		{bytes: s.of(0.3e9), value: 2000}, {bytes: s.of(1.5e9), value: 2000}, {bytes: s.of(1.5e9), value: 256},
+	} {
 		b.Run(d.String(), func(b *testing.B) {
 			servers, holds := d.start(b)
 			link := etcdtest.NewProxy(b, strings.TrimPrefix(servers.Endpoints()[0], "http://"))

@@ -16,15 +16,21 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 )
 
-// A database is one that benchmarks run on. Its values are JSON-like and differ in length by up to a half: if all
-// had exactly 2,000 bytes, two would never fit into one page of 4 kB, and half of the file would be zeros that cost
-// nothing. Every other key was written twice, so that there is history.
+// A database is one that benchmarks run on. Its values are JSON-like and differ in length by up to a half. Every other
+// key was written twice, so that there is history.
 type database struct {
 	bytes int64 // of the database file
 	value int   // mean length of a value
+
+	// equal gives all values the same length. With 2,000 bytes this is the easier case: two never fit into one page of
+	// 4 kB, so half of the file is zeros.
+	equal bool
 }
 
 func (d database) String() string {
+	if d.equal {
+		return fmt.Sprintf("%dMB-of-exactly-%dB", d.bytes/1e6, d.value)
+	}
 	return fmt.Sprintf("%dMB-of-%dB", d.bytes/1e6, d.value)
 }
 
@@ -143,9 +149,10 @@ func (d database) put(ctx context.Context, client *clientv3.Client, first int64,
 
 // item writes one key for the nth time.
 func (d database) item(number int64, time uint64) clientv3.Op {
-	length := rand.New(rand.NewPCG(time, uint64(number)))
-	item := etcdtest.FillOptions{Prefix: "/registry/items/", First: int(number), ValueSize: d.value/2 +
-		length.IntN(d.value+1), Seed: time}
+	item := etcdtest.FillOptions{Prefix: "/registry/items/", First: int(number), ValueSize: d.value, Seed: time}
+	if !d.equal {
+		item.ValueSize = d.value/2 + rand.New(rand.NewPCG(time, uint64(number))).IntN(d.value+1)
+	}
 	return clientv3.OpPut(item.Key(0), item.Value(0))
 }
 

@@ -13,7 +13,7 @@ import (
 // takes: after the restore it reads the backup once more, starts etcd on it, and compares every key by value.
 func BenchmarkDrill(b *testing.B) {
 	s := readSettings(b)
-	for _, d := range []database{{s.of(0.3e9), 2000}, {s.of(1.5e9), 2000}} {
+	for _, d := range []database{{bytes: s.of(0.3e9), value: 2000}, {bytes: s.of(1.5e9), value: 2000}} {
 		b.Run(d.String(), func(b *testing.B) {
 			to := newBackupStore(b)
 			dir := workDir(b)

@@ -17,6 +17,13 @@ func compareExports(b *testing.B, s settings, from backupStore, holds contents, 
 		remove(b, path)
 		return e
 	})
+	var synced series // an export waits for the disk, and the tools do not
+	for range s.pairs {
+		settle(b)
+		synced = append(synced, from.decrypt(b, id, path).seconds+run(b, "sync", path).seconds)
+		remove(b, path)
+	}
+	c.remark("%-26s %s; ratio %s", "the tools, then sync", synced.text("s"), number(c.ours.median()/synced.median()))
 	return c
 }
 

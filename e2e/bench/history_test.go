@@ -13,7 +13,7 @@ import (
 // the two backups makes diff read both.
 func BenchmarkHistory(b *testing.B) {
 	s := readSettings(b)
-	d := database{s.of(1.5e9), 256}
+	d := database{bytes: s.of(1.5e9), value: 256}
 	servers, holds := d.start(b)
 	client, dir := servers.Client(b), workDir(b)
 	store := []string{"--store", filepath.Join(dir, "store"), "--spool-dir", filepath.Join(dir, "spool"), "-q"}
@@ -66,7 +66,7 @@ func BenchmarkHistory(b *testing.B) {
 func BenchmarkPastRestore(b *testing.B) {
 	s := readSettings(b)
 	filled := newBackupStore(b)
-	holds, id := database{s.of(0.75e9), 2000}.store(b, filled)
+	holds, id := database{bytes: s.of(0.75e9), value: 2000}.store(b, filled)
 	r := newRestoreSite(b, filled, id)
 	c := comparison{what: "restore a past revision", of: holds, oursIs: "--at REVISION", baseIs: "--at ID", unit: "s",
 		target: 1.05}

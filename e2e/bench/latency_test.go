@@ -37,7 +37,7 @@ func BenchmarkPutLatency(b *testing.B) {
 	}
 	s := readSettings(b)
 	pin(b, otherCore)
-	d := database{s.of(1.5e9), 2000}
+	d := database{bytes: s.of(1.5e9), value: 2000}
 	servers, holds := d.start(b, "taskset", "-c", strconv.Itoa(etcdCore))
 	to := newBackupStore(b)
 	path := filepath.Join(workDir(b), "snapshot")

@@ -10,7 +10,7 @@ import (
 func BenchmarkReleased(b *testing.B) {
 	s := readSettings(b)
 	filled := newBackupStore(b)
-	holds, id := database{s.of(0.75e9), 2000}.store(b, filled)
+	holds, id := database{bytes: s.of(0.75e9), value: 2000}.store(b, filled)
 	ours := newRestoreSite(b, filled, id)
 	old := ours
 	old.program = command.Released(b)

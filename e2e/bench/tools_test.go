@@ -11,7 +11,11 @@ import (
 func BenchmarkTools(b *testing.B) {
 	s := readSettings(b)
 	var rows []string
-	for _, d := range []database{{s.of(2.5e9), 2000}, {s.of(0.75e9), 256}} {
+	for _, d := range []database{
+		{bytes: s.of(2.5e9), value: 2000, equal: true}, // 400,000 keys: the size that the targets are set for
+		{bytes: s.of(2.5e9), value: 2000},
+		{bytes: s.of(0.75e9), value: 256},
+	} {
 		b.Run(d.String(), func(b *testing.B) {
 			store := newBackupStore(b)
 			servers, holds := d.start(b)
