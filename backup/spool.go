@@ -97,7 +97,8 @@ func (s Spool) Ready(size int64) error {
 
 // spoolFile is a growing spool file with one writer and any number of readers. The writer never waits for a reader.
 type spoolFile struct {
-	file *os.File
+	file     *os.File
+	uploaded chan struct{} // closed when a store has the whole file, and its trailer is right
 
 	mu       sync.Mutex
 	changed  sync.Cond // readable or complete
@@ -111,7 +112,7 @@ type spoolFile struct {
 const wakeEvery = 1 << 20
 
 func newSpoolFile(f *os.File) *spoolFile {
-	s := &spoolFile{file: f}
+	s := &spoolFile{file: f, uploaded: make(chan struct{})}
 	s.changed.L = &s.mu
 	return s
 }
@@ -142,6 +143,16 @@ func (s *spoolFile) end() {
 	s.complete, s.readable = true, s.size
 	s.mu.Unlock()
 	s.changed.Broadcast()
+}
+
+// closeAfterUpload closes the file as soon as the upload has read it, unless ctx ends before. Freeing a large file
+// takes a while, and until then the kernel may write it to disk in vain.
+func (s *spoolFile) closeAfterUpload(ctx context.Context) {
+	select {
+	case <-s.uploaded:
+		_ = s.file.Close() // its contents are no longer needed
+	case <-ctx.Done():
+	}
 }
 
 // read returns a reader of the file from its start. The reader waits for bytes that are not written yet, until ctx

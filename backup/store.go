@@ -59,6 +59,7 @@ func (r *backupRun) upload(ctx context.Context, up *repository.Upload, spool *sp
 		err = reader.sum.CheckTrailer()
 	}
 	if err == nil {
+		close(spool.uploaded)
 		_, err = up.Confirm(ctx) // now, because a store that reads the data back needs a while
 	}
 	if err != nil {

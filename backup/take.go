@@ -137,7 +137,9 @@ func (r *backupRun) backUp(ctx context.Context, source *clusterState, m cluster.
 		return r.upload(running, upload, spool, m.DBSize)
 	})
 	group.Go(func() (err error) {
-		manifest, facts, err = r.streamAndCheck(running, source, m, spool)
+		if manifest, facts, err = r.streamAndCheck(running, source, m, spool); err == nil {
+			spool.closeAfterUpload(running)
+		}
 		return err
 	})
 	if err := group.Wait(); err != nil {
