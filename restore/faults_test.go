@@ -3,6 +3,7 @@
 package restore_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -88,6 +89,30 @@ func (b *bed) waitOpen(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// A prepared database that could not be synced is not used again; the same command prepares it anew.
+func TestPreparedDatabaseCannotBeSynced(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(50)
+	b.backup()
+	want := unleased(b.rows())
+	var prepared string
+	_, err := b.restorer(nil, overHealthy, func(o *restore.Options) {
+		o.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
+			prepared = filepath.Join(b.setup.Spool, "restore-"+plan.Run+".db")
+			return true, errors.Join(os.Remove(prepared), os.Symlink(os.DevNull, prepared)) // its sync fails
+		}
+	}).Run(t.Context())
+	if !errors.Is(err, syscall.EINVAL) {
+		t.Fatalf("got %v, want the error of the sync", err)
+	}
+	if _, err := os.Lstat(prepared); !errors.Is(err, os.ErrNotExist) {
+		t.Fatalf("%s was kept: %v", prepared, err)
+	}
+	b.run(overHealthy)
+	etcdtest.MustEqual(t, want, b.rows())
 }
 
 // What was staged and then damaged is found before anything is exchanged; the same command stages anew.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
@@ -188,8 +190,7 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 	o := dbfile.PrepareOptions{DropLeases: d.DropLeases, TargetRevision: plan.TargetRevision,
 		TargetVersion: plan.TargetVersion,
 		Token:         plan.Token, Index: p.index, Past: plan.Source.Past,
-		Advance: func(n int64) { r.Progress.Advance("edit", n) },
-		Staged:  slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.Host == HostLocal })}
+		Advance: func(n int64) { r.Progress.Advance("edit", n) }}
 	for _, e := range d.Edits {
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})
 	}
@@ -197,17 +198,35 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 		o.Members = append(o.Members, dbfile.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
 	r.Progress.Start("edit", report.Size)
-	// Freeing the file that Prepare replaces can take seconds. Closing it last moves this beside the checksum.
-	replaced, err := os.Open(p.path)
+	var disk errgroup.Group
+	if slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.Host == HostLocal }) {
+		o.Syncs = &disk
+	}
+	result, err := r.rebuildFile(ctx, p, o, &disk)
+	if diskErr := disk.Wait(); diskErr != nil { // staging may need the space of the old file
+		return errors.Join(err, discardUnsynced(p.path, diskErr))
+	}
 	if err != nil {
-		return fmt.Errorf("prepare the database: %w", err)
+		return err
+	}
+	r.Progress.Done("edit", fmt.Sprintf("%s without its history, opens at revision %d", catalog.Size(result.Size),
+		result.Revision))
+	plan.Prepared = result
+	return nil
+}
+
+// rebuildFile replaces the checked database with the prepared one, and starts its prediction. It frees the old file in
+// the background, because this can take seconds.
+func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile.PrepareOptions,
+	background *errgroup.Group) (*Prepared, error) {
+	old, err := os.Open(p.path)
+	if err != nil {
+		return nil, fmt.Errorf("prepare the database: %w", err)
 	}
 	done, err := dbfile.Prepare(ctx, p.path, o)
-	var freeing sync.WaitGroup
-	freeing.Go(func() { _ = replaced.Close() }) // nothing was written to it
-	defer freeing.Wait()                        // staging may need its space
+	background.Go(old.Close)
 	if err != nil {
-		return fmt.Errorf("prepare the database: %w", err)
+		return nil, fmt.Errorf("prepare the database: %w", err)
 	}
 	result := &Prepared{Revision: done.OpenedRevision, ClusterID: hexID(done.ClusterID), MemberIDs: map[string]string{},
 		Keys: done.Keys}
@@ -215,18 +234,21 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 		result.MemberIDs[name] = hexID(id)
 	}
 	for id := range p.index.Leases() {
-		if !slices.Contains(d.DropLeases, id) {
+		if !slices.Contains(o.DropLeases, id) {
 			result.Leases = append(result.Leases, id)
 		}
 	}
 	r.predict(ctx, p, result.Revision)
 	if result.Checksum, result.Size, err = ChecksumOf(ctx, p.path); err != nil {
-		return fmt.Errorf("read the prepared database: %w", err)
+		return nil, fmt.Errorf("read the prepared database: %w", err)
 	}
-	r.Progress.Done("edit", fmt.Sprintf("%s without its history, opens at revision %d", catalog.Size(result.Size),
-		result.Revision))
-	plan.Prepared = result
-	return nil
+	return result, nil
+}
+
+// discardUnsynced removes the prepared database after the error of a sync. A resumed run would trust the file: the
+// kernel's cache still has the right bytes, and reports the error only once.
+func discardUnsynced(path string, err error) error {
+	return errors.Join(fmt.Errorf("write the prepared database to disk: %w", err), os.Remove(path))
 }
 
 func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }

@@ -53,10 +53,13 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 		}
 	}
 	err := each(ctx, members, func(ctx context.Context, i int, m Placed) error {
-		if i == taker {
-			return dbfile.Sync(path)
+		if i != taker {
+			return build(ctx, m, false)
 		}
-		return build(ctx, m, false)
+		if err := dbfile.Sync(path); err != nil {
+			return discardUnsynced(path, err)
+		}
+		return nil
 	})
 	if err == nil {
 		err = x.awaitPrediction(ctx, x.plan, x.prepared) // it reads the file, too

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 	bolt "go.etcd.io/bbolt"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -65,8 +66,9 @@ type PrepareOptions struct {
 	// with users, roles and leases as they are in the file.
 	Past bool
 
-	// Staged starts writing the file to disk early. Set it if a member will use the file itself, not a copy.
-	Staged bool
+	// Syncs, if set, makes Prepare sync the new file while it grows. Set it if a member will use the file itself, not a
+	// copy. The last sync continues in this group. The caller must wait for it, and not use the file after its error.
+	Syncs *errgroup.Group
 
 	// Advance, if set, receives the number of bytes of each part of the file that was processed. Free pages do not
 	// count.
@@ -96,7 +98,7 @@ type PrepareResult struct {
 // above those of the file. Authentication does not change. A CORRUPT alarm gives ErrCorruptAlarm.
 //
 // If Prepare fails, the file is unchanged. Prepare needs disk space for the new file, which is path + PartSuffix at
-// first; only a killed process leaves this file behind. Prepare does not sync to disk, because Stage does.
+// first; only a killed process leaves this file behind. Stage syncs the complete file, not Prepare.
 func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResult, err error) {
 	defer func() {
 		if err != nil {

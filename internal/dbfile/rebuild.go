@@ -101,11 +101,12 @@ func loadKeys(
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
 	onWrite := func(int64) error { return context.Cause(ctx) }
-	if o.Staged {
+	if o.Syncs == nil {
+		defer func() { err = errors.Join(err, f.Close()) }()
+	} else {
 		disk := writeback.Start(f)
-		defer func() { err = errors.Join(err, disk.Stop()) }()
+		defer o.Syncs.Go(func() error { return errors.Join(disk.Stop(), f.Close()) })
 		onWrite = func(n int64) error {
 			disk.Advance(n)
 			return context.Cause(ctx)

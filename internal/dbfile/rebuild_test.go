@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // The result of Prepare has no history, passes the check, and has the size that the first check estimated.
@@ -22,11 +24,12 @@ func TestPrepareCompacts(t *testing.T) {
 				t.Fatal(err)
 			}
 			var processed int64
+			var syncs errgroup.Group
 			done, err := Prepare(t.Context(), path, PrepareOptions{
 				TargetRevision: r.Revision + 1000, TargetVersion: "3.7.0", Members: threeMembers, Token: "t",
-				Index: r.Index, Staged: true, Advance: func(n int64) { processed += n },
+				Index: r.Index, Syncs: &syncs, Advance: func(n int64) { processed += n },
 			})
-			if err != nil {
+			if err := errors.Join(err, syncs.Wait()); err != nil {
 				t.Fatal(err)
 			}
 			after, err := CheckInChild(t.Context(), open(t, path), CheckOptions{})
