@@ -161,7 +161,7 @@ func (s *Store) write(ctx context.Context, name string, r io.Reader) (fs.FileInf
 	owner.Inherit(name, s.dir)
 	disk := writeback.Start(f)
 	_, err = io.CopyBuffer(growingFile{f, disk}, &source{ctx, r}, make([]byte, 256<<10))
-	if err := cmp.Or(err, disk.Stop()); err != nil {
+	if err := cmp.Or(disk.Stop(), err); err != nil { // a failed sync explains why later writes fail
 		return nil, err
 	}
 	if ctx.Err() != nil {
