@@ -11,8 +11,13 @@ import (
 // change nothing and report no errors: they stop at the first page that is not an intact leaf, and the walk reads the
 // rest itself. So the result and the first error are always those of eachLeaf.
 
-// batchesAhead is the number of branch pages whose children are read at the same time.
-const batchesAhead = 6
+const (
+	// batchesAhead is the number of branch pages whose children are read at the same time.
+	batchesAhead = 6
+	// batchBytes ends a batch of large pages early. Only the walk counts as progress, and on a slow disk it would
+	// otherwise wait so long that the process is killed.
+	batchBytes = 16 << 20
+)
 
 // eachLeafAhead does the same as eachLeaf, but checks the pages ahead of leaf.
 func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
@@ -119,6 +124,7 @@ func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decode
 	defer p.closeWindow()
 	b := &branch{g, r, w.order}
 	leaves = slices.Grow(leaves, b.count)[:b.count]
+	size := 0
 	for n := range leaves {
 		p.moveWindow(b, n)
 		child := b.child(n)
@@ -128,6 +134,9 @@ func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decode
 		}
 		g.b = p.data[int(g.id)*p.pageSize:][:len(g.b):len(g.b)]
 		leaves[n].page = g
+		if size += len(g.b); size >= batchBytes {
+			return leaves[:n+1]
+		}
 	}
 	return leaves
 }

@@ -74,8 +74,9 @@ func testEachLeafAhead(t *testing.T, data []byte, file io.ReaderAt) {
 	}
 }
 
-// deepTree returns a database with small pages, whose key bucket has four levels, and the offsets of its branch pages.
-func deepTree(t *testing.T) (data []byte, branches []int) {
+// loadedTree returns a database with small pages, and the offsets of its branch pages. Its key bucket has at least
+// three levels, and value returns the size of each value.
+func loadedTree(t *testing.T, rows int, value func(row int) int) (data []byte, branches []int) {
 	t.Helper()
 	f, err := os.Create(tempFile(t, "db"))
 	if err != nil {
@@ -83,10 +84,10 @@ func deepTree(t *testing.T) (data []byte, branches []int) {
 	}
 	defer f.Close()
 	l := newLoader(f, minPageSize, func(int64) error { return nil })
-	for i := range 4000 {
-		err = errors.Join(err, l.add(rowKey{main: int64(i)}.bytes(), make([]byte, 400+i%150)))
+	for i := range rows {
+		err = errors.Join(err, l.add(rowKey{main: int64(i)}.bytes(), make([]byte, value(i))))
 	}
-	if err := errors.Join(err, l.finish(schema.Key.Name())); err != nil || len(l.levels) < 5 {
+	if err := errors.Join(err, l.finish(schema.Key.Name())); err != nil || len(l.levels) < 4 {
 		t.Fatalf("%d levels, %v", len(l.levels)-1, err)
 	}
 	if data, err = os.ReadFile(f.Name()); err != nil {
@@ -100,23 +101,47 @@ func deepTree(t *testing.T) (data []byte, branches []int) {
 	return data, branches
 }
 
+func openKeys(t *testing.T, data []byte) (*pages, bucket) {
+	t.Helper()
+	p, err := openPages(data, new(atomic.Int64))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := p.buckets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.file = bytes.NewReader(data)
+	return p, all[string(schema.Key.Name())]
+}
+
+// TestLargeValuesMakeProgress: the walk does not wait for all children of a branch page, and misses none of them.
+func TestLargeValuesMakeProgress(t *testing.T) {
+	const rows, value = 64, 400_000
+	data, _ := loadedTree(t, rows, func(int) int { return value })
+	p, keys := openKeys(t, data)
+	var decoded atomic.Int64
+	used := 0
+	err := eachDecoded(p, keys, ascending, func(g page, _ *struct{}) error {
+		decoded.Add(int64(len(g.b)))
+		return nil
+	}, func(g page, _ *struct{}) error {
+		if n := decoded.Load(); used == 0 && n > batchBytes+8*value { // the second branch page has few rows
+			t.Errorf("%d of %d bytes were read before any progress", n, len(data))
+		}
+		used += g.count
+		return nil
+	})
+	if err != nil || used != rows {
+		t.Errorf("%d of %d rows, %v", used, rows, err)
+	}
+}
+
 // TestDamageIsFoundAhead damages headers, elements and references of pages. eachDecoded must pass on the same pages as
 // eachLeaf, each with its own result of decode, and end with the same error.
 func TestDamageIsFoundAhead(t *testing.T) {
-	intact, branches := deepTree(t)
+	intact, branches := loadedTree(t, 4000, func(row int) int { return 400 + row%150 }) // four levels
 	data := bytes.Clone(intact)
-	open := func() (*pages, bucket) {
-		p, err := openPages(data, new(atomic.Int64))
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, err := p.buckets()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.file = bytes.NewReader(data)
-		return p, all[string(schema.Key.Name())]
-	}
 	rounds, rejected := 600, 0
 	if testing.Short() {
 		rounds = 60
@@ -149,7 +174,7 @@ func TestDamageIsFoundAhead(t *testing.T) {
 		}
 		o := order(rnd.IntN(2) == 0)
 		var got, want []uint32
-		p, rows := open()
+		p, rows := openKeys(t, data)
 		wantErr := p.eachLeaf(rows, o, func(g page) (err error) {
 			var sum uint32
 			if err = decode(g, &sum); err == nil {
@@ -157,7 +182,7 @@ func TestDamageIsFoundAhead(t *testing.T) {
 			}
 			return err
 		})
-		p, rows = open()
+		p, rows = openKeys(t, data)
 		err := eachDecoded(p, rows, o, decode, func(_ page, sum *uint32) error {
 			got = append(got, *sum)
 			return nil

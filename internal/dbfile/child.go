@@ -50,14 +50,8 @@ type failure struct{ Stage, Text string }
 // If the file fails the check or crashes the child process, the error is a *CheckError. Any other error means nothing
 // for the file, for example if someone killed the child or if it made no progress. When ctx ends, the child is killed.
 //
-// The child maps the file. Its other memory is 7 MiB, the Index, and at most 14 MiB per million keys that were changed
-// or deleted according to the history in the file.
-//
-// BenchmarkCheckInChild on two busy cores, with the file in the page cache:
-//
-//	2.5 GB, 2 kB values                                   2.7 s   4 MiB
-//	1.4 GB, 256-byte values, 3.3 million keys             3.8 s   4 MiB
-//	1.4 GB, 256-byte values, 1.65 million keys, changed   6.1 s  36 MiB
+// The child maps the file. Its other memory is a few batches of decoded rows, the Index, and at most 14 MiB per million
+// keys that were changed or deleted according to the history in the file. BenchmarkCheckInChild measures it.
 func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, error) {
 	var fillErr error
 	if fill := o.Fill; fill != nil {

@@ -76,7 +76,8 @@ type liveRowReader struct {
 
 // startLiveRows reads the live rows in another goroutine.
 func (h *historyScan) startLiveRows(rows bucket, seed maphash.Seed) *liveRowReader {
-	r := &liveRowReader{batches: make(chan []liveRow, batchesAhead)}
+	const ahead = 4
+	r := &liveRowReader{batches: make(chan []liveRow, ahead)}
 	go func() {
 		defer close(r.batches)
 		var batch []liveRow

@@ -33,7 +33,6 @@ const (
 
 	minPageSize = 1024
 	maxPageSize = 1024 << 14 // the largest size that bbolt tries
-
 )
 
 // native is the byte order of the numbers in the file: that of the machine that wrote it.

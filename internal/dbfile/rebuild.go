@@ -10,9 +10,9 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/requorum/requorum/internal/writeback"
-
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/requorum/requorum/internal/writeback"
 )
 
 // rebuildBatch is the number of bytes after which a transaction of the new database ends, because bbolt keeps its rows

@@ -13,9 +13,9 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/requorum/requorum/internal/writeback"
-
 	"go.etcd.io/etcd/api/v3/version"
+
+	"github.com/requorum/requorum/internal/writeback"
 )
 
 // lockTimeout limits the wait for the lock of a database file. Normally, no other process has the lock.
