@@ -193,7 +193,7 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	defer leave()
 	list, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	stored := &Stored{StoreErr: map[string]error{}}
+	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
 	stored.Backups, stored.Err = c.Repository.Marked(list)
 	stored.Holds, stored.HoldsErr = c.Repository.Holds(list)
 	stored.Restores, stored.RestoresErr = c.Repository.Restores(list)

@@ -99,7 +99,7 @@ func (u *unit) reportRuns(c Cluster, stored *Stored, now time.Time) {
 				return
 			}
 			if last := s.run; !last.reported {
-				awaitsListing := len(last.stores) > 0 && (stored == nil || stored.At.Before(last.ended))
+				awaitsListing := len(last.stores) > 0 && (stored == nil || stored.begun.Before(last.ended))
 				awaitsWatcher := last.unreachable && c.Watch != nil // which needs several observations to report it
 				switch {
 				case stored.cannotList(last.stores), awaitsWatcher && down:

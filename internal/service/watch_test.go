@@ -362,6 +362,44 @@ func TestDeniedStoreIsOneProblem(t *testing.T) {
 	})
 }
 
+// A store that fails in the middle of a listing is one problem, although that listing has found its backups.
+func TestOutageBeginsDuringAListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var backedUp, down atomic.Bool
+		away := &storage.Error{Op: "list", Store: "s3://offsite", Kind: storage.ErrDenied}
+		offsite := storagetest.Break(memory.New(time.Now), storagetest.Faults{List: func(prefix, _ string) error {
+			if backedUp.Load() && strings.Contains(prefix, "runs") && !down.Swap(true) {
+				time.Sleep(3 * time.Second) // the expiry ends meanwhile
+			}
+			if down.Load() {
+				time.Sleep(time.Millisecond)
+				return away
+			}
+			return nil
+		}})
+		repo, err := repository.New(repository.Options{
+			Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(time.Now)},
+				{Name: "offsite", Store: offsite}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		work := func(context.Context, *slog.Logger, string) (Report, error) {
+			if time.Sleep(time.Second); down.Load() {
+				return Report{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: away})
+			}
+			backedUp.Store(true)
+			return Report{}, nil
+		}
+		s, j, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo, Jobs: map[Kind]Job{
+			Snapshot: {Schedule: every(t, "*/10 * * * *"), Work: work}, Expire: {After: Snapshot, Work: work}}})
+		defer stop()
+		time.Sleep(time.Hour)
+		if open := s.problems.list(""); len(open) != 1 || j.told() != Stores {
+			t.Errorf("after an hour: %+v, told %q", open, j.told())
+		}
+	})
+}
+
 // Backups that fail because the cluster is down are no further problem, and are one if the cluster serves.
 func TestBackupsOfAClusterThatIsDown(t *testing.T) {
 	for _, tc := range []struct {
