@@ -29,15 +29,8 @@ func TestEachLeafAhead(t *testing.T) {
 func testEachLeafAhead(t *testing.T, data []byte, file io.ReaderAt) {
 	enough := errors.New("enough")
 	read := func(most int, each func(*pages, bucket, order, func(page) error) error) (ids []uint64, err error) {
-		p, err := openPages(data, new(atomic.Int64))
-		if err != nil {
-			t.Fatal(err)
-		}
+		p, all := openBuckets(t, data)
 		p.file = file
-		all, err := p.buckets()
-		if err != nil {
-			t.Fatal(err)
-		}
 		err = each(p, all[string(schema.Key.Name())], descending, func(g page) error {
 			if len(ids) == most {
 				return enough
@@ -103,14 +96,7 @@ func loadedTree(t *testing.T, rows int, value func(row int) int) (data []byte, b
 
 func openKeys(t *testing.T, data []byte) (*pages, bucket) {
 	t.Helper()
-	p, err := openPages(data, new(atomic.Int64))
-	if err != nil {
-		t.Fatal(err)
-	}
-	all, err := p.buckets()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p, all := openBuckets(t, data)
 	p.file = bytes.NewReader(data)
 	return p, all[string(schema.Key.Name())]
 }

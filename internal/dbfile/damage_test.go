@@ -83,8 +83,7 @@ func writeSnapshot(t testing.TB, data []byte) string {
 	return path
 }
 
-// pagesOf returns the IDs of all pages of one type.
-func pagesOf(t testing.TB, data []byte, flags uint16) (ids []uint64) {
+func openBuckets(t testing.TB, data []byte) (*pages, map[string]bucket) {
 	t.Helper()
 	p, err := openPages(data, new(atomic.Int64))
 	if err != nil {
@@ -94,6 +93,13 @@ func pagesOf(t testing.TB, data []byte, flags uint16) (ids []uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return p, all
+}
+
+// pagesOf returns the IDs of all pages of one type.
+func pagesOf(t testing.TB, data []byte, flags uint16) (ids []uint64) {
+	t.Helper()
+	p, all := openBuckets(t, data)
 	for _, b := range all {
 		if err := p.eachLeaf(b, ascending, func(page) error { return nil }); err != nil {
 			t.Fatal(err)

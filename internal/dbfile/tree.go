@@ -35,6 +35,7 @@ func (b *branch) index(n int) int {
 	return n
 }
 
+// childID is child(n).id, without the work of finding the bounds.
 func (b *branch) childID(n int) uint64 {
 	return native.Uint64(b.b[pageHeaderSize+b.index(n)*elementSize+8:])
 }

@@ -115,8 +115,8 @@ type State struct {
 
 // Stored is a summary of a cluster's backups from listings. For a store that does not answer, it has the last listing.
 type Stored struct {
-	At       time.Time // of the listing
-	begun    time.Time // of the listing; a store can have failed since, although StoreErr has no error
+	At       time.Time // when the listing ended
+	begun    time.Time // when it began; a store can have failed since, although StoreErr has no error
 	Backups  []catalog.Snapshot
 	StoreErr map[string]error // by name, nil for a store that was listed
 	Err      error            // of the listing

@@ -24,11 +24,7 @@ func TestUnprovenRestore(t *testing.T) {
 			}
 			return nil
 		}})
-		repo, err := repository.New(repository.Options{
-			Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: store}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store})
 		c := Cluster{Name: "dcs", Repository: repo, Unproven: func(r catalog.Run) bool { return r.Outcome == "agents" },
 			Judge: func(_ time.Time, s Stored) (problems []Problem) {
 				for _, r := range s.Restores {

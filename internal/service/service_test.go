@@ -127,8 +127,12 @@ func classify(err error) (Outcome, Reason) {
 
 func memoryRepository(t testing.TB, cluster string) *repository.Repository {
 	t.Helper()
-	r, err := repository.New(repository.Options{
-		Cluster: cluster, Stores: []repository.Named{{Name: "main", Store: memory.New(time.Now)}}})
+	return repositoryOf(t, cluster, repository.Named{Name: "main", Store: memory.New(time.Now)})
+}
+
+func repositoryOf(t testing.TB, cluster string, stores ...repository.Named) *repository.Repository {
+	t.Helper()
+	r, err := repository.New(repository.Options{Cluster: cluster, Stores: stores})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -886,11 +890,7 @@ func TestNothingIsToldAfterTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := storagetest.Break(memory.New(time.Now),
 			storagetest.Faults{List: func(string, string) error { time.Sleep(10 * time.Second); return nil }})
-		repo, err := repository.New(repository.Options{
-			Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: slow}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: slow})
 		e := &election{roles: make(chan schedules.Term), ctxs: make(chan context.Context)}
 		_, j, stop := serve(t, Options{Elector: e}, Cluster{Name: "dcs", Repository: repo,
 			Judge: func(time.Time, Stored) []Problem {

@@ -55,12 +55,8 @@ func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 					}
 					return nil
 				}})
-				repo, err := repository.New(repository.Options{
-					Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: store},
-						{Name: "other", Store: memory.New(time.Now)}}})
-				if err != nil {
-					t.Fatal(err)
-				}
+				repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store},
+					repository.Named{Name: "other", Store: memory.New(time.Now)})
 				snap := catalog.NewSnapshot("l0123456789a", time.Now(), 5, false)
 				if _, err := inner.Put(t.Context(), "dcs/"+snap.ManifestKey(), strings.NewReader("{}")); err != nil {
 					t.Fatal(err)
@@ -220,11 +216,8 @@ func TestOneStoreIsOneProblem(t *testing.T) {
 		other := memory.New(time.Now)
 		var clusters []Cluster
 		for _, name := range []string{"a", "b", "c"} {
-			repo, err := repository.New(repository.Options{
-				Cluster: name, Stores: []repository.Named{{Name: "main", Store: main}, {Name: "other", Store: other}}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			repo := repositoryOf(t, name, repository.Named{Name: "main", Store: main},
+				repository.Named{Name: "other", Store: other})
 			clusters = append(clusters,
 				Cluster{Name: name, Repository: repo,
 					Jobs: map[Kind]Job{Snapshot: {Schedule: every(t, "0 * * * *"),
@@ -276,10 +269,7 @@ func TestOutageThatNobodySawEnd(t *testing.T) {
 					Store: storagetest.Break(memory.New(time.Now),
 						storagetest.Faults{List: func(string, string) error { return errStore }})}
 				with := func(settings string, stores ...repository.Named) Cluster {
-					repo, err := repository.New(repository.Options{Cluster: "dcs", Stores: stores})
-					if err != nil {
-						t.Fatal(err)
-					}
+					repo := repositoryOf(t, "dcs", stores...)
 					return Cluster{Name: "dcs", Settings: settings, Repository: repo}
 				}
 				s, j, stop := serve(t, Options{}, with("1", away, other))
@@ -337,12 +327,8 @@ func TestDeniedStoreIsOneProblem(t *testing.T) {
 			}
 			return nil
 		}})
-		repo, err := repository.New(repository.Options{
-			Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(time.Now)},
-				{Name: "offsite", Store: offsite}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: memory.New(time.Now)},
+			repository.Named{Name: "offsite", Store: offsite})
 		work := func(context.Context, *slog.Logger, string) (Report, error) {
 			if expired.Load() {
 				return Report{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: denied})
@@ -377,12 +363,8 @@ func TestOutageBeginsDuringAListing(t *testing.T) {
 			}
 			return nil
 		}})
-		repo, err := repository.New(repository.Options{
-			Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(time.Now)},
-				{Name: "offsite", Store: offsite}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: memory.New(time.Now)},
+			repository.Named{Name: "offsite", Store: offsite})
 		work := func(context.Context, *slog.Logger, string) (Report, error) {
 			if time.Sleep(time.Second); down.Load() {
 				return Report{}, fmt.Errorf("%w: %w", errPart, &repository.StoreError{Store: "offsite", Err: away})
