@@ -7,13 +7,12 @@ package seal
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 
 	"filippo.io/age"
-	"github.com/klauspost/compress/zstd"
 )
 
 const (
@@ -25,8 +24,6 @@ const (
 	// workers is the number of goroutines that compress. More would take processor time from an etcd member on the same
 	// machine.
 	workers = 2
-	// maxDecoders is the largest number of goroutines that decompress. More are not needed: hashing takes longer then.
-	maxDecoders = 4
 )
 
 const ageMagic = "age-encryption.org/"
@@ -81,38 +78,30 @@ func (s *sealer) Close() error {
 	return nil
 }
 
-// Open returns a reader of the data that was written to Seal. encrypted states whether Seal had recipients; Open
-// never guesses this from the data. ids may contain identities that do not match.
+// Open writes the data that was written to Seal to each writer of to. encrypted states whether Seal had recipients;
+// Open never guesses this from the data. ids may contain identities that do not match.
 //
-// The reader ends with io.EOF only if r contained exactly the output of Seal. Truncated, changed or extended data is
-// [ErrDamaged]. If no identity matches, Open returns [ErrCannotDecrypt]. Errors of r are returned unchanged. Close does
-// not close r, but nothing reads from r after Close.
+// Open returns nil only if r contained exactly the output of Seal. Truncated, changed or extended data is [ErrDamaged].
+// If no identity matches, the error is [ErrCannotDecrypt]. Errors of r and of the writers are returned unchanged.
 //
-// If the reader implements [io.WriterTo], this is faster: it decompresses while the other side writes.
-func Open(r io.Reader, ids []age.Identity, encrypted bool) (io.ReadCloser, error) {
+// The writers run at the same time, on different parts of the data. Each receives only what the one before it has
+// accepted. Nothing uses r or a writer after Open has returned.
+func Open(r io.Reader, ids []age.Identity, encrypted bool, to ...io.Writer) error {
 	source := &source{r: r}
-	contents, err := openContents(source, ids, encrypted)
-	if err != nil && source.err != nil {
-		return nil, source.err
-	}
+	compressed, err := openCompressed(source, ids, encrypted)
 	if err != nil {
-		return nil, err
+		return cmp.Or(source.err, err)
 	}
-	if frames, ok := contents.(*decompressor); ok {
-		return &frameOpener{opener{contents, source}, frames}, nil
+	err = decompress(compressed, to)
+	if errors.Is(err, ErrDamaged) {
+		return cmp.Or(source.err, err)
 	}
-	return &opener{contents, source}, nil
+	return err
 }
 
-// decoder decompresses. Close releases its memory.
-type decoder interface {
-	io.Reader
-	Close()
-}
-
-// openContents returns a decoder of the data in r. It reports an error of r itself as damaged data.
-func openContents(r io.Reader, ids []age.Identity, encrypted bool) (decoder, error) {
-	stored := bufio.NewReaderSize(r, 64<<10)
+// openCompressed returns the zstd data in r. It reports an error of r itself as damaged data.
+func openCompressed(r io.Reader, ids []age.Identity, encrypted bool) (*bufio.Reader, error) {
+	stored := bufio.NewReaderSize(r, readSize)
 	compressed := stored
 	head, _ := stored.Peek(len(ageMagic)) // the checks below reject data that is too short
 	isAge := bytes.HasPrefix(head, []byte(ageMagic))
@@ -133,19 +122,7 @@ func openContents(r io.Reader, ids []age.Identity, encrypted bool) (decoder, err
 	if head, _ := compressed.Peek(len(zstdMagic)); !bytes.Equal(head, zstdMagic) {
 		return nil, fmt.Errorf("%w: it does not begin with the header of a zstd file", ErrDamaged)
 	}
-	if isFramed(compressed) {
-		return newDecompressor(compressed, min(runtime.GOMAXPROCS(0), maxDecoders))
-	}
-	// A decoder without its own goroutines needs a third less processor time. Callers gain the same speed if they read
-	// in one goroutine and process the data in another.
-	d, err := zstd.NewReader(compressed,
-		zstd.WithDecoderConcurrency(1),
-		zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(maxWindowSize))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
-	}
-	return d, nil
+	return compressed, nil
 }
 
 func decrypt(r io.Reader, ids []age.Identity) (io.Reader, error) {
@@ -157,7 +134,7 @@ func decrypt(r io.Reader, ids []age.Identity) (io.Reader, error) {
 		return nil, fmt.Errorf("%w: none of the %d identities matches a recipient", ErrCannotDecrypt, len(ids))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return nil, damaged(err)
 	}
 	return decrypted, nil
 }
@@ -174,56 +151,4 @@ func (s *source) Read(p []byte) (int, error) {
 		s.err = err
 	}
 	return n, err
-}
-
-type opener struct {
-	d      decoder
-	source *source
-}
-
-func (o *opener) Read(p []byte) (int, error) {
-	n, err := o.d.Read(p)
-	return n, o.explain(err)
-}
-
-// explain returns the error of the caller for an error of the decoder.
-func (o *opener) explain(err error) error {
-	switch {
-	case err == nil, err == io.EOF:
-		return err
-	case o.source.err != nil:
-		return o.source.err
-	}
-	return fmt.Errorf("%w: %w", ErrDamaged, err)
-}
-
-func (o *opener) Close() error {
-	o.d.Close()
-	return nil
-}
-
-// frameOpener is an opener with a WriteTo.
-type frameOpener struct {
-	opener
-	frames *decompressor
-}
-
-func (o *frameOpener) WriteTo(w io.Writer) (int64, error) {
-	out := &destination{w: w}
-	n, err := o.frames.WriteTo(out)
-	if out.err != nil {
-		return n, out.err
-	}
-	return n, o.explain(err)
-}
-
-// destination remembers a write error of w, so that it is not reported as damaged data.
-type destination struct {
-	w   io.Writer
-	err error
-}
-
-func (d *destination) Write(p []byte) (n int, err error) {
-	n, d.err = d.w.Write(p)
-	return n, d.err
 }

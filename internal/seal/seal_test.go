@@ -52,29 +52,10 @@ func sealed(t testing.TB, data []byte, to ...age.Recipient) []byte {
 	return b.Bytes()
 }
 
-// open opens b twice, once through Read and once through WriteTo. It returns another error if the results differ.
 func open(b []byte, encrypted bool, ids ...age.Identity) ([]byte, error) {
-	r, err := Open(bytes.NewReader(b), ids, encrypted)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	data, err := io.ReadAll(r)
-
-	again, openErr := Open(bytes.NewReader(b), ids, encrypted)
-	if openErr != nil {
-		return nil, fmt.Errorf("opened once, but not twice: %s", openErr.Error())
-	}
-	defer again.Close()
-	if fast, ok := again.(io.WriterTo); ok {
-		var written bytes.Buffer
-		_, writeErr := fast.WriteTo(&written)
-		if !bytes.Equal(written.Bytes(), data) || fmt.Sprint(writeErr) != fmt.Sprint(err) {
-			return nil, fmt.Errorf("Read returns %d bytes and %s, WriteTo %d bytes and %s", len(data), fmt.Sprint(err),
-				written.Len(), fmt.Sprint(writeErr))
-		}
-	}
-	return data, err
+	var data bytes.Buffer
+	err := Open(bytes.NewReader(b), ids, encrypted, &data)
+	return data.Bytes(), err
 }
 
 // jsonLike returns n bytes of JSON records of about 2 kB each, which are typical contents of an etcd database.
@@ -245,11 +226,7 @@ func TestSourceError(t *testing.T) {
 	good := sealed(t, jsonLike(400_000), to)
 	for _, n := range []int{0, 5, 100, 250, 100_000} {
 		source := io.MultiReader(bytes.NewReader(good[:min(n, len(good))]), iotest.ErrReader(broken))
-		r, err := Open(source, []age.Identity{id}, true)
-		if err == nil {
-			_, err = io.Copy(io.Discard, r)
-			r.Close()
-		}
+		err := Open(source, []age.Identity{id}, true, io.Discard)
 		if !errors.Is(err, broken) || errors.Is(err, ErrDamaged) {
 			t.Errorf("source broke after %d bytes: %v, want its own error", n, err)
 		}
@@ -263,19 +240,6 @@ func (w *failingWriter) Write(p []byte) (int, error) {
 		return 0, io.ErrClosedPipe
 	}
 	return len(p), nil
-}
-
-// TestOpenReportsWriteErrors: a full disk is no damage.
-func TestOpenReportsWriteErrors(t *testing.T) {
-	r, err := Open(bytes.NewReader(sealed(t, jsonLike(9<<20))), nil, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	_, err = r.(io.WriterTo).WriteTo(&failingWriter{4 << 20})
-	if !errors.Is(err, io.ErrClosedPipe) || errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v, want the error of the writer", err)
-	}
 }
 
 func TestSealReportsWriteErrors(t *testing.T) {
@@ -342,19 +306,16 @@ func TestMemory(t *testing.T) {
 			}
 			w.CloseWithError(err)
 		}()
-		o, err := Open(r, []age.Identity{id}, true)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer o.Close()
-		if n, err := io.Copy(io.Discard, o); err != nil || n != int64(mib)<<20 {
+		var n int
+		count := writerFunc(func(p []byte) error { n += len(p); return nil })
+		if err := Open(r, []age.Identity{id}, true, count); err != nil || n != mib<<20 {
 			t.Fatalf("%d bytes came through, %v; want %d MiB", n, err, mib)
 		}
 		return int(highest-before) >> 20
 	}
 	small, large := peak(16), peak(96)
 	t.Logf("%d MiB of memory for 16 MiB of data, %d MiB for 96 MiB", small, large)
-	if large > 64 { // with four goroutines that decompress
+	if large > 64 {
 		t.Errorf("%d MiB of memory for 96 MiB of data, want at most 64", large)
 	}
 }
@@ -370,10 +331,9 @@ func FuzzOpen(f *testing.F) {
 	f.Add([]byte(ageMagic+"v1\n-> X25519 abc\n--- x\n"), true)
 	f.Add(append(bytes.Clone(zstdMagic), 0xff, 0xff, 0xff, 0xff), false)
 	f.Fuzz(func(t *testing.T, b []byte, encrypted bool) {
-		r, err := Open(bytes.NewReader(b), []age.Identity{k}, encrypted)
-		if err == nil {
-			_, err = io.Copy(io.Discard, io.LimitReader(r, 1<<20))
-			r.Close()
+		err := Open(bytes.NewReader(b), []age.Identity{k}, encrypted, &failingWriter{1 << 20})
+		if errors.Is(err, io.ErrClosedPipe) {
+			return
 		}
 		if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrCannotDecrypt) {
 			t.Errorf("%v is neither ErrDamaged nor ErrCannotDecrypt", err)
@@ -411,14 +371,10 @@ func BenchmarkOpen(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(data)))
 			for b.Loop() {
-				r, err := Open(bytes.NewReader(sealedData), []age.Identity{id}, recipients != nil)
+				err := Open(bytes.NewReader(sealedData), []age.Identity{id}, recipients != nil, io.Discard)
 				if err != nil {
 					b.Fatal(err)
 				}
-				if _, err := io.Copy(io.Discard, r); err != nil {
-					b.Fatal(err)
-				}
-				r.Close()
 			}
 		})
 	}

@@ -29,7 +29,7 @@ const tarOffset = 257
 // file of a zip archive. It returns any other file as it is, and an error for xz and tar. The caller closes both the
 // content and f.
 func Unpack(f *os.File) (io.ReadCloser, error) {
-	content, err := decompress(f)
+	content, err := unpack(f)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +44,8 @@ func Unpack(f *os.File) (io.ReadCloser, error) {
 	}{r, content}, nil
 }
 
-// decompress is Unpack without the search for a tar archive.
-func decompress(f *os.File) (io.ReadCloser, error) {
+// unpack is Unpack without the search for a tar archive.
+func unpack(f *os.File) (io.ReadCloser, error) {
 	head := make([]byte, len(xzMagic))
 	n, err := f.ReadAt(head, 0)
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"strings"
-	"sync"
 
 	"filippo.io/age"
 
@@ -73,7 +72,7 @@ func (r *Repository) FetchHashed(ctx context.Context, snap catalog.Snapshot, m c
 	}
 	err := r.tryStores(ctx, snap, func(s Named) error {
 		out := &fileWriter{f: dst, progress: progress}
-		err := r.read(ctx, s, snap, m, m.Data, &hashingWriter{w: out, h: newHash()})
+		err := r.read(ctx, s, snap, m, m.Data, newHash(), out)
 		if out.err != nil {
 			err = &localError{fmt.Errorf("write %s: %w", dst.Name(), out.err)}
 		}
@@ -100,7 +99,7 @@ func (r *Repository) CheckData(ctx context.Context, snap catalog.Snapshot, m cat
 func (r *Repository) checkObject(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest,
 	o catalog.Object) error {
 	return r.tryStores(ctx, snap, func(s Named) error {
-		return r.read(ctx, s, snap, m, o, &hashingWriter{w: io.Discard, h: newSHA256()})
+		return r.read(ctx, s, snap, m, o, newSHA256(), io.Discard)
 	})
 }
 
@@ -120,7 +119,7 @@ func (r *Repository) Facts(ctx context.Context, snap catalog.Snapshot, m catalog
 	var f catalog.Facts
 	err := r.tryStores(ctx, snap, func(s Named) error {
 		var b bytes.Buffer
-		if err := r.read(ctx, s, snap, m, *m.Facts, &hashingWriter{w: &b, h: newSHA256()}); err != nil {
+		if err := r.read(ctx, s, snap, m, *m.Facts, newSHA256(), &b); err != nil {
 			return err
 		}
 		var err error
@@ -135,10 +134,10 @@ func (r *Repository) Facts(ctx context.Context, snap catalog.Snapshot, m catalog
 	return f, nil
 }
 
-// read writes the contents of one stored object to plain, and compares them with the manifest. They are valid only if
+// read writes the contents of one stored object to h and w, and compares them with the manifest. They are valid only if
 // read returns nil.
 func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m catalog.Manifest, want catalog.Object,
-	plain *hashingWriter) error {
+	h Hash, w io.Writer) error {
 	bad := func(stage string, err error, format string, args ...any) error {
 		return &VerifyError{snap.ID, s.Name, want.Key, stage, fmt.Sprintf(format, args...), err}
 	}
@@ -158,11 +157,13 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 	}
 	defer body.Close()
 	stored := &meter{r: body, h: sha256.New()}
-	plain.limit = want.Bytes
-	failure := unseal(plain, stored, ids, m.Sealed())
+	plain := &limitedHash{h: h, limit: want.Bytes}
+	failure := seal.Open(stored, ids, m.Sealed(), plain, w)
 	switch {
 	case stored.err != nil:
 		return stored.err
+	case errors.Is(failure, errTooLong):
+		failure = nil // compareObject reports the size
 	case errors.Is(failure, seal.ErrCannotDecrypt) && seal.Fits(ids, m.Recipients):
 		return bad("decrypt", nil,
 			"it is encrypted to others than the manifest says, to whom the identity given belongs: it is not the "+
@@ -170,7 +171,7 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 	case errors.Is(failure, seal.ErrCannotDecrypt):
 		return fmt.Errorf("%s: %w; it is encrypted to %s", want.Key, failure, strings.Join(m.Recipients, ", "))
 	case failure != nil && !errors.Is(failure, seal.ErrDamaged):
-		return failure // of plain
+		return failure // of w
 	}
 	if _, err := io.Copy(io.Discard, stored); err != nil { // what decoding left
 		return err
@@ -178,31 +179,8 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 	return compareObject(stored, plain, want, failure, bad)
 }
 
-// unseal decrypts and decompresses stored, and writes the contents to plain. It leaves out what exceeds the limit of
-// plain.
-func unseal(plain *hashingWriter, stored io.Reader, ids []age.Identity, encrypted bool) error {
-	arriving := readAhead(stored)
-	defer arriving.end()
-	opened, err := seal.Open(arriving, ids, encrypted)
-	if err != nil {
-		return err
-	}
-	defer opened.Close() // its error would repeat that of the reads
-	if fast, ok := opened.(io.WriterTo); ok {
-		_, err = fast.WriteTo(plain)
-	} else {
-		decoded := readAhead(opened)
-		_, err = decoded.WriteTo(plain)
-		decoded.end()
-	}
-	if errors.Is(err, errTooLong) {
-		return nil
-	}
-	return err
-}
-
 // compareObject compares what was read with the manifest. failure is the seal.ErrDamaged of the stored bytes, or nil.
-func compareObject(stored *meter, plain *hashingWriter, want catalog.Object, failure error,
+func compareObject(stored *meter, plain *limitedHash, want catalog.Object, failure error,
 	bad func(stage string, err error, format string, args ...any) error) error {
 	switch {
 	case stored.n == want.StoredBytes && stored.sum() == want.StoredSHA256:
@@ -268,33 +246,24 @@ func (m *meter) sum() string {
 	return hex.EncodeToString(m.h.Sum(nil))
 }
 
-// errTooLong ends the writing to a hashingWriter.
+// errTooLong ends the writing to a limitedHash.
 var errTooLong = errors.New("longer than expected")
 
-// hashingWriter counts and hashes what is written to w. It hashes while w writes. After limit bytes, Write accepts one
-// more, which shows that the contents are too long, and then returns errTooLong.
-type hashingWriter struct {
-	w     io.Writer
+// limitedHash counts and hashes what is written. After limit bytes, Write counts one more, which shows that the
+// contents are too long, and returns errTooLong.
+type limitedHash struct {
 	h     Hash
 	n     int64
 	limit int64
 }
 
-func (s *hashingWriter) Write(p []byte) (int, error) {
-	rest := s.limit - s.n
-	tooLong := int64(len(p)) > rest
-	if tooLong {
-		p = p[:rest+1]
+func (s *limitedHash) Write(p []byte) (int, error) {
+	if int64(len(p)) > s.limit-s.n {
+		s.n = s.limit + 1
+		return 0, errTooLong
 	}
-	var hashing sync.WaitGroup
-	hashing.Go(func() { _, _ = s.h.Write(p) }) // a hash never fails
-	n, err := s.w.Write(p)
-	hashing.Wait()
-	s.n += int64(n)
-	if err == nil && tooLong {
-		err = errTooLong
-	}
-	return n, err
+	s.n += int64(len(p))
+	return s.h.Write(p)
 }
 
 // sha256Hash is the Hash of a caller without one.

@@ -1,0 +1,84 @@
+package seal
+
+import (
+	"bytes"
+	"errors"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type writerFunc func(p []byte) error
+
+func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
+
+// numberedFrames returns data of more frames than are in progress at once. Each byte is the number of its frame.
+func numberedFrames() (data []byte) {
+	for i := range byte(framesAtOnce + 3) {
+		data = append(data, bytes.Repeat([]byte{i}, frameSize)...)
+	}
+	return data
+}
+
+// TestSlowWriter: while the disk waits, hashing continues, but only for a few frames. Both get all data in order.
+func TestSlowWriter(t *testing.T) {
+	data := numberedFrames()
+	stored := sealed(t, data)
+	synctest.Test(t, func(t *testing.T) {
+		var before, after bytes.Buffer
+		ready, result := make(chan struct{}), make(chan error)
+		slow := writerFunc(func([]byte) error { <-ready; return nil })
+		go func() { result <- Open(bytes.NewReader(stored), nil, false, &before, slow, &after) }()
+		synctest.Wait()
+		if before.Len() != framesAtOnce*frameSize || after.Len() != 0 {
+			t.Errorf("the writer before a waiting one has %d bytes, the one after it %d; want %d and 0", before.Len(),
+				after.Len(), framesAtOnce*frameSize)
+		}
+		close(ready)
+		if err := <-result; err != nil || !bytes.Equal(before.Bytes(), data) || !bytes.Equal(after.Bytes(), data) {
+			t.Errorf("the writers have other data than was sealed, or: %v", err)
+		}
+	})
+}
+
+// TestEarliestErrorEndsOpen: nothing is written after an error, and a full disk is not reported as damage.
+func TestEarliestErrorEndsOpen(t *testing.T) {
+	const never = 99
+	data := numberedFrames()
+	good := sealed(t, data)
+	ends := frameEnds(t, good)
+	for _, test := range []struct {
+		damaged, refused int // numbers of frames
+		want             error
+	}{
+		{0, never, ErrDamaged},
+		{framesAtOnce + 1, never, ErrDamaged},
+		{1, 2, ErrDamaged},
+		{never, 0, syscall.ENOSPC},
+		{never, framesAtOnce + 2, syscall.ENOSPC},
+		{2, 1, syscall.ENOSPC},
+	} {
+		synctest.Test(t, func(t *testing.T) { // it fails if a goroutine is left
+			stored := bytes.Clone(good)
+			if test.damaged != never {
+				stored[ends[test.damaged]-1]++ // the checksum
+			}
+			disk := writerFunc(func(p []byte) error {
+				time.Sleep(time.Second) // later frames fail meanwhile
+				if bytes.HasPrefix(p, []byte{byte(test.refused)}) {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+			var got bytes.Buffer
+			err := Open(bytes.NewReader(stored), nil, false, disk, &got)
+			if !errors.Is(err, test.want) || errors.Is(err, ErrDamaged) && errors.Is(err, syscall.ENOSPC) {
+				t.Errorf("%+v: got %v", test, err)
+			}
+			if want := data[:min(test.damaged, test.refused)*frameSize]; !bytes.Equal(got.Bytes(), want) {
+				t.Errorf("%+v: %d bytes were written, want the first %d", test, got.Len(), len(want))
+			}
+		})
+	}
+}
