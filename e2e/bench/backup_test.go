@@ -43,7 +43,8 @@ func newBackupStore(b *testing.B) backupStore {
 func (to backupStore) backup(b *testing.B, endpoint string) *task {
 	b.Helper()
 	return newTask(b, to.program, "backup", "dcs", "-q", "-o", "json", "--endpoints", endpoint,
-		"--store", "file://"+to.dir, "--recipient", to.identity.Recipient().String(), "--spool-dir", to.spool)
+		"--store", "file://"+to.dir, "--recipient", to.identity.Recipient().String(), "--spool-dir", to.spool,
+		"--allow-tmpfs-spool")
 }
 
 // taken is the output of requorum backup.

@@ -72,7 +72,8 @@ func (t *task) run(b *testing.B) execution {
 const sampleEvery = 20 * time.Millisecond
 
 // watchMemory returns the most RssAnon + RssShmem, in bytes, that the process pid and its descendants had together
-// until stop was closed. Pages of files, such as a mapped database, belong to the kernel's cache and do not count.
+// until stop was closed. Pages of files, such as a mapped database, belong to the kernel's cache and do not count,
+// except on tmpfs, where RssShmem includes them.
 func watchMemory(pid int, stop <-chan struct{}) (peak int64) {
 	ticker := time.NewTicker(sampleEvery)
 	defer ticker.Stop()

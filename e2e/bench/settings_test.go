@@ -17,7 +17,7 @@ import (
 //	REQUORUM_BENCH_QUICK=1    a twentieth of every size, two pairs
 //	REQUORUM_BENCH_SCALE=0.2  other sizes
 //	REQUORUM_BENCH_PAIRS=7    other numbers of pairs
-//	REQUORUM_BENCH_DIR=/mnt   where servers, spools and restored members are: another disk
+//	REQUORUM_BENCH_DIR=/mnt   where servers, spools and restored members are: another disk, or /dev/shm for none
 type settings struct {
 	scale float64
 	pairs int
