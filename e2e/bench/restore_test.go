@@ -111,7 +111,8 @@ func (to backupStore) configure(b *testing.B, servers *etcdtest.Cluster, dir str
 			m.Name, m.PeerURL, m.ClientURL, m.DataDir, scripts.Start, scripts.Stop, scripts.Status, scripts.Inhibit,
 			scripts.Allow)
 	}
-	fmt.Fprintf(&text, "stores:\n  main: {file: {path: %s}}\nspool_dir: %s\nallow_tmpfs_spool: true\n", to.dir, to.spool)
+	fmt.Fprintf(&text, "stores:\n  main: {file: {path: %s}}\nspool_dir: %s\nallow_tmpfs_spool: true\n",
+		to.dir, to.spool)
 	path := filepath.Join(dir, "requorum.yaml")
 	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		b.Fatal(err)

@@ -51,7 +51,7 @@ type Hash interface {
 // Fetch writes the database of a backup to dst, from its start, and checks it on the way: size and sha256 of the stored
 // bytes, decryption, decompression, size and sha256 of the result. After an error, dst is empty. progress, which may be
 // nil, receives the number of bytes that were written since its last call. The number is negative if another copy is
-// tried from its start.
+// tried from its start. The calls come one after another, from any goroutine.
 //
 // If a copy is damaged, or its store fails, Fetch tries the copy in the next store. Contents that differ from the
 // manifest are a [VerifyError]. If no identity matches, the error is [seal.ErrCannotDecrypt].
