@@ -18,12 +18,12 @@ import (
 const readers = 8
 
 // Record writes the record of a run to every store. An error names the stores that failed; it is [ErrNoStore] if all
-// did.
+// did. If two attempts of a run began in the same second and have the same outcome, a store keeps the first record.
 func (r *Repository) Record(ctx context.Context, run catalog.Run) error {
 	if err := run.Check(); err != nil {
 		return err
 	}
-	if err := r.putAll(ctx, catalog.RunKey(run), run, put); err != nil {
+	if err := r.putAll(ctx, catalog.RunKey(run), run, putOnce); err != nil {
 		return fmt.Errorf("record of run %s: %w", run.ID, err)
 	}
 	return nil

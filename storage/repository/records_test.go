@@ -51,6 +51,25 @@ func TestARecordDoesNotWaitForAHungStore(t *testing.T) {
 	})
 }
 
+// A rollback can be killed after its record, and be repeated within the same second.
+func TestRecordOfARepeatedRun(t *testing.T) {
+	first, second := memory.New(nil), memory.New(nil)
+	killed, repeated := run(1), run(1)
+	repeated.Detail = []byte(`{"resumed": true}`)
+	if err := open(t, Options{Stores: named(first)}).Record(t.Context(), killed); err != nil {
+		t.Fatal(err)
+	}
+	if err := open(t, Options{Stores: named(first, second)}).Record(t.Context(), repeated); err != nil {
+		t.Errorf("the second attempt: %v", err)
+	}
+	for i, s := range []storage.Store{first, second} {
+		runs, err := open(t, Options{Stores: named(s)}).Runs(t.Context(), time.Time{})
+		if err != nil || len(runs) != 1 {
+			t.Errorf("store %d has %d records, want 1: %v", i, len(runs), err)
+		}
+	}
+}
+
 func TestRuns(t *testing.T) {
 	first, second := memory.New(nil), memory.New(nil)
 	both := open(t, Options{Stores: named(first, second)})

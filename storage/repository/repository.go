@@ -244,7 +244,7 @@ func put(ctx context.Context, s storage.Store, key string, b []byte) error {
 	return err
 }
 
-// putOnce is put for a key that determines the content of the object. So it is no error if the object exists.
+// putOnce is put for a key that determines what the object states. So it is no error if the object exists.
 func putOnce(ctx context.Context, s storage.Store, key string, b []byte) error {
 	if err := put(ctx, s, key, b); !errors.Is(err, storage.ErrExists) {
 		return err
