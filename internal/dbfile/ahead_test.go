@@ -68,8 +68,8 @@ func testEachLeafAhead(t *testing.T, data []byte, file io.ReaderAt) {
 }
 
 // loadedTree returns a database with small pages, and the offsets of its branch pages. Its key bucket has at least
-// three levels, and value returns the size of each value.
-func loadedTree(t *testing.T, rows int, value func(row int) int) (data []byte, branches []int) {
+// so many levels, and value returns the size of each value.
+func loadedTree(t *testing.T, levels, rows int, value func(row int) int) (data []byte, branches []int) {
 	t.Helper()
 	f, err := os.Create(tempFile(t, "db"))
 	if err != nil {
@@ -80,7 +80,7 @@ func loadedTree(t *testing.T, rows int, value func(row int) int) (data []byte, b
 	for i := range rows {
 		err = errors.Join(err, l.add(rowKey{main: int64(i)}.bytes(), make([]byte, value(i))))
 	}
-	if err := errors.Join(err, l.finish(schema.Key.Name())); err != nil || len(l.levels) < 4 {
+	if err := errors.Join(err, l.finish(schema.Key.Name())); err != nil || len(l.levels)-1 < levels {
 		t.Fatalf("%d levels, %v", len(l.levels)-1, err)
 	}
 	if data, err = os.ReadFile(f.Name()); err != nil {
@@ -104,7 +104,7 @@ func openKeys(t *testing.T, data []byte) (*pages, bucket) {
 // TestLargeValuesMakeProgress: the walk does not wait for all children of a branch page, and misses none of them.
 func TestLargeValuesMakeProgress(t *testing.T) {
 	const rows, value = 64, 400_000
-	data, _ := loadedTree(t, rows, func(int) int { return value })
+	data, _ := loadedTree(t, 3, rows, func(int) int { return value })
 	p, keys := openKeys(t, data)
 	var decoded atomic.Int64
 	used := 0
@@ -126,7 +126,7 @@ func TestLargeValuesMakeProgress(t *testing.T) {
 // TestDamageIsFoundAhead damages headers, elements and references of pages. eachDecoded must pass on the same pages as
 // eachLeaf, each with its own result of decode, and end with the same error.
 func TestDamageIsFoundAhead(t *testing.T) {
-	intact, branches := loadedTree(t, 4000, func(row int) int { return 400 + row%150 }) // four levels
+	intact, branches := loadedTree(t, 4, 4000, func(row int) int { return 400 + row%150 })
 	data := bytes.Clone(intact)
 	rounds, rejected := 600, 0
 	if testing.Short() {

@@ -216,9 +216,6 @@ func describeDifference(size int64, sum string, wantSize int64, wantSum string) 
 	return fmt.Sprintf("sha256 %s, expected %s", sum, wantSum)
 }
 
-// pieceSize is the number of bytes that are processed at once.
-const pieceSize = 1 << 20
-
 // meter counts and hashes what is read from r. It keeps the error with which r ended.
 type meter struct {
 	r   io.Reader

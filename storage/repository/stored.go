@@ -11,6 +11,9 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// pieceSize is the number of bytes that are processed at once.
+const pieceSize = 1 << 20
+
 // Stored reads the stored objects of a backup, and compares their sizes and sha256 with the manifest. It needs no
 // identity, and does not check what the bytes contain. It reads all stores of snap; use [catalog.Snapshot.In] for one
 // copy. progress, which may be nil, receives the number of bytes since its last call.
