@@ -88,6 +88,7 @@ linters:
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/seal$
+            - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/writeback$
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/storage/catalog$
@@ -297,6 +298,11 @@ linters:
           files: ["${base-path}/internal/owner/**", "!$test"]
           allow:
             - $gostd
+        trimmed:
+          list-mode: strict
+          files: ["${base-path}/internal/trimmed/**", "!$test"]
+          allow:
+            - $gostd
         writeback:
           list-mode: strict
           files: ["${base-path}/internal/writeback/**", "!$test"]
@@ -317,6 +323,7 @@ linters:
           files: ["${base-path}/internal/dbfile/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/writeback$
             - golang.org/x/sync
             - golang.org/x/sys

@@ -24,11 +24,11 @@ const (
 
 // check checks the database file in a child process.
 func (r *backupRun) check(ctx context.Context, file *os.File, o dbfile.CheckOptions) (dbfile.Report, error) {
-	info, err := file.Stat()
+	size, err := o.Size(file)
 	if err != nil {
 		return dbfile.Report{}, err
 	}
-	done := r.startStage(StageCheck, info.Size())
+	done := r.startStage(StageCheck, size)
 	o.Select = r.Agents.Select
 	o.Progress = difference(func(n int64) { r.Progress.Advance(StageCheck, n) })
 	report, err := dbfile.CheckInChild(ctx, file, o)

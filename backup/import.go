@@ -41,12 +41,12 @@ func Examine(ctx context.Context, path string, o TakeOptions) (dbfile.Report, er
 	if err != nil {
 		return dbfile.Report{}, fmt.Errorf("check %s: %w", path, err)
 	}
-	return in.report, in.spool.file.Close()
+	return in.report, in.file.Close()
 }
 
 // importedFile is a checked copy of a file to import.
 type importedFile struct {
-	spool    *spoolFile
+	file     *os.File
 	modified time.Time // the time of the original, or now if that is in the future
 	report   dbfile.Report
 }
@@ -76,7 +76,7 @@ func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFi
 			err = errors.Join(err, file.Close())
 		}
 	}()
-	in := &importedFile{spool: newSpoolFile(file), modified: info.ModTime()}
+	in := &importedFile{file: file, modified: info.ModTime()}
 	if in.modified.After(r.started) {
 		in.modified = r.started
 	}
@@ -85,7 +85,7 @@ func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFi
 		return nil, err
 	}
 	defer content.Close()
-	if err := r.read(ctx, content, in.spool, info.Size()); err != nil {
+	if err := r.read(ctx, content, &spoolWriter{file: file}, info.Size()); err != nil {
 		return nil, err
 	}
 	if in.report, err = r.check(ctx, file, dbfile.CheckOptions{}); err != nil {
@@ -99,7 +99,7 @@ func (r *backupRun) importFile(ctx context.Context, path string) (Result, error)
 	if err != nil {
 		return Result{}, err
 	}
-	file := in.spool.file
+	file := in.file
 	defer file.Close()
 	if !in.report.Trailer {
 		if err := dbfile.AddTrailer(file, in.report); err != nil {
@@ -112,13 +112,11 @@ func (r *backupRun) importFile(ctx context.Context, path string) (Result, error)
 	if err != nil {
 		return Result{}, err
 	}
-	in.spool.size = info.Size()
-	in.spool.end()
-	return r.storeImport(ctx, path, in)
+	return r.storeImport(ctx, path, in, info.Size())
 }
 
 // storeImport stores a checked file in a new line.
-func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFile) (Result, error) {
+func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFile, size int64) (Result, error) {
 	line := catalog.Line{
 		Format: catalog.Format, Line: catalog.NewID(catalog.KindLine), Cluster: r.Cluster,
 		Time:          r.started.UTC().Truncate(time.Second),
@@ -139,7 +137,7 @@ func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFi
 		return Result{}, err
 	}
 	defer upload.Abort(ctx) // it does nothing after the commit
-	if err := r.upload(ctx, upload, in.spool, in.spool.size); err != nil {
+	if err := r.upload(ctx, upload, completeSpoolFile(in.file, size), size); err != nil {
 		return Result{}, err
 	}
 	manifest, err = r.commit(ctx, &clusterState{line: line, newLine: true}, upload, manifest, facts)
@@ -150,7 +148,7 @@ func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFi
 }
 
 // read copies the file into the spool.
-func (r *backupRun) read(ctx context.Context, from io.Reader, spool *spoolFile, size int64) error {
+func (r *backupRun) read(ctx context.Context, from io.Reader, spool *spoolWriter, size int64) error {
 	done := r.startStage(StageRead, size)
 	w := &progressWriter{w: spool, advance: func(n int64) { r.Progress.Advance(StageRead, n) }}
 	buffer := make([]byte, wakeEvery)

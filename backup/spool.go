@@ -1,18 +1,14 @@
 package backup
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -95,115 +91,18 @@ func (s Spool) Ready(size int64) error {
 	return nil
 }
 
-// spoolFile is a growing spool file with one writer and any number of readers. The writer never waits for a reader.
-type spoolFile struct {
-	file     *os.File
-	uploaded chan struct{} // closed when a store has the whole file, and its trailer is right
-
-	mu       sync.Mutex
-	changed  sync.Cond // readable or complete
-	size     int64     // written so far
-	readable int64     // the part that readers know of
-	complete bool
+// spoolWriter writes to a file in the spool, and explains a full disk.
+type spoolWriter struct {
+	file *os.File
+	size int64 // written so far
 }
 
-// wakeEvery is the number of new bytes after which waiting readers continue: they work in larger pieces than a stream
-// arrives in.
-const wakeEvery = 1 << 20
-
-func newSpoolFile(f *os.File) *spoolFile {
-	s := &spoolFile{file: f, uploaded: make(chan struct{})}
-	s.changed.L = &s.mu
-	return s
-}
-
-// Write appends to the file. Only one goroutine may write.
-func (s *spoolFile) Write(p []byte) (int, error) {
-	n, err := s.file.WriteAt(p, s.size) // only the writer changes size
-	s.mu.Lock()
-	s.size += int64(n)
-	wake := s.size-s.readable >= wakeEvery
-	if wake {
-		s.readable = s.size
-	}
-	s.mu.Unlock()
-	if wake {
-		s.changed.Broadcast()
-	}
+func (w *spoolWriter) Write(p []byte) (int, error) {
+	n, err := w.file.WriteAt(p, w.size)
+	w.size += int64(n)
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		err = fmt.Errorf("%w: the disk is full after %s: free some space, or set spool_dir to another disk: %w",
-			ErrSpool, catalog.Size(s.size), err)
+			ErrSpool, catalog.Size(w.size), err)
 	}
 	return n, err
-}
-
-// end marks the file as complete: readers end with io.EOF.
-func (s *spoolFile) end() {
-	s.mu.Lock()
-	s.complete, s.readable = true, s.size
-	s.mu.Unlock()
-	s.changed.Broadcast()
-}
-
-// closeAfterUpload closes the file as soon as the upload has read it, unless ctx ends before. Freeing a large file
-// takes a while, and until then the kernel may write it to disk in vain.
-func (s *spoolFile) closeAfterUpload(ctx context.Context) {
-	select {
-	case <-s.uploaded:
-		_ = s.file.Close() // its contents are no longer needed
-	case <-ctx.Done():
-	}
-}
-
-// read returns a reader of the file from its start. The reader waits for bytes that are not written yet, until ctx
-// ends. It reports the number of new bytes to advance. The caller closes it.
-func (s *spoolFile) read(ctx context.Context, advance func(n int64)) *spoolReader {
-	r := &spoolReader{ctx: ctx, spool: s, sum: dbfile.NewSum(), advance: advance}
-	r.stop = context.AfterFunc(ctx, func() {
-		s.mu.Lock() // otherwise, a reader between its test of ctx and its wait would miss the broadcast
-		defer s.mu.Unlock()
-		s.changed.Broadcast()
-	})
-	return r
-}
-
-type spoolReader struct {
-	ctx     context.Context // an io.Reader has no other way to get it
-	stop    func() bool
-	spool   *spoolFile
-	offset  int64
-	sum     *dbfile.Sum // of the bytes before offset
-	advance func(n int64)
-}
-
-func (r *spoolReader) Read(p []byte) (int, error) {
-	s := r.spool
-	s.mu.Lock()
-	for r.offset >= s.readable && !s.complete && r.ctx.Err() == nil {
-		s.changed.Wait()
-	}
-	available := s.readable - r.offset
-	s.mu.Unlock()
-	switch {
-	case r.ctx.Err() != nil:
-		return 0, context.Cause(r.ctx)
-	case available == 0:
-		return 0, io.EOF
-	}
-	n, err := s.file.ReadAt(p[:min(int64(len(p)), available)], r.offset)
-	r.offset += int64(n)
-	_, _ = r.sum.Write(p[:n]) // never fails
-	r.advance(int64(n))
-	if err == io.EOF && n > 0 {
-		err = nil
-	}
-	return n, err
-}
-
-// SHA256 returns the sha256 of the bytes that were read, in hex: see [repository.Source].
-func (r *spoolReader) SHA256() string { return r.sum.SHA256() }
-
-func (r *spoolReader) Close() error {
-	r.stop()
-	return nil
 }

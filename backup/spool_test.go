@@ -119,7 +119,9 @@ func TestReadersGetAllThatIsWritten(t *testing.T) {
 		}
 		rest = rest[n:]
 	}
-	s.end()
+	if err := s.end(); err != nil {
+		t.Fatal(err)
+	}
 	for range 3 {
 		if r := <-results; r.err != nil || !bytes.Equal(r.data, data) {
 			t.Errorf("a reader got %d of %d bytes, %v", len(r.data), len(data), r.err)
@@ -156,7 +158,9 @@ func TestReadersEndWithTheirContext(t *testing.T) {
 	if _, err := s.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	s.end()
+	if err := s.end(); err != nil {
+		t.Fatal(err)
+	}
 	if err := <-second; err != nil {
 		t.Errorf("not cancelled: %v", err)
 	}
@@ -168,9 +172,26 @@ func TestFullDiskIsExplained(t *testing.T) {
 		t.Skip(err)
 	}
 	defer f.Close()
-	s := newSpoolFile(f)
-	if _, err := s.Write([]byte("x")); !errors.Is(err, ErrSpool) || !errors.Is(err, unix.ENOSPC) ||
-		!strings.Contains(err.Error(), "full") {
-		t.Errorf("%v", err)
+	for _, size := range []int{1, wakeEvery} { // the end fails, or already the write
+		s := newSpoolFile(f)
+		_, err := s.Write(bytes.Repeat([]byte("x"), size))
+		if err == nil {
+			err = s.end()
+		}
+		if !errors.Is(err, ErrSpool) || !errors.Is(err, unix.ENOSPC) || !strings.Contains(err.Error(), "full") {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+func TestUnusedEndsOfPagesTakeNoSpace(t *testing.T) {
+	s := newTestSpool(t)
+	page := append(bytes.Repeat([]byte("x"), 1024), make([]byte, 3072)...)
+	_, err := s.Write(bytes.Repeat(page, 1000))
+	if err := errors.Join(err, s.end()); err != nil {
+		t.Fatal(err)
+	}
+	if size, err := s.file.Seek(0, io.SeekEnd); err != nil || size != 1000*1024 {
+		t.Errorf("the file has %d bytes, %v", size, err)
 	}
 }

@@ -39,7 +39,9 @@ func (r *backupRun) receive(ctx context.Context, m cluster.MemberStatus, spool *
 		return 0, "", err
 	}
 	w.flush()
-	spool.end()
+	if err := spool.end(); err != nil {
+		return 0, "", err
+	}
 	return stream.Size, stream.Version, stream.Close() // this ends the transaction in the member
 }
 

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -143,10 +141,10 @@ func (r *backupRun) backUp(ctx context.Context, source *clusterState, m cluster.
 		return err
 	})
 	if err := group.Wait(); err != nil {
-		return Result{}, explain(ctx, m, file, err)
+		return Result{}, explain(ctx, m, spool, err)
 	}
 	if manifest, err = r.commit(ctx, source, upload, manifest, facts); err != nil {
-		return Result{}, explain(ctx, m, file, err)
+		return Result{}, explain(ctx, m, spool, err)
 	}
 	r.seen.Line = manifest.Line
 	return r.copyToOthers(ctx, upload, manifest)
@@ -160,7 +158,9 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 		return manifest, facts, err
 	}
 	// The upload hashes the same bytes and compares the trailer.
-	report, err := r.check(ctx, spool.file, dbfile.CheckOptions{TrailerRequired: true, Unhashed: true})
+	report, err := r.check(ctx, spool.file, dbfile.CheckOptions{
+		TrailerRequired: true, Unhashed: true, Trimmed: new(spool.writer.Layout()),
+	})
 	if err != nil {
 		return manifest, facts, memberError{err}
 	}
@@ -190,7 +190,7 @@ func (e memberError) Unwrap() error { return e.error }
 
 // explain returns the cause of err, with which the backup of m ended. If the file was damaged on its way from the
 // member, its checksum explains all other damage.
-func explain(ctx context.Context, m cluster.MemberStatus, file *os.File, err error) error {
+func explain(ctx context.Context, m cluster.MemberStatus, spool *spoolFile, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -198,7 +198,7 @@ func explain(ctx context.Context, m cluster.MemberStatus, file *os.File, err err
 		return err
 	}
 	sum := dbfile.NewSum()
-	if _, readErr := io.Copy(sum, io.NewSectionReader(file, 0, math.MaxInt64)); readErr == nil {
+	if _, readErr := io.Copy(sum, io.NewSectionReader(spool.contents, 0, spool.readable)); readErr == nil {
 		err = cmp.Or(sum.CheckTrailer(), err)
 	}
 	return memberError{fmt.Errorf("the database of %s: %w", m.Label(), err)}

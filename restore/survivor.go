@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -404,7 +405,10 @@ func (r *restoration) fetchDB(ctx context.Context, s survivor, dst *os.File, pro
 		return fmt.Errorf("the database of %s, which runs without a quorum: %w; stop its etcd and call this again: a "+
 			"stopped member's data dir is read", s.Name, err)
 	}
-	_, err = io.Copy(progressWriter{dst, progress}, stream)
+	buffered := bufio.NewWriterSize(progressWriter{dst, progress}, 256<<10)
+	if _, err = io.Copy(buffered, stream); err == nil {
+		err = buffered.Flush()
+	}
 	return errors.Join(err, stream.Close())
 }
 

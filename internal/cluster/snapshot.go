@@ -161,37 +161,22 @@ func (s *Stream) consume(n int) {
 	}
 }
 
-// writeSize is the size of the writes of WriteTo. The parts of a chunk have at most 16 KiB, and many small writes to a
-// file are much slower.
-const writeSize = 256 << 10
-
-// WriteTo implements io.WriterTo with writes of 256 KiB.
+// WriteTo implements io.WriterTo without a copy. Its writes have at most 16 KiB, so a file needs a buffer.
 func (s *Stream) WriteTo(w io.Writer) (total int64, err error) {
-	buffer := make([]byte, 0, writeSize)
-	flush := func() error {
-		n, err := w.Write(buffer)
-		total += int64(n)
-		buffer = buffer[:0]
-		return err
-	}
-	for {
+	for err == nil {
 		if len(s.unread) == 0 {
-			if err := s.nextChunk(); err != nil {
-				if werr := flush(); werr != nil || err == io.EOF {
-					return total, werr
-				}
+			if err := s.nextChunk(); err == io.EOF {
+				break
+			} else if err != nil {
 				return total, err
 			}
 		}
-		n := copy(buffer[len(buffer):cap(buffer)], s.unread[0])
-		buffer = buffer[:len(buffer)+n]
+		var n int
+		n, err = w.Write(s.unread[0])
+		total += int64(n)
 		s.consume(n)
-		if len(buffer) == cap(buffer) {
-			if err := flush(); err != nil {
-				return total, err
-			}
-		}
 	}
+	return total, err
 }
 
 // Close ends the stream and the member's transaction.

@@ -19,7 +19,7 @@ const (
 	batchBytes = 16 << 20
 )
 
-// eachLeafAhead does the same as eachLeaf, but checks the pages ahead of leaf.
+// eachLeafAhead does the same as eachLeaf in a mapped database, but checks the pages ahead of leaf.
 func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
 	return eachDecoded(p, b, o, func(page, *struct{}) error { return nil },
 		func(g page, _ *struct{}) error { return leaf(g) })
@@ -29,6 +29,7 @@ func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
 //
 // decode runs in several goroutines. It overwrites a T that may have been used before, and must not keep any bytes of
 // the page. use runs in the caller's goroutine and in the order o. Its page is in the mapping, where reading is slow.
+// Without a mapping, it can lack its bytes: see withBytes.
 func eachDecoded[T any](p *pages, b bucket, o order, decode, use func(page, *T) error) error {
 	w := aheadWalk[T]{pages: p, order: o, use: use, decode: func(g page, into *T) error {
 		if err := g.checkOnlyRows(); err != nil {
@@ -116,12 +117,12 @@ func (w *aheadWalk[T]) walkChildren(b *branch, first int) error {
 // readLeaves returns the leaves of a batch for the page that r refers to. It uses the memory of the empty slice leaves.
 func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decodedLeaf[T] {
 	p := *w.pages // with its own window
+	p.openWindow()
+	defer p.closeWindow()
 	g, err := p.read(r.id)
 	if err != nil || g.flags != flagBranch || r.check(g) != nil {
 		return leaves
 	}
-	p.openWindow()
-	defer p.closeWindow()
 	b := &branch{g, r, w.order}
 	leaves = slices.Grow(leaves, b.count)[:b.count]
 	size := 0
@@ -132,9 +133,9 @@ func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decode
 		if err != nil || g.flags != flagLeaf || child.check(g) != nil || w.decode(g, &leaves[n].decoded) != nil {
 			return leaves[:n]
 		}
-		g.b = p.data[int(g.id)*p.pageSize:][:len(g.b):len(g.b)]
+		g.b = p.mapped(g)
 		leaves[n].page = g
-		if size += len(g.b); size >= batchBytes {
+		if size += g.size; size >= batchBytes {
 			return leaves[:n+1]
 		}
 	}

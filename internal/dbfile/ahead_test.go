@@ -200,7 +200,7 @@ func (f *countingFile) ReadAt(b []byte, at int64) (int, error) {
 	return bytes.NewReader(f.data).ReadAt(b, at)
 }
 
-// TestCheckThroughWindows checks intact and damaged databases through windows and through the mapping alone. Both must
+// TestCheckThroughWindows checks intact and damaged databases through windows, the mapping, or both. All must
 // have the same result. Most pages of an intact database must come from windows, without reading many pages twice.
 func TestCheckThroughWindows(t *testing.T) {
 	samples := [][]byte{sample(t, 3000, false), sample(t, 3000, true)}
@@ -226,6 +226,7 @@ func TestCheckThroughWindows(t *testing.T) {
 		if wantErr != nil {
 			rejected++
 		}
+		sameUnmapped(t, bytes.NewReader(data), int64(len(data)), Select{}, want, wantErr)
 		for _, broken := range []bool{false, true} {
 			file := &countingFile{data: data, broken: broken}
 			got, err := check(data, file)

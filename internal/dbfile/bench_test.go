@@ -78,11 +78,7 @@ func writeSynthetic(t testing.TB, path string, size int64, valueSize int, update
 		t.Fatal(err)
 	}
 	defer f.Close()
-	m := make([]byte, 64<<10)
-	if _, err := f.ReadAt(m, 0); err != nil {
-		t.Fatal(err)
-	}
-	at, err := readMeta(m)
+	at, err := readMeta(f)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,10 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/trimmed"
+
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
-// checker checks a mapped database file. Hashing and reading the pages run at the same time.
+// checker checks a database file. Hashing and reading the pages run at the same time.
 type checker struct {
 	opts   request
 	file   io.ReaderAt  // see pages.file
@@ -30,6 +32,7 @@ type request struct {
 	TrailerRequired bool
 	Unhashed        bool
 	Revision        int64
+	Trimmed         *trimmed.Layout
 }
 
 func (c *checker) setStage(stage string) { c.stage.Store(&stage) }
@@ -54,6 +57,9 @@ func (c *checker) checkFile(f *os.File) (Report, []lease, error) {
 		return Report{}, nil, &CheckError{Stage: StageOpen, Err: err}
 	}
 	size := info.Size()
+	if c.opts.Trimmed != nil {
+		size = c.opts.Trimmed.Size
+	}
 	trailer := hasTrailer(size)
 	switch {
 	case size == 0:
@@ -66,6 +72,8 @@ func (c *checker) checkFile(f *os.File) (Report, []lease, error) {
 	case int64(int(size)) != size:
 		err := fmt.Errorf("%d bytes are too many for this machine", size)
 		return Report{}, nil, &CheckError{Stage: StageOpen, Err: err}
+	case c.opts.Trimmed != nil:
+		return c.checkUnmapped(trimmed.Reader{File: f, Layout: *c.opts.Trimmed}, size)
 	}
 	data, err := mapFile(f, size)
 	if err != nil {
@@ -151,7 +159,7 @@ func (c *checker) check(data []byte, trailer bool) (Report, []lease, error) {
 			hashing <- hashResult{sum, err}
 		}()
 	}
-	r, leases, err := c.walk(body)
+	r, leases, err := c.walkMapped(body)
 	if err == nil {
 		c.setStage(StageTrailer)
 	}
@@ -187,14 +195,36 @@ func (c *checker) hash(body, trailer []byte) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// walk reads every page of the database once, except free pages.
-func (c *checker) walk(body []byte) (Report, []lease, error) {
+// checkUnmapped checks a file without hashing it.
+func (c *checker) checkUnmapped(file io.ReaderAt, size int64) (Report, []lease, error) {
+	c.setStage(StageStructure)
+	body := size
+	if hasTrailer(size) {
+		body -= sha256.Size
+	}
+	p, err := openUnmapped(file, body, &c.walked)
+	if err != nil {
+		return Report{}, nil, err
+	}
+	r, leases, err := c.walk(p)
+	if err == nil {
+		r.Size, r.Trailer = size, hasTrailer(size)
+	}
+	return r, leases, err
+}
+
+func (c *checker) walkMapped(body []byte) (Report, []lease, error) {
 	c.setStage(StageStructure)
 	p, err := openPages(body, &c.walked)
 	if err != nil {
 		return Report{}, nil, err
 	}
 	p.file = c.file
+	return c.walk(p)
+}
+
+// walk reads every page of the database once, except free pages.
+func (c *checker) walk(p *pages) (Report, []lease, error) {
 	buckets, err := p.buckets()
 	if err != nil {
 		return Report{}, nil, err
@@ -217,7 +247,7 @@ func (c *checker) walk(body []byte) (Report, []lease, error) {
 	}
 
 	c.setStage(StageRows)
-	s := newScan(p.pageSize, m.compactRevision(), c.opts.Select)
+	s := newScan(p, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
 	if err := eachDecoded(p, key, descending, s.decodePage, s.addPage); err != nil {
 		return Report{}, nil, err

@@ -53,6 +53,9 @@ type failure struct{ Stage, Text string }
 // The child maps the file. Its other memory is a few batches of decoded rows, the Index, and at most 14 MiB per million
 // keys that were changed or deleted according to the history in the file. BenchmarkCheckInChild measures it.
 func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, error) {
+	if o.Trimmed != nil && !o.Unhashed {
+		return Report{}, errors.New("check database file: the caller must hash a trimmed file")
+	}
 	var fillErr error
 	if fill := o.Fill; fill != nil {
 		o.Fill = func() error {
@@ -74,19 +77,19 @@ func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, erro
 // checkAs does the work of CheckInChild with a child process in the given role.
 func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Report, error) {
 	reply := childReply{options: o}
-	request := request{Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision}
+	request := request{
+		Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision,
+		Trimmed: o.Trimmed,
+	}
 	err := runChild(ctx, childProcess{
 		role: role, files: []*os.File{f}, request: request, stall: o.Stall,
-		prepare: func() error {
+		prepare: func() (err error) {
 			if o.Fill != nil {
 				if err := o.Fill(); err != nil {
 					return err
 				}
 			}
-			info, err := f.Stat()
-			if err == nil {
-				reply.total = info.Size()
-			}
+			reply.total, err = o.Size(f)
 			return err
 		},
 		read: func(r io.Reader, w *watchdog) error {

@@ -1,11 +1,13 @@
 package dbfile
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -57,7 +59,7 @@ func sample(t testing.TB, keys int, freelist bool) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := readMeta(data)
+	m, err := readMeta(bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -258,6 +260,13 @@ func TestDamage(t *testing.T) {
 			if !errors.As(err, &checkErr) || checkErr.Stage != c.stage || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want stage %s and %q", err, c.stage, c.want)
 			}
+			if c.name == "bit flipped" {
+				return // a trimmed file is hashed by the caller
+			}
+			f, o := trimmedCopy(t, path)
+			if _, same := CheckInChild(t.Context(), f, o); !reflect.DeepEqual(same, err) {
+				t.Errorf("trimmed: got %v, want %v", same, err)
+			}
 		})
 	}
 	for name, data := range map[string][]byte{"good": good, "good with free list": synced} {
@@ -279,7 +288,7 @@ func updateChecksum(m []byte) {
 
 // freelistOf returns the ID of the page with the free list.
 func freelistOf(b []byte) int {
-	m, err := readMeta(b)
+	m, err := readMeta(bytes.NewReader(b))
 	if err != nil || m.freelist == noFreelist {
 		panic(fmt.Sprint("no free list: ", err))
 	}

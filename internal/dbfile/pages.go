@@ -49,7 +49,7 @@ type meta struct {
 
 // pages reads and checks the pages of a bbolt file.
 type pages struct {
-	data []byte // without the trailer
+	data []byte // the mapping, without the trailer; nil if only file is used
 	meta
 	reached bitmap        // visited pages; a second reference to one of them is damage
 	visited *atomic.Int64 // number of bytes in visited pages, for progress
@@ -58,20 +58,30 @@ type pages struct {
 	window window
 }
 
+// openPages opens a mapped database.
 func openPages(data []byte, visited *atomic.Int64) (*pages, error) {
-	m, err := readMeta(data)
+	p, err := openUnmapped(bytes.NewReader(data), int64(len(data)), visited)
+	if err == nil {
+		p.data, p.file = data, nil
+	}
+	return p, err
+}
+
+// openUnmapped opens the database in the first size bytes of file.
+func openUnmapped(file io.ReaderAt, size int64, visited *atomic.Int64) (*pages, error) {
+	m, err := readMeta(io.NewSectionReader(file, 0, size))
 	if err != nil {
 		return nil, &CheckError{Stage: StageStructure, Err: err}
 	}
-	if need := m.pages; need > uint64(len(data)/m.pageSize) {
+	if need := m.pages; need > uint64(size/int64(m.pageSize)) {
 		return nil, &CheckError{Stage: StageSize, Err: fmt.Errorf(
 			"the database has %d pages of %d bytes, but the file ends after %d bytes: it is truncated",
-			need, m.pageSize, len(data))}
+			need, m.pageSize, size)}
 	}
 	if m.pages < 3 {
 		return nil, damaged("the database claims to have %d pages", m.pages)
 	}
-	p := &pages{data: data, meta: m, reached: newBitmap(m.pages), visited: visited}
+	p := &pages{file: file, meta: m, reached: newBitmap(m.pages), visited: visited}
 	p.reached.set(0)
 	p.reached.set(1)
 	visited.Add(2 * int64(m.pageSize))
@@ -79,27 +89,27 @@ func openPages(data []byte, visited *atomic.Int64) (*pages, error) {
 }
 
 // readMeta returns the valid meta page with the highest transaction ID, as bbolt does.
-func readMeta(data []byte) (meta, error) {
-	m0, err0 := parseMeta(data, 0)
+func readMeta(file io.ReaderAt) (meta, error) {
+	m0, err0 := parseMeta(file, 0)
 	if err0 == nil {
-		if m1, err := parseMeta(data, m0.pageSize); err == nil && m1.txid > m0.txid && m1.pageSize == m0.pageSize {
+		if m1, err := parseMeta(file, m0.pageSize); err == nil && m1.txid > m0.txid && m1.pageSize == m0.pageSize {
 			return m1, nil
 		}
 		return m0, nil
 	}
 	for size := minPageSize; size <= maxPageSize; size *= 2 {
-		if m1, err := parseMeta(data, size); err == nil && m1.pageSize == size {
+		if m1, err := parseMeta(file, size); err == nil && m1.pageSize == size {
 			return m1, nil
 		}
 	}
 	return meta{}, fmt.Errorf("not a bbolt database: %w", err0)
 }
 
-func parseMeta(data []byte, at int) (meta, error) {
-	if len(data) < at+pageHeaderSize+metaSize {
-		return meta{}, errors.New("no room for a meta page")
+func parseMeta(file io.ReaderAt, at int) (meta, error) {
+	b := make([]byte, metaSize)
+	if n, err := file.ReadAt(b, int64(at+pageHeaderSize)); n < len(b) {
+		return meta{}, fmt.Errorf("read the meta page: %w", err)
 	}
-	b := data[at+pageHeaderSize:][:metaSize]
 	sum := fnv.New64a()
 	sum.Write(b[:metaSize-8])
 	switch {
@@ -128,7 +138,8 @@ type page struct {
 	id    uint64
 	flags uint16
 	count int
-	b     []byte
+	size  int    // in bytes
+	b     []byte // without a mapping, the unused end can be missing
 }
 
 func damaged(format string, args ...any) error {
@@ -147,13 +158,13 @@ func (p *pages) visit(id uint64) (page, error) {
 
 // markVisited returns an error if the page or one of its overflow pages was visited before.
 func (p *pages) markVisited(g page) error {
-	for id, n := g.id, 0; n < len(g.b); id, n = id+1, n+p.pageSize {
+	for id, n := g.id, 0; n < g.size; id, n = id+1, n+p.pageSize {
 		if p.reached.get(id) {
 			return damaged("page %d is referred to twice", id)
 		}
 		p.reached.set(id)
 	}
-	p.visited.Add(int64(len(g.b)))
+	p.visited.Add(int64(g.size))
 	return nil
 }
 
@@ -162,7 +173,10 @@ func (p *pages) read(id uint64) (page, error) {
 	if id < 2 || id >= p.pages {
 		return page{}, damaged("reference to page %d, but pages go from 2 to %d", id, p.pages-1)
 	}
-	b := p.from(id)
+	b, err := p.from(id)
+	if err != nil {
+		return page{}, err
+	}
 	if self := native.Uint64(b); self != id {
 		return page{}, damaged("page %d says it is page %d", id, self)
 	}
@@ -170,11 +184,25 @@ func (p *pages) read(id uint64) (page, error) {
 	if overflow >= p.pages-id {
 		return page{}, damaged("page %d has %d overflow pages, but the last page is %d", id, overflow, p.pages-1)
 	}
-	n := int(overflow+1) * p.pageSize
-	if n > len(b) || native.Uint16(b[8:]) != flagLeaf { // a branch page is needed longer than a window
-		b = p.data[int(id)*p.pageSize:]
+	g := page{id: id, flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:]))}
+	g.size = int(overflow+1) * p.pageSize
+	switch {
+	case g.size <= len(b) && g.flags == flagLeaf: // a branch page is needed longer than a window
+		g.b = b[:g.size:g.size]
+	case p.data != nil:
+		g.b = p.mapped(g)
+	default:
+		g.b, err = p.copyPage(g)
 	}
-	return page{id: id, flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:])), b: b[:n:n]}, nil
+	return g, err
+}
+
+// mapped returns the bytes of a page in the mapping, or nil without one.
+func (p *pages) mapped(g page) []byte {
+	if p.data == nil {
+		return nil
+	}
+	return p.data[int(g.id)*p.pageSize:][:g.size:g.size]
 }
 
 // element returns the key of element i, and on a leaf page also its value, on a branch page the ID of its child page.
@@ -207,6 +235,20 @@ func (g page) isBucket(i int) bool {
 	return native.Uint32(g.b[pageHeaderSize+i*elementSize:])&elementIsBucket != 0
 }
 
+// claimedBounds returns the offsets at which the key of element i starts and ends, and at which its value ends. In a
+// damaged page they can have any value.
+func (g page) claimedBounds(i int) (start, keyEnd, end uint64) {
+	at := pageHeaderSize + i*elementSize
+	e := g.b[at:][:elementSize]
+	var valueSize uint64
+	if g.flags != flagBranch {
+		e, valueSize = e[4:], uint64(native.Uint32(e[12:]))
+	}
+	start = uint64(at) + uint64(native.Uint32(e))
+	keyEnd = start + uint64(native.Uint32(e[4:]))
+	return start, keyEnd, keyEnd + valueSize
+}
+
 // checkElements checks the elements of a branch or leaf page. They must be inside the page and must not overlap, and
 // their keys must ascend from low (inclusive) to high (exclusive). A nil bound is ignored.
 func (g page) checkElements(low, high []byte) error {
@@ -222,22 +264,13 @@ func (g page) checkElements(low, high []byte) error {
 	}
 	var previous []byte
 	for i := range g.count {
-		at := pageHeaderSize + i*elementSize
-		e := g.b[at:]
-		var pos, ksize, vsize uint32
-		if g.flags == flagBranch {
-			pos, ksize = native.Uint32(e), native.Uint32(e[4:])
-		} else {
-			pos, ksize, vsize = native.Uint32(e[4:]), native.Uint32(e[8:]), native.Uint32(e[12:])
-		}
-		start := uint64(at) + uint64(pos)
-		end := start + uint64(ksize) + uint64(vsize)
+		start, keyEnd, end := g.claimedBounds(i)
 		if start < free || end > uint64(len(g.b)) {
 			return damaged("element %d of page %d lies at %d to %d, outside %d to %d", i, g.id, start, end,
-				free, len(g.b))
+				free, g.size)
 		}
 		free = end
-		key := g.b[start:][:ksize:ksize]
+		key := g.b[start:keyEnd:keyEnd]
 		switch {
 		case i == 0 && low != nil && bytes.Compare(key, low) < 0:
 			return damaged("page %d begins with key %x, below its parent's %x", g.id, key, low)
@@ -277,7 +310,7 @@ func (p *pages) buckets() (map[string]bucket, error) {
 				if len(in) < pageHeaderSize {
 					return damaged("inline bucket %q has a page of %d bytes", name, len(in))
 				}
-				b.inline = &page{flags: native.Uint16(in[8:]), count: int(native.Uint16(in[10:])), b: in}
+				b.inline = &page{flags: native.Uint16(in[8:]), count: int(native.Uint16(in[10:])), size: len(in), b: in}
 				if b.inline.flags != flagLeaf {
 					return damaged("inline bucket %q has a page of type %#x", name, b.inline.flags)
 				}

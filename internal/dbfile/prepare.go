@@ -461,7 +461,7 @@ func (p *pages) revisions(buckets map[string]bucket) (current, compact int64, er
 	if err != nil {
 		return 0, 0, err
 	}
-	s := newScan(p.pageSize, m.compactRevision(), Select{})
+	s := newScan(p, m.compactRevision(), Select{})
 	errStop := errors.New("newest row found")
 	err = p.eachLeaf(buckets[string(schema.Key.Name())], descending, func(g page) error {
 		if g.count == 0 {
@@ -495,7 +495,7 @@ func readIndex(path string, exact map[string]bool, last int64) (*Index, error) {
 		if err != nil {
 			return err
 		}
-		s := newScan(p.pageSize, m.compactRevision(), Select{})
+		s := newScan(p, m.compactRevision(), Select{})
 		s.exact, s.valueBudget, s.last = exact, math.MaxInt, last
 		var d scannedPage // in this goroutine, which alone is protected from errors of the disk
 		err = p.eachLeaf(buckets[string(schema.Key.Name())], descending, func(g page) error {

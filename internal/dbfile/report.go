@@ -2,7 +2,10 @@ package dbfile
 
 import (
 	"fmt"
+	"os"
 	"time"
+
+	"github.com/requorum/requorum/internal/trimmed"
 )
 
 // HashKV identifies the content of the key bucket, as the RPC Maintenance.HashKV does. Two values are comparable only
@@ -89,6 +92,10 @@ type CheckOptions struct {
 	// then has no SHA256, and Trailer is true if a trailer exists, right or wrong.
 	Unhashed bool
 
+	// Trimmed, if set, is the layout of a file from a [trimmed.Writer]. It requires Unhashed. Such a file cannot be
+	// mapped, so the child needs memory for the largest page.
+	Trimmed *trimmed.Layout
+
 	// Revision, if not 0, is a past revision: Revision, HashKV, Keys, CompactSize and Index of the report are then
 	// those of a server that was at this revision. Everything else is as in the file. A revision outside the history of
 	// the file gives a *CheckError with StageRevision.
@@ -102,4 +109,16 @@ type CheckOptions struct {
 
 	// Stall is the longest time without progress, after which the check ends with an error. 0 means one minute.
 	Stall time.Duration
+}
+
+// Size returns the number of bytes that a check of f covers.
+func (o CheckOptions) Size(f *os.File) (int64, error) {
+	if o.Trimmed != nil {
+		return o.Trimmed.Size, nil
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
 }

@@ -23,6 +23,7 @@ import (
 // scan remembers only keys that can appear again in an older row. A put with version 1 created its key, so an older put
 // of the same key comes before a tombstone, and scan has remembered the key at the tombstone.
 type scan struct {
+	pages   *pages
 	compact int64 // C, or -1 if the history was never compacted
 	sel     Select
 	exact   map[string]bool // additional selected keys
@@ -41,6 +42,7 @@ type scan struct {
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
 	inCovered, inEverything []bool    // for each row of the current page
+	toIndex                 []int     // the rows of the current page that belong into the Index
 	loaded                  uint64    // see keyset.load
 
 	indexed     []*mvccpb.KeyValue
@@ -52,9 +54,9 @@ type scan struct {
 // programs without a configured agent and are only listed, so the values of the first few thousand keys are enough.
 const valueBudget = 8 << 20
 
-func newScan(pageSize int, compact int64, sel Select) *scan {
+func newScan(p *pages, compact int64, sel Select) *scan {
 	return &scan{
-		compact: compact, sel: sel, packed: sizeEstimate{pageSize: pageSize}, seen: newKeyset(),
+		pages: p, compact: compact, sel: sel, packed: sizeEstimate{pageSize: p.pageSize}, seen: newKeyset(),
 		covered: newSuffixCRC(), everything: newSuffixCRC(), valueBudget: valueBudget,
 	}
 }
@@ -101,6 +103,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 	}
 	s.inCovered = slices.Grow(s.inCovered[:0], g.count)[:g.count]
 	s.inEverything = slices.Grow(s.inEverything[:0], g.count)[:g.count]
+	s.toIndex = s.toIndex[:0]
 	undecided := s.liveCount == 0
 	for i := g.count - 1; i >= 0; i-- {
 		r := &d.rows[i]
@@ -120,17 +123,27 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 			s.packed.add(elementSize + r.size)
 			if r.visible {
 				s.keys++
-				s.addToIndex(g, i, r)
+			}
+			if r.visible && (r.leased || r.selected) {
+				s.toIndex = append(s.toIndex, i)
 			}
 		}
 		s.inEverything[i] = r.main != s.compact || !r.tombstone
 		s.inCovered[i] = r.main > s.compact || live
 	}
-	s.covered.prepend(d.checksum(g, s.inCovered))
-	if undecided {
-		s.everything.prepend(d.checksum(g, s.inEverything))
+	if !undecided && len(s.toIndex) == 0 && !slices.Contains(s.inCovered, false) { // as in most pages
+		s.covered.prepend(d.all)
+		return nil
 	}
-	return nil
+	return s.pages.withBytes(g, func(g page) {
+		for _, i := range s.toIndex {
+			s.addToIndex(g, i, &d.rows[i])
+		}
+		s.covered.prepend(d.checksum(g, s.inCovered))
+		if undecided {
+			s.everything.prepend(d.checksum(g, s.inEverything))
+		}
+	})
 }
 
 // checksum returns the checksum of the marked rows.
@@ -160,11 +173,8 @@ func checksumRows(g page, marked []bool) suffixCRC {
 	return suffixCRC{crc32.Update(crc, castagnoli, g.b[start:end]), shift(n)}
 }
 
-// addToIndex adds the live key in row i to the index if the key is leased or selected.
+// addToIndex adds the live key in row i to the index.
 func (s *scan) addToIndex(g page, i int, r *scannedRow) {
-	if !r.leased && !r.selected {
-		return
-	}
 	_, v, _ := g.element(i)
 	kv, _ := parseKeyValue(v) // succeeded before
 	value := kv.value

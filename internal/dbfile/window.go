@@ -7,18 +7,23 @@ const windowSize = 128 << 10 // bytes
 // window is a copy of adjacent pages, read from the file in one call. If most of them are needed, this takes less
 // processor time than the mapping, where the first access to each page is expensive, above all in a virtual machine.
 type window struct {
-	buffer     *[windowSize]byte // nil if only the mapping is used
-	first, end uint64            // IDs of the first page in buffer, and of the page after the last one
+	buffer     *windowBuffer // nil if the window is not open
+	first, end uint64        // IDs of the first page in buffer, and of the page after the last one
 }
 
-var windowBuffers = sync.Pool{New: func() any { return new([windowSize]byte) }}
+type windowBuffer struct {
+	single   []byte // a page outside the window, if there is no mapping
+	adjacent []byte
+}
+
+var windowBuffers = sync.Pool{New: func() any { return &windowBuffer{adjacent: make([]byte, windowSize)} }}
 
 func (w window) contains(id uint64) bool { return w.first <= id && id < w.end }
 
 // openWindow makes p read adjacent leaf pages from p.file, if it is set, until closeWindow. Such a page is valid only
 // until the next one is read.
 func (p *pages) openWindow() {
-	p.window = window{buffer: windowBuffers.Get().(*[windowSize]byte)}
+	p.window = window{buffer: windowBuffers.Get().(*windowBuffer)}
 }
 
 func (p *pages) closeWindow() {
@@ -27,7 +32,7 @@ func (p *pages) closeWindow() {
 }
 
 // moveWindow moves an open window to child n of b, if enough of the next children are near it. Otherwise, or if the
-// file cannot be read, the child is read from the mapping.
+// file cannot be read, the child is read by itself.
 func (p *pages) moveWindow(b *branch, n int) {
 	w := &p.window
 	if w.buffer == nil || p.file == nil || w.contains(b.childID(n)) {
@@ -38,7 +43,8 @@ func (p *pages) moveWindow(b *branch, n int) {
 		return
 	}
 	w.first, w.end = 0, 0
-	if _, err := p.file.ReadAt(w.buffer[:int(end-first)*p.pageSize], int64(first)*int64(p.pageSize)); err == nil {
+	into := w.buffer.adjacent[:int(end-first)*p.pageSize]
+	if _, err := p.file.ReadAt(into, int64(first)*int64(p.pageSize)); err == nil {
 		w.first, w.end = first, end
 	}
 }
@@ -61,11 +67,13 @@ func (p *pages) dense(b *branch, n int) (first, end uint64, ok bool) {
 	return low, end, needed > 1 && needed >= size/8 && high < p.pages
 }
 
-// from returns the data from page id to the end of the window, or to the end of the file if the window does not contain
-// the page.
-func (p *pages) from(id uint64) []byte {
-	if w := p.window; w.contains(id) {
-		return w.buffer[int(id-w.first)*p.pageSize : int(w.end-w.first)*p.pageSize]
+// from returns page id, and as many of the following pages as are at hand.
+func (p *pages) from(id uint64) ([]byte, error) {
+	switch w := p.window; {
+	case w.contains(id):
+		return w.buffer.adjacent[int(id-w.first)*p.pageSize : int(w.end-w.first)*p.pageSize], nil
+	case p.data != nil:
+		return p.data[int(id)*p.pageSize:], nil
 	}
-	return p.data[int(id)*p.pageSize:]
+	return p.copyFrom(id, p.pageSize, false)
 }
