@@ -53,7 +53,7 @@ func TestSingleFrame(t *testing.T) {
 	for _, size := range []int{0, 1, 100_000, 2 << 20, frameSize, 10 << 20} {
 		data := jsonLike(size)
 		var b bytes.Buffer
-		w, err := zstd.NewWriter(&b, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(windowSize),
+		w, err := zstd.NewWriter(&b, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(512<<10),
 			zstd.WithEncoderConcurrency(2), zstd.WithConcurrentBlocks(true), zstd.WithAllLitEntropyCompression(true),
 			zstd.WithZeroFrames(true))
 		if err != nil {

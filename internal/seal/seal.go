@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	// windowSize limits the memory of the compressor and the decompressor. It is the value of "zstd -1". Larger windows
-	// do not compress etcd's records better.
-	windowSize = 512 << 10
+	// windowSize is larger than a frame, so that the encoder never moves its window. That saves time, not space.
+	windowSize = 4 << 20
 	// maxWindowSize is the largest window that Open accepts. It is the value of "zstd -19".
 	maxWindowSize = 8 << 20
 	// workers is the number of goroutines that compress. More would take processor time from an etcd member on the same
