@@ -3,8 +3,10 @@ package seal
 import (
 	"bytes"
 	"errors"
+	"io"
 	"syscall"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 )
@@ -80,5 +82,21 @@ func TestEarliestErrorEndsOpen(t *testing.T) {
 				t.Errorf("%+v: %d bytes were written, want the first %d", test, got.Len(), len(want))
 			}
 		})
+	}
+}
+
+// TestFailedStreamIsNotReadAgain uses a reader that fails once, and then continues.
+func TestFailedStreamIsNotReadAgain(t *testing.T) {
+	var stored bytes.Buffer
+	w, err := Seal(&stored, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	err = Open(iotest.TimeoutReader(iotest.OneByteReader(&stored)), nil, false, io.Discard)
+	if !errors.Is(err, iotest.ErrTimeout) {
+		t.Errorf("got %v, want the error of the reader", err)
 	}
 }

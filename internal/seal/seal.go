@@ -138,13 +138,16 @@ func decrypt(r io.Reader, ids []age.Identity) (io.Reader, error) {
 	return decrypted, nil
 }
 
-// source remembers a read error of r, so that it is not reported as damaged data.
+// source remembers a read error of r, so that it is not reported as damaged data, and r is not read again.
 type source struct {
 	r   io.Reader
 	err error
 }
 
 func (s *source) Read(p []byte) (int, error) {
+	if s.err != nil {
+		return 0, s.err
+	}
 	n, err := s.r.Read(p)
 	if err != nil && err != io.EOF {
 		s.err = err
