@@ -29,7 +29,7 @@ func (p *pages) eachLeafAhead(b bucket, o order, leaf func(page) error) error {
 //
 // decode runs in several goroutines. It overwrites a T that may have been used before, and must not keep any bytes of
 // the page. use runs in the caller's goroutine and in the order o. Its page is in the mapping, where reading is slow.
-// Without a mapping, it can lack its bytes: see withBytes.
+// Without a mapping, use must not keep its bytes either, and gets them with withBytes.
 func eachDecoded[T any](p *pages, b bucket, o order, decode, use func(page, *T) error) error {
 	w := aheadWalk[T]{pages: p, order: o, use: use, decode: func(g page, into *T) error {
 		if err := g.checkOnlyRows(); err != nil {
@@ -40,6 +40,8 @@ func eachDecoded[T any](p *pages, b bucket, o order, decode, use func(page, *T) 
 	if b.inline != nil {
 		return w.decodeAndUse(*b.inline)
 	}
+	p.scratch = new([]byte)
+	defer func() { p.scratch = nil }()
 	return w.walk(reference{id: b.root}, nil)
 }
 
@@ -119,8 +121,11 @@ func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decode
 	p := *w.pages // with its own window
 	p.openWindow()
 	defer p.closeWindow()
+	if g, err := p.readHeader(r.id); err != nil || g.flags != flagBranch {
+		return leaves
+	}
 	g, err := p.read(r.id)
-	if err != nil || g.flags != flagBranch || r.check(g) != nil {
+	if err != nil || r.check(g) != nil {
 		return leaves
 	}
 	b := &branch{g, r, w.order}

@@ -54,8 +54,9 @@ type pages struct {
 	reached bitmap        // visited pages; a second reference to one of them is damage
 	visited *atomic.Int64 // number of bytes in visited pages, for progress
 
-	file   io.ReaderAt // the file of data, for windows; nil if only data is used
-	window window
+	file    io.ReaderAt // for windows and copied pages; nil if only data is used
+	window  window
+	scratch *[]byte // if set, each copied leaf page replaces the one before
 }
 
 // openPages opens a mapped database.
@@ -170,6 +171,21 @@ func (p *pages) markVisited(g page) error {
 
 // read returns a page with a valid header. It changes nothing.
 func (p *pages) read(id uint64) (page, error) {
+	g, err := p.readHeader(id)
+	switch {
+	case err != nil:
+	case g.size <= len(g.b) && g.flags == flagLeaf: // a branch page is needed longer than a window
+		g.b = g.b[:g.size:g.size]
+	case p.data != nil:
+		g.b = p.mapped(g)
+	default:
+		g.b, err = p.copyPage(g)
+	}
+	return g, err
+}
+
+// readHeader does the same as read, but the bytes of the page are those of p.from.
+func (p *pages) readHeader(id uint64) (page, error) {
 	if id < 2 || id >= p.pages {
 		return page{}, damaged("reference to page %d, but pages go from 2 to %d", id, p.pages-1)
 	}
@@ -184,17 +200,9 @@ func (p *pages) read(id uint64) (page, error) {
 	if overflow >= p.pages-id {
 		return page{}, damaged("page %d has %d overflow pages, but the last page is %d", id, overflow, p.pages-1)
 	}
-	g := page{id: id, flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:]))}
+	g := page{id: id, flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:])), b: b}
 	g.size = int(overflow+1) * p.pageSize
-	switch {
-	case g.size <= len(b) && g.flags == flagLeaf: // a branch page is needed longer than a window
-		g.b = b[:g.size:g.size]
-	case p.data != nil:
-		g.b = p.mapped(g)
-	default:
-		g.b, err = p.copyPage(g)
-	}
-	return g, err
+	return g, nil
 }
 
 // mapped returns the bytes of a page in the mapping, or nil without one.

@@ -15,12 +15,11 @@ const largePage = 2 << 20
 // errLargePage leaves a page to the goroutine that walks the tree, which has no window.
 var errLargePage = errors.New("the page is too large to be read ahead")
 
-// copyFrom returns n bytes from the start of page id. Unless keep is true, they are valid as long as a page of an open
-// window.
+// copyFrom returns n bytes from the start of page id. Unless keep is true, it may use p.scratch for them.
 func (p *pages) copyFrom(id uint64, n int, keep bool) (b []byte, err error) {
-	if buffer := p.window.buffer; buffer != nil && !keep {
-		buffer.single = slices.Grow(buffer.single[:0], n)
-		b = buffer.single[:n]
+	if p.scratch != nil && !keep {
+		*p.scratch = slices.Grow((*p.scratch)[:0], n)
+		b = (*p.scratch)[:n]
 	} else {
 		b = make([]byte, n)
 	}
@@ -39,7 +38,7 @@ func (p *pages) copyPage(g page) (b []byte, err error) {
 	case p.window.buffer != nil:
 		return nil, errLargePage
 	}
-	if g.b, err = p.copyFrom(g.id, pageHeaderSize+g.count*elementSize, true); err != nil {
+	if g.b, err = p.copyFrom(g.id, pageHeaderSize+g.count*elementSize, false); err != nil {
 		return nil, err
 	}
 	used := uint64(len(g.b))
@@ -53,7 +52,7 @@ func (p *pages) copyPage(g page) (b []byte, err error) {
 			}
 		}
 	}
-	return p.copyFrom(g.id, int(used), true)
+	return p.copyFrom(g.id, int(used), g.flags != flagLeaf)
 }
 
 // withBytes calls use with a leaf page from eachDecoded, and reads its bytes again if it has none.

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -120,4 +122,43 @@ func TestUnreadablePagesAreNotSkipped(t *testing.T) {
 		}
 	}
 	t.Error("the check never passed")
+}
+
+func TestLargePagesShareTheirMemory(t *testing.T) {
+	path := tempFile(t, "db")
+	writeSynthetic(t, path, 60e6, 1_048_500, 0)
+	f, o := trimmedCopy(t, path)
+	c := checker{opts: request{Unhashed: true, Trimmed: o.Trimmed}}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	r, _, err := c.checkFile(f)
+	runtime.ReadMemStats(&after)
+	if n := int64(after.TotalAlloc - before.TotalAlloc); err != nil || n > r.Size/2 {
+		t.Errorf("%d bytes were allocated for a database of %d, %v", n, r.Size, err)
+	}
+}
+
+// TestLargeFreeList has a gigabyte of free pages, which the check never reads.
+func TestLargeFreeList(t *testing.T) {
+	const size, listPages, free = 4096, 600, 300_000
+	data := sample(t, 100, true)
+	old, id := freelistOf(data), uint64(len(data)/size)
+	count := int(native.Uint16(data[old*size+10:]))
+	list := native.AppendUint16(native.AppendUint16(native.AppendUint64(nil, id), flagFreelist), 0xFFFF)
+	list = native.AppendUint64(native.AppendUint32(list, listPages-1), uint64(count+1+free))
+	list = native.AppendUint64(append(list, data[old*size+pageHeaderSize:][:8*count]...), uint64(old))
+	for i := range uint64(free) {
+		list = native.AppendUint64(list, id+listPages+i)
+	}
+	for _, at := range []int{0, size} {
+		m := data[at+pageHeaderSize:][:metaSize]
+		native.PutUint64(m[32:], id)
+		native.PutUint64(m[40:], id+listPages+free)
+		updateChecksum(m)
+	}
+	data = slices.Concat(data, list, make([]byte, listPages*size-len(list)))
+	var c checker
+	if _, _, err := c.checkUnmapped(bytes.NewReader(data), int64(len(data))+free*size); err != nil {
+		t.Error(err)
+	}
 }

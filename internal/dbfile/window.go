@@ -12,7 +12,7 @@ type window struct {
 }
 
 type windowBuffer struct {
-	single   []byte // a page outside the window, if there is no mapping
+	scratch  []byte // see pages.scratch
 	adjacent []byte
 }
 
@@ -24,11 +24,12 @@ func (w window) contains(id uint64) bool { return w.first <= id && id < w.end }
 // until the next one is read.
 func (p *pages) openWindow() {
 	p.window = window{buffer: windowBuffers.Get().(*windowBuffer)}
+	p.scratch = &p.window.buffer.scratch
 }
 
 func (p *pages) closeWindow() {
 	windowBuffers.Put(p.window.buffer)
-	p.window = window{}
+	p.window, p.scratch = window{}, nil
 }
 
 // moveWindow moves an open window to child n of b, if enough of the next children are near it. Otherwise, or if the
