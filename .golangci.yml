@@ -114,6 +114,7 @@ linters:
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/claim$
             - github.com/requorum/requorum/internal/setting$
+            - github.com/requorum/requorum/internal/trimmed$
             - go.etcd.io/etcd/api
         restore-hosts:
           list-mode: strict

@@ -129,10 +129,9 @@ func (r *restoration) evidence(ctx context.Context, o *observation) identity.Evi
 	return e
 }
 
-// readMembers returns the members that a database lists; nil if they cannot be read.
-func readMembers(db string) (members []identity.Member) {
-	listed, _ := dbfile.ReadMembers(db) // then it is unknown whose it is
-	for _, m := range listed {
+// listedIn returns the members that a database lists.
+func listedIn(report dbfile.Report) (members []identity.Member) {
+	for _, m := range report.Members {
 		members = append(members, identity.Member{ID: hexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	return members

@@ -251,7 +251,7 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	r.addFileFacts(plan, g.src, report)
 	refusals := slices.Concat(g.open, g.src.refuseDoubtful(report))
 	if !g.src.listsMembers() {
-		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, readMembers(p.path))...)
+		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
 	}
 	plan.raiseRevision(g.o)
 	plan.Checks = slices.Concat(plan.Checks, r.checkFile(p, report), r.checkSizes(g.o, report.CompactSize))

@@ -1,20 +1,19 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-	"sync"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -25,9 +24,10 @@ const Bump = 1_000_000_000
 // A preparedFile is the database of a run in the spool.
 type preparedFile struct {
 	path       string
-	index      *dbfile.Index // nil if it was found there from an earlier attempt
-	lock       *os.File      // held while this process works on the run
-	prediction *prediction   // nil before the database is what every member starts on
+	trimmed    *trimmed.Layout // of a fetched backup, until it is edited; else nil
+	index      *dbfile.Index   // nil if it was found there from an earlier attempt
+	lock       *os.File        // held while this process works on the run
+	prediction *prediction     // nil before the database is what every member starts on
 }
 
 // close cancels the prediction and unlocks the run's files in the spool.
@@ -87,67 +87,6 @@ func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *prepar
 	return nil
 }
 
-// fetchDatabase copies the source's database into the spool and checks it.
-func (r *restoration) fetchDatabase(ctx context.Context, run string, src *databaseSource) (*preparedFile, dbfile.Report,
-	error) {
-	lock, err := r.lockSpool(run)
-	if err != nil {
-		return nil, dbfile.Report{}, err
-	}
-	f, err := os.OpenFile(r.spoolFile(run, "db"), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return nil, dbfile.Report{}, errors.Join(fmt.Errorf("make a file in the spool: %w", err), lock.Close())
-	}
-	fail := func(err error) (*preparedFile, dbfile.Report, error) {
-		return nil, dbfile.Report{}, errors.Join(err, f.Close(), r.removeSpool(run), lock.Close())
-	}
-	if free, err := freeBytes(r.SpoolDir); err == nil && src.size > 0 && free < 2*src.size+(64<<20) {
-		// One is started on, to predict.
-		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
-			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.size)))
-	}
-	r.Progress.Start("fetch", src.size)
-	if err := src.fetch(ctx, f, func(n int64) { r.Progress.Advance("fetch", n) }); err != nil {
-		return fail(fmt.Errorf("fetch %s %s: %w", src.Kind, src.ID, err))
-	}
-	r.Progress.Done("fetch", src.Kind+" "+src.ID)
-	r.Progress.Start("check", 0)
-	report, err := r.checkDatabase(ctx, f, src)
-	if err != nil {
-		return fail(err)
-	}
-	r.Progress.Done("check", fmt.Sprintf("revision %d, %d keys", report.Revision, report.Keys))
-	if err := f.Close(); err != nil {
-		return fail(fmt.Errorf("close the database in the spool: %w", err))
-	}
-	return &preparedFile{path: f.Name(), index: report.Index, lock: lock}, report, nil
-}
-
-// checkDatabase checks the source's database and compares it with its manifest. The report describes the state to
-// restore, which can be a past one.
-func (r *restoration) checkDatabase(ctx context.Context, f *os.File, src *databaseSource) (whole dbfile.Report,
-	err error) {
-	o := dbfile.CheckOptions{Select: dbfile.Select(agents.Selection(r.Agents)), TrailerRequired: src.trailer,
-		Unhashed: src.manifest != nil} // what is stored was compared with the manifest's sha256, as it came
-	var past dbfile.Report
-	var pastErr error
-	var checks sync.WaitGroup
-	if src.Past { // at the same time, because each check reads the whole file
-		o := o
-		o.Revision = src.Revision
-		checks.Go(func() { past, pastErr = dbfile.CheckInChild(ctx, f, o) })
-	}
-	whole, err = dbfile.CheckInChild(ctx, f, o)
-	checks.Wait()
-	if err = cmp.Or(err, pastErr); err != nil {
-		return whole, fmt.Errorf("check %s %s: %w", src.Kind, src.ID, err)
-	}
-	if err := src.compareManifest(whole); err != nil || !src.Past {
-		return whole, err
-	}
-	return past, nil
-}
-
 // decideKeys decides which leased keys are removed and which keys the agents change, and writes this into the plan.
 func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
 	opt := r.agentOptions()
@@ -189,7 +128,7 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 	d agents.Decision) error {
 	o := dbfile.PrepareOptions{DropLeases: d.DropLeases, TargetRevision: plan.TargetRevision,
 		TargetVersion: plan.TargetVersion,
-		Token:         plan.Token, Index: p.index, Past: plan.Source.Past,
+		Token:         plan.Token, Index: p.index, Past: plan.Source.Past, Trimmed: p.trimmed,
 		Advance: func(n int64) { r.Progress.Advance("edit", n) }}
 	for _, e := range d.Edits {
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})
@@ -228,6 +167,7 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 	if err != nil {
 		return nil, fmt.Errorf("prepare the database: %w", err)
 	}
+	p.trimmed = nil
 	result := &Prepared{Revision: done.OpenedRevision, ClusterID: hexID(done.ClusterID), MemberIDs: map[string]string{},
 		Keys: done.Keys}
 	for name, id := range done.MemberIDs {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type databaseSource struct {
 	undone        []string // with a rollback: members of the cluster that it undoes
 	// fetch writes the checked database to dst.
 	fetch func(ctx context.Context, dst *os.File, progress func(int64)) error
+	// stream, if set, is used instead of fetch: see [repository.Repository.FetchTo].
+	stream func(ctx context.Context, open func() io.Writer, progress func(int64)) error
 	// manifest describes what the database must contain. It is nil if there is none.
 	manifest *catalog.Manifest
 	// rival is the newest backup, if a survivor is preferred to it.
@@ -170,6 +173,11 @@ func (r *restoration) storedSource(snap catalog.Snapshot, m catalog.Manifest) *d
 		fetch: func(ctx context.Context, dst *os.File, progress func(int64)) error {
 			return r.backupRepository().Fetch(ctx, snap, m, dst, progress)
 		},
+	}
+	if repo, ok := ownRepository(r.backupRepository()); ok {
+		src.stream = func(ctx context.Context, open func() io.Writer, progress func(int64)) error {
+			return repo.FetchTo(ctx, snap, m, open, progress)
+		}
 	}
 	if m.Member != nil {
 		src.serverVersion = m.Member.ServerVersion

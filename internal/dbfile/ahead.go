@@ -119,6 +119,7 @@ func (w *aheadWalk[T]) walkChildren(b *branch, first int) error {
 // readLeaves returns the leaves of a batch for the page that r refers to. It uses the memory of the empty slice leaves.
 func (w *aheadWalk[T]) readLeaves(r reference, leaves []decodedLeaf[T]) []decodedLeaf[T] {
 	p := *w.pages // with its own window
+	p.ahead = true
 	p.openWindow()
 	defer p.closeWindow()
 	if g, err := p.readHeader(r.id); err != nil || g.flags != flagBranch {

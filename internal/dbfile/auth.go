@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	bolt "go.etcd.io/bbolt"
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/requorum/requorum/internal/trimmed"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -25,43 +26,50 @@ var (
 // user has the root role. Without authentication, every login is accepted. The file must have passed a check.
 //
 // If certificate is true, the user name comes from a client certificate, and CheckLogin ignores the password.
-func CheckLogin(path, user, password string, certificate bool) error {
-	db, err := bolt.Open(path, 0o400, &bolt.Options{ReadOnly: true})
-	if err != nil {
+// layout is CheckOptions.Trimmed.
+func CheckLogin(path string, layout *trimmed.Layout, user, password string, certificate bool) error {
+	var enabled, row []byte
+	err := withTrimmedPages(path, layout, func(p *pages, buckets map[string]bucket) (err error) {
+		if enabled, err = p.value(buckets, schema.Auth.Name(), "authEnabled"); err == nil {
+			row, err = p.value(buckets, schema.AuthUsers.Name(), user)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
 		return fmt.Errorf("read the users in the database: %w", err)
+	case !slices.Equal(enabled, []byte{1}):
+		return nil
+	case user == "":
+		return ErrLoginMissing
+	case row == nil:
+		return fmt.Errorf("user %s: %w", user, ErrNoUser)
 	}
-	defer db.Close()
-	return db.View(func(tx *bolt.Tx) error {
-		auth := tx.Bucket(schema.Auth.Name())
-		if auth == nil || !slices.Equal(auth.Get([]byte("authEnabled")), []byte{1}) {
-			return nil
+	var u authpb.User
+	if err := proto.Unmarshal(row, &u); err != nil {
+		return fmt.Errorf("user %s in the database: %w", user, err)
+	}
+	if !certificate {
+		if u.Options != nil && u.Options.NoPassword {
+			return fmt.Errorf("user %s logs in by certificate only: %w", user, ErrWrongCreds)
 		}
-		if user == "" {
-			return ErrLoginMissing
+		if err := bcrypt.CompareHashAndPassword(u.Password, []byte(password)); err != nil {
+			return fmt.Errorf("user %s: %w", user, ErrWrongCreds)
 		}
-		users := tx.Bucket(schema.AuthUsers.Name())
-		if users == nil {
-			return fmt.Errorf("user %s: %w", user, ErrNoUser)
-		}
-		row := users.Get([]byte(user))
-		if row == nil {
-			return fmt.Errorf("user %s: %w", user, ErrNoUser)
-		}
-		var u authpb.User
-		if err := proto.Unmarshal(row, &u); err != nil {
-			return fmt.Errorf("user %s in the database: %w", user, err)
-		}
-		if !certificate {
-			if u.Options != nil && u.Options.NoPassword {
-				return fmt.Errorf("user %s logs in by certificate only: %w", user, ErrWrongCreds)
-			}
-			if err := bcrypt.CompareHashAndPassword(u.Password, []byte(password)); err != nil {
-				return fmt.Errorf("user %s: %w", user, ErrWrongCreds)
-			}
-		}
-		if !slices.Contains(u.Roles, "root") {
-			return fmt.Errorf("user %s: %w", user, ErrNotRoot)
+	}
+	if !slices.Contains(u.Roles, "root") {
+		return fmt.Errorf("user %s: %w", user, ErrNotRoot)
+	}
+	return nil
+}
+
+// value returns a copy of the value of a key in a small bucket, or nil if the key or the bucket is missing.
+func (p *pages) value(buckets map[string]bucket, name []byte, key string) (value []byte, err error) {
+	err = p.eachRow(buckets, name, func(k, v []byte) error {
+		if string(k) == key {
+			value = slices.Clone(v)
 		}
 		return nil
 	})
+	return value, err
 }

@@ -57,6 +57,7 @@ type pages struct {
 	file    io.ReaderAt // for windows and copied pages; nil if only data is used
 	window  window
 	scratch *[]byte // if set, each copied leaf page replaces the one before
+	ahead   bool    // this is one of several readers ahead of the walk
 }
 
 // openPages opens a mapped database.

@@ -54,8 +54,10 @@ func buildDB(
 	ctx context.Context, f *os.File, path string, options *bolt.Options, o PrepareOptions,
 	keepRow func(k, v []byte) (bool, error), finish func(*bolt.Tx) error,
 ) error {
-	return withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
-		p.file = f
+	return withPagesOf(f, o.Trimmed, func(p *pages, buckets map[string]bucket) error {
+		if p.file == nil {
+			p.file = f
+		}
 		return buildFrom(ctx, p, buckets, path, options, o, keepRow, finish)
 	})
 }
@@ -70,7 +72,7 @@ func buildFrom(
 	if err := loadKeys(ctx, p, buckets, path, options, o, keepRow); err != nil {
 		return err
 	}
-	options.InitialMmapSize = len(p.data) // growing the map later would copy the data in memory
+	options.InitialMmapSize = int(p.pages) * p.pageSize // growing the map later would copy the data in memory
 	db, err := bolt.Open(path, 0o600, options)
 	if err != nil {
 		return err
@@ -130,7 +132,7 @@ func loadKeys(
 				}
 			}
 			if o.Advance != nil {
-				o.Advance(int64(len(g.b)))
+				o.Advance(int64(g.size))
 			}
 			return nil
 		})
@@ -183,7 +185,7 @@ func (c *copier) copyBucket(p *pages, name string, b bucket, to *bolt.Bucket) er
 			c.size += elementSize + len(k) + len(v)
 		}
 		if c.advance != nil {
-			c.advance(int64(len(g.b)))
+			c.advance(int64(g.size))
 		}
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 // the elements of every page fit into it.
 const largePage = 2 << 20
 
-// errLargePage leaves a page to the goroutine that walks the tree, which has no window.
+// errLargePage leaves a page to the goroutine that walks the tree.
 var errLargePage = errors.New("the page is too large to be read ahead")
 
 // copyFrom returns n bytes from the start of page id. Unless keep is true, it may use p.scratch for them.
@@ -35,7 +35,7 @@ func (p *pages) copyPage(g page) (b []byte, err error) {
 	switch {
 	case g.size <= largePage:
 		return p.copyFrom(g.id, g.size, g.flags != flagLeaf)
-	case p.window.buffer != nil:
+	case p.ahead:
 		return nil, errLargePage
 	}
 	if g.b, err = p.copyFrom(g.id, pageHeaderSize+g.count*elementSize, false); err != nil {

@@ -3,6 +3,7 @@ package dbfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"reflect"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+
+	bolt "go.etcd.io/bbolt"
 
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
@@ -57,6 +60,43 @@ func TestTrimmedFileHasTheSameReport(t *testing.T) {
 		want, wantErr := CheckInChild(t.Context(), open(t, path), o)
 		if err != nil || wantErr != nil || len(got.Index.keys) == 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("values of %d bytes: %+v, %v; want %+v, %v", value, got, err, want, wantErr)
+		}
+	}
+}
+
+// TestTrimmedFileIsPreparedToTheSameBytes: a resumed restore needs the bytes of its first attempt, which can be from an
+// earlier version.
+func TestTrimmedFileIsPreparedToTheSameBytes(t *testing.T) {
+	paths := []string{writeSnapshot(t, sample(t, 900, false))}
+	for _, value := range []int{2000, 70_000, 1_048_500} {
+		paths = append(paths, tempFile(t, "db"))
+		writeSynthetic(t, paths[len(paths)-1], 12e6, value, 0.3)
+	}
+	err := updateDB(paths[1], func(tx *bolt.Tx) (err error) { // another bucket with many pages
+		for i := range 3000 {
+			name := fmt.Appendf(nil, "role %d", i)
+			err = errors.Join(err, tx.Bucket(schema.AuthRoles.Name()).Put(name, name))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	prepare := func(path string, layout *trimmed.Layout) []byte {
+		_, err := Prepare(t.Context(), path, PrepareOptions{
+			TargetRevision: 1e9, TargetVersion: "3.7.0", Members: threeMembers, Token: "t", Trimmed: layout,
+			Edits: []Edit{{Key: []byte("big"), Value: []byte("edited")}}, DropLeases: []int64{1, 2},
+		})
+		data, readErr := os.ReadFile(path)
+		if err := errors.Join(err, readErr); err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	for i, path := range paths {
+		f, o := trimmedCopy(t, path)
+		if !bytes.Equal(prepare(f.Name(), o.Trimmed), prepare(path, nil)) {
+			t.Errorf("database %d differs", i)
 		}
 	}
 }

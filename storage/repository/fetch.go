@@ -64,30 +64,45 @@ func (r *Repository) Fetch(ctx context.Context, snap catalog.Snapshot, m catalog
 // each copy that it tries. After success, the last Hash has the whole database.
 func (r *Repository) FetchHashed(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest, dst *os.File,
 	newHash func() Hash, progress func(n int64)) error {
-	if progress == nil {
-		progress = func(int64) {}
-	}
 	if err := preallocate(dst, m.Data.Bytes); err != nil {
 		return fmt.Errorf("fetch %s: %s needs %d bytes: %w", snap.ID, dst.Name(), m.Data.Bytes, err)
 	}
-	err := r.tryStores(ctx, snap, func(s Named) error {
-		out := &fileWriter{f: dst, progress: progress}
-		err := r.read(ctx, s, snap, m, m.Data, newHash(), out)
-		if out.err != nil {
-			err = &localError{fmt.Errorf("write %s: %w", dst.Name(), out.err)}
-		}
-		if err != nil {
-			progress(-out.n)
-		}
-		return err
-	})
-	if err != nil {
+	open := func() io.Writer { return io.NewOffsetWriter(dst, 0) }
+	if err := r.fetch(ctx, snap, m, open, newHash, progress); err != nil {
 		return fmt.Errorf("fetch %s: %w", snap.ID, errors.Join(err, dst.Truncate(0)))
 	}
 	if err := dst.Truncate(m.Data.Bytes); err != nil {
 		return fmt.Errorf("fetch %s: %w", snap.ID, err)
 	}
 	return nil
+}
+
+// FetchTo is [Repository.Fetch] into a writer. It calls open for each copy that it tries. After success, the last
+// writer has the whole database; what other writers have received is not valid.
+func (r *Repository) FetchTo(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest, open func() io.Writer,
+	progress func(n int64)) error {
+	if err := r.fetch(ctx, snap, m, open, newSHA256, progress); err != nil {
+		return fmt.Errorf("fetch %s: %w", snap.ID, err)
+	}
+	return nil
+}
+
+func (r *Repository) fetch(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest, open func() io.Writer,
+	newHash func() Hash, progress func(n int64)) error {
+	if progress == nil {
+		progress = func(int64) {}
+	}
+	return r.tryStores(ctx, snap, func(s Named) error {
+		out := &fileWriter{f: open(), progress: progress}
+		err := r.read(ctx, s, snap, m, m.Data, newHash(), out)
+		if out.err != nil {
+			err = &localError{out.err}
+		}
+		if err != nil {
+			progress(-out.n)
+		}
+		return err
+	})
 }
 
 // CheckData checks the database of a backup as Fetch does, without writing it. It needs no disk space. So it
@@ -275,9 +290,9 @@ func (h sha256Hash) SHA256() string { return hex.EncodeToString(h.Sum(nil)) }
 // 3 MiB, and 0.12 to 0.16 s in writes of 256 KiB.
 const writeSize = 256 << 10
 
-// fileWriter writes to a file from its start.
+// fileWriter writes in parts of writeSize, and keeps its error.
 type fileWriter struct {
-	f        *os.File
+	f        io.Writer
 	n        int64
 	err      error
 	progress func(int64)
@@ -286,7 +301,7 @@ type fileWriter struct {
 func (w *fileWriter) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		var n int
-		n, err = w.f.WriteAt(p[written:min(len(p), written+writeSize)], w.n)
+		n, err = w.f.Write(p[written:min(len(p), written+writeSize)])
 		written, w.n = written+n, w.n+int64(n)
 	}
 	w.progress(int64(written))
