@@ -112,6 +112,9 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		line = source.line.Parent
 	}
 	snaps, err := r.Repository.Snapshots(ctx)
+	if ctx.Err() != nil {
+		return nil // this member has failed, and a warning would be wrong in the backup of the next one
+	}
 	if err != nil && len(snaps) == 0 {
 		r.warn("the number of keys was not compared with the last backup: %v", err)
 		return nil
@@ -121,7 +124,7 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil
 	}
 	m, err := r.Repository.Manifest(ctx, last)
-	if errors.Is(err, storage.ErrDenied) {
+	if errors.Is(err, storage.ErrDenied) || ctx.Err() != nil {
 		return nil // rights to put and list are enough to take backups
 	}
 	if err != nil {
