@@ -121,6 +121,7 @@ func TestPutDeletedKeysBack(t *testing.T) {
 		etcdtest.Put(t, client, "/service/main/"+name, value)
 	}
 	etcdtest.Put(t, client, "/elsewhere/pod", "k8s\x00\n\x09\n\x02v1\x12\x03Pod")
+	etcdtest.Put(t, client, "/app/counter", "0") // the writer can start after the deletion
 
 	ctx, stop := context.WithCancel(t.Context())
 	acknowledged := make(chan int, 1)
