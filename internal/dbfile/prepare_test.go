@@ -235,7 +235,7 @@ func rowsBelow(t *testing.T, path string, revision int64) (rows []string) {
 	return rows
 }
 
-// Prepare always gives the same bytes for the same snapshot, also if the snapshot has free pages. An interrupted
+// Prepare gives the same bytes for the same snapshot, also if the snapshot has free pages. An interrupted
 // restore recognizes its staged files in this way.
 func TestPrepareRepeats(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))

@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+	"google.golang.org/protobuf/proto"
 
+	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/requorum/requorum/internal/trimmed"
@@ -72,16 +74,6 @@ func TestTrimmedFileIsPreparedToTheSameBytes(t *testing.T) {
 		paths = append(paths, tempFile(t, "db"))
 		writeSynthetic(t, paths[len(paths)-1], 12e6, value, 0.3)
 	}
-	err := updateDB(paths[1], func(tx *bolt.Tx) (err error) { // another bucket with many pages
-		for i := range 3000 {
-			name := fmt.Appendf(nil, "role %d", i)
-			err = errors.Join(err, tx.Bucket(schema.AuthRoles.Name()).Put(name, name))
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	prepare := func(path string, layout *trimmed.Layout) []byte {
 		_, err := Prepare(t.Context(), path, PrepareOptions{
 			TargetRevision: 1e9, TargetVersion: "3.7.0", Members: threeMembers, Token: "t", Trimmed: layout,
@@ -98,6 +90,31 @@ func TestTrimmedFileIsPreparedToTheSameBytes(t *testing.T) {
 		if !bytes.Equal(prepare(f.Name(), o.Trimmed), prepare(path, nil)) {
 			t.Errorf("database %d differs", i)
 		}
+	}
+}
+
+// TestTrimmedFileKeepsManyRoles compares rows, not bytes: bbolt writes buckets with their own pages in any order.
+func TestTrimmedFileKeepsManyRoles(t *testing.T) {
+	path := writeSnapshot(t, sample(t, 100, false))
+	err := updateDB(path, func(tx *bolt.Tx) (err error) {
+		for i := range 3000 {
+			name := fmt.Appendf(nil, "role %d", i)
+			role, encodeErr := proto.Marshal(&authpb.Role{Name: name})
+			err = errors.Join(err, encodeErr, tx.Bucket(schema.AuthRoles.Name()).Put(name, role))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, o := trimmedCopy(t, path)
+	_, err = Prepare(t.Context(), f.Name(), PrepareOptions{
+		TargetRevision: 1e9, TargetVersion: "3.7.0", Members: threeMembers, Token: "t", Trimmed: o.Trimmed,
+	})
+	got, gotErr := checkHere(t, f.Name(), CheckOptions{})
+	want, wantErr := checkHere(t, path, CheckOptions{})
+	if err := errors.Join(err, gotErr, wantErr); err != nil || got.AuthHash != want.AuthHash {
+		t.Errorf("the roles have hash %s, want %s; %v", got.AuthHash, want.AuthHash, err)
 	}
 }
 
