@@ -172,10 +172,10 @@ func TestFullDiskIsExplained(t *testing.T) {
 		t.Skip(err)
 	}
 	defer f.Close()
-	for _, size := range []int{1, wakeEvery} { // the end fails, or already the write
+	for _, size := range []int{1, wakeEvery} { // one byte waits in the buffer until the end
 		s := newSpoolFile(f)
 		_, err := s.Write(bytes.Repeat([]byte("x"), size))
-		if err == nil {
+		if err == nil && size == 1 {
 			err = s.end()
 		}
 		if !errors.Is(err, ErrSpool) || !errors.Is(err, unix.ENOSPC) || !strings.Contains(err.Error(), "full") {

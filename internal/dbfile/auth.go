@@ -8,10 +8,10 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/requorum/requorum/internal/trimmed"
-
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/requorum/requorum/internal/trimmed"
 )
 
 // Errors of [CheckLogin].

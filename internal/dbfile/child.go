@@ -50,8 +50,9 @@ type failure struct{ Stage, Text string }
 // If the file fails the check or crashes the child process, the error is a *CheckError. Any other error means nothing
 // for the file, for example if someone killed the child or if it made no progress. When ctx ends, the child is killed.
 //
-// The child maps the file. Its other memory is a few batches of decoded rows, the Index, and at most 14 MiB per million
-// keys that were changed or deleted according to the history in the file. BenchmarkCheckInChild measures it.
+// The child maps the file, unless it is trimmed. Its other memory is a few batches of decoded rows, the Index, and at
+// most 14 MiB per million keys that were changed or deleted according to the history in the file.
+// BenchmarkCheckInChild measures it.
 func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, error) {
 	if o.Trimmed != nil && !o.Unhashed {
 		return Report{}, errors.New("check database file: the caller must hash a trimmed file")
