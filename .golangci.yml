@@ -309,6 +309,7 @@ linters:
           files: ["${base-path}/internal/writeback/**", "!$test"]
           allow:
             - $gostd
+            - golang.org/x/sys
         seal:
           list-mode: strict
           files: ["${base-path}/internal/seal/**", "!$test"]

@@ -11,13 +11,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/writeback"
 	"github.com/requorum/requorum/storage"
 )
 
 // Confirm implements [storage.Confirmer] by reading the file back, from the disk where the system lets us ask for that.
 func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {
 	if storage.CheckKey(key) == nil {
-		dropCache(s.path(key))
+		if f, err := os.Open(s.path(key)); err == nil { // otherwise, ReadBack returns the error
+			writeback.DropCache(f, 0)
+			_ = f.Close() // nothing was written to it
+		}
 	}
 	return storage.ReadBack(ctx, s, key, want)
 }
