@@ -59,8 +59,8 @@ func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, erro
 	}
 	var fillErr error
 	if fill := o.Fill; fill != nil {
-		o.Fill = func() error {
-			fillErr = fill()
+		o.Fill = func(g *Growth) error {
+			fillErr = fill(g)
 			return fillErr
 		}
 	}
@@ -80,13 +80,14 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 	reply := childReply{options: o}
 	request := request{
 		Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision,
-		Trimmed: o.Trimmed,
+		Trimmed: o.Trimmed, Growing: o.Fill != nil,
 	}
-	err := runChild(ctx, childProcess{
+	growth := &Growth{file: f, unsent: newLatestState()}
+	process := childProcess{
 		role: role, files: []*os.File{f}, request: request, stall: o.Stall,
 		prepare: func() (err error) {
 			if o.Fill != nil {
-				if err := o.Fill(); err != nil {
+				if err := growth.fill(o.Fill); err != nil {
 					return err
 				}
 			}
@@ -98,8 +99,11 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 			return reply.read(r)
 		},
 		stage: func() string { return reply.stage },
-	})
-	if err != nil {
+	}
+	if o.Fill != nil {
+		process.send = growth.send
+	}
+	if err := runChild(ctx, process); err != nil {
 		return Report{}, err
 	}
 	return *reply.report, nil
@@ -130,7 +134,9 @@ func (c *childReply) read(r io.Reader) error {
 		case m.Report != nil:
 			index.revision, index.truncated = m.Report.Revision, m.Truncated
 			index.live.n, index.count = m.Report.Rows, m.Report.Keys
-			m.Report.Index = index
+			if c.options.Fill == nil {
+				m.Report.Index = index
+			}
 			c.report = m.Report
 			c.setDone(c.total)
 			return nil
@@ -175,10 +181,16 @@ func RunChild() {
 }
 
 // serve is the work of the child process: it reads a request, checks f and writes the reply.
-func serve(f *os.File, in io.Reader, out io.Writer) error {
+func serve(f *os.File, in io.Reader, out io.Writer) (err error) {
 	var c checker
-	if err := json.NewDecoder(in).Decode(&c.opts); err != nil {
+	messages := json.NewDecoder(in)
+	if err := messages.Decode(&c.opts); err != nil {
 		return fmt.Errorf("read the request: %w", err)
+	}
+	if c.opts.Growing {
+		if c.outline, err = followGrowth(f, messages); err != nil {
+			return err
+		}
 	}
 	c.setStage(StageOpen)
 	reply := json.NewEncoder(out)

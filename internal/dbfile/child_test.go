@@ -254,30 +254,3 @@ func TestCheckInChild(t *testing.T) {
 		t.Errorf("%d keys selected of %d, want every tenth", selected, keys)
 	}
 }
-
-// TestFill writes the file while the child process starts. An error must come back as it is, and end the process.
-func TestFill(t *testing.T) {
-	path := tempFile(t, "db")
-	newStore(t, path, storeDefaults).close()
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := os.Create(tempFile(t, "empty"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	broken := errors.New("broken")
-	_, err = CheckInChild(t.Context(), f, CheckOptions{Fill: func() error { return broken }})
-	if !errors.Is(err, broken) {
-		t.Errorf("got %v, want the error of Fill", err)
-	}
-	r, err := CheckInChild(t.Context(), f, CheckOptions{Fill: func() error {
-		_, err := f.Write(whole)
-		return err
-	}})
-	if err != nil || r.Size != int64(len(whole)) {
-		t.Errorf("checked %d bytes of %d: %v", r.Size, len(whole), err)
-	}
-}

@@ -263,6 +263,7 @@ func TestDamage(t *testing.T) {
 			if c.name == "bit flipped" {
 				return // a trimmed file is hashed by the caller
 			}
+			sameOutlined(t, data, 0)
 			f, o := trimmedCopy(t, path)
 			if _, same := CheckInChild(t.Context(), f, o); !reflect.DeepEqual(same, err) {
 				t.Errorf("trimmed: got %v, want %v", same, err)

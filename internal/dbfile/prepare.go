@@ -473,7 +473,8 @@ func (p *pages) revisions(buckets map[string]bucket) (current, compact int64, er
 			return nil
 		}
 		k, _, _ := g.element(g.count - 1)
-		s.newest, err = parseRowKey(k)
+		newest, err := parseRowKey(k)
+		s.newest = newest.main
 		return errors.Join(err, errStop)
 	})
 	if err != nil && !errors.Is(err, errStop) {

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -26,7 +27,10 @@ type childProcess struct {
 	request any           // is sent as JSON
 	stall   time.Duration // see CheckOptions.Stall
 
-	// prepare is called while the process starts. The process gets its request afterwards, unless prepare fails.
+	// send writes further messages after the request, in its own goroutine. It returns at the latest when the process
+	// has ended.
+	send func(to *json.Encoder, ended <-chan struct{}) // nil does nothing
+	// prepare is called while the process starts, before the watchdog runs. Its error ends the process.
 	prepare func() error // nil does nothing
 	// read reads the reply. It returns nil after the last message. It has to reset the watchdog when the child makes
 	// progress.
@@ -94,6 +98,15 @@ func runChild(ctx context.Context, p childProcess) error {
 	if err := errors.Join(err, stdout.Close()); err != nil {
 		return fmt.Errorf("start a child process: %w", err)
 	}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	sending.Go(func() {
+		_, _ = stdin.Write(requestJSON) // if the process has ended, the reason follows from its reply
+		if p.send != nil {
+			p.send(json.NewEncoder(stdin), ended)
+		}
+		_ = stdin.Close()
+	})
 	if p.prepare != nil {
 		if err := p.prepare(); err != nil {
 			kill(nil)
@@ -103,8 +116,6 @@ func runChild(ctx context.Context, p childProcess) error {
 	}
 	timer := time.AfterFunc(p.stall, func() { kill(fmt.Errorf("%w for %s, killed", errStalled, p.stall)) })
 	defer timer.Stop()
-	_, _ = stdin.Write(requestJSON) // if the process has ended, the reason follows from its reply
-	_ = stdin.Close()
 	err = p.read(messages, &watchdog{timer, p.stall})
 	if !errors.Is(err, io.EOF) {
 		kill(nil) // after the last message or an invalid one, the child is not needed
