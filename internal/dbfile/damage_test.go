@@ -219,6 +219,17 @@ func TestDamage(t *testing.T) {
 			b[firstRow+int(native.Uint32(b[firstRow+4:]))] = 0x7f
 			return b
 		}, stage: StageStructure, want: "out of order"},
+		{name: "page ends after the next one begins", change: func(b []byte) []byte {
+			g := parseHeader(b[branch:], size)
+			_, _, id := g.element(g.count - 2)
+			child := parseHeader(b[id*size:], size)
+			last, _, _ := child.element(child.count - 1)
+			next, _, _ := g.element(g.count - 1)
+			copy(next, last)
+			return b
+		}, stage: StageStructure, want: "but the next page begins at"},
+		{name: "nested bucket", change: put32(firstRow, elementIsBucket), stage: StageStructure,
+			want: "inside a bucket"},
 		{name: "row without key", change: func(b []byte) []byte {
 			pos, ksize := int(native.Uint32(b[firstRow+4:])), int(native.Uint32(b[firstRow+8:]))
 			b[firstRow+pos+ksize] = 0x7f // an unknown field instead of the key
