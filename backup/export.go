@@ -112,36 +112,37 @@ type exportRun struct {
 	progress Progress
 }
 
-// writeWhole writes the database to file. The disk writes it and the child process checks it while it arrives.
+// writeWhole writes the database to file. While it arrives, the disk writes it and the child process checks it.
 func (r exportRun) writeWhole(ctx context.Context, file *os.File) error {
 	var disk errgroup.Group
-	err := r.check(ctx, file, func(growth *dbfile.Growth) (*dbfile.Sum, error) {
+	err := r.check(ctx, file, func(growth *dbfile.Growth) (fetchedFile, error) {
 		early := writeback.Start(growth)
-		sum, err := r.fetch(ctx, file, growth, early.Advance)
+		fetched, err := r.fetch(ctx, file, func(n int64) {
+			growth.Advance(n)
+			early.Advance(n)
+		})
 		disk.Go(early.Stop)
 		if err == nil {
 			disk.Go(file.Sync)
 		}
-		return sum, err
+		return fetched, err
 	})
 	return errors.Join(err, disk.Wait())
 }
 
 // fetch writes the database to file. The sha256 is that of the manifest, and nothing else is checked.
-func (r exportRun) fetch(ctx context.Context, file *os.File, growth *dbfile.Growth,
-	onWrite func(n int64)) (*dbfile.Sum, error) {
+func (r exportRun) fetch(ctx context.Context, file *os.File, onWrite func(n int64)) (fetchedFile, error) {
 	r.progress.Start(StageFetch, r.manifest.Data.Bytes)
 	defer r.progress.Done(StageFetch, "")
 	return fetch(ctx, r.repo, r.snap, r.manifest, file, func(n int64) {
 		r.progress.Advance(StageFetch, n)
-		growth.Advance(n)
 		onWrite(n)
 	})
 }
 
 // check checks the database that fetch writes to file, and compares it with the manifest.
-func (r exportRun) check(ctx context.Context, file *os.File, fetch func(*dbfile.Growth) (*dbfile.Sum, error)) error {
-	report, err := checkWhileFetched(ctx, file, r.progress, fetch)
+func (r exportRun) check(ctx context.Context, file *os.File, fetch func(*dbfile.Growth) (fetchedFile, error)) error {
+	report, err := fetchAndCheck(ctx, file, r.progress, fetch)
 	if err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (r exportRun) writePast(ctx context.Context, path string, revision int64, f
 		return err
 	}
 	defer func() { err = errors.Join(err, whole.close()) }()
-	fetch := func(g *dbfile.Growth) (*dbfile.Sum, error) { return r.fetch(ctx, whole.File, g, func(int64) {}) }
+	fetch := func(*dbfile.Growth) (fetchedFile, error) { return r.fetch(ctx, whole.File, func(int64) {}) }
 	if err := r.check(ctx, whole.File, fetch); err != nil {
 		return err
 	}

@@ -10,21 +10,33 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// fetch writes the database of a backup to an empty file, and returns its Sum. The stored bytes and the sha256 are
-// those of the manifest. The database itself is not checked yet.
-func fetch(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot, m catalog.Manifest, file *os.File,
-	advance func(n int64)) (sum *dbfile.Sum, err error) {
-	err = repo.FetchHashed(ctx, snap, m, file, func() repository.Hash {
-		sum = dbfile.NewSum()
-		return sum
-	}, advance)
-	return sum, err
+// fetchedFile is the database of a backup in a local file. Its stored bytes and its sha256 are those of the manifest.
+// The database itself is not checked yet.
+type fetchedFile struct {
+	*os.File
+	sum *dbfile.Sum
 }
 
-// checkWhileFetched checks the database that fetch writes to file. The child process reads the pages that fetch reports
-// to the Growth. It does not hash the file, because fetch does.
-func checkWhileFetched(ctx context.Context, file *os.File, progress Progress,
-	fetch func(*dbfile.Growth) (*dbfile.Sum, error)) (dbfile.Report, error) {
+// fetch writes the database of a backup to an empty file.
+func fetch(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot, m catalog.Manifest, file *os.File,
+	advance func(n int64)) (f fetchedFile, err error) {
+	f.File = file
+	err = repo.FetchHashed(ctx, snap, m, file, func() repository.Hash {
+		f.sum = dbfile.NewSum()
+		return f.sum
+	}, advance)
+	return f, err
+}
+
+// check checks the database in a child process. The child does not hash the file: fetch did.
+func (f fetchedFile) check(ctx context.Context, progress Progress) (dbfile.Report, error) {
+	return fetchAndCheck(ctx, f.File, progress, func(*dbfile.Growth) (fetchedFile, error) { return f, nil })
+}
+
+// fetchAndCheck does the same for a file that fetch writes. The child process starts meanwhile, and reads the pages
+// that fetch reports to the Growth.
+func fetchAndCheck(ctx context.Context, file *os.File, progress Progress,
+	fetch func(*dbfile.Growth) (fetchedFile, error)) (dbfile.Report, error) {
 	var sum *dbfile.Sum // nil before the file is complete
 	report, err := dbfile.CheckInChild(ctx, file, dbfile.CheckOptions{
 		TrailerRequired: true, Unhashed: true,
@@ -37,7 +49,7 @@ func checkWhileFetched(ctx context.Context, file *os.File, progress Progress,
 			if err != nil {
 				return err
 			}
-			sum = fetched
+			sum = fetched.sum
 			progress.Start(StageCheck, info.Size())
 			return nil
 		},

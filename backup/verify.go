@@ -218,14 +218,24 @@ func (r *verifyRun) verifyContents(ctx context.Context, store string, part catal
 		return err
 	}
 	defer file.Close()
-	var fetchErr error
-	report, err := checkWhileFetched(ctx, file, r.Progress, func(growth *dbfile.Growth) (sum *dbfile.Sum, _ error) {
-		sum, fetchErr = r.verifyObjects(ctx, store, part, m, file, growth)
-		return sum, fetchErr
-	})
-	if fetchErr != nil {
-		return fetchErr
+	r.Progress.Start(StageFetch, m.Data.Bytes)
+	fetched, err := fetch(ctx, r.Repository, part, m, file, func(n int64) { r.Progress.Advance(StageFetch, n) })
+	r.Progress.Done(StageFetch, store)
+	opened := "decompressed"
+	if m.Sealed() {
+		opened = "decrypted and decompressed"
 	}
+	detail := fmt.Sprintf("%s, %s to %s, sha256 of both as in the manifest",
+		catalog.Size(m.Data.StoredBytes), opened, catalog.Size(m.Data.Bytes))
+	if r.addCheck("stored bytes in "+store, detail, err) != nil {
+		return err
+	}
+	facts, err := r.Repository.Facts(ctx, part, m)
+	detail = catalog.Count(len(facts.Leased), "leased prefix") + ", " + catalog.Count(len(facts.Agents), "agent")
+	if r.addCheck("facts in "+store, detail, err) != nil {
+		return err
+	}
+	report, err := fetched.check(ctx, r.Progress)
 	if r.addCheck("database", fmt.Sprintf("sha256 trailer, structure, %d rows", report.Rows), err) != nil {
 		return err
 	}
@@ -238,29 +248,6 @@ func (r *verifyRun) verifyContents(ctx context.Context, store string, part catal
 		return r.verifyServed(ctx, file, m)
 	}
 	return nil
-}
-
-// verifyObjects verifies the stored data and facts of one copy, and writes its database to file.
-func (r *verifyRun) verifyObjects(ctx context.Context, store string, part catalog.Snapshot, m catalog.Manifest,
-	file *os.File, growth *dbfile.Growth) (*dbfile.Sum, error) {
-	r.Progress.Start(StageFetch, m.Data.Bytes)
-	sum, err := fetch(ctx, r.Repository, part, m, file, func(n int64) {
-		r.Progress.Advance(StageFetch, n)
-		growth.Advance(n)
-	})
-	r.Progress.Done(StageFetch, store)
-	opened := "decompressed"
-	if m.Sealed() {
-		opened = "decrypted and decompressed"
-	}
-	detail := fmt.Sprintf("%s, %s to %s, sha256 of both as in the manifest",
-		catalog.Size(m.Data.StoredBytes), opened, catalog.Size(m.Data.Bytes))
-	if r.addCheck("stored bytes in "+store, detail, err) != nil {
-		return nil, err
-	}
-	facts, err := r.Repository.Facts(ctx, part, m)
-	detail = catalog.Count(len(facts.Leased), "leased prefix") + ", " + catalog.Count(len(facts.Agents), "agent")
-	return sum, r.addCheck("facts in "+store, detail, err)
 }
 
 // verifyServed compares the HashKV of an etcd server on the database.

@@ -52,7 +52,7 @@ type failure struct{ Stage, Text string }
 //
 // The child maps the file, unless it is trimmed. Its other memory is a few batches of decoded rows, the Index, and at
 // most 14 MiB per million keys that were changed or deleted according to the history in the file.
-// BenchmarkCheckInChild measures it.
+// BenchmarkCheckInChild measures it. Pages that Fill reports add at most outlineBytes.
 func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, error) {
 	if o.Trimmed != nil && !o.Unhashed {
 		return Report{}, errors.New("check database file: the caller must hash a trimmed file")

@@ -115,13 +115,13 @@ func followGrowth(f *os.File, messages *json.Decoder) (*outline, error) {
 		}
 	}()
 	o := newOutline(outlineBytes)
-	var last fileState
-	var dropped int64
+	attempt, dropped := 0, int64(0)
 	for s := range states {
-		if s.Attempt != last.Attempt {
-			o, dropped = newOutline(outlineBytes), 0
+		if s.Attempt != attempt {
+			o, attempt, dropped = newOutline(outlineBytes), s.Attempt, 0
 		}
-		for last = s; !s.Complete && len(states) == 0 && o.extend(f, s.Written); {
+		for more := !s.Complete; more && len(states) == 0; { // a newer state comes first
+			more = o.extend(f, s.Written)
 		}
 		if end := min(s.Synced, o.size()); end > dropped && !s.Complete {
 			writeback.DropCache(f, end)

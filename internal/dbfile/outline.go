@@ -15,6 +15,7 @@ type outline struct {
 	pageSize int      // 0 before the meta page is read
 	starts   []uint32 // for each page that was read, the offset of its record; 0 if it has none
 	records  []byte   // a record is a branch page, or the header and the summary of a leaf page
+	limit    int      // of the records, in bytes
 	ended    bool     // no more pages are added
 
 	scan    *scan // decodes the leaves; the check must hash keys with the same keyset
@@ -24,8 +25,8 @@ type outline struct {
 }
 
 const (
-	// outlineBytes limits the memory of the records. It is enough for 2.5 million small rows, or for 3.5 GB of pages
-	// with rows of 2 kB. The pages after these are checked when the file is complete.
+	// outlineBytes limits the memory of the records. It is enough for about two million small rows, or for 3 GB of pages
+	// with rows of 2 kB. Later pages stay in the kernel's cache, and are checked when the file is complete.
 	outlineBytes = 48 << 20
 	// largestOutlined is the size of the largest page, in bytes. Four values of etcd's default limit fit into it.
 	largestOutlined = 8 << 20
@@ -33,7 +34,7 @@ const (
 
 // newOutline returns an empty outline whose records have at most limit bytes.
 func newOutline(limit int) *outline {
-	return &outline{records: make([]byte, 1, limit), scan: &scan{seen: newKeyset()}}
+	return &outline{limit: limit, scan: &scan{seen: newKeyset()}}
 }
 
 // size returns the number of bytes at the start of the file that the outline covers.
@@ -54,7 +55,7 @@ func (o *outline) extend(file io.ReaderAt, written int64) bool {
 		if err != nil {
 			return false
 		}
-		o.pageSize = m.pageSize
+		o.pageSize, o.records = m.pageSize, make([]byte, 1, o.limit) // only the used part takes memory
 	}
 	needed, available := max(o.needed, o.pageSize), written-o.size()
 	if o.ended = o.ended || needed > largestOutlined; o.ended || available < int64(needed) {
@@ -97,7 +98,7 @@ func (o *outline) add(g page) (start int) {
 	if g.count == 0 || g.checkElements(nil, nil) != nil {
 		return 0
 	}
-	switch free := cap(o.records) - start; {
+	switch free := o.limit - start; {
 	case g.flags == flagBranch && free >= g.size:
 		o.records = append(o.records, g.b...)
 	case g.flags == flagBranch || free < pageHeaderSize+maxSummary(g.count):

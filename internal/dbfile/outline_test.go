@@ -20,7 +20,7 @@ func outlineOf(t testing.TB, data []byte, limit int) *outline {
 		for o.extend(bytes.NewReader(data[:written]), int64(written)) {
 		}
 	}
-	if cap(o.records) != limit {
+	if cap(o.records) > limit {
 		t.Fatalf("the records have grown to %d bytes, above the limit of %d", cap(o.records), limit)
 	}
 	return o

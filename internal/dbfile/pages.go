@@ -182,7 +182,9 @@ func (p *pages) read(id uint64) (page, error) {
 	case err != nil:
 	case p.outline.has(id) && g.flags == flagLeaf:
 		g.b, g.summary = nil, g.b[pageHeaderSize:]
-	case p.outline.has(id), g.size <= len(g.b) && g.flags == flagLeaf: // a branch page is needed longer than a window
+	case p.outline.has(id):
+		g.b = g.b[:g.size:g.size]
+	case g.size <= len(g.b) && g.flags == flagLeaf: // a branch page is needed longer than a window
 		g.b = g.b[:g.size:g.size]
 	case p.data != nil:
 		g.b = p.mapped(g)

@@ -1,4 +1,5 @@
-// Package writeback syncs a file while it grows, so that the sync at its end is short.
+// Package writeback syncs a file while it grows, so that the sync at its end is short, and drops synced files from
+// the kernel's cache.
 //
 // Asking the kernel to start writing (sync_file_range) is not enough. The data then waits in the cache of the disk, and
 // the next sync of any file on that disk waits for all of it.
