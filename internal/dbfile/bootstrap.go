@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -153,38 +151,6 @@ func writeRaftState(d MemberDir, at position) (err error) {
 		Data:     etcdserver.GetMembershipInfoInV2Format(silentLogger(), c),
 		Metadata: &raftpb.SnapshotMetadata{Index: index, Term: term, ConfState: conf},
 	})
-}
-
-// unlockWAL waits until no process has a lock on the files of a WAL that this process has closed. Closing the files is
-// not enough: a process that is being started inherits all open files, and their locks, until it runs its own program.
-// An etcd server that finds its WAL locked ends immediately.
-func unlockWAL(dir string) error {
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range files {
-		f, err := os.Open(filepath.Join(dir, e.Name()))
-		if err != nil {
-			return err
-		}
-		err = flock(f, unix.LOCK_EX)
-		if err == nil {
-			err = flock(f, unix.LOCK_UN) // removes the lock from inherited copies, too
-		}
-		if err := errors.Join(err, f.Close()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func flock(f *os.File, how int) error {
-	for {
-		if err := unix.Flock(int(f.Fd()), how); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
 }
 
 // walDir returns the directory of the WAL.

@@ -2,20 +2,23 @@ package dbfile
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -200,10 +203,7 @@ func TestStageRefusesUnprepared(t *testing.T) {
 func TestUnlockWAL(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "0000000000000000-0000000000000000.wal")
-	holder, err := os.Create(path) // like the copy that a starting process inherits
-	if err == nil {
-		err = flock(holder, unix.LOCK_EX)
-	}
+	holder, err := fileutil.LockFile(path, os.O_RDWR|os.O_CREATE, 0o600) // as a starting process inherits it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,11 +218,35 @@ func TestUnlockWAL(t *testing.T) {
 	if !released.Load() {
 		t.Error("unlockWAL returned while another process had a lock")
 	}
-	f, err := os.Open(path)
+	f, err := fileutil.TryLockFile(path, os.O_RDWR, 0o600)
 	if err == nil {
-		err = errors.Join(flock(f, unix.LOCK_EX|unix.LOCK_NB), f.Close())
+		err = f.Close()
 	}
 	if err != nil {
 		t.Errorf("the WAL cannot be locked after unlockWAL: %v", err)
+	}
+}
+
+// TestUnlockWALWhileProcessesStart fails if a process that starts at the same time keeps a lock on the WAL.
+func TestUnlockWALWhileProcessesStart(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer stop()
+	for range 2 {
+		starting.Go(func() {
+			for ctx.Err() == nil && exec.Command("true").Run() == nil {
+			}
+		})
+	}
+	dir := t.TempDir()
+	for round := range 500 {
+		f, err := fileutil.TryLockFile(filepath.Join(dir, "0.wal"), os.O_RDWR|os.O_CREATE, 0o600)
+		if err == nil {
+			err = errors.Join(f.Close(), unlockWAL(dir))
+		}
+		if err != nil {
+			t.Fatalf("round %d: %v", round, err)
+		}
 	}
 }
