@@ -66,9 +66,11 @@ func debianRoot(t testing.TB) string {
 	if err := os.RemoveAll(part); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // beside all other tests it can take more than five
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "debootstrap", "--variant=minbase", "--include="+debianPackages, "bookworm", part)
+	// In namespaces of its own, a killed debootstrap leaves no processes, and no /proc mounted in the cache.
+	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+		"debootstrap", "--variant=minbase", "--include="+debianPackages, "bookworm", part)
 	cmd.WaitDelay = 10 * time.Second
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Skipf("a Debian for hosts with systemd cannot be made here: debootstrap: %v: %s", err, lastLine(string(out)))
