@@ -101,7 +101,7 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 		stage: func() string { return reply.stage },
 	}
 	if o.Fill != nil {
-		process.send = growth.send
+		process.send, reply.stage = growth.send, StageRows // the child sends no stage while the file grows
 	}
 	if err := runChild(ctx, process); err != nil {
 		return Report{}, err
