@@ -19,7 +19,7 @@ func unlockWAL(dir string) error {
 		return err
 	}
 	for _, e := range files {
-		f, err := fileutil.LockFile(filepath.Join(dir, e.Name()), os.O_RDWR, 0)
+		f, err := lockAsEtcd(filepath.Join(dir, e.Name()))
 		if err != nil {
 			return err
 		}
@@ -30,4 +30,13 @@ func unlockWAL(dir string) error {
 		}
 	}
 	return nil
+}
+
+// lockAsEtcd opens a file and waits for the lock that etcd takes on it. A signal does not end the wait.
+func lockAsEtcd(path string) (*fileutil.LockedFile, error) {
+	for {
+		if f, err := fileutil.LockFile(path, os.O_RDWR, 0); !errors.Is(err, unix.EINTR) {
+			return f, err
+		}
+	}
 }
