@@ -14,7 +14,6 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/internal/writeback"
 )
 
 // cachedBytes returns how much of the first size bytes of a file is in the kernel's cache.
@@ -39,10 +38,11 @@ func skipUnlessCacheDrops(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := f.Sync(); err != nil {
+	// Not writeback.DropCache, because a fault in it would then skip the test.
+	if err := errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
 		t.Fatal(err)
 	}
-	if writeback.DropCache(f, 0); cachedBytes(t, f, 1<<20) > 0 {
+	if cachedBytes(t, f, 1<<20) > 0 {
 		t.Skipf("files in %s stay in the cache", dir)
 	}
 }

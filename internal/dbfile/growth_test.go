@@ -13,9 +13,10 @@ import (
 	"time"
 )
 
-func createFile(t *testing.T) *os.File {
+// createFile returns an empty file that is closed after the test.
+func createFile(t testing.TB) *os.File {
 	t.Helper()
-	f, err := os.Create(tempFile(t, "growing"))
+	f, err := os.Create(tempFile(t, "db"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,6 +51,14 @@ func TestFill(t *testing.T) {
 	}})
 	if want, _ := checkOutlined(data, nil, 0); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+	f = createFile(t)
+	got, err = CheckInChild(t.Context(), f, CheckOptions{Fill: func(*Growth) error {
+		_, err := f.Write(data)
+		return err
+	}})
+	if err != nil || got.Size != int64(len(data)) {
+		t.Errorf("without reports to the Growth, %d bytes of %d were checked: %v", got.Size, len(data), err)
 	}
 }
 

@@ -243,16 +243,11 @@ func (g page) element(i int) (key, value []byte, child uint64) {
 
 // row returns the key and the value of element i on a leaf page, which are adjacent.
 func (g page) row(i int) []byte {
-	start, end := g.rowBounds(i)
-	return g.b[start:end:end]
-}
-
-// rowBounds returns the offsets in the page at which a row starts and ends.
-func (g page) rowBounds(i int) (start, end int) {
 	at := pageHeaderSize + i*elementSize
 	e := g.b[at:][:elementSize]
-	start = at + int(native.Uint32(e[4:]))
-	return start, start + int(native.Uint32(e[8:])) + int(native.Uint32(e[12:]))
+	start := at + int(native.Uint32(e[4:]))
+	end := start + int(native.Uint32(e[8:])) + int(native.Uint32(e[12:]))
+	return g.b[start:end:end]
 }
 
 func (g page) isBucket(i int) bool {

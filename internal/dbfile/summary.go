@@ -7,7 +7,7 @@ import "encoding/binary"
 // rows are neither selected nor leased.
 type summary []byte
 
-// Bits below the size of a row, or below the sub-revision of a row key.
+// Flags of a row, in the bits below its size.
 const (
 	summaryTombstone = 1 << iota
 	summaryCreated
@@ -27,7 +27,7 @@ func appendSummary(b []byte, g page, d *scannedPage) []byte {
 		k, _, _ := g.element(i)
 		key, _ := parseRowKey(k) // succeeded before
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(key.main)), uint64(key.sub))
-		b = append(b, bit(key.tombstone, summaryTombstone))
+		b = append(b, bit(key.tombstone, 1))
 	}
 	previous := d.rows[0].main
 	for i := range d.rows {
