@@ -16,7 +16,8 @@ func TestRestoreBeforeMistake(t *testing.T) {
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
 	config := l.get("config")
-	mistake := etcdtest.Put(t, l.client(), l.key("config"), fmt.Sprintf(`{"ttl": %d}`, ttl))
+	wrong := fmt.Sprintf(`{"ttl": %d}`, ttl)
+	mistake := etcdtest.Put(t, l.client(), l.key("config"), wrong)
 	l.switchover("b")
 	l.shutOut("a")
 	l.writer.more(150)
@@ -28,6 +29,8 @@ func TestRestoreBeforeMistake(t *testing.T) {
 		fmt.Sprintf("/service/main/config was changed at revision %d", mistake),
 		fmt.Sprintf("exactly revision %d", mistake-1))
 	done := l.restoring(before...)
+	// The old cluster is healthy and has a leader, too. If a were let in then, it would catch up and could lead.
+	l.until("the restored cluster", func() bool { return l.get("config") != wrong || l.ended() })
 	l.reelected()
 	l.letIn("a")
 	done(agents.NoLoss)
