@@ -83,7 +83,8 @@ func (a *app) inspectCluster(ctx context.Context, name string, f *sourceFlags) (
 	named := len(f.endpoints) > 0
 	if !named {
 		if len(servers) == 0 {
-			return nil, usage("no etcd runs on this machine: run init on one of its members, or give --endpoints")
+			return nil, usage("no etcd runs on this machine: run init on one of its members, as root or as etcd's " +
+				"user, or give --endpoints")
 		}
 		f.endpoints = clientURLs(servers[0])
 	}

@@ -27,7 +27,7 @@ func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *
 	if len(running) == 0 {
 		return nil
 	}
-	flags := p.readProcessFlags(running)
+	flags, user := p.readProcessFlags(ctx, running)
 	if flags == nil {
 		flags = &restore.Flags{}
 	}
@@ -37,7 +37,7 @@ func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *
 	}
 	var last *restore.HostAnswer
 	for _, u := range urls {
-		for _, config := range clientConfigs(u, flags.KeyPairs) {
+		for _, config := range clientConfigs(u, user, flags.KeyPairs) {
 			last = askEtcd(ctx, u, config)
 			if last.Quorum != restore.QuorumUnknown {
 				return last
@@ -90,18 +90,28 @@ func insecureTLS() *tls.Config {
 }
 
 // clientConfigs returns the ways to connect to a URL: with each certificate of etcd, and without one.
-func clientConfigs(u string, pairs []restore.KeyPair) (configs []*tls.Config) {
+func clientConfigs(u string, user account, pairs []restore.KeyPair) (configs []*tls.Config) {
 	if !strings.HasPrefix(u, "https:") {
 		return []*tls.Config{nil}
 	}
 	for _, pair := range pairs {
-		if cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key); err == nil {
+		if cert, err := loadKeyPair(user, pair); err == nil {
 			config := insecureTLS()
 			config.Certificates = []tls.Certificate{cert}
 			configs = append(configs, config)
 		}
 	}
 	return append(configs, insecureTLS())
+}
+
+// loadKeyPair reads a certificate and its key with the rights of an account.
+func loadKeyPair(user account, pair restore.KeyPair) (tls.Certificate, error) {
+	cert, certErr := user.readFile(pair.Cert)
+	key, keyErr := user.readFile(pair.Key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // askEtcd makes a read that needs a quorum. An etcd that rejects it for want of a password has a quorum, too.

@@ -5,9 +5,8 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -53,25 +52,37 @@ var booleanFlags = map[string]bool{"force-new-cluster": true, "client-cert-auth"
 	"initial-corrupt-check": true, "experimental-initial-corrupt-check": true, "unsafe-no-fsync": true,
 	"socket-reuse-port": true, "socket-reuse-address": true}
 
-// readProcessFlags returns the settings of the running etcd, or nil.
-func (p *memberDirs) readProcessFlags(running []restore.Process) *restore.Flags {
-	for _, proc := range running {
-		argv := cmdline(proc.PID)
-		if len(argv) == 0 {
-			continue
+// readProcessFlags returns the settings of the member's running etcd and its account, or nil.
+func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, account) {
+	owns := func(proc process) bool {
+		if p.isOwnedBy(proc) {
+			return true
 		}
-		set := parseSettings(argv[1:], environ(proc.PID))
-		if set["data-dir"] == "" && set["name"] == "" && set["config-file"] == "" {
-			continue
-		}
-		o := settingsOrigin{from: fmt.Sprintf("process %d", proc.PID), complete: true, defaults: true,
-			root: rootOf(proc.PID)}
-		o.cwd, _ = os.Readlink(fmt.Sprintf("/proc/%d/cwd", proc.PID))
-		o.program, _ = os.Readlink(fmt.Sprintf("/proc/%d/exe", proc.PID))
-		o.program = o.root + o.program
-		return p.flagsOf(set, o)
+		user := p.service().forecast(ctx).owner // who gets a data dir that is lost
+		return user != nil && user.uid == proc.uid
 	}
-	return nil
+	for _, found := range running {
+		proc, ok := readProcess(found.PID, owns)
+		if !ok {
+			continue
+		}
+		if set := parseSettings(proc.argv[1:], proc.env); set["data-dir"]+set["name"]+set["config-file"] != "" {
+			return p.flagsOfProcess(proc), proc.account
+		}
+	}
+	return nil, account{}
+}
+
+// flagsOfProcess returns the settings of an etcd process.
+func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
+	return p.flagsOf(parseSettings(proc.argv[1:], proc.env), settingsOrigin{from: fmt.Sprintf("process %d", proc.pid),
+		complete: true, defaults: true, cwd: proc.cwd, program: proc.root + proc.program, account: proc.account})
+}
+
+// ownsNamedDirs reports whether the user of an etcd process owns the data dir and the WAL dir that it names.
+func ownsNamedDirs(proc process) bool {
+	f := (&memberDirs{}).flagsOfProcess(proc)
+	return f.DataDir != "" && proc.owns(proc.path(f.DataDir)) && (f.WALDir == "" || proc.owns(proc.path(f.WALDir)))
 }
 
 // splitWords splits a command like a shell. plain is false if a shell would expand something.
@@ -118,7 +129,7 @@ func splitWords(text string) (words []string, plain bool) {
 type settingsOrigin struct {
 	from     string // for a person
 	cwd      string // that relative paths refer to, empty if not known
-	root     string // the root of the file system that paths refer to, empty for this one
+	account         // that reads the config file; paths refer to its root
 	program  string
 	complete bool // all settings were seen
 	defaults bool // the working directory is known for sure, so even etcd's own data dir is
@@ -152,7 +163,7 @@ func (p *memberDirs) flagsOf(set map[string]string, o settingsOrigin) *restore.F
 		return p.configuredPath(o.root, path)
 	}
 	if name := set["config-file"]; name != "" {
-		data, err := os.ReadFile(file(name))
+		data, err := o.readFile(file(name))
 		if err != nil {
 			return &restore.Flags{From: o.from + ", whose config file cannot be read", Program: o.program}
 		}
@@ -244,13 +255,13 @@ func parseConfigFile(data []byte) map[string]string {
 var etcdVersion = regexp.MustCompile(`(?i)etcd version: v?(\d+\.\d+\.\d+)`)
 
 // askVersion asks the program for its version. It returns "" if it is not etcd.
-func askVersion(ctx context.Context, program string) string {
+func askVersion(ctx context.Context, as account, program string) string {
 	if !strings.HasPrefix(filepath.Base(program), "etcd") {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, program, "--version").Output()
+	out, err := as.run(ctx, program, "--version")
 	if err != nil {
 		return ""
 	}
@@ -261,10 +272,13 @@ func askVersion(ctx context.Context, program string) string {
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.
-func checkTLSFiles(files []string, now time.Time) []restore.Problem {
+func checkTLSFiles(as account, files []string, now time.Time) []restore.Problem {
 	var found []restore.Problem
 	for _, file := range files {
-		data, err := os.ReadFile(file)
+		data, err := as.readFile(file)
+		if errors.Is(err, errOtherUser) {
+			continue // etcd may be able to read it
+		}
 		if err != nil {
 			found = append(found, restore.Problem{Check: "tls files", Detail: err.Error()})
 			continue

@@ -116,24 +116,26 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 			"%d, who may not write there: it would not start, and the new dir gets the old one's owner: chown -R "+
 			"%[2]d:%[3]d %[1]s", dir, o.owner.uid, o.owner.gid))
 	}
-	runs := p.readProcessFlags(s.Running)
+	runs, user := p.readProcessFlags(ctx, s.Running)
+	var reader account // of the files that s.Flags name
 	switch s.Flags = o.flags; {
 	case runs != nil && o.flags != nil && o.flags.Complete:
 		s.Problems = append(s.Problems, compareFlags(runs, o.flags)...)
 	case runs != nil:
-		s.Flags = runs
+		s.Flags, reader = runs, user
 	}
-	for _, f := range []*restore.Flags{s.Flags, runs} {
-		if f != nil && s.Version == "" {
-			s.Version = askVersion(ctx, f.Program)
-		}
+	if s.Flags != nil && s.Flags != runs {
+		s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program)
+	}
+	if runs != nil && s.Version == "" {
+		s.Version = askVersion(ctx, user, runs.Program)
 	}
 	if s.Version == "" {
 		s.Version = o.version
 	}
 	s.Problems = append(s.Problems, p.warnMisplaced(s)...)
 	if s.Flags != nil {
-		s.Problems = append(s.Problems, checkTLSFiles(s.Flags.TLSFiles, h.now())...)
+		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags.TLSFiles, h.now())...)
 	}
 }
 

@@ -23,11 +23,12 @@ func (p *memberDirs) findOtherDir(u placeUse) string {
 		return ""
 	}
 	for _, port := range u.ports {
-		if port.PID == 0 {
+		proc, ok := readProcess(port.PID, ownsNamedDirs)
+		if !ok {
 			continue
 		}
-		flags := p.readProcessFlags([]restore.Process{{PID: port.PID}})
-		if flags == nil || flags.DataDir == "" || filepath.Clean(flags.DataDir) == filepath.Clean(p.member.DataDir) {
+		flags := p.flagsOfProcess(proc)
+		if flags.DataDir == "" || filepath.Clean(flags.DataDir) == filepath.Clean(p.member.DataDir) {
 			continue
 		}
 		if _, err := os.Stat(filepath.Join(flags.DataDir, "member")); err == nil { // else it may be a container's path

@@ -8,16 +8,19 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
+	"net"
 	"os"
+	"os/user"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/requorum/requorum/restore"
 )
 
 // A PatroniNode is what a Patroni node of this machine has on its disk. Patroni's REST API does not start without etcd,
@@ -38,6 +41,10 @@ var patroniFiles = []string{"/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/etc/p
 
 // PatroniNodes returns the Patroni nodes of this machine, whether Patroni runs or not. It only reads, and needs the
 // rights of root or of PostgreSQL's user.
+//
+// Every user can start a Patroni with a data dir, a scope and a REST port of their choice; the port is free while the
+// real one waits for etcd. So a node has settings only if root has chosen its user, and if no other such user claims
+// the same scope and port. Otherwise it has a Problem.
 func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
 	found, err := findPrograms(func(argv []string) string {
 		if _, ok := patroniArguments(argv); ok {
@@ -48,26 +55,109 @@ func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look for Patroni: %w", err)
 	}
-	var dirs []string // a child process has the arguments of its parent
-	var nodes []PatroniNode
-	add := func(s patroniSettings) {
-		if dir := s.PostgreSQL.DataDir; s.Scope != "" && dir != "" && !slices.Contains(dirs, dir) {
-			dirs = append(dirs, dir)
-			nodes = append(nodes, s.readNode())
+	var claims []patroniClaim
+	add := func(c patroniClaim) {
+		dir := c.PostgreSQL.DataDir
+		if c.Scope == "" || dir == "" {
+			return
 		}
+		if c.user.uid == 0 { // PostgreSQL never runs as root
+			c.user = account{owner: findKeeper(dir).owner, root: c.user.root}
+		}
+		// A child process has the arguments of its parent.
+		if i := slices.IndexFunc(claims, func(other patroniClaim) bool {
+			return other.PostgreSQL.DataDir == dir && other.user.uid == c.user.uid
+		}); i >= 0 {
+			claims[i].confirmed = claims[i].confirmed || c.confirmed
+			return
+		}
+		claims = append(claims, c)
 	}
-	for _, process := range found {
-		add(patroniProcess(process.PID))
+	for _, candidate := range found {
+		var s patroniSettings
+		proc, ok := readProcess(candidate.PID, func(proc process) bool {
+			s = patroniProcess(proc)
+			return proc.owns(s.PostgreSQL.DataDir)
+		})
+		if !ok {
+			continue
+		}
+		if proc.isPrivileged() {
+			s = patroniProcess(proc)
+		}
+		add(patroniClaim{s, proc.account, isPatroniUser(ctx, proc)})
 	}
 	for _, pattern := range patroniFiles {
 		files, _ := filepath.Glob(pattern) // the patterns are well formed
 		for _, file := range files {
-			text, _ := readSmallFile(file) // without it, the node is as unknown as without a scope
-			add(parsePatroni(text))
+			text, _ := account{}.readFile(file) // without it, the node is as unknown as without a scope
+			add(patroniClaim{patroniSettings: parsePatroni(text), confirmed: true})
 		}
 	}
-	return nodes, ctx.Err()
+	return judgeClaims(claims), ctx.Err()
 }
+
+// A patroniClaim is a process or a file that claims to be a node.
+type patroniClaim struct {
+	patroniSettings
+	user      account // who reads the data dir
+	confirmed bool    // root has chosen that user
+}
+
+// isPatroniUser reports whether root has chosen the user of a process for Patroni: it is the user postgres, that of a
+// unit that starts Patroni, or a user in a container of root.
+func isPatroniUser(ctx context.Context, proc process) bool {
+	if proc.isPrivileged() || proc.isInContainerOfRoot() {
+		return true
+	}
+	if u, err := user.Lookup("postgres"); err == nil && u.Uid == strconv.Itoa(proc.uid) {
+		return true
+	}
+	unit := proc.unit()
+	if unit == "" {
+		return false
+	}
+	service := systemd{&memberDirs{member: restore.Member{Name: unit}}, unit}
+	p, err := service.show(ctx, "User", "ExecStart")
+	if err != nil || !strings.Contains(unit+p.get("ExecStart"), "patroni") {
+		return false
+	}
+	o := service.ownerOf(ctx, p.get("User"), "")
+	return o != nil && o.uid == proc.uid
+}
+
+// judgeClaims returns the nodes. A claim that is not confirmed never hides or blocks a confirmed claim.
+func judgeClaims(claims []patroniClaim) (nodes []PatroniNode) {
+	for _, c := range claims {
+		n := c.node()
+		rival := slices.IndexFunc(claims, func(other patroniClaim) bool {
+			return other.confirmed && (other.user.uid != c.user.uid || !c.confirmed) && other.node().id() == n.id()
+		})
+		switch {
+		case !c.confirmed && rival >= 0:
+			continue
+		case !c.confirmed:
+			n.Problem = fmt.Sprintf("Patroni runs as user %d, who is not postgres, and no unit or file in /etc/patroni "+
+				"confirms it: if it is the real one, link its configuration into /etc/patroni", c.user.uid)
+		case rival >= 0:
+			n.Problem = fmt.Sprintf("users %d and %d both have a Patroni with this scope and REST port: remove the "+
+				"wrong one", c.user.uid, claims[rival].user.uid)
+		default:
+			n.readDataDir(c.user, c.PostgreSQL.DataDir)
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+// id returns what a node is found by: the directory of its scope in etcd, and its REST port.
+func (n PatroniNode) id() [2]string {
+	_, port, _ := net.SplitHostPort(n.REST)
+	return [2]string{path.Join("/", cmp.Or(n.Namespace, patroniNamespace), n.Scope), port}
+}
+
+// patroniNamespace is Patroni's default.
+const patroniNamespace = "/service"
 
 // patroniArguments returns the arguments of Patroni, which is a Python program. ok is false for other programs.
 func patroniArguments(argv []string) (arguments []string, ok bool) {
@@ -102,23 +192,15 @@ func parsePatroni(text []byte) (s patroniSettings) {
 
 // patroniProcess returns the settings of a process. Its data dir is a path of this machine, also if the process runs in
 // a container.
-func patroniProcess(pid int) (s patroniSettings) {
-	root := rootOf(pid)
-	cwd, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
-	here := func(path string) string {
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(cwd, path)
-		}
-		return root + path
-	}
+func patroniProcess(proc process) (s patroniSettings) {
 	env := map[string]string{}
-	for _, e := range environ(pid) {
+	for _, e := range proc.env {
 		name, value, _ := strings.Cut(e, "=")
 		env[name] = value
 	}
-	arguments, _ := patroniArguments(cmdline(pid))
+	arguments, _ := patroniArguments(proc.argv)
 	if i := slices.IndexFunc(arguments, func(arg string) bool { return !strings.HasPrefix(arg, "-") }); i >= 0 {
-		text, _ := readSmallFile(here(arguments[i])) // the environment may have everything
+		text, _ := proc.readFile(proc.path(arguments[i])) // the environment may have everything
 		s = parsePatroni(text)
 	} else {
 		s = parsePatroni([]byte(env["PATRONI_CONFIGURATION"]))
@@ -133,16 +215,20 @@ func patroniProcess(pid int) (s patroniSettings) {
 		}
 	}
 	if s.PostgreSQL.DataDir != "" {
-		s.PostgreSQL.DataDir = here(s.PostgreSQL.DataDir)
+		s.PostgreSQL.DataDir = proc.path(s.PostgreSQL.DataDir)
 	}
 	return s
 }
 
-// readNode reads what the node has in its data dir.
-func (s patroniSettings) readNode() PatroniNode {
-	n := PatroniNode{Scope: s.Scope, Namespace: s.Namespace, REST: cmp.Or(s.REST.Connect, s.REST.Listen)}
-	file := filepath.Join(s.PostgreSQL.DataDir, "patroni.dynamic.json")
-	config, err := readSmallFile(file)
+// node returns the node without what it has in its data dir.
+func (s patroniSettings) node() PatroniNode {
+	return PatroniNode{Scope: s.Scope, Namespace: s.Namespace, REST: cmp.Or(s.REST.Connect, s.REST.Listen)}
+}
+
+// readDataDir adds what the node has in its data dir.
+func (n *PatroniNode) readDataDir(as account, dataDir string) {
+	file := filepath.Join(dataDir, "patroni.dynamic.json")
+	config, err := as.readFile(file)
 	if err == nil && !json.Valid(config) {
 		err = fmt.Errorf("%s is not JSON", file)
 	}
@@ -152,19 +238,18 @@ func (s patroniSettings) readNode() PatroniNode {
 			n.Config, n.Saved = config, info.ModTime().UTC()
 		}
 	}
-	id, iderr := readSystemID(s.PostgreSQL.DataDir)
+	id, iderr := readSystemID(as, dataDir)
 	n.SystemID = id
 	if err := errors.Join(err, iderr); err != nil {
 		n.Problem = err.Error()
 	}
-	return n
 }
 
 // readSystemID returns the system identifier that pg_controldata prints. The program itself is not called, because only
 // PostgreSQL's user knows where it is, and this user must not choose what root runs.
-func readSystemID(dataDir string) (string, error) {
+func readSystemID(as account, dataDir string) (string, error) {
 	file := filepath.Join(dataDir, "global", "pg_control")
-	data, err := readSmallFile(file)
+	data, err := as.readFile(file)
 	if err != nil {
 		return "", err
 	}
@@ -176,22 +261,4 @@ func readSystemID(dataDir string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("%s is damaged: no checksum fits", file)
-}
-
-// readSmallFile reads a regular file of another user. It returns an error for a file that is larger than 1 MiB.
-func readSmallFile(path string) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would block
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(err, fmt.Errorf("%s is no regular file", path))
-	}
-	const limit = 1 << 20
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && len(data) > limit {
-		err = fmt.Errorf("%s is larger than %d bytes", path, limit)
-	}
-	return data, err
 }

@@ -237,16 +237,16 @@ func (p *memberDirs) namesDataDir(pid int) string {
 	if !bytes.Contains(args, []byte("-data-dir")) && !bytes.Contains(env, []byte("ETCD_")) {
 		return ""
 	}
-	dir, ok := parseSettings(splitProc(args)[1:], splitProc(env))["data-dir"]
-	if !ok || rootOf(pid) != "" { // there, paths mean other places
+	proc, ok := readProcess(pid, p.isOwnedBy)
+	if !ok || proc.root != "" { // there, paths mean other places
+		return ""
+	}
+	dir, ok := parseSettings(proc.argv[1:], proc.env)["data-dir"]
+	if !ok || !filepath.IsAbs(dir) && proc.cwd == "" {
 		return ""
 	}
 	if !filepath.IsAbs(dir) {
-		cwd, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
-		if err != nil {
-			return ""
-		}
-		dir = filepath.Join(cwd, dir)
+		dir = filepath.Join(proc.cwd, dir)
 	}
 	if real, err := resolveLinks(dir); err != nil || real != p.data {
 		return ""
@@ -254,6 +254,7 @@ func (p *memberDirs) namesDataDir(pid int) string {
 	return "runs with data dir " + dir
 }
 
+// cmdline returns a command line, to recognize a program by. Settings come from readProcess.
 func cmdline(pid int) []string {
 	b, _ := readProc(pid, "cmdline")
 	return splitProc(b)
@@ -265,22 +266,6 @@ func splitProc(b []byte) []string {
 		return nil
 	}
 	return strings.Split(strings.TrimSuffix(string(b), "\x00"), "\x00")
-}
-
-// rootOf returns the root directory of a process with another file system, such as a container's, or "".
-func rootOf(pid int) string {
-	ours, err := os.Readlink("/proc/self/ns/mnt")
-	theirs, terr := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid))
-	if err != nil || terr != nil || ours == theirs {
-		return ""
-	}
-	return fmt.Sprintf("/proc/%d/root", pid)
-}
-
-// environ returns the environment of a process. It is empty for processes of other users.
-func environ(pid int) []string {
-	b, _ := readProc(pid, "environ")
-	return splitProc(b)
 }
 
 // commandOf returns the name of the program, without arguments, which may be secret.

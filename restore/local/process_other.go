@@ -82,14 +82,6 @@ func findOpeners(string) ([]restore.Process, error) { return nil, nil }
 // findPrograms returns processes by their command lines, which are not empty.
 func findPrograms(func([]string) string) ([]restore.Process, error) { return nil, nil }
 
-func cmdline(int) []string { return nil }
-
-// environ returns the environment of a process. It is empty for processes of other users.
-func environ(int) []string { return nil }
-
-// rootOf returns the root directory of a process with another file system, such as a container's, or "".
-func rootOf(int) string { return "" }
-
 // listening returns who listens on the ports of URLs, according to the kernel.
 func listening(ctx context.Context, _ []restore.Process, urls ...string) (ports []restore.Port, err error) {
 	for _, raw := range urls {

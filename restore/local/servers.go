@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/requorum/requorum/restore"
 )
@@ -30,6 +29,10 @@ var manifests = []string{"/etc/kubernetes/manifests/*.yaml", "/var/lib/rancher/r
 
 // Servers returns the etcd servers that run on this machine. It only reads. Without root's rights it learns less about
 // the servers of other users.
+//
+// The server of another user than root and the caller counts only if that user owns its data dir, and if it listens at
+// the URLs that it advertises. A unit, a static pod or a container of root may advertise other addresses, except those
+// at which another server listens.
 func Servers(ctx context.Context) ([]Server, error) {
 	found, err := findPrograms(func(argv []string) string {
 		if filepath.Base(argv[0]) == "etcd" {
@@ -40,63 +43,128 @@ func Servers(ctx context.Context) ([]Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look for etcd: %w", err)
 	}
+	var all []foundServer
+	for _, candidate := range found {
+		if proc, ok := readProcess(candidate.PID, ownsServerDirs); ok {
+			all = append(all, foundServer{serverOf(ctx, proc), proc})
+		}
+	}
 	var servers []Server
-	for _, process := range found {
-		if s, ok := serverOf(ctx, process.PID); ok {
-			servers = append(servers, s)
+	for _, s := range all {
+		if s.isGenuine(ctx, all) {
+			servers = append(servers, s.Server)
 		}
 	}
 	return servers, ctx.Err()
 }
 
-// serverOf describes a process; ok is false if it has ended.
-func serverOf(ctx context.Context, pid int) (s Server, ok bool) {
-	argv := cmdline(pid)
-	if len(argv) == 0 {
-		return s, false
+// A foundServer is a server with its process.
+type foundServer struct {
+	Server
+	proc process
+}
+
+// isGenuine reports whether the server is the one at the URLs that it advertises.
+func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
+	if s.proc.isPrivileged() {
+		return true
 	}
-	s.PID = pid
+	or := func(urls []string, etcdDefault string) []string {
+		if len(urls) == 0 {
+			return []string{etcdDefault}
+		}
+		return urls
+	}
+	byRoot := s.Service != restore.Service{} || s.proc.isInContainerOfRoot()
+	for _, url := range slices.Concat(or(s.Flags.AdvertisePeer, "http://localhost:2380"),
+		or(s.Flags.AdvertiseClient, "http://localhost:2379")) {
+		if s.proc.serves(ctx, url) {
+			continue
+		}
+		if !byRoot || slices.ContainsFunc(all, func(other foundServer) bool { return other.proc.serves(ctx, url) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// ownsServerDirs reports whether the user of an etcd process owns its data dir. That of a static pod is in the
+// manifest.
+func ownsServerDirs(proc process) bool {
+	if file, p := findManifest(proc); file != "" {
+		set, _ := p.etcd().settings()
+		if dir := p.hostPath(p.etcd(), set["data-dir"]); dir != "" {
+			return proc.owns(dir)
+		}
+		// The data dir is in a config file: the process must be in the pod.
+		return proc.isInContainerOfRoot() && ownsNamedDirs(proc)
+	}
+	return ownsNamedDirs(proc)
+}
+
+// findManifest returns the static pod that runs etcd with the command line of a process. file is empty without one.
+func findManifest(proc process) (file string, _ pod) {
 	for _, pattern := range manifests {
 		files, _ := filepath.Glob(pattern) // the patterns are well formed
 		for _, file := range files {
-			if p, err := readPod(file); err != nil || p.etcd() == nil || !p.isFirstContainer(argv) {
-				continue
-			}
-			s.Service.StaticPod = file
-			pod := staticPod{&memberDirs{member: restore.Member{Service: s.Service}}, file}
-			if s.Flags = pod.forecast(ctx).flags; s.Flags != nil {
-				return s, true
+			if p, err := readPod(file); err == nil && p.etcd() != nil && p.isFirstContainer(proc.argv) {
+				return file, p
 			}
 		}
 	}
-	env := slices.DeleteFunc(environ(pid), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") })
-	o := settingsOrigin{from: fmt.Sprintf("process %d", pid), complete: true, defaults: true, root: rootOf(pid)}
-	o.cwd, _ = os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
-	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-	o.program = o.root + program
-	s.Flags = (&memberDirs{}).flagsOf(parseSettings(argv[1:], env), o)
-	if o.root != "" {
-		s.Flags.DataDir, s.Flags.WALDir = "", ""
-		return s, true
+	return "", pod{}
+}
+
+// serverOf describes an etcd process.
+func serverOf(ctx context.Context, proc process) Server {
+	s := Server{PID: proc.pid}
+	if file, _ := findManifest(proc); file != "" {
+		s.Service.StaticPod = file
+		pod := staticPod{&memberDirs{member: restore.Member{Service: s.Service}}, file}
+		if s.Flags = pod.forecast(ctx).flags; s.Flags != nil {
+			return s
+		}
 	}
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	if unit := unitOf(string(groups)); unit != "" {
+	s.Flags = (&memberDirs{}).flagsOfProcess(proc)
+	if !proc.isPrivileged() {
+		dropUnreadable(proc.account, s.Flags)
+	}
+	if proc.root != "" {
+		s.Flags.DataDir, s.Flags.WALDir = "", ""
+		return s
+	}
+	if unit := proc.unit(); unit != "" {
 		service := systemd{&memberDirs{member: restore.Member{Name: unit}}, unit}
 		switch p, err := service.show(ctx, "MainPID"); {
 		case err != nil:
-			return s, true
+			return s
 		// else a shell of sshd or the like
-		case p.get("MainPID") == strconv.Itoa(pid) || service.forecast(ctx).flags != nil:
+		case p.get("MainPID") == strconv.Itoa(proc.pid) || service.forecast(ctx).flags != nil:
 			s.Service.Systemd = strings.TrimSuffix(unit, ".service")
-			return s, true
+			return s
 		}
 	}
-	if info, err := os.Stat(fmt.Sprintf("/proc/%d", pid)); err == nil && len(env) == 0 && o.cwd != "" {
-		if st, known := info.Sys().(*syscall.Stat_t); known && int(st.Uid) == os.Geteuid() {
-			s.Service = repeatCommand(argv, program, o.cwd)
-		}
+	// The commands will be run as the user of this process.
+	if proc.uid == os.Geteuid() && proc.cwd != "" &&
+		!slices.ContainsFunc(proc.env, func(e string) bool { return strings.HasPrefix(e, "ETCD_") }) {
+		s.Service = repeatCommand(proc.argv, proc.program, proc.cwd)
 	}
-	return s, true
+	return s
+}
+
+// dropUnreadable removes the TLS files that an account cannot read from its settings, because init connects with them.
+func dropUnreadable(user account, f *restore.Flags) {
+	unreadable := func(file string) bool {
+		_, err := user.readFile(file)
+		return err != nil
+	}
+	f.TLSFiles = slices.DeleteFunc(f.TLSFiles, unreadable)
+	f.KeyPairs = slices.DeleteFunc(f.KeyPairs, func(p restore.KeyPair) bool {
+		return unreadable(p.Cert) || unreadable(p.Key)
+	})
+	if unreadable(f.ClientCA) {
+		f.ClientCA = ""
+	}
 }
 
 // unitOf returns the system unit of a process, from the text of its /proc/PID/cgroup, or "".
@@ -120,7 +188,7 @@ var (
 )
 
 // repeatCommand returns commands for an etcd that was started by hand. It returns the zero value if the command line
-// needs quotes or has no absolute data dir, which identifies the process.
+// needs quotes or has no absolute data dir, which identifies the process among those of this user.
 func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	at := slices.IndexFunc(argv, ownData.MatchString)
 	switch {
@@ -132,7 +200,7 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	case !filepath.IsAbs(argv[0]):
 		argv = append([]string{program}, argv[1:]...)
 	}
-	const find = `pgrep -f -- "-data-dir[= ]$REQUORUM_DATA_DIR( |$)"`
+	find := fmt.Sprintf(`pgrep -U %d -f -- "-data-dir[= ]$REQUORUM_DATA_DIR( |$)"`, os.Geteuid())
 	return restore.Service{Start: "cd " + cwd + " && exec " + strings.Join(argv, " ") + " &",
 		Stop:   "kill $(" + find + ")",
 		Status: find}

@@ -77,7 +77,10 @@ func kubeletRuns() (bool, error) {
 		}
 		return ""
 	})
-	return len(found) > 0, err
+	return slices.ContainsFunc(found, func(p restore.Process) bool {
+		_, ok := readProcess(p.PID, nil)
+		return ok
+	}), err
 }
 
 func (s staticPod) apply(ctx context.Context, a restore.Action) error {
