@@ -24,7 +24,8 @@ import (
 )
 
 // A PatroniNode is what a Patroni node of this machine has on its disk. Patroni's REST API does not start without etcd,
-// and then this is all that is known of the node.
+// and then this is all that is known of the node. The scope of a Citus node is the number of its group, in the
+// namespace <namespace>/<scope>.
 type PatroniNode struct {
 	Scope     string `json:"scope"`
 	Namespace string `json:"namespace"` // "" for Patroni's default
@@ -37,7 +38,7 @@ type PatroniNode struct {
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
-var patroniFiles = []string{"/etc/patroni/*.yml", "/etc/patroni/*.yaml", "/etc/patroni.yml", "/etc/patroni.yaml"}
+var patroniFiles = []string{"/etc/patroni", "/etc/patroni.yml", "/etc/patroni.yaml"}
 
 // PatroniNodes returns the Patroni nodes of this machine, whether Patroni runs or not. It only reads, and needs the
 // rights of root or of PostgreSQL's user.
@@ -58,7 +59,7 @@ func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
 	var claims []patroniClaim
 	add := func(c patroniClaim) {
 		dir := c.PostgreSQL.DataDir
-		if c.Scope == "" || dir == "" {
+		if !c.isComplete() {
 			return
 		}
 		if c.user.uid == 0 { // PostgreSQL never runs as root
@@ -87,11 +88,9 @@ func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
 		}
 		add(patroniClaim{s, proc.account, isPatroniUser(ctx, proc)})
 	}
-	for _, pattern := range patroniFiles {
-		files, _ := filepath.Glob(pattern) // the patterns are well formed
-		for _, file := range files {
-			text, _ := account{}.readFile(file) // without it, the node is as unknown as without a scope
-			add(patroniClaim{patroniSettings: parsePatroni(text), confirmed: true})
+	for _, place := range patroniFiles {
+		for _, s := range readInstalled(place) {
+			add(patroniClaim{patroniSettings: s, confirmed: true})
 		}
 	}
 	return judgeClaims(claims), ctx.Err()
@@ -159,35 +158,91 @@ func (n PatroniNode) id() [2]string {
 // patroniNamespace is Patroni's default.
 const patroniNamespace = "/service"
 
-// patroniArguments returns the arguments of Patroni, which is a Python program. ok is false for other programs.
+// patroniArguments returns the arguments of Patroni, which is a Python program or module. ok is false for other
+// programs.
 func patroniArguments(argv []string) (arguments []string, ok bool) {
-	for i := range min(len(argv), 3) {
-		if filepath.Base(argv[i]) == "patroni" {
+	python := len(argv) > 0 && strings.HasPrefix(filepath.Base(argv[0]), "python")
+	for i, arg := range argv {
+		name := filepath.Base(arg)
+		if name == "patroni" || name == "patroni.py" ||
+			python && (arg == "-mpatroni" || strings.HasSuffix(arg, "patroni/__main__.py")) {
 			return argv[i+1:], true
+		}
+		// Python can have any number of options, and two of them have a value.
+		if i >= 2 && (!python || !strings.HasPrefix(arg, "-") && argv[i-1] != "-W" && argv[i-1] != "-X") {
+			break
 		}
 	}
 	return nil, false
 }
 
-// patroniSettings are the settings of patroni.yml about where a node is.
+// patroniSettings are the settings of patroni.yml about where a node is. Optional ones are pointers, because a later
+// file removes a setting with null.
 type patroniSettings struct {
-	Scope     string `yaml:"scope"`
-	Namespace string `yaml:"namespace"`
+	Scope     string  `yaml:"scope"`
+	Namespace *string `yaml:"namespace"`
 	REST      struct {
-		Listen  string `yaml:"listen"`
-		Connect string `yaml:"connect_address"`
+		Listen  string  `yaml:"listen"`
+		Connect *string `yaml:"connect_address"`
 	} `yaml:"restapi"`
 	PostgreSQL struct {
 		DataDir string `yaml:"data_dir"`
 	} `yaml:"postgresql"`
+	Citus *citusSettings `yaml:"citus"`
 }
 
-// parsePatroni returns the settings in a patroni.yml, or no settings if it is damaged.
-func parsePatroni(text []byte) (s patroniSettings) {
-	if yaml.Unmarshal(text, &s) != nil {
-		return patroniSettings{}
+// citusSettings make a node part of a Citus cluster. Patroni ignores them unless both are set.
+type citusSettings struct {
+	Group    *int    `yaml:"group"`
+	Database *string `yaml:"database"`
+}
+
+func (s patroniSettings) isComplete() bool { return s.Scope != "" && s.PostgreSQL.DataDir != "" }
+
+// listPatroniFiles returns the files of a configuration, which is a file or a directory, in Patroni's order.
+func listPatroniFiles(as account, place string) (files []string) {
+	dir, err := as.open(place)
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	entries, err := dir.ReadDir(-1)
+	if err != nil {
+		return []string{place}
+	}
+	for _, e := range entries {
+		if ext := filepath.Ext(e.Name()); ext == ".yml" || ext == ".yaml" {
+			files = append(files, filepath.Join(place, e.Name()))
+		}
+	}
+	slices.Sort(files)
+	return files
+}
+
+// readPatroniFiles returns the settings in files, of which later ones override earlier ones. It skips what cannot be
+// read, and returns no settings if a file is damaged.
+func readPatroniFiles(as account, files ...string) (s patroniSettings) {
+	for _, file := range files {
+		if text, err := as.readFile(file); err == nil && yaml.Unmarshal(text, &s) != nil {
+			return patroniSettings{}
+		}
 	}
 	return s
+}
+
+// readInstalled returns the nodes in a file or a directory of root. The files of a directory are parts of one
+// configuration, unless several of them are complete.
+func readInstalled(place string) (nodes []patroniSettings) {
+	files := listPatroniFiles(account{}, place)
+	for _, file := range files {
+		if s := readPatroniFiles(account{}, file); s.isComplete() {
+			nodes = append(nodes, s)
+		}
+	}
+	if merged := readPatroniFiles(account{}, files...); len(nodes) <= 1 && merged.isComplete() {
+		return []patroniSettings{merged}
+	}
+	return nodes
 }
 
 // patroniProcess returns the settings of a process. Its data dir is a path of this machine, also if the process runs in
@@ -200,29 +255,43 @@ func patroniProcess(proc process) (s patroniSettings) {
 	}
 	arguments, _ := patroniArguments(proc.argv)
 	if i := slices.IndexFunc(arguments, func(arg string) bool { return !strings.HasPrefix(arg, "-") }); i >= 0 {
-		text, _ := proc.readFile(proc.path(arguments[i])) // the environment may have everything
-		s = parsePatroni(text)
-	} else {
-		s = parsePatroni([]byte(env["PATRONI_CONFIGURATION"]))
+		s = readPatroniFiles(proc.account, listPatroniFiles(proc.account, proc.path(arguments[i]))...)
+	} else if yaml.Unmarshal([]byte(env["PATRONI_CONFIGURATION"]), &s) != nil {
+		s = patroniSettings{}
 	}
-	for name, setting := range map[string]*string{
-		"PATRONI_SCOPE": &s.Scope, "PATRONI_NAMESPACE": &s.Namespace,
-		"PATRONI_POSTGRESQL_DATA_DIR": &s.PostgreSQL.DataDir,
-		"PATRONI_RESTAPI_LISTEN":      &s.REST.Listen, "PATRONI_RESTAPI_CONNECT_ADDRESS": &s.REST.Connect,
-	} {
-		if env[name] != "" {
-			*setting = env[name]
+	override := func(setting **string, name string) {
+		if value := env[name]; value != "" {
+			*setting = &value
 		}
 	}
-	if s.PostgreSQL.DataDir != "" {
-		s.PostgreSQL.DataDir = proc.path(s.PostgreSQL.DataDir)
+	s.Scope = cmp.Or(env["PATRONI_SCOPE"], s.Scope)
+	s.REST.Listen = cmp.Or(env["PATRONI_RESTAPI_LISTEN"], s.REST.Listen)
+	s.Citus = cmp.Or(s.Citus, &citusSettings{})
+	override(&s.Namespace, "PATRONI_NAMESPACE")
+	override(&s.REST.Connect, "PATRONI_RESTAPI_CONNECT_ADDRESS")
+	override(&s.Citus.Database, "PATRONI_CITUS_DATABASE")
+	if group, err := strconv.Atoi(env["PATRONI_CITUS_GROUP"]); err == nil {
+		s.Citus.Group = &group
+	}
+	if dir := cmp.Or(env["PATRONI_POSTGRESQL_DATA_DIR"], s.PostgreSQL.DataDir); dir != "" {
+		s.PostgreSQL.DataDir = proc.path(dir)
 	}
 	return s
 }
 
 // node returns the node without what it has in its data dir.
 func (s patroniSettings) node() PatroniNode {
-	return PatroniNode{Scope: s.Scope, Namespace: s.Namespace, REST: cmp.Or(s.REST.Connect, s.REST.Listen)}
+	n := PatroniNode{Scope: s.Scope, REST: s.REST.Listen}
+	if s.Namespace != nil {
+		n.Namespace = *s.Namespace
+	}
+	if s.REST.Connect != nil {
+		n.REST = cmp.Or(*s.REST.Connect, n.REST)
+	}
+	if c := s.Citus; c != nil && c.Group != nil && c.Database != nil {
+		n.Namespace, n.Scope = path.Join("/", cmp.Or(n.Namespace, patroniNamespace), n.Scope), strconv.Itoa(*c.Group)
+	}
+	return n
 }
 
 // readDataDir adds what the node has in its data dir.

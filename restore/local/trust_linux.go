@@ -132,7 +132,9 @@ func (a account) openAsUser(path string) (*os.File, error) {
 		runtime.LockOSThread()
 		leave, err := a.enter()
 		if err == nil {
-			fd, err = retryInterrupted(func() (int, error) { return unix.Openat(dir, name, openFlags|unix.O_CLOEXEC, 0) })
+			fd, err = retryInterrupted(func() (int, error) {
+				return unix.Openat(dir, name, openFlags|unix.O_CLOEXEC, 0)
+			})
 		}
 		if leave() { // else the thread ends with this goroutine
 			runtime.UnlockOSThread()

@@ -288,7 +288,7 @@ func TestPatroniOfOtherUsers(t *testing.T) {
 		m = newMachine(t)
 		show(t, "User=\n") // this test may run in a unit
 		files := patroniFiles
-		patroniFiles = []string{m.mkdir("etc", 0) + "/*.yml"}
+		patroniFiles = []string{m.mkdir("etc", 0)}
 		t.Cleanup(func() { patroniFiles = files })
 		m.mkdir("real", alice)
 		m.write("real/patroni.dynamic.json", alice, good)
