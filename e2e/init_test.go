@@ -60,7 +60,7 @@ func TestInitQuestions(t *testing.T) {
 	client := s.Client(t)
 	for _, node := range []string{"db1", "db2"} {
 		api := fmt.Sprintf("http://127.0.0.1:%d/patroni", etcdtest.FreePort(t))
-		etcdtest.Put(t, client, "/service/main/members/"+node, `{"api_url": "`+api+`"}`)
+		etcdtest.Put(t, client, "/service/main/members/"+node, `{"state": "running", "api_url": "`+api+`"}`)
 	}
 	bucket := fmt.Sprintf("s3://%s/first?region=us-east-1&path_style=true&endpoint=%s", s.bucket, s.s3.Endpoint)
 	command.Start(t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=xterm")}, "sh", "-c",

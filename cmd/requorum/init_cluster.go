@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore"
@@ -68,7 +70,8 @@ func (c *foundCluster) String() string {
 		}
 	}
 	for _, s := range c.patroni {
-		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", s.name, catalog.Count(len(s.rest), "node"))
+		name := strings.TrimPrefix(path.Join(s.namespace, s.name), patroniNamespace+"/")
+		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", name, catalog.Count(len(s.rest), "node"))
 	}
 	return text
 }
@@ -176,34 +179,39 @@ func (a *app) askCluster(ctx context.Context, name string, f sourceFlags, found 
 	}
 	slices.SortFunc(found.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
 	found.cfg = t.cfg
-	found.patroni, err = patroniScopes(ctx, client)
+	keys, err := client.Get(ctx, patroniNamespace+"/")
+	if err != nil {
+		return err
+	}
+	found.patroni, err = patroniScopes(ctx, keys)
 	return err
 }
 
-// patroniScopes finds the scopes in Patroni's usual namespace.
-func patroniScopes(ctx context.Context, client *cluster.Client) (scopes []foundScope, err error) {
-	const namespace = "/service"
-	keys, err := client.Get(ctx, namespace+"/")
-	for _, kv := range keys { // in the order of their names
-		path := strings.Split(strings.TrimPrefix(string(kv.Key), namespace+"/"), "/")
-		if len(path) != 3 || path[1] != "members" {
-			continue
-		}
-		var node struct {
-			API string `json:"api_url"`
-		}
-		if json.Unmarshal(kv.Value, &node) != nil || node.API == "" {
-			continue
-		}
-		if len(scopes) == 0 || scopes[len(scopes)-1].name != path[0] {
-			scopes = append(scopes, foundScope{namespace: namespace, name: path[0]})
-		}
-		if u, err := url.Parse(node.API); err == nil && u.Host != "" {
-			last := &scopes[len(scopes)-1]
-			if rest := u.Scheme + "://" + u.Host; !slices.Contains(last.rest, rest) { // a node may have been renamed
-				last.rest = append(last.rest, rest)
+// patroniNamespace is Patroni's default, and the only one that init searches.
+const patroniNamespace = "/service"
+
+// patroniScopes returns the scopes and Citus groups in which nodes have registered.
+func patroniScopes(ctx context.Context, keys keyList) (scopes []foundScope, err error) {
+	observed, err := patroni.NewUnconfigured().Observe(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	var all []patroni.Facts
+	if err := json.Unmarshal(observed, &all); err != nil {
+		return nil, err
+	}
+	for _, facts := range all {
+		s := foundScope{namespace: path.Dir(facts.Scope), name: path.Base(facts.Scope)}
+		for _, m := range facts.Members {
+			if u, err := url.Parse(m.REST); err == nil && u.Host != "" {
+				if rest := u.Scheme + "://" + u.Host; !slices.Contains(s.rest, rest) { // a node may have been renamed
+					s.rest = append(s.rest, rest)
+				}
 			}
 		}
+		if len(s.rest) > 0 {
+			scopes = append(scopes, s)
+		}
 	}
-	return scopes, err
+	return scopes, nil
 }

@@ -64,7 +64,11 @@ func (d draft) text() string {
 		line("    agents: # clients that a restore waits for")
 	}
 	for _, s := range d.found.patroni {
-		line("      - patroni: {scope: %s, rest: %s}", scalar(s.name), inlineList(s.rest))
+		namespace := ""
+		if s.namespace != "" && s.namespace != patroniNamespace {
+			namespace = ", namespace: " + scalar(s.namespace)
+		}
+		line("      - patroni: {scope: %s%s, rest: %s}", scalar(s.name), namespace, inlineList(s.rest))
 	}
 	line("stores:")
 	for i, s := range d.stores {

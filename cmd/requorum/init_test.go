@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore"
@@ -45,5 +47,37 @@ func TestDraftOfOtherMachines(t *testing.T) {
 	text = strings.Replace(text, "\n    A restore needs", "\n    # A restore needs", 1)
 	if c := load(text); len(c.Members) != 2 || string(c.Members[1].Host) != "ssh://root@10.0.0.2" {
 		t.Errorf("completed, the members are %+v in\n%s", c.Members, text)
+	}
+}
+
+// A Citus group that init misses is not waited for by a restore.
+func TestDraftOfCitus(t *testing.T) {
+	var keys keyList
+	for _, key := range []string{"citus/0/members/a", "citus/1/members/b", "citus/1/members/renamed", "main/members/c"} {
+		keys = append(keys, &mvccpb.KeyValue{Key: []byte("/service/" + key), Lease: 1,
+			Value: []byte(`{"api_url": "http://u:secret@10.0.0.1:8008/patroni", "conn_url": "postgres://10.0.0.1/db"}`)})
+	}
+	scopes, err := patroniScopes(t.Context(), keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := draft{Name: "dcs", found: &foundCluster{members: []foundMember{{}}, patroni: scopes}}
+	d.endpoints, d.stores = []string{"http://10.0.0.1:2379"}, []string{"file:///backups"}
+	text := d.text()
+	for _, want := range []string{"scope: '0', namespace: /service/citus", "scope: '1', namespace: /service/citus",
+		"scope: main"} {
+		if want = "{" + want + ", rest: [http://10.0.0.1:8008]}"; !strings.Contains(text, want) {
+			t.Errorf("%s is not in\n%s", want, text)
+		}
+	}
+	if !strings.Contains(d.found.String(), "scope citus/1 with 1 node") {
+		t.Errorf("init reports: %s", d.found)
+	}
+	file := filepath.Join(t.TempDir(), "requorum.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if cfg, err := config.Load(file, os.LookupEnv); err != nil || len(cfg.Clusters["dcs"].Agents) != 3 {
+		t.Errorf("no three agents, %v, in\n%s", err, text)
 	}
 }
