@@ -108,9 +108,10 @@ type Options struct {
 	KeepPrefixes []string
 	// KeepLeased and DropLeased are the values of --keep-leased and --drop-leased.
 	KeepLeased, DropLeased []string
-	// PatroniSync is "", PatroniSyncRemove or PatroniSyncKeep.
+	// PatroniSync is "", PatroniSyncRemove or PatroniSyncKeep. It is for scopes whose nodes are not asked.
 	PatroniSync string
-	// OpenPaused starts Patroni scopes with "pause: true" if some of their agents did not answer.
+	// OpenPaused starts Patroni scopes whose nodes are not asked with "pause: true". It also waits for the nodes of a
+	// scope that has no member in the backup.
 	OpenPaused bool
 	// AcceptUnverified names the scopes to restore although requorum cannot tell whether the restore is safe for them.
 	AcceptUnverified []string
@@ -119,6 +120,8 @@ type Options struct {
 	// PatroniNodes returns what the Patroni nodes on the machine with this name or address have on their disks. It is
 	// nil if machines cannot be read.
 	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
+	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
+	Seeded map[string][]byte
 	// Elsewhere reports that the restore builds a cluster on other members, which no program uses yet.
 	Elsewhere bool
 	// Baselines are the results of [Gate] by Configured.Name, or nil before the programs were asked.

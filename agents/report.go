@@ -21,6 +21,10 @@ type Report struct {
 	Name    string // Configured.Name; [Reports] sets it
 	Leader  string // the program that leads; "" if none does, or if the kind has no leader
 	Problem string // what is wrong, for a person; "" if the keys show no problem
+	// Leaderless reports that the programs need a leader and have none.
+	Leaderless bool
+	// Held reports that a restore keeps the programs from electing a leader, until it has ended.
+	Held bool
 }
 
 // Reports returns a report on each agent whose kind is a [Reporter].

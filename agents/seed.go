@@ -13,6 +13,8 @@ import (
 type Seeder interface {
 	// Seed returns what the programs must find in the new cluster to start safely. It asks the programs, and changes
 	// nothing. If something is unknown that only the operator can find out, the error joins a [Refusal].
+	//
+	// With opt.Baseline, a backup is restored, and Seed returns the keys that the programs know better than it does.
 	Seed(ctx context.Context, opt Options) (Seed, error)
 }
 

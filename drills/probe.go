@@ -72,21 +72,13 @@ func (p *probe) Observe(ctx context.Context, kv agents.Reader) (json.RawMessage,
 	return p.Agent.Observe(ctx, kv)
 }
 
-// Edits returns the edits of the agent. It records the questions of the agent and answers them, so that the drill
-// continues.
+// Edits returns the edits of the agent. It records the questions of the agent instead of returning them, so that the
+// drill continues.
 func (p *probe) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, error) {
 	edits, err := p.Agent.Edits(kv, opt)
 	questions, err := agents.SplitRefusals(err)
 	if err != nil {
 		return nil, err
-	}
-	if len(questions) > 0 {
-		opt.PatroniSync = agents.PatroniSyncRemove
-		if edits, err = p.Agent.Edits(kv, opt); err != nil {
-			if _, err = agents.SplitRefusals(err); err != nil {
-				return nil, err
-			}
-		}
 	}
 	leased := map[string]bool{}
 	for k := range kv.Keys("") {

@@ -140,7 +140,7 @@ func (o *Options) complete() error {
 		o.AgentDeadline = 2 * time.Minute
 	}
 	if o.From == FromEmpty {
-		o.AgentOptions.OpenPaused = true // unless all agents answer
+		o.AgentOptions.OpenPaused = true // an empty cluster has no members, and the nodes are waited for
 	}
 	if o.HealthDeadline <= 0 {
 		o.HealthDeadline = 2 * time.Minute

@@ -10,7 +10,7 @@ import (
 )
 
 // PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans
-// for past revisions have pastFormat.
+// for past revisions have pastFormat, and plans that hold agents have heldFormat.
 const PlanFormat = 1
 
 // PlanKind is the kind of a plan.
@@ -113,7 +113,7 @@ type Source struct {
 	Term  uint64    `json:"term,omitempty"`  // with survivor and before: of the last entry in its raft log
 	Index uint64    `json:"index,omitempty"` // the same
 	Note  string    `json:"note,omitempty"`  // how it was chosen, and how far off it is
-	// Keys are those that a new, empty cluster begins with.
+	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
 	Keys map[string][]byte `json:"keys,omitempty"`
 	Gap  string            `json:"gap,omitempty"` // why it may lack what was acknowledged before the end; with survivor
 	// Candidates are all that were considered, the best first, with a word on each that was passed over.

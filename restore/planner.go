@@ -43,8 +43,7 @@ func (r *restoration) planOnly(ctx context.Context) (Plan, error) {
 		err = r.awaitPrediction(ctx, &plan, p)
 	}
 	p.close()
-	plan.Source.Keys = nil // settings can have secrets, and this plan is only shown
-	return plan, errors.Join(err, r.removeSpool(plan.Run))
+	return plan.shown(), errors.Join(err, r.removeSpool(plan.Run))
 }
 
 // refuseUnfinished returns an error if the hosts remember an unfinished run.
@@ -240,15 +239,11 @@ func (r *restoration) checkVersion(plan *Plan, o *observation, src *databaseSour
 // planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
 func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
 	report dbfile.Report) (err error) {
+	r.addFileFacts(plan, g.src, report)
 	// The agents are asked only now, because the backup may contain their addresses.
-	if plan.Gate, err = agents.Gate(ctx, r.Agents, report.Index.Keys, nil); err != nil {
+	if err := r.planAgents(ctx, plan, report.Index); err != nil {
 		return err
 	}
-	for name, b := range plan.Gate {
-		b.Served = plan.Request.ReplaceHealthy
-		plan.Gate[name] = b
-	}
-	r.addFileFacts(plan, g.src, report)
 	refusals := slices.Concat(g.open, g.src.refuseDoubtful(report))
 	if !g.src.listsMembers() {
 		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
@@ -455,20 +450,7 @@ func (p Plan) describeRestore(line lineWriter) {
 	if fine > 0 {
 		line("ok", "%s of hosts, data and cluster", catalog.Count(fine, "check"))
 	}
-	for _, g := range p.Ghosts {
-		line("remove", "%s below %s: %s", catalog.Count(g.Count, "leased key"), g.Prefix, g.Reason)
-	}
-	for _, g := range p.Kept {
-		line("keep", "%s below %s: %s", catalog.Count(g.Count, "leased key"), g.Prefix, g.Reason)
-	}
-	for _, e := range p.Edits {
-		line(e.Action, "%s: %s", e.Key, e.Reason)
-	}
-	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
-		if detail := p.Gate[name].Detail; detail != "" {
-			line("agent", "%s: %s", name, detail)
-		}
-	}
+	p.describeAgents(line)
 	if p.Discards != nil {
 		line("discards", "%s", p.Discards.Detail)
 	}

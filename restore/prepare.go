@@ -90,7 +90,7 @@ func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *prepar
 // decideKeys decides which leased keys are removed and which keys the agents change, and writes this into the plan.
 func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
 	opt := r.agentOptions()
-	opt.Baselines = plan.Gate
+	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
 	d, err := agents.Ghosts(plan.readerOf(index), r.Agents, opt)
 	if err != nil {
 		return d, err

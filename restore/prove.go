@@ -349,7 +349,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		}
 		return c.Swap(ctx, swaps...)
 	}
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt}
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.Agents) > fewAgents+1}
 	done.Tell = watch.report
 	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
 	defer cancel()

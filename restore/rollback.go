@@ -229,7 +229,7 @@ func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {
 		asked := r.Now()
-		yes, err := r.Confirm(ctx, plan)
+		yes, err := r.Confirm(ctx, plan.shown())
 		x.waiting.Person += r.Now().Sub(asked).Seconds()
 		if err != nil || !yes {
 			return Report{}, errors.Join(err, ErrDeclined)

@@ -58,7 +58,9 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 	if r.Resume {
 		return Report{}, fmt.Errorf("--resume: cluster %s has no unfinished run to continue", r.Cluster)
 	}
-	if outdated != nil && outdated.opened && outdated.serves { // whether the new plan is carried out or not
+	// The run is ended whether the new plan is carried out or not, unless the new run is to release its agents.
+	if outdated != nil && outdated.opened && outdated.serves &&
+		(r.ReplaceHealthy != r.Cluster || !outdated.plan.mayHold()) {
 		if err := r.endRun(ctx, outdated.plan); err != nil {
 			return Report{}, err
 		}
@@ -81,7 +83,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 		err := x.awaitPrediction(ctx, x.plan, x.prepared) // it is part of what is asked about
 		if err == nil {
 			asked, yes := x.Now(), false
-			yes, err = x.Confirm(ctx, *x.plan)
+			yes, err = x.Confirm(ctx, x.plan.shown())
 			x.waiting.Person += x.Now().Sub(asked).Seconds()
 			if err == nil && !yes {
 				err = ErrDeclined
@@ -163,6 +165,11 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	defer beats.Wait()
 	defer cancel(nil)
 	x.createHolds(ctx)
+	if err := x.holdLate(ctx); err != nil {
+		cancel(nil)
+		beats.Wait()
+		return x.reportStop(ctx, StepPrepare, err)
+	}
 
 	for i := range x.plan.Steps {
 		step := &x.plan.Steps[i]
@@ -387,6 +394,11 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		return err
 	}
 	x.prepared = p
+	if x.plan.Gate == nil {
+		if err := x.planAgents(ctx, x.plan, report.Index); err != nil {
+			return err
+		}
+	}
 	d, err := x.decideKeys(x.plan, report.Index)
 	if err == nil {
 		err = agents.JoinRefusals(d.Refusals)

@@ -8,20 +8,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-const (
-	// intrusions is how often members are stopped again that others start during an exchange.
-	intrusions = 3
-	// gateWait is how long the second gate waits for agents that had answered at the first.
-	gateWait = 60 * time.Second
-	gatePoll = time.Second
-)
+// intrusions is how often members are stopped again that others start during an exchange.
+const intrusions = 3
 
 // stage builds every member beside its old dir, while the prediction runs. No member is stopped before both are done.
 // One member on this machine gets the prepared file itself instead of a copy.
@@ -126,46 +119,6 @@ func (x *execution) stopAll(ctx context.Context, members []Placed) error {
 		}
 	}
 	return err
-}
-
-// gate asks the agents while no client can write. Their answers are the baseline for the proof. It waits for agents
-// that answered at the first gate, since the database was prepared according to them.
-func (x *execution) gate(ctx context.Context) error {
-	begun := x.Now()
-	defer func() { x.waiting.Gate += x.Now().Sub(begun).Seconds() }()
-	deadline := time.NewTimer(gateWait)
-	defer deadline.Stop()
-	told := ""
-	for {
-		answers, err := agents.Gate(ctx, x.Agents, nil, x.plan.Gate)
-		if err != nil {
-			return err
-		}
-		var lost []string
-		for _, name := range slices.Sorted(maps.Keys(answers)) {
-			for _, program := range answers[name].Missing {
-				if !slices.Contains(x.plan.Gate[name].Missing, program) {
-					lost = append(lost, fmt.Sprintf("%s of %s", program, name))
-				}
-			}
-		}
-		if len(lost) == 0 {
-			x.plan.Gate = answers
-			return nil
-		}
-		if waits := strings.Join(lost, ", "); waits != told {
-			told = waits
-			x.Progress.Say("  waiting for %s, which answered when the restore was planned", waits)
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-deadline.C:
-			return fmt.Errorf("the gate: %v answered when the restore was planned and does not now, for %s; bring "+
-				"it back, or undo this run and plan anew without it", lost, gateWait)
-		case <-time.After(gatePoll):
-		}
-	}
 }
 
 // exchange puts the new dirs of every member in place.

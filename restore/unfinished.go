@@ -50,7 +50,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 // what to do instead. The error is a [Refusal] if a person has to decide.
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
-	if plan.Format > pastFormat || plan.Abandoned {
+	if plan.Format > heldFormat || plan.Abandoned {
 		return nil, nil
 	}
 	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
@@ -352,13 +352,18 @@ func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
 	return true, r.endRun(ctx, u.plan)
 }
 
-// endRun ends a run whose new cluster serves. It starts the control planes again that were stopped with etcd.
+// endRun ends a run whose new cluster serves. It releases the agents that the run holds, and starts the control planes
+// again that were stopped with etcd.
 func (r *restoration) endRun(ctx context.Context, plan Plan) error {
-	if asked := plan.step(StepAgents); plan.Request.Answers.OpenPaused && asked != nil && asked.Done.IsZero() {
-		r.Progress.Say("Patroni scopes that run %s opened paused stay paused. When PostgreSQL runs on every node: "+
-			"patronictl resume SCOPE", plan.Run)
-	}
 	x := &execution{restoration: r, plan: &plan, begun: r.Now()}
+	if plan.mayHold() {
+		continued, later := *r, r.agentOptions()
+		continued.later = &later
+		release := &execution{restoration: &continued, plan: &plan, healthyAt: r.Now()}
+		if _, err := release.askAgents(ctx); err != nil {
+			return fmt.Errorf("end run %s: %w", plan.Run, err)
+		}
+	}
 	if plan.step(StepResume) != nil {
 		if err := x.lockAll(ctx); err != nil {
 			return err

@@ -17,10 +17,11 @@ type watcher struct {
 	say   func(format string, args ...any)
 	now   func() time.Time
 	since time.Time // when etcd was healthy
+	brief bool      // there are many agents, so only the missing checks of a few are reported
 
 	mu    sync.Mutex
 	holds map[string]bool      // by agent and check
-	said  map[string]time.Time // by agent, when missing checks were last reported
+	said  map[string]time.Time // by agent, when missing checks were last reported; "" for any agent
 }
 
 // report implements agents.Restored.Tell.
@@ -38,6 +39,7 @@ func (w *watcher) report(v agents.Verdict) {
 	for _, c := range v.Checks {
 		key := v.Name + "\x00" + c.Name
 		switch {
+		case w.brief:
 		case c.OK && !w.holds[key]:
 			w.say("  %s: %s after %.1f s%s", v.Name, c.Name, c.Seconds, detail(c))
 		case !c.OK && w.holds[key]:
@@ -50,6 +52,12 @@ func (w *watcher) report(v agents.Verdict) {
 	}
 	if len(missing) > 0 && now.Sub(w.said[v.Name]) >= watchPause {
 		w.said[v.Name] = now
+		if w.brief {
+			if now.Sub(w.said[""]) < watchPause {
+				return
+			}
+			w.said[""], missing = now, missing[:1]
+		}
 		w.say("  %s: not yet after %.0f s:\n      %s", v.Name, now.Sub(w.since).Seconds(),
 			strings.Join(missing, "\n      "))
 	}

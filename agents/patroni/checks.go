@@ -46,24 +46,10 @@ func (f *findings) result(l level, name, fine string) result {
 
 // check returns the checks that need only one sample.
 func (p *proof) check(s *sample) []result {
-	all := []result{
+	return []result{
 		p.checkLeader(s), p.checkMembers(s), p.checkAgents(s), p.checkIdentity(s),
 		p.checkPrimary(s), p.checkStreaming(s), p.checkTimelines(s), p.checkFailover(s),
 	}
-	if p.base.Settings != nil {
-		all = append(all, p.reportSettings(s))
-	}
-	return all
-}
-
-// reportSettings names the settings of the agents that the restore has replaced by those of the backup. This is
-// correct, but the operator should know it.
-func (p *proof) reportSettings(s *sample) result {
-	r := result{level: reconnected, name: "settings", ok: true, detail: "as the agents had them"}
-	if changed := p.base.Settings.changes(s.scope.config.settings()); len(changed) > 0 {
-		r.detail = "those of the backup; the agents had others: " + strings.Join(changed, ", ")
-	}
-	return r
 }
 
 func (p *proof) checkLeader(s *sample) result {
@@ -71,11 +57,11 @@ func (p *proof) checkLeader(s *sample) result {
 	leader := s.scope.keys["leader"]
 	name := string(s.scope.value("leader"))
 	switch why, ok := p.done.Anew(leader); {
-	case !ok && leader == nil && s.scope.config.isPaused() && !p.mayReopen():
+	case !ok && leader == nil && p.release.waits != "":
+		wrong.addFollowing("no leader while the scope is held")
+	case !ok && leader == nil && s.scope.config.isPaused():
 		wrong.add("no leader yet, and the scope is paused: `patronictl resume` when all its agents are back " +
 			"and run PostgreSQL")
-	case !ok && leader == nil && p.waits != "":
-		wrong.add("no leader before the scope is opened again")
 	case !ok && leader == nil:
 		wrong.add("no leader yet")
 	case !ok:
@@ -109,12 +95,13 @@ func (p *proof) checkMembers(s *sample) result {
 			silent++
 		}
 	}
-	if n := len(s.scope.members); n < len(p.rest) {
+	expected := len(p.rest) - len(p.absent)
+	if n := len(s.scope.members); n < expected {
 		say := wrong.add
-		if n+silent >= len(p.rest) {
+		if n+silent >= expected {
 			say = wrong.addFollowing
 		}
-		say("%d of %d expected members are registered%s", n, len(p.rest), p.missingMembers(s))
+		say("%d of %d expected members are registered%s", n, expected, p.missingMembers(s))
 	}
 	return wrong.result(reconnected, "members registered anew", strings.Join(back, ", "))
 }
@@ -139,7 +126,7 @@ func (p *proof) missingMembers(s *sample) string {
 func (p *proof) checkAgents(s *sample) result {
 	var wrong findings
 	for _, w := range s.answers {
-		who := p.label(s, w)
+		who := p.base.label(s, w)
 		if w.err != nil {
 			wrong.add("%s does not answer: %v", who, w.err)
 			continue
@@ -165,20 +152,12 @@ func (p *proof) checkAgents(s *sample) result {
 func (p *proof) checkIdentity(s *sample) result {
 	var wrong findings
 	id := s.scope.systemID()
-	want := id
-	if p.done.Backup != nil {
-		if restored := readScope(p.dir, p.done.Backup.Keys(p.dir)).systemID(); restored != "" {
-			want = restored
-		}
-	}
 	if id == "" {
 		wrong.add("initialize holds no system identifier")
-	} else if id != want {
-		wrong.add("initialize holds %s, the backup %s", id, want)
 	}
 	for _, w := range s.answers {
-		if w.err == nil && w.SystemID != "" && w.SystemID != want {
-			wrong.add("%s runs %s, not %s", s.label(w), w.SystemID, want)
+		if w.err == nil && w.SystemID != "" && id != "" && w.SystemID != id {
+			wrong.add("%s runs %s, not %s", s.label(w), w.SystemID, id)
 		}
 	}
 	return wrong.result(reconnected, "system identifier", id)
@@ -189,13 +168,13 @@ func (p *proof) checkPrimary(s *sample) result {
 	leader := string(s.scope.value("leader"))
 	standby := s.scope.config.isStandby()
 	var holders []string
-	for i, w := range s.answers {
+	for _, w := range s.answers {
 		if w.err != nil {
 			continue // checkAgents names it
 		}
 		who := s.label(w)
 		runs := w.isPrimary() && !standby || w.Role == "standby_leader" && w.State == "running" && standby
-		switch l := s.locks[i]; {
+		switch l := w.lock; {
 		case l.err != nil:
 			wrong.add("%s does not say whether it holds the lock: %v", who, l.err)
 		case l.holds && !runs:

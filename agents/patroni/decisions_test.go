@@ -8,9 +8,6 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 )
 
-// Every question about a scope has three answers. Whether the baseline is complete is TestFindLeader's, what a sync key
-// costs TestSyncOutcomes'.
-
 func TestWasDataLost(t *testing.T) {
 	before := position{Timeline: 3, LSN: 0x5000}
 	leads := func(timeline int64, lsn uint64, history string) *sample {
@@ -23,7 +20,7 @@ func TestWasDataLost(t *testing.T) {
 		s.names["db1"] = w
 		return s
 	}
-	complete := baseline{Furthest: before, Complete: true, Leader: found}
+	complete := baseline{Furthest: before, Complete: true, Agents: found}
 	for _, test := range []struct {
 		name string
 		base baseline
@@ -35,13 +32,16 @@ func TestWasDataLost(t *testing.T) {
 		{"less than before", complete, leads(3, 0x4000, "[]"), yes},
 		{"a new timeline from less", complete, leads(4, 0x9000, `[[3,16384,"x"]]`), yes},
 		{"less than one agent of several told", baseline{Furthest: before}, leads(3, 0x4000, "[]"), yes},
-		{"nobody told a position before", baseline{Complete: true, Leader: found}, leads(3, 0x6000, "[]"), unknown},
-		{"not everybody did", baseline{Furthest: before, Leader: found}, leads(3, 0x6000, "[]"), unknown},
+		{"nobody told a position before", baseline{Complete: true, Agents: found}, leads(3, 0x6000, "[]"), unknown},
+		{"the last primary leads", baseline{Furthest: before, Agents: found}, leads(3, 0x6000, "[]"), no},
+		{"another node leads, and one was missing", baseline{Furthest: before,
+			Agents: []nodeState{{Name: "db2", Led: "x"}}}, leads(3, 0x6000, "[]"), unknown},
 		{"the last leader may not have", baseline{Furthest: before, Complete: true}, leads(3, 0x6000, "[]"), unknown},
 		{"where the old timeline ended is not told", complete, leads(5, 0x6000, "[]"), unknown},
 	} {
+		p := &proof{base: test.base, now: test.now, release: &release{furthest: test.base.Furthest}}
 		got := map[string]decision{agents.NoLoss: no, agents.DataLossSuspected: yes,
-			agents.Converged: unknown}[(&proof{base: test.base}).loss(test.now).verdict]
+			agents.Converged: unknown}[p.loss(test.now).verdict]
 		if got != test.want {
 			t.Errorf("%s: lost %q, want %q", test.name, got, test.want)
 		}
@@ -61,7 +61,7 @@ func TestMayAKeyStay(t *testing.T) {
 		{"failover", `{"member":"db1"}`, no},
 		{"failsafe", `{"db1":"http://10.0.1.1:8008/patroni"}`, no},
 		{"a-key-of-a-later-version", "x", no},
-		{"sync", `{"leader":"db1","sync_standby":"db2"}`, unknown}, // the operator decides
+		{"sync", `{"leader":"db1","sync_standby":"db2"}`, no},
 	} {
 		kv := agentstest.NewBackup().Put(dir+"config", synchronous, 0).Put(dir+"initialize", sysID, 0).Put(dir+test.rel,
 			test.value, 0)

@@ -22,21 +22,16 @@ type disk struct {
 	err  error
 }
 
-// readDisks returns what each configured node has on its disk. It reads all machines at once, and each of them once.
+// readDisks returns what each configured node has on its disk. It reads all machines at once.
 func (a *Scope) readDisks(
 	ctx context.Context, read func(ctx context.Context, machine string) ([]agents.PatroniNode, error),
 ) []disk {
-	machines := map[string]func() ([]agents.PatroniNode, error){}
-	for _, e := range a.rest {
-		name, _ := e.split()
-		machines[name] = sync.OnceValues(func() ([]agents.PatroniNode, error) { return read(ctx, name) })
-	}
 	disks := make([]disk, len(a.rest))
 	var wait sync.WaitGroup
 	for i, e := range a.rest {
 		wait.Go(func() {
 			name, port := e.split()
-			nodes, err := machines[name]()
+			nodes, err := read(ctx, name)
 			at := slices.IndexFunc(nodes, func(n agents.PatroniNode) bool {
 				_, own, _ := net.SplitHostPort(n.REST)
 				return own == port && dirOf(cmp.Or(n.Namespace, defaultNamespace), n.Scope) == a.dir

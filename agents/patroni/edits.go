@@ -4,20 +4,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
 )
 
-// scopeEdits are the changes to the keys of one scope, configured or not. Registrations and the keys failover and
-// failsafe are removed. If synchronous mode is on, the operator decides about the key sync. All other keys stay.
+// scopeEdits are the changes to the keys of one scope, configured or not.
 type scopeEdits struct {
 	*scope
 	opt      agents.Options
-	pause    string   // why "pause: true" is written into config; "" for no reason
-	resumed  bool     // and the restore takes it out again, once all agents are back
-	base     baseline // what the agents answered at the gate
 	edits    []agents.Edit
 	refusals []agents.Refusal
 }
@@ -41,13 +36,14 @@ func (t *scopeEdits) refuse(what, risk, flag string) {
 		Risk: risk, Flag: flag})
 }
 
-// decide fills edits and asked.
-func (t *scopeEdits) decide() {
-	for _, rel := range plainKeys() {
-		k := t.keys[rel]
-		if k == nil {
-			continue
-		}
+// sorted returns the edits in key order.
+func (t *scopeEdits) sorted() []agents.Edit {
+	return slices.SortedFunc(slices.Values(t.edits), func(a, b agents.Edit) int { return strings.Compare(a.Key, b.Key) })
+}
+
+// removeGhosts decides about all keys except config, status and sync.
+func (t *scopeEdits) removeGhosts() {
+	for rel, k := range t.keys {
 		switch rel {
 		case "leader":
 			t.remove(rel, "%s led then; a stale leader key makes Patroni promote it without asking how "+
@@ -57,10 +53,6 @@ func (t *scopeEdits) decide() {
 		case "failsafe":
 			t.remove(rel, "Patroni never promotes a node that is missing there, and others may have joined "+
 				"since; the next primary writes it anew")
-		case "sync":
-			t.decideSync(k.Value)
-		case "config":
-			t.decideConfig(k.Value)
 		case "initialize":
 			if id := t.systemID(); id != "" {
 				t.keep(rel, "system identifier %s; an agent with another one would refuse to run", id)
@@ -69,36 +61,14 @@ func (t *scopeEdits) decide() {
 			}
 		case "history":
 			t.keep(rel, "timelines up to %d; the next primary writes it anew", t.timeline())
-		case "status", "optime/leader":
-			t.decideStatus(rel, k.Value)
+		case "optime/leader":
+			t.keep(rel, "the next primary writes it anew")
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.members)) {
+	for name := range t.members {
 		t.remove("members/"+name, "a registration: the agent registers anew if it still lives")
 	}
 	t.decideOthers()
-	if t.pause != "" && t.keys["config"] == nil {
-		t.refuseUnpaused("it has no config key")
-	}
-	slices.SortFunc(t.edits, func(a, b agents.Edit) int { return strings.Compare(a.Key, b.Key) })
-}
-
-// decideStatus replaces the position of the backup by the one that the agents reported. Patroni promotes no node that
-// is further behind it than maximum_lag_on_failover. An old position excludes no node, and one that no node reaches
-// excludes all of them. The rest of status stays: without it, a new primary drops the replication slots of members that
-// have not registered yet.
-func (t *scopeEdits) decideStatus(rel string, value []byte) {
-	at, told := t.base.Furthest, t.base.Complete || t.isAccepted()
-	then, ok := optime(value)
-	switch {
-	case !ok || !at.isKnown() || then == at.LSN || then > at.LSN && !told:
-		t.keep(rel, "the next primary writes it anew")
-	case rel == "status":
-		t.write(rel, with(value, "optime", []byte(strconv.FormatUint(at.LSN, 10))),
-			"the position that the agents told, %s: Patroni promotes no node that is far behind it", at)
-	default:
-		t.write(rel, []byte(strconv.FormatUint(at.LSN, 10)), "the position that the agents told, %s", at)
-	}
 }
 
 // decideOthers removes the keys that no known version of Patroni has. The directory contains only settings and state,
@@ -117,71 +87,73 @@ func (t *scopeEdits) decideOthers() {
 	}
 }
 
-// decideConfig keeps the settings except pause. The agents know better than the backup whether the scope is paused.
-func (t *scopeEdits) decideConfig(value []byte) {
-	then, now := t.config.isPaused(), t.base.paused()
-	paused := then && now == unknown || now == yes
-	to := func(on bool) []byte {
-		if on {
-			return with(value, "pause", []byte("true"))
-		}
-		return with(value, "pause", nil)
-	}
+// holdScope writes config and status so that no node can be promoted. newer are the settings of the nodes, or nil.
+func (t *scopeEdits) holdScope(known baseline, newer []byte) {
+	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted()}
+	config, whose := withoutHold(t.value("config")), "the backup's settings"
 	switch {
-	case t.config == nil && t.pause != "":
-		t.refuseUnpaused("its config key holds no JSON object")
+	case newer != nil:
+		newer, whose = withoutHold(newer), "the nodes' settings"
+		if changed := parseConfig(config).settings().changes(parseConfig(newer).settings()); len(changed) > 0 &&
+			config != nil {
+			whose += ", which differ from the backup's in " + strings.Join(changed, ", ")
+		}
+		config = newer
+	case !h.Unused:
+		config, whose = with(protectSlots(config), "pause", nil), whose+", with ignore_slots"
+		if known.paused() == yes {
+			config = with(config, "pause", []byte("true"))
+		}
+	}
+	if h.Pauses = !parseConfig(config).isPaused(); h.Pauses {
+		config = with(config, "pause", []byte("true"))
+		whose += "; paused until the last primary is released"
+	} else {
+		whose += "; the scope is paused, and stays so"
+	}
+	t.write("config", h.mark(config), "%s", whose)
+	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
+		"no node either")
+}
+
+// keepSettings keeps config and status of a scope whose nodes are not asked. If the backup was taken during a hold, it
+// removes the hold.
+func (t *scopeEdits) keepSettings() {
+	config := withoutHold(t.value("config"))
+	_, held := holdOf(t.value("config"))
+	switch {
+	case t.keys["config"] == nil:
 	case t.config == nil:
 		t.keep("config", "kept, although it holds no JSON object")
-	case t.pause != "" && (!paused || t.resumed && now == unknown):
-		// Otherwise, PostgreSQL would stay down after a power failure.
-		until := "`patronictl resume`; configured as an agent, it would be opened again by the restore"
-		if t.resumed {
-			until = "all agents are back, which the restore waits for"
-		}
-		t.write("config", to(true), "%s: \"pause\": true, so nobody promotes until %s%s", t.pause, until,
-			t.describeSettings())
-	case paused && !then:
-		t.write("config", to(true), "\"pause\": true, as all agents say that the scope is paused; the backup is from "+
-			"before that%s", t.describeSettings())
-	case then && !paused:
-		t.write("config", to(false), "without \"pause\": all agents say that the scope is not paused "+
-			"any more%s", t.describeSettings())
-	case paused:
-		t.keep("config", "the settings as they were; it says \"pause\": nobody promotes until `patronictl resume`%s",
-			t.describeSettings())
+	case t.opt.OpenPaused && !parseConfig(config).isPaused():
+		t.write("config", with(config, "pause", []byte("true")),
+			"--open-paused: no node is promoted until `patronictl resume`")
+	case held:
+		t.write("config", config, "the settings as they were, without the hold of an earlier restore")
+	case t.config.isPaused():
+		t.keep("config", "the settings as they were: paused, so no node is promoted until `patronictl resume`")
 	default:
-		t.keep("config", "the settings as they were: not paused, synchronous mode %s%s", t.config.synchronousMode(),
-			t.describeSettings())
+		t.keep("config", "the settings as they were: not paused, synchronous mode %s", t.config.synchronousMode())
+	}
+	if held {
+		t.write("status", t.statusAt(t.ownOptime()), "the position as it was before the hold of an earlier restore")
+	} else if t.keys["status"] != nil {
+		t.keep("status", "the next primary writes it anew")
 	}
 }
 
-// describeSettings returns how the agents' settings differ from those of the backup, for the end of a sentence.
-func (t *scopeEdits) describeSettings() string {
-	if t.base.Settings == nil {
-		if len(t.base.Agents) == 0 {
-			return ""
-		}
-		return "; whether settings were changed since is unknown: without etcd agents tell their settings for a " +
-			"moment only"
+// refuseForeign compares the key initialize with the system identifiers of the nodes.
+func (t *scopeEdits) refuseForeign(known baseline) {
+	id, ids := t.systemID(), nodesByID{}
+	for _, a := range known.Agents {
+		ids.add(a.SystemID, a.label())
 	}
-	then, now := t.config.settings(), maps.Clone(t.base.Settings)
-	if t.base.paused() != unknown { // then it is restored as it is now
-		delete(then, "pause")
-		delete(now, "pause")
-	}
-	changed := then.changes(now)
-	if len(changed) == 0 {
-		return "; the agents go by the same"
-	}
-	return "; the agents go by others, which are lost: " + strings.Join(changed, ", ")
-}
-
-func (t *scopeEdits) refuseUnpaused(why string) {
-	if t.isAccepted() {
+	if id == "" || t.isAccepted() || len(ids) == 0 || len(ids) == 1 && ids[id] != nil {
 		return
 	}
-	t.refuse("it cannot be opened paused: "+why,
-		"opened unpaused, an agent that comes back first and lags behind may elect itself, and committed rows are lost",
+	t.refuse(fmt.Sprintf("initialize holds system identifier %s, but PostgreSQL runs with %s", id, ids),
+		"this may be the backup of another cluster. After a major upgrade of PostgreSQL it is right: with the flag, "+
+			"initialize gets the identifier that all nodes report",
 		"--accept-unverified "+t.name())
 }
 

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,15 +23,33 @@ type position struct {
 
 func (p position) isKnown() bool { return p.Timeline > 0 && p.LSN > 0 }
 
-func (p position) less(q position) bool {
-	return p.Timeline < q.Timeline || p.Timeline == q.Timeline && p.LSN < q.LSN
+func (p position) compare(q position) int {
+	return cmp.Or(cmp.Compare(p.Timeline, q.Timeline), cmp.Compare(p.LSN, q.LSN))
 }
+
+func (p position) less(q position) bool { return p.compare(q) < 0 }
 
 func (p position) String() string {
 	return fmt.Sprintf("timeline %d, LSN %s", p.Timeline, formatLSN(p.LSN))
 }
 
-// nodeState is the state of one agent at the gate.
+// decision is the answer to a question about a scope. Its zero value is unknown: a missing answer is neither yes nor
+// no.
+type decision string
+
+const (
+	unknown decision = ""
+	yes     decision = "yes"
+	no      decision = "no"
+)
+
+// promotion is a known promotion.
+type promotion struct {
+	Timeline int64  `json:"timeline,omitempty"` // the one that it began, 0 for unknown
+	Leader   string `json:"leader,omitempty"`   // who was promoted, "" for unknown
+}
+
+// nodeState is the state of one node.
 type nodeState struct {
 	URL      string   `json:"url"`
 	Name     string   `json:"name,omitempty"` // if it is known
@@ -39,20 +58,15 @@ type nodeState struct {
 	Position position `json:"position"`
 	SystemID string   `json:"system_identifier,omitempty"`
 	Paused   bool     `json:"paused"`
-	// Led is what shows that the node led when etcd was lost, "" if nothing does.
+	// Led is what proves that the node was the primary when etcd was lost, or "".
 	Led string `json:"led,omitempty"`
+	// Seen is when the node last saw etcd, in unix seconds. It is 0 if the node lost etcd long before the others did.
+	Seen int64 `json:"seen,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
-	// Streams are the nodes that stream from it.
-	Streams []string `json:"streams,omitempty"`
 }
 
-func (s nodeState) label() string {
-	if s.Name != "" {
-		return s.Name
-	}
-	return s.URL
-}
+func (s nodeState) label() string { return cmp.Or(s.Name, s.URL) }
 
 // joinedNode is an agent that is expected although neither the configuration nor the backup names it.
 type joinedNode struct {
@@ -60,42 +74,63 @@ type joinedNode struct {
 	URL  string `json:"url"`
 }
 
-// baseline is the Data of the scope's Baseline. The baselines of earlier versions lack the fields below Settings.
+// baseline is the Data of the scope's Baseline. Plans of format 1 and 2 lack the fields from Holds on.
 type baseline struct {
-	Asked  []string    `json:"asked"` // the REST URLs of all expected agents
+	Asked []string `json:"asked"` // the REST URLs of all expected agents
+	// Agents are the last answers of the nodes. A node that has stopped answering keeps its earlier one.
 	Agents []nodeState `json:"agents"`
 	// Furthest is the highest position that any of them had. After the restore, nothing may be below it.
 	Furthest position `json:"furthest"`
 	// Complete means that every expected agent reported its position. Otherwise, another agent may have been further.
-	Complete bool `json:"complete"`
-	// Settings are the settings of the agents, or nil if no agent reported them.
-	Settings settings `json:"settings,omitempty"`
+	Complete bool         `json:"complete"`
+	Joined   []joinedNode `json:"joined,omitempty"` // those of Asked that joined after the backup
+	Then     promotion    `json:"then,omitzero"`    // the last promotion that was known before etcd opened
 
-	Joined  []joinedNode `json:"joined,omitempty"` // those of Asked that joined after the backup
-	Standby bool         `json:"standby_cluster,omitempty"`
-	// Everybody reports that the agents named all members of failsafe mode, the last leader among them, and that each
-	// of them answered.
-	Everybody bool       `json:"everybody,omitempty"`
-	Then      promotion  `json:"then,omitzero"`   // the last promotion that was known of before the agents were asked
-	Lost      int64      `json:"lost,omitempty"`  // when an agent last saw etcd, in unix seconds; 0 if none answered
-	Leader    lastLeader `json:"leader,omitzero"` // whether the last leader is among Agents
+	Holds     bool              `json:"holds,omitempty"`     // the run marks its hold in config
+	Names     map[string]string `json:"names,omitempty"`     // of the nodes, by URL
+	Unused    bool              `json:"unused,omitempty"`    // the backup has no member, and no node answered
+	Keyless   bool              `json:"keyless,omitempty"`   // the backup has no settings
+	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
+	TTL       time.Duration     `json:"ttl,omitempty"`
 }
 
 // paused returns whether the scope was paused when the agents were asked.
 func (b baseline) paused() decision {
-	if len(b.Agents) == 0 {
+	if len(b.Agents) == 0 || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
+		return a.Paused != b.Agents[0].Paused
+	}) {
 		return unknown
 	}
-	first := b.Agents[0].Paused
-	for _, a := range b.Agents {
-		if a.Paused != first {
-			return unknown
-		}
-	}
-	if first {
+	if b.Agents[0].Paused {
 		return yes
 	}
 	return no
+}
+
+// node returns the last answer from a URL, or the zero value.
+func (b baseline) node(url string) nodeState {
+	if i := slices.IndexFunc(b.Agents, func(a nodeState) bool { return a.URL == url }); i >= 0 {
+		return b.Agents[i]
+	}
+	return nodeState{}
+}
+
+// primary returns the node that is proven to be the last primary. ok is false if there is none.
+func (b baseline) primary() (last nodeState, ok bool) {
+	for _, a := range b.Agents {
+		if a.Led != "" && (!ok || last.Position.less(a.Position)) {
+			last, ok = a, true
+		}
+	}
+	return last, ok
+}
+
+// label names a node for a person, also one that is not registered.
+func (b baseline) label(s *sample, w answer) string {
+	if name := s.label(w); name != w.base || b.Names[w.base] == "" {
+		return name
+	}
+	return b.Names[w.base] + " (" + w.base + ")"
 }
 
 func parseBaseline(b agents.Baseline) (baseline, error) {
@@ -113,11 +148,11 @@ func parseBaseline(b agents.Baseline) (baseline, error) {
 type answer struct {
 	*endpoint
 	status
-	err error
+	err  error
+	lock lock // only in a sample
 }
 
-// askScopeInfo asks all agents at once for what they know of the scope. It merges the first settings, because all
-// agents have them from one key, the last promotion, and all members.
+// askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
 func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 	said := make([]scopeInfo, len(a.rest))
 	var wait sync.WaitGroup
@@ -127,14 +162,11 @@ func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 	wait.Wait()
 	all := scopeInfo{members: map[string]string{}}
 	for _, t := range said {
-		if all.settings == nil {
-			all.settings = t.settings
-		}
 		if t.then.Timeline > all.then.Timeline {
-			all.then = t.then
+			all.then, all.leads = t.then, t.leads
 		}
 		maps.Copy(all.members, t.members)
-		all.failsafe = all.failsafe || t.failsafe
+		all.remembers = all.remembers || t.remembers
 	}
 	return all
 }
@@ -145,6 +177,12 @@ func (a *Scope) ask(ctx context.Context) []answer {
 	var wait sync.WaitGroup
 	for i, e := range a.rest {
 		wait.Go(func() {
+			patience := a.client.patience
+			if slices.Contains(a.hurried, e.base) {
+				patience = a.client.tryPatience / 2
+			}
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
 			s, err := a.client.status(ctx, e)
 			if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
 				err = fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
@@ -156,179 +194,109 @@ func (a *Scope) ask(ctx context.Context) []answer {
 	return answers
 }
 
-// settling is how long a gate waits for agents whose PostgreSQL is between two states. Without etcd Patroni demotes the
-// leader, which takes it seconds.
-const settling = 10 * time.Second
-
-// askUntilSettled asks all agents until PostgreSQL of none of them is between two states. It ends early if the context
-// ends soon.
-func (a *Scope) askUntilSettled(ctx context.Context) []answer {
-	until := time.Now().Add(settling)
-	for {
-		answers := a.ask(ctx)
-		end, ends := ctx.Deadline()
-		if !slices.ContainsFunc(answers, answer.isChanging) || time.Now().After(until) ||
-			ends && time.Until(end) < 2*settling {
-			return answers
-		}
-		select {
-		case <-ctx.Done():
-			return answers
-		case <-time.After(a.poll):
-		}
-	}
-}
-
-// askUntilDemoted does the same, and also waits for a primary that is about to notice that etcd is lost. Patroni then
-// restarts it as a replica. If etcd opened at that moment, the other nodes would elect one of them without its last
-// rows.
-//
-// It does not wait for a primary that has lost etcd just now: etcd is back before Patroni gives up. A restore that has
-// stopped etcd itself is in this situation, and does not call askUntilDemoted.
-func (a *Scope) askUntilDemoted(ctx context.Context, now settings) []answer {
-	for begun := time.Now(); ; {
-		answers := a.askUntilSettled(ctx)
-		var seen int64
-		for _, w := range answers {
-			if w.err == nil {
-				seen = max(seen, w.DCSLastSeen)
-			}
-		}
-		if seen == 0 || time.Since(time.Unix(seen, 0)) < now.seconds("retry_timeout", 10)/3 ||
-			time.Since(begun) > now.seconds("ttl", 30) || !slices.ContainsFunc(answers, answer.willBeDemoted) {
-			return answers
-		}
-		select {
-		case <-ctx.Done():
-			return answers
-		case <-time.After(a.poll):
-		}
-	}
-}
-
-// willBeDemoted reports whether Patroni demotes the primary if it does not see etcd.
-func (w answer) willBeDemoted() bool { return w.err == nil && w.isPrimary() && !w.Pause && !w.Failsafe }
-
-// isChanging reports whether PostgreSQL is between two states.
-func (w answer) isChanging() bool {
-	return w.err == nil && w.lsn() == 0 &&
-		(w.Role == "demoted" || slices.Contains([]string{"stopping", "starting", "restarting"}, w.State))
-}
-
 // hasName reports whether agents of this scope report this name. The agents of a Citus group report the name of the
 // whole cluster.
 func (a *Scope) hasName(name string) bool {
 	return path.Base(a.dir) == name || citusOf(a.dir) != "" && path.Base(citusOf(a.dir)) == name
 }
 
-// Gate asks every agent for its position. The highest position is the baseline for loss. If an agent answers and its
-// PostgreSQL is stopped, the baseline stays incomplete. Without configured URLs, it asks the agents of an earlier gate
-// of the run, or else those in the backup. It finds agents that joined later if another agent names them.
+// Gate asks every node once for its role and its position, and waits for none. Without configured URLs, it asks the
+// nodes of an earlier gate of the run, or else those in the backup. It finds nodes that joined later if another node
+// names them.
 func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, error) {
+	var base agents.Baseline
 	var known baseline
-	registered := map[string]string{}
+	var answers []answer
+	leader := ""
 	if where.Before != nil {
-		before, err := parseBaseline(*where.Before)
-		if err != nil {
-			return agents.Baseline{}, err
+		var err error
+		if known, err = parseBaseline(*where.Before); err != nil {
+			return base, err
 		}
-		a = a.withAgentsOf(before)
-		known = baseline{Settings: before.Settings, Joined: before.Joined, Standby: before.Standby,
-			Everybody: before.Everybody, Then: before.Then}
-		for _, one := range before.Agents {
-			registered[one.Name] = one.URL
+		base.Served, answers = where.Before.Served, a.withAgentsOf(known, where.Before.Missing...).ask(ctx)
+	} else {
+		s := newScope(a.dir)
+		if where.Keys != nil {
+			s = readScope(a.dir, where.Keys(a.dir))
 		}
-	} else if where.Keys != nil {
-		s := readScope(a.dir, where.Keys(a.dir))
-		known.Then, known.Standby = s.lastPromotion(), s.config.isStandby()
-		a = a.withAgentsOf(baseline{Asked: s.restURLs()})
-		registered = s.registered()
+		known, answers, leader = a.withAgentsOf(baseline{Asked: s.restURLs()}).findNodes(ctx, s)
 	}
-	ask := a.askUntilSettled
-	if where.Before != nil && !where.Before.Served { // etcd opens next, and was lost some time ago
-		ask = func(ctx context.Context) []answer { return a.askUntilDemoted(ctx, known.Settings) }
-	}
-	answers, names := a.findAgents(ctx, ask, where.Before == nil, &known, registered)
 	if err := ctx.Err(); err != nil {
-		return agents.Baseline{}, err
+		return base, err
 	}
-	base := agents.Baseline{Missing: known.addAnswers(answers, names)}
-	known.Leader = known.findLeader()
+	base.Missing = known.addAnswers(answers, leader, base.Served)
 	base.Detail = known.describe(answers)
-	data, err := json.Marshal(known)
-	if err != nil {
-		return agents.Baseline{}, err
-	}
-	base.Data = data
-	return base, nil
+	var err error
+	base.Data, err = json.Marshal(known)
+	return base, err
 }
 
-// findAgents asks all agents with ask. If first is set, it also asks the agents that others name.
-func (a *Scope) findAgents(
-	ctx context.Context, ask func(context.Context) []answer, first bool, known *baseline, registered map[string]string,
-) (answers []answer, names map[string]string) {
+// findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
+// has the leader key as far as the nodes still know, or "".
+func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answers []answer, leader string) {
 	var wait sync.WaitGroup
 	var now scopeInfo
-	if first { // later, no agent knows more
-		wait.Go(func() { now = a.askScopeInfo(ctx) })
-	}
-	answers = ask(ctx)
+	wait.Go(func() { now = a.askScopeInfo(ctx) })
+	answers = a.ask(ctx)
 	wait.Wait()
-	if first {
-		known.Settings = now.settings
-		if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
-			known.Then = now.then
-			known.Then.Told = true
-		}
-		maps.Copy(registered, now.members)
+	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.remembers, TTL: s.config.ttl(),
+		Keyless: s.config == nil,
+		Unused:  s.inUse() == no && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
+	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
+		known.Then = now.then
 	}
-	names = nameAgents(ctx, answers, registered)
-	if !first {
-		return answers, names
+	if now.leads {
+		leader = now.then.Leader
 	}
-	var joined []*endpoint
-	for _, name := range unmatched(answers, names, now.members) {
+	registered := s.registered()
+	maps.Copy(registered, now.members)
+	known.Names = nameAgents(ctx, answers, registered)
+	joined := Scope{dir: a.dir, client: a.client}
+	for _, name := range unmatched(answers, known.Names, now.members) {
 		if e, err := parseEndpoint(now.members[name]); err == nil {
-			joined = append(joined, e)
+			joined.rest = append(joined.rest, e)
 			known.Joined = append(known.Joined, joinedNode{Name: name, URL: e.base})
-			names[e.base] = name
+			known.Names[e.base] = name
 		}
 	}
-	answers = append(answers, (&Scope{dir: a.dir, client: a.client, rest: joined}).ask(ctx)...)
-	there := map[string]bool{}
-	for _, w := range answers {
-		there[names[w.base]] = w.err == nil
-	}
-	known.Everybody = now.failsafe
-	for name := range now.members {
-		known.Everybody = known.Everybody && there[name]
-	}
-	return answers, names
+	return known, append(answers, joined.ask(ctx)...), leader
 }
 
-// addAnswers adds the answers to the baseline, and returns the URLs of the agents that did not answer.
-func (b *baseline) addAnswers(answers []answer, names map[string]string) (missing []string) {
-	b.Complete = len(answers) > 0
+// addAnswers adds the answers to the baseline, and returns the URLs of the nodes that did not answer. served reports
+// that etcd has served since the earlier answers, so that another node may have become the primary.
+func (b *baseline) addAnswers(answers []answer, leader string, served bool) (missing []string) {
+	var lost int64
+	for _, w := range answers {
+		lost = max(lost, w.DCSLastSeen)
+	}
+	before := *b
+	b.Asked, b.Agents, b.Complete = nil, nil, len(answers) > 0
 	for _, w := range answers {
 		b.Asked = append(b.Asked, w.base)
-		if w.err == nil {
-			b.Lost = max(b.Lost, w.DCSLastSeen)
+		one := before.node(w.base)
+		if served && !w.endsOwnWAL() {
+			one.Led, one.Seen = "", 0
 		}
-	}
-	for _, w := range answers {
 		if w.err != nil {
 			missing = append(missing, w.base)
-			b.Complete, b.Everybody = false, false
-			continue
+		} else {
+			earlier := one
+			one = w.nodeState(cmp.Or(w.Patroni.Name, b.Names[w.base], earlier.Name))
+			// If a node lost etcd a ttl before the others did, they may have replaced it.
+			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
+				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
+			}
+			if one.Led == "" && leader != "" && one.Name == leader {
+				one.Led = "it has the leader key"
+			}
+			if !one.Position.isKnown() {
+				one.Position = earlier.Position
+			}
 		}
-		one := w.nodeState(names[w.base])
-		// Both times come from one clock, in whole seconds.
-		one.Led = w.whyLeader(time.Unix(w.DCSLastSeen+1, 0), time.Now().Add(time.Hour))
-		if who := w.follower(answers, names); who != "" && one.Led == "" {
-			one.Led = who + " follows it"
+		b.Complete = b.Complete && w.err == nil && w.lsn() > 0 && w.Timeline > 0
+		if one.URL != "" {
+			b.Agents = append(b.Agents, one)
 		}
-		b.Agents = append(b.Agents, one)
-		b.Complete = b.Complete && one.Position.isKnown()
 		if b.Furthest.less(one.Position) {
 			b.Furthest = one.Position
 		}
@@ -338,41 +306,30 @@ func (b *baseline) addAnswers(answers []answer, names map[string]string) (missin
 
 // nodeState returns the state of an agent with the given name.
 func (w answer) nodeState(name string) nodeState {
-	one := nodeState{
+	return nodeState{
 		URL: w.base, Name: name, Role: w.Role, State: w.State, Position: position{Timeline: w.Timeline, LSN: w.lsn()},
 		SystemID: w.SystemID, Paused: w.Pause, NoFailover: w.Tags.nofailover(),
 	}
-	for _, r := range w.Replication {
-		if r.State == "streaming" {
-			one.Streams = append(one.Streams, r.ApplicationName)
-		}
-	}
-	return one
 }
 
 // describe returns what the agents answered, for a person.
 func (b *baseline) describe(answers []answer) string {
-	if len(answers) == 0 {
-		return "no rest is configured and no member was registered: nobody to ask, so loss stays unknown"
+	if b.Unused {
+		return "the backup has no member of it, and no node answers: the restore does not wait for it"
 	}
-	var said []string
-	at := map[string]nodeState{}
-	for _, one := range b.Agents {
-		at[one.URL] = one
+	said := []string{"the last primary is not known yet, so no node is promoted before all report their positions"}
+	if last, ok := b.primary(); ok {
+		said[0] = last.label() + " was the primary, and will be again"
 	}
 	for _, w := range answers {
-		one := at[w.base]
-		switch {
+		switch one := w.nodeState(b.node(w.base).Name); {
 		case w.err != nil:
-			said = append(said, fmt.Sprintf("%s did not answer (%v)", w.base, w.err))
+			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(b.Names[w.base], w.base), w.err))
 		case !one.Position.isKnown():
-			said = append(said, fmt.Sprintf("%s: %s, %s, does not say how far it is", one.label(), one.Role, one.State))
+			said = append(said, fmt.Sprintf("%s: %s, %s, position unknown", one.label(), one.Role, one.State))
 		default:
 			said = append(said, fmt.Sprintf("%s: %s, %s, %s", one.label(), one.Role, one.State, one.Position))
 		}
-	}
-	if b.Leader.Found != yes {
-		said = append(said, b.Leader.Why)
 	}
 	return strings.Join(said, "; ")
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 )
 
-// A configured scope without keys is reported with both causes, and restored only if its agents show that this is safe:
-// nothing can open it paused.
+// A configured scope without keys is reported with both causes, and restored only if its settings are known: without
+// them it cannot be held.
 func TestScopeWithoutKeys(t *testing.T) {
 	kv := agentstest.NewBackup().Put("/service/other/config", dynamic, 0)
 	a := newScopeAgent(t, Options{REST: []string{"http://10.0.1.1:8008"}})
@@ -28,10 +28,10 @@ func TestScopeWithoutKeys(t *testing.T) {
 		base    agents.Baseline
 		refused bool
 	}{
-		"the last leader is there": {base: baselineOf(t, nil, baseline{Asked: asked, Leader: found})},
-		"an agent is missing":      {base: baselineOf(t, asked, baseline{Asked: asked}), refused: true},
-		"nothing shows who led": {base: baselineOf(t, nil, baseline{Asked: asked,
-			Leader: lastLeader{Promoted: true, Why: "x"}}), refused: true},
+		"the nodes have settings": {base: baselineOf(t, nil, baseline{Asked: asked}),
+			opt: agents.Options{Seeded: map[string][]byte{dir + "config": []byte(dynamic)}}},
+		"an agent is missing": {base: baselineOf(t, asked, baseline{Asked: asked}), refused: true},
+		"all agents answer":   {base: baselineOf(t, nil, baseline{Asked: asked, Agents: found}), refused: true},
 		"the operator accepts that": {base: baselineOf(t, asked, baseline{Asked: asked}),
 			opt: agents.Options{AcceptUnverified: []string{"main"}}},
 		"nobody says that there is such a scope": {base: baselineOf(t, nil, baseline{})},

@@ -1,11 +1,11 @@
 // Package patroni is the kind of agent for Patroni, which keeps PostgreSQL clusters highly available. Their state is in
 // etcd.
 //
-// A stale leader key makes Patroni promote an outdated replica and rewind the true primary: committed rows are lost. So
-// old leaders, members and requests are removed from the database. The agents are asked over their REST API before etcd
-// opens, and count as back only when they report it themselves. [Scope] is one configured cluster, and [Unconfigured]
-// all others in a backup. Patroni 3.x and 4.x are supported. The package never writes to Patroni's API: it opens a
-// paused scope again through its keys in etcd, as patronictl does.
+// A stale leader key makes Patroni promote an outdated replica and rewind the true primary, and so can an election in
+// which the true primary takes no part. So etcd opens in a state in which no node can be promoted, and then exactly one
+// node is released: the last primary. DESIGN.md explains how. [Scope] is one configured cluster, and [Unconfigured] all
+// others in a backup. Patroni 3.x and 4.x are supported. The package never writes to Patroni's API, only to its keys in
+// etcd, as patronictl does.
 package patroni
 
 import (
@@ -50,6 +50,9 @@ type Scope struct {
 	rest   []*endpoint
 	poll   time.Duration
 	client *client
+
+	registerTime time.Duration
+	hurried      []string // URLs of nodes that get little time to answer
 }
 
 var (
@@ -71,7 +74,8 @@ func New(opt Options) (*Scope, error) {
 	if opt.Poll == 0 {
 		opt.Poll = time.Second
 	}
-	s := &Scope{dir: dirOf(opt.Namespace, opt.Scope), poll: opt.Poll, client: newClient(opt)}
+	s := &Scope{dir: dirOf(opt.Namespace, opt.Scope), poll: opt.Poll, client: newClient(opt),
+		registerTime: registerTime}
 	for _, raw := range opt.REST {
 		e, err := parseEndpoint(raw)
 		if err != nil {
@@ -114,8 +118,9 @@ func (s *scope) restURLs() []string {
 }
 
 // withAgentsOf returns an agent that also asks the agents of a baseline. If the configuration names agents, only those
-// are added that joined later.
-func (a *Scope) withAgentsOf(known baseline) *Scope {
+// are added that joined later. If the last primary is known, the missing replicas are hurried, so that a machine
+// that is switched off does not delay it.
+func (a *Scope) withAgentsOf(known baseline, missing ...string) *Scope {
 	urls := known.Asked
 	if len(a.rest) > 0 {
 		urls = nil
@@ -125,6 +130,9 @@ func (a *Scope) withAgentsOf(known baseline) *Scope {
 	}
 	found := *a
 	found.rest = slices.Clone(a.rest)
+	if last, ok := known.primary(); ok && !slices.Contains(missing, last.URL) {
+		found.hurried = missing
+	}
 	for _, raw := range urls {
 		if e, err := parseEndpoint(raw); err == nil && !slices.ContainsFunc(found.rest,
 			func(o *endpoint) bool { return o.base == e.base }) {
@@ -156,104 +164,41 @@ func (a *Scope) Observe(_ context.Context, kv agents.Reader) (json.RawMessage, e
 	return json.Marshal(readScope(a.dir, kv.Keys(a.dir)).facts())
 }
 
-// Edits returns the changes of the scope's keys. If the key sync matters, it refuses until --patroni-sync decides. With
-// the answers of the gate, it also refuses a foreign system identifier, and a scope with missing agents unless
-// --open-paused opens it paused. If all agents answered, but the last leader may be missing, the scope is opened
-// paused.
+// Edits returns the changes of the scope's keys. If the nodes were asked, the scope opens held, with the settings that
+// [Scope.Seed] has found. It refuses a system identifier that the nodes do not have, and a scope without settings.
 func (a *Scope) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, error) {
 	if err := checkOptions(opt); err != nil {
 		return nil, err
 	}
-	s := readScope(a.dir, kv.Keys(a.dir))
-	var base agents.Baseline
+	t := &scopeEdits{scope: readScope(a.dir, kv.Keys(a.dir)), opt: opt}
+	var known baseline
 	if opt.Baseline != nil {
-		base = *opt.Baseline
-	}
-	known, err := parseBaseline(base)
-	if err != nil {
-		return nil, err
-	}
-	if s.isEmpty() {
-		return nil, a.refuseKeyless(opt, base, known)
-	}
-	rest := a.withAgentsOf(known).rest
-	t := &scopeEdits{scope: s, opt: opt, resumed: true, base: known}
-	switch {
-	case opt.OpenPaused && (len(base.Missing) > 0 || len(base.Data) == 0 || known.Leader.Found != yes):
-		t.pause = "--open-paused"
-	case len(base.Data) > 0 && len(base.Missing) == 0 && known.Leader.Found != yes && !t.isAccepted():
-		t.pause = known.Leader.Why
-	}
-	t.decide()
-	if len(base.Missing) > 0 && !opt.OpenPaused && !t.isAccepted() {
-		var missing []string
-		for _, u := range base.Missing {
-			missing = append(missing, s.describeURL(u, known.Joined...))
-		}
-		t.refuse(fmt.Sprintf("%d of %d agents did not answer: %s", len(base.Missing), len(rest),
-			strings.Join(missing, ", ")),
-			"opened without them, one that lags behind may elect itself and committed rows are lost: bring them "+
-				"back and try again; with --open-paused nobody promotes until all of them are back, which the "+
-				"restore waits for",
-			"--open-paused or --accept-unverified "+t.name())
-	}
-	t.refuseForeign()
-	return t.edits, agents.JoinRefusals(t.refusals)
-}
-
-// refuseKeyless refuses a scope that is missing in the backup, unless no agent of it is known. Patroni writes its keys
-// anew, but nothing can pause it before all agents are back.
-func (a *Scope) refuseKeyless(opt agents.Options, base agents.Baseline, known baseline) error {
-	name := strings.TrimSuffix(a.dir, "/")
-	if len(known.Asked) == 0 || len(base.Missing) == 0 && known.Leader.Found == yes || accepts(opt, name) {
-		return nil
-	}
-	why := known.Leader.Why
-	if len(base.Missing) > 0 {
-		why = fmt.Sprintf("%d of %d agents did not answer: %s", len(base.Missing), len(known.Asked),
-			strings.Join(base.Missing, ", "))
-	}
-	return agents.JoinRefusals([]agents.Refusal{{
-		What: fmt.Sprintf("Patroni scope %s: %s; and %s", name, a.keyless(), why),
-		Risk: "without its keys it cannot be opened paused, so that an agent which comes back first and lags " +
-			"behind may elect itself, and committed rows are lost: bring all agents back and try again",
-		Flag: "--accept-unverified " + name,
-	}})
-}
-
-// describeURL returns a REST URL with the name of the member that had registered it, or that joined later.
-func (s *scope) describeURL(base string, joined ...joinedNode) string {
-	for _, n := range joined {
-		if n.URL == base {
-			return n.Name + " (" + base + ")"
+		var err error
+		if known, err = parseBaseline(*opt.Baseline); err != nil {
+			return nil, err
 		}
 	}
-	registered := s.registered()
-	for _, name := range slices.Sorted(maps.Keys(registered)) {
-		if registered[name] == base {
-			return name + " (" + base + ")"
+	t.removeGhosts()
+	if t.keys["sync"] != nil && known.Unused {
+		t.keep("sync", "no member was registered")
+	} else if t.keys["sync"] != nil {
+		t.remove("sync", "it names the nodes that could be promoted then; the primary writes it anew")
+	}
+	switch config := opt.Seeded[a.dir+"config"]; {
+	case opt.Baseline == nil || len(opt.Baseline.Data) == 0: // a drill asks no node, and no node can reach its etcd
+		t.keepSettings()
+	case config != nil || t.config != nil:
+		t.holdScope(known, config)
+	case len(known.Asked) > 0 && !t.isAccepted():
+		why := "the backup has no settings of it"
+		if t.isEmpty() {
+			why = a.keyless()
 		}
+		t.refuse(why+"; and its settings cannot be read from its nodes",
+			"without settings it cannot be held, so a node that lags behind may elect itself, and committed rows are "+
+				"lost; every node has them in patroni.dynamic.json in its PostgreSQL data directory",
+			"--patroni-config "+t.name()+"=FILE or --accept-unverified "+t.name())
 	}
-	return base
-}
-
-// refuseForeign compares the key initialize with the system identifiers of the agents. If the key is absent, the agents
-// write it.
-func (t *scopeEdits) refuseForeign() {
-	id := t.systemID()
-	if id == "" || t.isAccepted() {
-		return
-	}
-	var foreign []string
-	for _, a := range t.base.Agents {
-		if a.SystemID != "" && a.SystemID != id {
-			foreign = append(foreign, fmt.Sprintf("%s runs %s", a.label(), a.SystemID))
-		}
-	}
-	if len(foreign) > 0 {
-		t.refuse(fmt.Sprintf("initialize holds system identifier %s, but %s", id, strings.Join(foreign, ", ")),
-			"an agent whose PostgreSQL has another identifier exits and takes PostgreSQL down: is this the backup "+
-				"of another cluster?",
-			"--accept-unverified "+t.name())
-	}
+	t.refuseForeign(known)
+	return t.sorted(), agents.JoinRefusals(t.refusals)
 }

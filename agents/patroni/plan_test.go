@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,6 +24,7 @@ func newScopeAgent(t *testing.T, opt Options) *Scope {
 	}
 	// On a busy machine an agent that is there may take its time, and is not to be taken for one that is unreachable.
 	a.client.patience, a.client.tryPatience = patience, patience
+	a.registerTime = 0
 	transport := a.client.http.Transport.(*http.Transport)
 	transport.ResponseHeaderTimeout, transport.TLSHandshakeTimeout = 0, 0
 	if opt.Dial == nil {
@@ -42,8 +42,8 @@ func baselineOf(t *testing.T, missing []string, known baseline) agents.Baseline 
 	return agents.Baseline{Missing: missing, Data: data}
 }
 
-// found is the answer that the last leader is there.
-var found = lastLeader{Found: yes, Why: "db1 led last: it runs the primary"}
+// found is a baseline's proof of the last primary.
+var found = []nodeState{{Name: "db1", Led: "it runs as the primary"}}
 
 func TestPlan(t *testing.T) {
 	const requested = `{"leader":"db1","member":"db2","scheduled_at":"2030-01-01T00:00:00+00:00"}`
@@ -52,6 +52,10 @@ func TestPlan(t *testing.T) {
 	rest := []string{"http://10.0.1.1:8008", "http://10.0.1.2:8008"}
 	const name = "patroni main"
 	both := []nodeState{{URL: rest[0], Name: "db1", SystemID: sysID}, {URL: rest[1], SystemID: sysID}}
+	asked := func(missing []string, nodes ...nodeState) map[string]agents.Baseline {
+		return map[string]agents.Baseline{name: baselineOf(t, missing, baseline{Agents: nodes})}
+	}
+	has := func(config string) map[string][]byte { return map[string][]byte{dir + "config": []byte(config)} }
 	tests := []struct {
 		name       string
 		kv         *agentstest.Backup
@@ -73,7 +77,7 @@ func TestPlan(t *testing.T) {
 			opt: agents.Options{PatroniSync: "remove"}},
 		{name: "sync-kept", kv: base().Put(dir+"config", synchronous, 0).Put(dir+"sync", named, 0),
 			opt: agents.Options{PatroniSync: "keep"}},
-		{name: "sync-asked-of-a-configured-scope", kv: base().Put(dir+"config", synchronous, 0).Put(dir+"sync",
+		{name: "sync-in-a-drill", kv: base().Put(dir+"config", synchronous, 0).Put(dir+"sync",
 			named, 0), configured: true},
 		{name: "sync-without-readable-config", kv: base().Put(dir+"config", "{", 0).Put(dir+"sync", named, 0)},
 		{name: "sync-unreadable", kv: base().Put(dir+"config", synchronous, 0).Put(dir+"sync", "x", 0)},
@@ -96,49 +100,25 @@ func TestPlan(t *testing.T) {
 			opt: agents.Options{OpenPaused: true}},
 		{name: "all-leases-ended", kv: agentstest.NewBackup().Put(dir+"config", dynamic, 0).Put(dir+"initialize",
 			sysID, 0).Put(dir+"failover", requested, 0)},
-		{name: "all-agents-there", kv: base(), configured: true,
-			opt: agents.Options{OpenPaused: true,
-				Baselines: map[string]agents.Baseline{name: baselineOf(t, nil, baseline{Agents: both, Complete: true,
-					Leader: found})}}},
-		{name: "an-agent-is-missing", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, rest[1:],
-				baseline{Agents: both[:1]})}}},
-		{name: "an-agent-is-missing-open-paused", kv: base(), configured: true,
-			opt: agents.Options{OpenPaused: true, Baselines: map[string]agents.Baseline{name: baselineOf(t, rest[1:],
-				baseline{Agents: both[:1]})}}},
-		{name: "a-foreign-identifier", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Leader: found, Agents: []nodeState{both[0], {URL: rest[1], SystemID: otherSysID}}})}}},
+		{name: "held", kv: base().Put(dir+"sync", named, 0).Put(dir+"optime/leader", "50331648", 0).
+			Put(dir+"tasks", "a state that Patroni does not have yet", 0).Put(dir+"kept", "x", 0).
+			Put(dir+"0/leader", "of a group", 0), configured: true,
+			opt: agents.Options{KeepLeased: []string{dir + "kept"}, Baselines: asked(nil, both...), Seeded: has(dynamic)}},
+		{name: "an-agent-is-missing", kv: base().Put(dir+"config", synchronous, 0).Put(dir+"sync", named, 0),
+			configured: true, opt: agents.Options{Baselines: asked(rest[1:], both[0]), Seeded: has(synchronous)}},
+		{name: "a-foreign-identifier", kv: base(), configured: true, opt: agents.Options{Seeded: has(dynamic),
+			Baselines: asked(nil, both[0], nodeState{URL: rest[1], SystemID: otherSysID})}},
 		{name: "paused-since", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Leader: found, Agents: []nodeState{{URL: rest[0], Paused: true}}})}}},
+			opt: agents.Options{Baselines: asked(nil, nodeState{URL: rest[0], Paused: true})}},
 		{name: "resumed-since", kv: base().Put(dir+"config", `{"ttl":30,"pause":true,"loop_wait":10}`, 0),
-			configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Leader: found, Agents: both})}}},
-		{name: "the-last-leader-may-be-missing", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Agents: both, Leader: lastLeader{Promoted: true, Why: "db9 was promoted to timeline 9 and " +
-					"did not answer"}})}}},
-		{name: "the-last-leader-is-given-up", kv: base(), configured: true,
-			opt: agents.Options{AcceptUnverified: []string{"main"},
-				Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-					baseline{Agents: both, Leader: lastLeader{Promoted: true}})}}},
-		{name: "the-position-now", kv: base().Put(dir+"optime/leader", "50331648", 0).Put(dir+"tasks",
-			"a state that Patroni does not have yet", 0).Put(dir+"kept", "x", 0).Put(dir+"0/leader", "of a group", 0),
-			configured: true,
-			opt: agents.Options{KeepLeased: []string{dir + "kept"},
-				Baselines: map[string]agents.Baseline{name: baselineOf(t, nil, baseline{Agents: both, Complete: true,
-					Leader: found, Furthest: position{Timeline: 4, LSN: 0x9000000}})}}},
-		{name: "other-settings-now", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Agents: both, Complete: true, Leader: found,
-					Settings: parseConfig([]byte(`{"ttl":30,"loop_wait":5,"synchronous_mode":true,"pause":true,` +
-						`"postgresql":{"parameters":{"archive_command":"secret"}}}`)).settings()})}}},
-		{name: "the-same-settings-now", kv: base(), configured: true,
-			opt: agents.Options{Baselines: map[string]agents.Baseline{name: baselineOf(t, nil,
-				baseline{Agents: both, Complete: true, Leader: found,
-					Settings: parseConfig([]byte(dynamic)).settings()})}}},
+			configured: true, opt: agents.Options{Baselines: asked(nil, both...)}},
+		{name: "other-settings-now", kv: base(), configured: true, opt: agents.Options{Baselines: asked(nil, both...),
+			Seeded: has(`{"ttl":30,"loop_wait":5,"synchronous_mode":true,"slots":{"s":{"type":"physical"}}}`)}},
+		{name: "backup-during-a-hold", opt: agents.Options{AcceptUnverified: []string{"main"}},
+			kv: base().Put(dir+"status", `{"optime":4611686018427387904}`, 0).Put(dir+"sync", named, 0).Put(dir+"config",
+				`{"ttl":30,"synchronous_mode":true,"requorum_hold":{"synchronous_mode":null,"optime":7}}`, 0)},
+		{name: "many-scopes", kv: running(base(), "/service/other/", 11).Put("/service/old/config", synchronous, 0).
+			Put("/service/old/initialize", sysID, 0).Put("/service/old/sync", named, 0)},
 		{name: "a-configured-scope-beside-another",
 			kv: running(base(), "/service/other/", 11).Put("/service/other/failover", requested, 0), configured: true},
 	}
@@ -163,40 +143,6 @@ func TestPlan(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// One etcd carries many scopes: a node that is missing in one is asked about there, and pauses that one alone.
-func TestAMissingNodeHoldsItsOwnScope(t *testing.T) {
-	kv := running(running(agentstest.NewBackup(), dir, 1), "/service/other/", 11)
-	var configured []agents.Configured
-	baselines := map[string]agents.Baseline{}
-	for scope, missing := range map[string][]string{"main": nil, "other": {"http://10.0.1.2:8008"}} {
-		a, err := New(Options{Scope: scope, REST: []string{"http://10.0.1.1:8008", "http://10.0.1.2:8008"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		configured = append(configured, agents.Configured{Name: "patroni /service/" + scope, Kind: "patroni", Agent: a})
-		baselines["patroni /service/"+scope] = baselineOf(t, missing,
-			baseline{Agents: []nodeState{{URL: "http://10.0.1.1:8008", SystemID: sysID}}, Complete: missing == nil,
-				Leader: found})
-	}
-	d, err := agents.Ghosts(kv, configured, agents.Options{Baselines: baselines})
-	if err != nil || len(d.Refusals) != 1 || !strings.Contains(d.Refusals[0].What, "/service/other") {
-		t.Errorf("%+v, %v; want one question, on /service/other", d.Refusals, err)
-	}
-	d, err = agents.Ghosts(kv, configured, agents.Options{Baselines: baselines, OpenPaused: true})
-	if err != nil || len(d.Refusals) > 0 {
-		t.Fatalf("%+v, %v", d.Refusals, err)
-	}
-	var paused []string
-	for _, e := range d.Edits {
-		if e.Value != nil {
-			paused = append(paused, e.Key)
-		}
-	}
-	if !slices.Equal(paused, []string{"/service/other/config"}) {
-		t.Errorf("paused %v, want /service/other alone", paused)
 	}
 }
 

@@ -1,18 +1,18 @@
 package patroni
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 )
 
-// Verify takes samples until the checks of a verdict are true in two of them that are at least loop_wait apart, and in
-// every sample between:
+// Verify ends the hold of the scope. It then takes samples until the checks of a verdict are true in two of them that
+// are at least loop_wait apart, and in every sample between:
 //
 //   - RECONNECTED: the leader is registered anew under its member's lease. As many members as configured are registered
 //     anew and running. Every agent sees etcd since it opened, without failsafe mode, and is paused only if config says
@@ -20,38 +20,42 @@ import (
 //   - CONVERGED: exactly one agent has the lock and runs a primary: the one in the leader key. Every other agent
 //     streams, or gets its WAL from the archive if its tags say so. Timelines are equal, the WAL advances on every
 //     replica, and no failover is requested.
-//   - NO LOSS DETECTED: also, nothing is below the baseline of the gate. The verdict stays CONVERGED if the baseline is
-//     incomplete, or if nothing was restored.
+//   - NO LOSS DETECTED: also, nothing is below the baseline of the gate. The verdict stays CONVERGED if the last
+//     primary was given up or is unknown, or if nothing was restored.
 //
 // The verdict is DATA LOSS SUSPECTED, with both positions, if a scope has a leader below the baseline, converged or
 // not. When ctx reaches its deadline, the present verdict is final. OK needs CONVERGED or more. RECONNECTED is enough
 // if only WAL is missing: an idle leader writes none, and its replicas stream and have the same position.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
-// UNKNOWN.
+// UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and does not change the verdict.
 func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Restored) (agents.Verdict, error) {
 	known, err := parseBaseline(base)
 	if err != nil {
 		return agents.Verdict{}, err
 	}
-	if known.Then.Timeline == 0 && done.Backup != nil { // an earlier version asked
-		s := readScope(a.dir, done.Backup.Keys(a.dir))
-		known.Then, known.Standby = s.lastPromotion(), s.config.isStandby()
+	if known.Then.Timeline == 0 && done.Backup != nil { // the gate of format 1 did not record it
+		known.Then = readScope(a.dir, done.Backup.Keys(a.dir)).lastPromotion()
 	}
-	p := &proof{Scope: a.withAgentsOf(known), done: done, base: known, first: map[string]float64{}}
+	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
+		release: a.newRelease(known, done)}
 	tick := time.NewTicker(a.poll)
 	defer tick.Stop()
 	for {
 		s, err := p.takeSample(ctx, done)
 		if ctx.Err() == nil {
+			if err == nil {
+				p.release.advance(ctx, s)
+			}
 			p.addSample(s, err)
-			p.reopen(ctx, s)
 		}
 		if p.hasNoAgents() {
 			c := agents.Check{Name: "REST", Detail: "no rest is configured and no member is registered: there are " +
 				"no agents to ask"}
-			if s.scope.isEmpty() {
+			if p.now.scope.isEmpty() {
 				c.Detail = a.keyless()
+			} else if len(p.rest) > 0 {
+				c.Detail = "the backup has no member of it, and no node answers"
 			}
 			return agents.Verdict{Verdict: agents.Unknown, OK: true, Checks: []agents.Check{c}}, nil
 		}
@@ -59,8 +63,8 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if done.Tell != nil {
 			done.Tell(v)
 		}
-		if p.waits == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
-			v.Verdict == agents.Converged && (!p.isComparable() || p.final)) {
+		if v.Unfinished == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
+			v.Verdict == agents.Converged && !p.isComparable()) {
 			return v, nil
 		}
 		select {
@@ -68,7 +72,6 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 			continue
 		case <-ctx.Done():
 		}
-		p.pauseAgain(ctx)
 		if err := ctx.Err(); !errors.Is(err, context.DeadlineExceeded) {
 			return agents.Verdict{}, err
 		}
@@ -79,20 +82,34 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 // hasNoAgents reports whether there are no agents to ask: none is expected, and none has registered although a running
 // Patroni had the time to do so.
 func (p *proof) hasNoAgents() bool {
-	if p.etcdErr != nil || p.now == nil || len(p.rest) > 0 || len(p.now.scope.members) > 0 || p.waits != "" {
+	if p.etcdErr != nil || p.now == nil || len(p.now.scope.members) > 0 || p.release.waits != "" {
 		return false
+	}
+	if p.base.Unused && p.done.Revision > 0 && len(p.now.names) == 0 && !p.now.scope.isEmpty() {
+		return true // the hold has waited for them
 	}
 	patience := time.Duration(0)
 	if !p.now.scope.isEmpty() && p.done.Revision > 0 {
 		patience = 2 * p.now.scope.config.loopWait()
 	}
-	return time.Since(p.done.HealthyAt) >= patience
+	return len(p.rest) == 0 && time.Since(p.done.HealthyAt) >= patience
 }
 
-// isComparable reports whether a loss can be detected: all positions before the restore are known, also that of the
-// last leader, and something was restored.
-func (p *proof) isComparable() bool {
-	return p.done.Revision > 0 && p.base.Complete && p.base.Leader.Found == yes
+// isComparable reports whether a loss can be excluded: something was restored, and the rows of the last primary are
+// accounted for.
+func (p *proof) isComparable() bool { return p.done.Revision > 0 && p.whyIncomparable() == "" }
+
+// whyIncomparable returns why a node may have been further than the baseline, or "".
+func (p *proof) whyIncomparable() string {
+	if p.release.primary != "" {
+		return p.release.givenUp
+	}
+	last, known := p.base.primary() // an earlier call has ended the hold
+	if known && (p.base.Complete || last.Name == string(p.now.scope.value("leader"))) ||
+		p.base.Complete && p.now.scope.config.isStandby() {
+		return ""
+	}
+	return "the position of the last primary was not seen"
 }
 
 // level is the part of the proof that is true.
@@ -107,8 +124,9 @@ const (
 // proof is the state of one Verify.
 type proof struct {
 	*Scope
-	done agents.Restored
-	base baseline
+	done    agents.Restored
+	base    baseline
+	release *release
 
 	now      *sample
 	results  []result           // of now, in the order of the checks
@@ -116,12 +134,8 @@ type proof struct {
 	etcdErr  error              // of the last sample, if etcd did not answer
 	held     [3]*sample         // the first sample since which a level's checks hold
 	reached  level              // what two samples prove
-	waits    string             // what keeps the scope from being opened again; "" for nothing
-	reopens  bool               // the scope was opened paused, and this proof opens it again
-	final    bool               // no later sample changes the answer about loss
-	open     bool               // a sample showed it open, so a later pause is the operator's
+	absent   []string           // replicas that are left out of the checks
 	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
-	led      map[string]string  // by URL, what has shown before anyone was promoted that an agent led last
 }
 
 // addSample compares a sample with those before.
@@ -131,7 +145,15 @@ func (p *proof) addSample(s *sample, err error) {
 		p.held, p.reached = [3]*sample{}, notBack
 		return
 	}
-	p.now = s
+	p.now, p.absent = s, nil
+	if p.release.ended {
+		p.hurried = nil
+	}
+	if p.release.ended && p.done.Revision > 0 && s.names[string(s.scope.value("leader"))].lock.holds {
+		for _, w := range s.removeAbsent() {
+			p.absent = append(p.absent, p.base.label(s, w))
+		}
+	}
 	p.noteWritable(s)
 	alone := p.check(s)
 	p.results = alone
@@ -159,6 +181,9 @@ func (p *proof) addSample(s *sample, err error) {
 			p.reached = l
 		}
 	}
+	if p.release.wasHeld {
+		p.results = slices.Insert(p.results, 0, p.release.check())
+	}
 	for _, r := range p.results {
 		if _, since := p.first[r.name]; !r.ok {
 			delete(p.first, r.name)
@@ -180,12 +205,15 @@ func (p *proof) verdict() (v agents.Verdict) {
 	if p.etcdErr != nil {
 		v.Checks = append(v.Checks, agents.Check{Name: "etcd answers", Detail: p.etcdErr.Error()})
 	}
-	if p.reopens {
-		v.Checks = append(v.Checks, p.reopenCheck())
-		v.Unfinished = p.waits
-		defer func() { v.OK = v.OK && p.waits == "" }()
+	if len(p.absent) > 0 {
+		v.Checks = append(v.Checks, agents.Check{Name: "all replicas are back",
+			Detail: "no answer from " + strings.Join(p.absent, ", ") + ": start Patroni there"})
 	}
-	defer func() { v.Next = p.next(v) }()
+	v.Unfinished = p.release.waits
+	defer func() {
+		v.OK = v.OK && v.Unfinished == ""
+		v.Next = p.next(v)
+	}()
 	switch p.reached {
 	case reconnected:
 		v.Verdict, v.OK = agents.Reconnected, p.isIdle()
@@ -205,7 +233,6 @@ func (p *proof) verdict() (v agents.Verdict) {
 			break
 		}
 		loss := p.loss(p.now)
-		p.final = loss.final
 		v.Verdict, v.OK = loss.verdict, loss.verdict != agents.DataLossSuspected
 		c := agents.Check{Name: agents.CheckBaseline, OK: loss.verdict == agents.NoLoss, Detail: loss.detail}
 		if c.OK {
@@ -249,7 +276,6 @@ func (p *proof) isIdle() bool {
 type lossVerdict struct {
 	verdict string
 	detail  string
-	final   bool // no later sample changes it
 }
 
 func lossOf(verdict, format string, args ...any) lossVerdict {
@@ -259,29 +285,21 @@ func lossOf(verdict, format string, args ...any) lossVerdict {
 // wasOlder reports whether a node was on an older timeline than the most advanced agent at the gate.
 func (p *proof) wasOlder(name string) bool {
 	return name != "" && slices.ContainsFunc(p.base.Agents, func(a nodeState) bool {
-		return a.label() == name && a.Position.Timeline > 0 && a.Position.Timeline < p.base.Furthest.Timeline
+		return a.label() == name && a.Position.Timeline > 0 && a.Position.Timeline < p.release.furthest.Timeline
 	})
-}
-
-// stopRecord reports whether the WAL between two positions has the length of what PostgreSQL writes when it stops and
-// has an archive: it completes the WAL file, and begins the next one with a header of 40 bytes and a checkpoint of 120.
-// A node that gets its WAL from the archive never has these records.
-func stopRecord(from, to uint64) bool {
-	const smallestFile = 1 << 20
-	return from%smallestFile == 0 && to == from+40+120
 }
 
 // describeFork returns the loss after such a node began a timeline with the number of the most advanced agent's. The
 // two histories differ, so their LSNs cannot be compared.
 func (p *proof) describeFork(name string) lossVerdict {
 	return lossOf(agents.DataLossSuspected, "%s began another timeline %d, and at the gate an agent was "+
-		"at %s", name, p.base.Furthest.Timeline, p.base.Furthest)
+		"at %s", name, p.release.furthest.Timeline, p.release.furthest)
 }
 
 // loss compares a converged scope with the baseline. If a timeline ended below the baseline, or the last position is
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
-	want := p.base.Furthest
+	want := p.release.furthest
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no agent told its position at the gate: loss is unknown")
 	}
@@ -300,13 +318,6 @@ func (p *proof) loss(s *sample) lossVerdict {
 			continue
 		}
 		told = told || c.Timeline == want.Timeline
-		if c.Timeline == want.Timeline && stopRecord(c.LSN, want.LSN) {
-			unclear := lossOf(agents.Converged, "timeline %d ended at LSN %s, and at the gate an agent was at %s: "+
-				"the %d bytes between are probably what PostgreSQL writes when it stops, but loss is unknown",
-				c.Timeline, formatLSN(c.LSN), want, want.LSN-c.LSN)
-			unclear.final = true
-			return unclear
-		}
 		if c.LSN < want.LSN {
 			return lossOf(agents.DataLossSuspected,
 				"timeline %d ended at LSN %s, but at the gate an agent was at %s", c.Timeline, formatLSN(c.LSN), want)
@@ -320,13 +331,8 @@ func (p *proof) loss(s *sample) lossVerdict {
 		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss "+
 			"against %s is unknown", final, want.Timeline, want)
 	}
-	if !p.base.Complete {
-		return lossOf(agents.Converged, "at %s, not below %s; but not every agent told its position at "+
-			"the gate, so loss is unknown", final, want)
-	}
-	if p.base.Leader.Found != yes {
-		return lossOf(agents.Converged, "at %s, not below %s; but %s, so loss is unknown", final, want,
-			cmp.Or(p.base.Leader.Why, "nothing shows who led last"))
+	if why := p.whyIncomparable(); why != "" {
+		return lossOf(agents.Converged, "at %s, not below %s; but %s, so loss is unknown", final, want, why)
 	}
 	return lossOf(agents.NoLoss, "at %s; at the gate the furthest was at %s", final, want)
 }

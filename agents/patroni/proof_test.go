@@ -15,13 +15,13 @@ import (
 // behind and ahead are baselines that the lab's agents, at 3/0x3000000 and
 // moving, are above of and below of.
 var (
-	behind = baseline{Furthest: position{Timeline: 3, LSN: 0x2000000}, Complete: true, Leader: found}
-	ahead  = baseline{Furthest: position{Timeline: 3, LSN: 0x99000000}, Complete: true, Leader: found}
+	behind = baseline{Furthest: position{Timeline: 3, LSN: 0x2000000}, Complete: true, Agents: found}
+	ahead  = baseline{Furthest: position{Timeline: 3, LSN: 0x99000000}, Complete: true, Agents: found}
 )
 
 // forked is a baseline of which db1, which leads in the lab, was on an older timeline than db2.
-var forked = baseline{Furthest: behind.Furthest, Complete: true, Leader: found, Agents: []nodeState{
-	{Name: "db1", Position: position{Timeline: 2, LSN: 0x1f00000}}, {Name: "db2", Position: behind.Furthest},
+var forked = baseline{Furthest: behind.Furthest, Complete: true, Agents: []nodeState{
+	{Name: "db1", Position: position{Timeline: 2, LSN: 0x1f00000}}, {Name: "db2", Led: "x", Position: behind.Furthest},
 }}
 
 func TestVerify(t *testing.T) {
@@ -40,10 +40,10 @@ func TestVerify(t *testing.T) {
 			says: "loss is unknown"},
 		{name: "an incomplete baseline is no claim", base: baseline{Furthest: behind.Furthest},
 			verdict: agents.Converged, ok: true, check: "nothing below the baseline",
-			says: "not every agent told its position"},
+			says: "the last primary was not seen"},
 		{name: "a last leader who may be missing is no claim", base: baseline{Furthest: behind.Furthest,
 			Complete: true}, verdict: agents.Converged, ok: true, check: "nothing below the baseline",
-			says: "nothing shows who led last"},
+			says: "the last primary was not seen"},
 		{name: "below the baseline", base: ahead, verdict: agents.DataLossSuspected,
 			check: "nothing below the baseline", says: "but at the gate an agent was at timeline 3, LSN 0/99000000"},
 		{name: "below an incomplete baseline", base: baseline{Furthest: ahead.Furthest},
@@ -61,18 +61,6 @@ func TestVerify(t *testing.T) {
 			},
 			check: "nothing below the baseline", says: "timeline 3 ended at LSN 0/2800000, but at the gate an agent " +
 				"was at timeline 3, LSN 0/3000000",
-		},
-		{
-			name: "a timeline that ended where PostgreSQL stopped", verdict: agents.Converged, ok: true,
-			base: baseline{Furthest: position{Timeline: 3, LSN: 0x30000A0}, Complete: true, Leader: found},
-			spoil: func(l *lab) {
-				l.etcd.Put(dir+"history", `[[1,25110200,"x"],[3,50331648,"x"]]`, 0)
-				for _, n := range l.nodes {
-					n.timeline = 4
-				}
-			},
-			check: "nothing below the baseline", says: "the 160 bytes between are probably what PostgreSQL writes " +
-				"when it stops",
 		},
 		{
 			name: "the leader began a timeline of the same number", base: forked, verdict: agents.DataLossSuspected,
@@ -244,14 +232,6 @@ func TestVerify(t *testing.T) {
 		{
 			name: "a foreign PostgreSQL", spoil: func(l *lab) { l.nodes[1].systemID = otherSysID },
 			verdict: agents.NotBack, check: "system identifier", says: "db2 runs " + otherSysID,
-		},
-		{
-			name: "another initialize than the backup's", spoil: func(l *lab) {
-				l.etcd.Put(dir+"initialize", otherSysID, 0)
-				for _, n := range l.nodes {
-					n.systemID = otherSysID
-				}
-			}, verdict: agents.NotBack, check: "system identifier", says: "the backup " + sysID,
 		},
 		{
 			name: "the lock without a primary", spoil: func(l *lab) { l.nodes[0].role = "demoted" },
@@ -450,17 +430,13 @@ func TestOneCauseIsToldOnce(t *testing.T) {
 			l.etcd.Delete(dir + "members/db3")
 		}, "does not answer", "start Patroni on "},
 		{"the primary is down", func(l *lab) { l.nodes[0].server.Close() }, "does not answer", "start Patroni on "},
-		{"sync names nobody who is there", func(l *lab) {
-			l.etcd.Delete(dir + "leader")
-			l.nodes[0].role, l.nodes[0].lock = "replica", false
-			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"synchronous_mode":true}`, 0)
-			l.etcd.Put(dir+"sync", `{"leader":"db8","sync_standby":"db9"}`, 0)
-		}, "no leader yet", "`etcdctl del /service/main/sync`"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			l := newLab(t, 3, "4.1.4")
 			l.do(func() { test.spoil(l) })
-			proof := l.verify(agents.Baseline{}, l.restored())
+			done := l.restored()
+			done.Revision = 0
+			proof := l.verify(agents.Baseline{}, done)
 			proof.lookOn()
 			v := proof.end().Verdict
 			var failed []string

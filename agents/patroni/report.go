@@ -36,8 +36,11 @@ func (a *Scope) Report(keys func(prefix string) iter.Seq[*mvccpb.KeyValue]) agen
 			problems = append(problems, name+": "+m.State)
 		}
 	}
-	if s.config.isPaused() {
+	if s.isHeld() {
+		problems = append(problems, "held by a restore")
+	} else if s.config.isPaused() {
 		problems = append(problems, "paused")
 	}
-	return agents.Report{Leader: leader, Problem: strings.Join(problems, ", ")}
+	return agents.Report{Leader: leader, Problem: strings.Join(problems, ", "), Held: s.isHeld(),
+		Leaderless: leader == "" && !s.config.isPaused() && s.systemID() != ""}
 }

@@ -87,6 +87,8 @@ type status struct {
 		Location uint64 `json:"location"`          // of a primary
 		Received uint64 `json:"received_location"` // of a replica
 		Replayed uint64 `json:"replayed_location"`
+		// LastCommit is the time of the last commit that a replica has replayed since its start, or "".
+		LastCommit string `json:"replayed_timestamp"`
 	} `json:"xlog"`
 	Replication []struct {
 		ApplicationName string `json:"application_name"`
@@ -116,16 +118,6 @@ func (s status) wasPrimary() bool { return s.Role == "master" || s.Role == "prim
 func (s status) startTime() time.Time {
 	at, _ := time.Parse("2006-01-02 15:04:05-07:00", s.Started) // the zero time if this fails
 	return at
-}
-
-// streamsTo reports whether the node streams WAL to the named one.
-func (s status) streamsTo(name string) bool {
-	for _, r := range s.Replication {
-		if r.ApplicationName == name && r.State == "streaming" {
-			return true
-		}
-	}
-	return false
 }
 
 // lsn returns the end of the node's WAL, or 0 if that is unknown.
@@ -165,10 +157,10 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 // scopeInfo is what an agent knows of its scope. Without etcd, it knows the settings and the history only for a moment,
 // and the members only in failsafe mode.
 type scopeInfo struct {
-	settings settings          // the dynamic settings that it uses, or nil
-	then     promotion         // the last promotion
-	members  map[string]string // the base URLs of their REST APIs by name
-	failsafe bool              // they are those that the last leader wrote down, itself included
+	remembers bool              // it answers with its settings
+	then      promotion         // the last promotion
+	leads     bool              // the promoted node has the leader key
+	members   map[string]string // the base URLs of their REST APIs by name
 }
 
 // scopeInfo asks an agent for what it knows of its scope.
@@ -185,19 +177,16 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 			for name, api := range members {
 				take(name, api)
 			}
-			t.failsafe = len(members) > 0
 		}
 	}
-	body, ok := c.tryGet(ctx, e, "/config")
-	if !ok { // and it would not answer what follows either
+	if _, t.remembers = c.tryGet(ctx, e, "/config"); !t.remembers { // and it would not answer what follows either
 		return t
 	}
-	t.settings = parseConfig(body).settings()
-	if body, ok = c.tryGet(ctx, e, "/history"); ok {
+	if body, ok := c.tryGet(ctx, e, "/history"); ok {
 		changes, _ := parseHistory(body)
 		t.then = lastPromotion(changes)
 	}
-	if body, ok = c.tryGet(ctx, e, "/cluster"); ok {
+	if body, ok := c.tryGet(ctx, e, "/cluster"); ok {
 		var cluster struct {
 			Members []struct {
 				Name     string `json:"name"`
@@ -210,7 +199,7 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 			for _, m := range cluster.Members {
 				take(m.Name, m.API)
 				if m.Role == "leader" && m.Timeline >= t.then.Timeline {
-					t.then = promotion{Timeline: m.Timeline, Leader: m.Name}
+					t.then, t.leads = promotion{Timeline: m.Timeline, Leader: m.Name}, true
 				}
 			}
 		}

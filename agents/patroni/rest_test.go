@@ -251,103 +251,6 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// The gate waits for the position of a leader that is being demoted.
-func TestGateDuringADemotion(t *testing.T) {
-	l := newLab(t, 2, "3.0.2")
-	leader := l.nodes[0]
-	leader.state, leader.timeline, leader.lsn = "stopping", 0, 0
-	time.AfterFunc(200*time.Millisecond, func() {
-		l.do(func() { leader.role, leader.state, leader.timeline, leader.lsn = "replica", "running", 3, 0x9000000 })
-	})
-	base, err := l.agent(Options{}).Gate(t.Context(), agents.Known{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if known, _ := parseBaseline(base); !known.Complete || known.Furthest.LSN < 0x9000000 {
-		t.Errorf("baseline %+v", known)
-	}
-}
-
-// Before etcd opens, a primary that is about to notice its loss is waited for: elected while it restarts, another node
-// would lack its last rows. No one waits if it never gives up, or has seen etcd just now.
-func TestGateBeforeADemotion(t *testing.T) {
-	for _, test := range []struct {
-		name  string
-		lost  time.Duration
-		extra string
-		stops bool // the restore stops etcd
-		waits bool
-	}{
-		{name: "about to give up", lost: 8 * time.Second, waits: true},
-		{name: "lost just now"},
-		{name: "stopped by the restore", lost: 8 * time.Second, stops: true},
-		{name: "paused", lost: 8 * time.Second, extra: `"pause":true`},
-		{name: "failsafe mode", lost: 8 * time.Second, extra: `"failsafe_mode_is_active":true`},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			l := newLab(t, 2, "4.1.4")
-			for _, n := range l.nodes {
-				n.sees, n.seen, n.extra = false, time.Now().Add(-test.lost).Unix(), test.extra
-			}
-			a := l.agent(Options{})
-			first, err := a.Gate(t.Context(), agents.Known{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			first.Served = test.stops
-			leader := l.nodes[0]
-			time.AfterFunc(500*time.Millisecond, func() {
-				l.do(func() { leader.role, leader.lsn = "replica", 0x9000000 })
-			})
-			second, err := a.Gate(t.Context(), agents.Known{Before: &first})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if known, _ := parseBaseline(second); (known.Furthest.LSN >= 0x9000000) != test.waits {
-				t.Errorf("the baseline is %+v", known)
-			}
-		})
-	}
-}
-
-// What agents go by is asked once, while they may still know, and remembered to the end.
-func TestSettingsSince(t *testing.T) {
-	l := newLab(t, 2, "4.1.4")
-	l.nodes[1].config = `{"ttl":30,"loop_wait":0.2,"synchronous_mode":true,` +
-		`"postgresql":{"parameters":{"archive_command":"with a secret"}}}`
-	a := l.agent(Options{})
-	first, err := a.Gate(t.Context(), agents.Known{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.do(func() { l.nodes[1].config = `{"ttl":1}` })
-	second, err := a.Gate(t.Context(), agents.Known{Before: &first})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.Contains(string(second.Data), "secret") {
-		t.Errorf("the journal would hold a secret: %s", second.Data)
-	}
-	proof := l.verify(second, l.restored())
-	r := <-proof.result
-	want := "those of the backup; the agents had others: synchronous_mode true (now not set), " +
-		"postgresql.parameters.archive_command"
-	if r.err != nil || r.Verdict.Verdict != agents.NoLoss || !strings.Contains(list(r.Verdict), want) {
-		t.Errorf("%v; %q is not said in\n%s", r.err, want, list(r.Verdict))
-	}
-
-	silent := newLab(t, 2, "3.0.2") // as agents are when etcd has been away for long
-	none, err := silent.agent(Options{}).Gate(t.Context(), agents.Known{})
-	if err != nil || strings.Contains(string(none.Data), "settings") {
-		t.Errorf("%s, %v", none.Data, err)
-	}
-	if r := <-silent.verify(none, silent.restored()).result; r.err != nil ||
-		strings.Contains(list(r.Verdict), "settings") {
-		t.Errorf("%v\n%s", r.err, list(r.Verdict))
-	}
-}
-
 func TestGateTimelineBeatsLSN(t *testing.T) {
 	l := newLab(t, 2, "4.1.4")
 	l.nodes[0].timeline, l.nodes[0].lsn, l.nodes[0].writes = 2, 0x9000000, false
@@ -373,8 +276,8 @@ func TestGateMissing(t *testing.T) {
 		{"a stranger with JSON", func(n *node) { n.says = `{"status":"ok"}` }, true, "no state in the answer"},
 		{"another scope", func(n *node) { n.scope = "other" }, true, "answers for scope other"},
 		{"wants a password", func(n *node) { n.user = "admin" }, true, "password_file"},
-		{"PostgreSQL is stopped", func(n *node) { n.state = "stopped" }, false, "does not say how far"},
-		{"timeline unknown", func(n *node) { n.timeline = 0 }, false, "does not say how far"},
+		{"PostgreSQL is stopped", func(n *node) { n.state = "stopped" }, false, "position unknown"},
+		{"timeline unknown", func(n *node) { n.timeline = 0 }, false, "position unknown"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -404,7 +307,7 @@ func TestGateMissing(t *testing.T) {
 
 func TestGateNobodyToAsk(t *testing.T) {
 	base, err := newScopeAgent(t, Options{}).Gate(t.Context(), agents.Known{})
-	if err != nil || !strings.Contains(base.Detail, "nobody to ask") || len(base.Missing) != 0 {
+	if err != nil || !strings.Contains(base.Detail, "no node answers") || len(base.Missing) != 0 {
 		t.Errorf("got %+v, %v", base, err)
 	}
 }

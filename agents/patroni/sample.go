@@ -15,7 +15,6 @@ type sample struct {
 	at      time.Time
 	scope   *scope // as it is in etcd
 	answers []answer
-	locks   []lock            // as answers
 	names   map[string]answer // the agents that answered, by member name
 }
 
@@ -37,7 +36,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	}
 	s := &sample{scope: readScope(a.dir, slices.Values(kvs)), names: map[string]answer{}}
 	standby := s.scope.config.isStandby()
-	s.answers, s.locks = a.ask(ctx), a.askLocks(ctx, standby)
+	s.answers = a.askWithLocks(ctx, standby)
 	registered := s.scope.registered()
 	names := nameAgents(ctx, s.answers, registered)
 	joined := *a
@@ -51,7 +50,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 			names[e.base] = name
 		}
 	}
-	s.answers, s.locks = append(s.answers, joined.ask(ctx)...), append(s.locks, joined.askLocks(ctx, standby)...)
+	s.answers = append(s.answers, joined.askWithLocks(ctx, standby)...)
 	s.at = time.Now()
 	for _, w := range s.answers {
 		if name := names[w.base]; name != "" && w.err == nil {
@@ -61,20 +60,34 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	return s, nil
 }
 
-// askLocks asks every agent whether it has the leader lock. /primary reports only this. The leader of a standby cluster
-// reports it at another path.
-func (a *Scope) askLocks(ctx context.Context, standby bool) []lock {
+// askWithLocks asks every agent for its status, and whether it has the leader lock. /primary reports only this. The
+// leader of a standby cluster reports it at another path.
+func (a *Scope) askWithLocks(ctx context.Context, standby bool) []answer {
 	path := "/primary"
 	if standby {
 		path = "/standby-leader"
 	}
-	locks := make([]lock, len(a.rest))
+	answers := a.ask(ctx)
 	var wait sync.WaitGroup
-	for i, e := range a.rest {
-		wait.Go(func() { locks[i].holds, locks[i].err = a.client.isOK(ctx, e, path) })
+	for i := range answers {
+		if w := &answers[i]; w.err == nil {
+			wait.Go(func() { w.lock.holds, w.lock.err = a.client.isOK(ctx, w.endpoint, path) })
+		}
 	}
 	wait.Wait()
-	return locks
+	return answers
+}
+
+// removeAbsent removes the nodes from the sample that neither answer nor are registered, and returns them.
+func (s *sample) removeAbsent() (absent []answer) {
+	s.answers = slices.DeleteFunc(s.answers, func(w answer) bool {
+		if w.err == nil || s.label(w) != w.base {
+			return false
+		}
+		absent = append(absent, w)
+		return true
+	})
+	return absent
 }
 
 // isSilent reports whether a registered member's agent was asked and did not answer.
@@ -108,15 +121,6 @@ func (s *sample) isArchived(name string) bool {
 		}
 	}
 	return false
-}
-
-// label names an agent for a person, also one that is not registered but was in the
-// backup.
-func (p *proof) label(s *sample, w answer) string {
-	if name := s.label(w); name != w.base || p.done.Backup == nil {
-		return name
-	}
-	return readScope(p.dir, p.done.Backup.Keys(p.dir)).describeURL(w.base, p.base.Joined...)
 }
 
 // label names an agent for a person, also one that is registered and does not answer.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -24,9 +25,18 @@ func (u *Unconfigured) Seed(context.Context, agents.Options) (agents.Seed, error
 // Seed returns the scope's settings and its system identifier, so that nodes start in an empty cluster as they did
 // before. All nodes replace their settings by the config key, so this key must be complete. Its value comes from the
 // operator, from the nodes, which remember it for one ttl after etcd is lost, or from the disks of the nodes. If the
-// identifier is unknown, [Scope.Verify] writes it when all nodes are back.
+// identifier is unknown, [Scope.Verify] writes it when a node reports it.
+//
+// With opt.Baseline, a backup is restored. Then Seed returns only the settings, if it finds them, and refuses nothing.
 func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed, err error) {
 	name := strings.TrimSuffix(a.dir, "/")
+	config, err := givenConfig(opt, name)
+	if err != nil {
+		return seed, err
+	}
+	if opt.Baseline != nil {
+		return a.newerSettings(ctx, config, opt)
+	}
 	refuse := func(what, risk, answer string) error {
 		return agents.JoinRefusals([]agents.Refusal{{What: "Patroni scope " + name + ": " + what, Risk: risk,
 			Flag: answer}})
@@ -36,10 +46,6 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 			"requorum cannot check whether all of them are back, and one that lags behind may elect itself: "+
 				"committed rows are lost",
 			"rest: [URL of each node] in the configuration of the agent")
-	}
-	config, err := givenConfig(opt, name)
-	if err != nil {
-		return seed, err
 	}
 	found := a.findSeed(ctx, config, opt)
 	if err = ctx.Err(); err != nil {
@@ -62,6 +68,51 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 		seed.Keys[a.dir+"initialize"] = []byte(id)
 	}
 	return seed, nil
+}
+
+// diskTime bounds the search for settings on the disks of the nodes, if a backup has settings too.
+const diskTime = 10 * time.Second
+
+// unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
+const unreadNote = "the present settings cannot be read from the nodes, so older ones are used. ignore_slots is " +
+	"set, so that Patroni drops no replication slot: check the settings with `patronictl edit-config`, and remove it " +
+	"there. --patroni-config SCOPE=FILE takes them from a node's patroni.dynamic.json"
+
+// newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
+// operator's, or nil.
+func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Options) (seed agents.Seed, err error) {
+	known, err := parseBaseline(*opt.Baseline)
+	if err != nil || config == nil && known.Unused && !known.Keyless && !opt.OpenPaused {
+		return seed, err
+	}
+	nodes := a.withAgentsOf(known)
+	if len(known.Agents) > 0 { // a node that runs has seen every change, and the others would only cost time
+		nodes.rest = slices.DeleteFunc(nodes.rest, func(e *endpoint) bool { return known.node(e.base).URL == "" })
+	}
+	if config == nil && known.Remembers {
+		config = nodes.remembered(ctx)
+	}
+	if config == nil && opt.PatroniNodes != nil {
+		reading, cancel := context.WithTimeout(ctx, diskTime)
+		defer cancel()
+		disks := nodes.readDisks(reading, opt.PatroniNodes)
+		if len(known.Agents) == 0 && slices.ContainsFunc(disks, func(d disk) bool { return d.node.Config == nil }) {
+			// The readable ones may have been off for long. A member of the backup has at least the backup's settings.
+			disks = slices.DeleteFunc(disks, func(d disk) bool { return known.Names[d.base] == "" && !known.Keyless })
+			seed.Note = unreadNote
+		}
+		config, _ = newestSettings(disks)
+	}
+	switch {
+	case config == nil && known.Keyless:
+		return agents.Seed{}, ctx.Err()
+	case config == nil:
+		return agents.Seed{Note: unreadNote}, ctx.Err()
+	case seed.Note != "":
+		config = protectSlots(config)
+	}
+	seed.Keys = map[string][]byte{a.dir + "config": config}
+	return seed, ctx.Err()
 }
 
 // foundSeed is what the nodes of a scope and their disks contain for a new, empty etcd.
@@ -156,22 +207,4 @@ func (n nodesByID) String() string {
 		parts = append(parts, fmt.Sprintf("%s (%s)", id, strings.Join(n[id], ", ")))
 	}
 	return strings.Join(parts, ", ")
-}
-
-// identify returns the change that writes the nodes' system identifier, if the scope has none: with PostgreSQL running
-// as a replica, Patroni ends without it as soon as the scope is no longer paused. waits is why it cannot be written.
-func (s *sample) identify() (changes []agents.Change, waits string) {
-	if s.scope.systemID() != "" {
-		return nil, ""
-	}
-	ids := nodesByID{}
-	ids.addAnswers(s.answers)
-	if len(ids) > 1 {
-		return nil, "waits because the nodes belong to different PostgreSQL clusters: " + ids.String() +
-			"; correct rest in the configuration, or the node"
-	}
-	for id := range ids { // an old Patroni does not report it, and writes it by itself
-		changes = append(changes, s.scope.change("initialize", []byte(id)))
-	}
-	return changes, ""
 }

@@ -62,29 +62,3 @@ func TestSeed(t *testing.T) {
 		t.Errorf("a scope whose nodes nobody knows: %v", err)
 	}
 }
-
-// A scope without a system identifier gets that of its nodes before it is no longer paused, and none if they differ.
-func TestReopenWritesIdentifier(t *testing.T) {
-	for name, other := range map[string]string{"one cluster": sysID, "two clusters": otherSysID} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			l, done := openPaused(t, "4.1.4")
-			l.etcd.Delete(dir + "initialize")
-			l.do(func() { l.nodes[1].systemID = other })
-			proof := l.verify(agents.Baseline{}, done)
-			if other == sysID {
-				l.until("the hold", func() bool { return strings.Contains(l.value("sync"), "(nobody") })
-				if got := l.value("initialize"); got != sysID {
-					t.Errorf("held with initialize %q", got)
-				}
-				return
-			}
-			proof.lookOn()
-			r := proof.end()
-			if r.OK || !strings.Contains(r.Unfinished, otherSysID) || l.value("config") != pausedConfig ||
-				l.value("initialize") != "" {
-				t.Errorf("%+v, config %s, initialize %s", r, l.value("config"), l.value("initialize"))
-			}
-		})
-	}
-}

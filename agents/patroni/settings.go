@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 )
 
 // settings are dynamic settings by name. The name of a setting in a group begins with that of the group:
@@ -47,11 +46,6 @@ func (s settings) add(under string, c config) {
 	}
 }
 
-// seconds returns a setting that is a number of seconds.
-func (s settings) seconds(name string, otherwise float64) time.Duration {
-	return config{name: json.RawMessage(s[name])}.seconds(name, otherwise)
-}
-
 // changes names the settings in which now differs from s, with their values
 // where those may be shown: what keeps agents from promoting comes first.
 func (s settings) changes(now settings) []string {
@@ -73,4 +67,18 @@ func (s settings) changes(now settings) []string {
 		}
 	}
 	return changed
+}
+
+// protectSlots returns a config with which Patroni drops no replication slot. Otherwise it drops every slot that its
+// settings do not name.
+func protectSlots(value []byte) []byte {
+	var matchers []map[string]any
+	_ = json.Unmarshal(parseConfig(value)["ignore_slots"], &matchers) // Patroni cannot use another value either
+	for _, kind := range []string{"logical", "physical"} {
+		if !slices.ContainsFunc(matchers, func(m map[string]any) bool { return len(m) == 1 && m["type"] == kind }) {
+			matchers = append(matchers, map[string]any{"type": kind})
+		}
+	}
+	all, _ := json.Marshal(matchers) // they come from JSON
+	return with(value, "ignore_slots", all)
 }

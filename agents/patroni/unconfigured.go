@@ -59,13 +59,13 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 	}
 	var edits []agents.Edit
 	var asked []agents.Refusal
+	var unasked []*scope
 	citus := map[string]bool{}
 	for _, s := range u.scopes(kv) {
 		t := &scopeEdits{scope: s, opt: opt}
-		if opt.OpenPaused {
-			t.pause = "--open-paused"
-		}
-		t.decide()
+		t.removeGhosts()
+		t.keepSettings()
+		t.decideSync()
 		whole := newScope(s.citus).name()
 		switch {
 		case s.citus != "":
@@ -84,19 +84,71 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 			t.refuse("it is a standby cluster, which follows a primary elsewhere, and is not configured here",
 				"restored unverified, its new leader may follow a primary that has moved or gone, and nobody checks",
 				"--accept-unverified "+s.name())
+		case opt.OpenPaused && s.config == nil:
+			t.refuse("it cannot be opened paused, because the backup has no settings of it",
+				"opened unpaused, a node that lags behind may elect itself, and committed rows are lost",
+				"--accept-unverified "+s.name())
 		case s.inUse() != no && !opt.OpenPaused && !opt.Elsewhere:
-			t.refusals = append(t.refusals, agents.Refusal{
-				What: "Patroni scope " + s.name() + ": it is not configured here, so that nobody asks its agents",
-				Risk: fmt.Sprintf("opened unverified, an agent that lags behind may elect itself, and committed rows "+
-					"are lost: add \"patroni: %s\" to agents in the configuration, and its agents are asked; "+
-					"with --open-paused nobody promotes until `patronictl resume`", s.configuration()),
-				Flag: "--open-paused or --accept-unverified " + s.name(), Configurable: true,
-			})
+			unasked = append(unasked, s)
 		}
-		edits = append(edits, t.edits...)
+		edits = append(edits, t.sorted()...)
 		asked = append(asked, t.refusals...)
 	}
+	if len(unasked) > 0 {
+		asked = append(asked, refuseUnasked(unasked))
+	}
 	return edits, agents.JoinRefusals(asked)
+}
+
+// refuseUnasked returns one question about all scopes in use that are not configured.
+func refuseUnasked(scopes []*scope) agents.Refusal {
+	var names []string
+	for _, s := range scopes {
+		names = append(names, s.name())
+	}
+	what, each := "Patroni scope "+names[0]+": it is not configured here, so that nobody asks its agents", ""
+	if len(scopes) > 1 {
+		what = fmt.Sprintf("%d Patroni scopes are not configured here, so their nodes are not asked: %s", len(names),
+			strings.Join(names, ", "))
+		each = ", and likewise for the others"
+	}
+	return agents.Refusal{
+		What: what,
+		Risk: fmt.Sprintf("opened unverified, a node that lags behind may elect itself, and committed rows are lost: "+
+			"add \"patroni: %s\" to agents in the configuration%s, and the last primary stays the primary; with "+
+			"--open-paused no node is promoted until `patronictl resume`", scopes[0].configuration(), each),
+		Flag:         "--open-paused or --accept-unverified " + strings.Join(names, " --accept-unverified "),
+		Configurable: true,
+	}
+}
+
+// decideSync decides about the key sync. In synchronous mode, only nodes that it names can be promoted, and the key of
+// a backup may be outdated. Without answers of the nodes, only the operator can know that.
+func (t *scopeEdits) decideSync() {
+	if t.keys["sync"] == nil {
+		return
+	}
+	s, shaped := parseSync(t.value("sync"))
+	config := parseConfig(withoutHold(t.value("config")))
+	names := strings.Join(slices.Insert(s.standbys(), 0, s.Leader), ", ")
+	switch {
+	case shaped && (s.Leader == "" || s.Leader == noNode):
+		t.remove("sync", "it names no node")
+	case shaped && config != nil && !config.isSynchronous():
+		t.remove("sync", "synchronous mode is off; it named %s", names)
+	case t.opt.PatroniSync == agents.PatroniSyncRemove:
+		t.remove("sync", "--patroni-sync remove: any node may be promoted; it named %s", names)
+	case t.opt.PatroniSync == agents.PatroniSyncKeep || t.inUse() == no:
+		t.keep("sync", "only %s may be promoted", names)
+	default:
+		what := fmt.Sprintf("synchronous mode is on, and sync names %s as of the backup", names)
+		if !shaped || config == nil {
+			what = "there is a sync key, and it is unknown whether synchronous mode is on"
+		}
+		t.refuse(what, "kept, only the nodes that it names may be promoted, although others may have newer rows; "+
+			"removed, any node may be promoted, which is right only if the one with the newest rows runs. A configured "+
+			"scope needs no answer", "--patroni-sync remove or --patroni-sync keep")
+	}
 }
 
 // inUse reports whether the scope is in use: yes if a member was registered when the backup was taken, unknown if it

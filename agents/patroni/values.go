@@ -125,6 +125,15 @@ func withSetting(value []byte, setting string, to []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
+// with is withSetting for a config that is known to be valid.
+func with(config []byte, name string, value []byte) []byte {
+	changed, err := withSetting(config, name, value)
+	if err != nil {
+		return config
+	}
+	return changed
+}
+
 // tags are the tags of a node, which limit what it may do.
 type tags map[string]any
 
@@ -240,7 +249,6 @@ func lastPromotion(changes []change) (last promotion) {
 type syncState struct {
 	Leader      string `json:"leader"`
 	SyncStandby string `json:"sync_standby"` // names, joined by commas
-	Quorum      int    `json:"quorum"`       // how many of them must agree to a promotion, in the mode quorum
 }
 
 func parseSync(value []byte) (s syncState, ok bool) {

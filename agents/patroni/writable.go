@@ -3,11 +3,11 @@ package patroni
 // writable answers whether a primary accepts writes. Patroni runs one of a standby cluster as a replica.
 func (s *sample) writable() decision {
 	answer := no
-	for i, w := range s.answers {
+	for _, w := range s.answers {
 		switch {
-		case w.err != nil || s.locks[i].err != nil:
+		case w.err != nil || w.lock.err != nil:
 			answer = unknown
-		case s.locks[i].holds && w.isPrimary() && s.acknowledges():
+		case w.lock.holds && w.isPrimary() && s.acknowledges():
 			return yes
 		}
 	}

@@ -58,8 +58,9 @@ func TestWritableSince(t *testing.T) {
 		holds  bool
 		want   float64 // seconds, 0 for unknown
 	}{{leads, false, 0}, {leads, true, 2}, {silent, false, 2}, {leads, true, 2}, {leads, false, 0}, {leads, true, 6}} {
+		look.answer.lock.holds = look.holds
 		p.noteWritable(&sample{at: begun.Add(time.Duration(i+1) * time.Second), scope: newScope(dir),
-			answers: []answer{look.answer}, locks: []lock{{holds: look.holds}}})
+			answers: []answer{look.answer}})
 		if got := p.writable; look.want == 0 && got != nil || look.want != 0 && (got == nil || *got != look.want) {
 			t.Errorf("after look %d: %v, want %v", i, got, look.want)
 		}

@@ -260,6 +260,10 @@ func (t *target) checkAgents(ctx context.Context, c *checkResult, wait time.Dura
 	}
 	c.Agents = verdicts
 	for _, v := range verdicts {
+		if v.Unfinished != "" {
+			repo, _ := t.repository(ctx) // checkBackups reports the error
+			v.Next = t.releaseCommand(ctx, repo)
+		}
 		if !v.OK {
 			c.add(health.Problem{Severity: health.Critical, Name: health.Agents, Subject: v.Name, What: verdictWords(v),
 				Advice: cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")})

@@ -53,7 +53,7 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		},
 		&cobra.Command{
 			Use:   "patroni",
-			Short: "Describe the Patroni nodes on this machine, for restore --empty",
+			Short: "Describe the Patroni nodes on this machine, for a restore",
 			Args:  a.exactArgs(),
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				nodes, err := local.PatroniNodes(cmd.Context())

@@ -118,7 +118,7 @@ func adviceFor(err error) string {
 		return "the checks of the report say who is not back and why; when that is mended, requorum check " +
 			"asks again, " +
 			"without another restore, and warns of this one until somebody runs: requorum runs acknowledge " +
-			"CLUSTER RUN. After DATA LOSS SUSPECTED, first keep Patroni from rewinding more: patronictl pause"
+			"CLUSTER RUN. After DATA LOSS SUSPECTED, first do what the report names as next"
 	case errors.As(err, new(notInBackups)):
 		return "requorum list shows the backups there are; --at also accepts the ID of one"
 	case errors.Is(err, restore.ErrNothingToRestore), errors.Is(err, catalog.ErrNothingToRestore):

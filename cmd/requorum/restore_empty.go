@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,6 @@ import (
 type emptyFlags struct {
 	empty          bool
 	discardBackups bool
-	patroniConfig  []string
 }
 
 func (f *emptyFlags) add(cmd *cobra.Command) {
@@ -31,23 +31,20 @@ func (f *emptyFlags) add(cmd *cobra.Command) {
 		"build a new, empty cluster for Patroni; refused while a backup or a member's disk can be read")
 	flags.BoolVar(&f.discardBackups, "discard-backups", false,
 		"with --empty: give up backups that exist and cannot be read")
-	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
-		"with --empty: `SCOPE=FILE` with its settings, such as a node's patroni.dynamic.json; may be repeated")
 }
 
 // readEmpty reads the files of --patroni-config. With --empty, it also makes the empty cluster the source.
 func (f emptyFlags) readEmpty(all *restoreFlags) (patroniConfig map[string][]byte, err error) {
 	switch {
-	case !f.empty && (f.discardBackups || len(f.patroniConfig) > 0):
-		return nil, usage("--discard-backups and --patroni-config are for --empty")
-	case !f.empty:
-		return nil, nil
-	case all.at != "" || all.from != "" || all.elsewhere != nil || all.otherCluster:
+	case !f.empty && f.discardBackups:
+		return nil, usage("--discard-backups is for --empty")
+	case f.empty && (all.at != "" || all.from != "" || all.elsewhere != nil || all.otherCluster):
 		return nil, usage("--empty restores nothing: leave --at, --from, --as and --other-cluster out")
+	case f.empty:
+		all.from = restore.FromEmpty
 	}
-	all.from = restore.FromEmpty
 	patroniConfig = map[string][]byte{}
-	for _, given := range f.patroniConfig {
+	for _, given := range all.patroniConfig {
 		scope, file, found := strings.Cut(given, "=")
 		if !found || scope == "" || file == "" {
 			return nil, usage("--patroni-config %s: expected SCOPE=FILE, such as main=patroni.dynamic.json", given)
@@ -59,37 +56,49 @@ func (f emptyFlags) readEmpty(all *restoreFlags) (patroniConfig map[string][]byt
 	return patroniConfig, nil
 }
 
-// patroniNodes returns a function that reads what Patroni has on a machine, by its name or address. A member's machine
-// is reached as configured, another one by SSH as the current user or as root.
-func (t *target) patroniNodes() (func(ctx context.Context, machine string) ([]agents.PatroniNode, error), error) {
-	if err := t.prepareHosts(t.cfg, t.reporter); err != nil {
+// patroniNodes returns a function that reads what Patroni has on a machine, by its name or address. It reads each
+// machine once, however many scopes have a node there.
+func (t *target) patroniNodes() func(ctx context.Context, machine string) ([]agents.PatroniNode, error) {
+	prepare := sync.OnceValue(func() error { return t.prepareHosts(t.cfg, t.reporter) })
+	var reads sync.Map
+	return func(ctx context.Context, machine string) ([]agents.PatroniNode, error) {
+		read, _ := reads.LoadOrStore(machine, sync.OnceValues(func() ([]agents.PatroniNode, error) {
+			return t.readPatroniNodes(ctx, machine, prepare)
+		}))
+		return read.(func() ([]agents.PatroniNode, error))()
+	}
+}
+
+// readPatroniNodes reads one machine. A member's machine is reached as configured, another one by SSH as the current
+// user or as root. prepare is called before SSH is used.
+func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare func() error) ([]agents.PatroniNode,
+	error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, hostTimeout, fmt.Errorf("no answer for %s", hostTimeout))
+	defer cancel()
+	hosts := t.hostsOf(machine)
+	if slices.Contains(hosts, restore.HostLocal) {
+		nodes, err := local.PatroniNodes(ctx)
+		return agentNodes(nodes), err
+	}
+	if err := prepare(); err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, machine string) ([]agents.PatroniNode, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, hostTimeout, fmt.Errorf("no answer for %s", hostTimeout))
-		defer cancel()
-		hosts := t.hostsOf(machine)
-		if slices.Contains(hosts, restore.HostLocal) {
-			nodes, err := local.PatroniNodes(ctx)
-			return agentNodes(nodes), err
-		}
-		var failed error
-		for _, url := range hosts {
-			var nodes []local.PatroniNode
-			host, err := t.ssh.Host(url)
-			if err == nil {
-				var line []byte
-				if line, err = host.Output(ctx, "patroni"); err == nil {
-					err = json.Unmarshal(line, &nodes)
-				}
+	var failed error
+	for _, url := range hosts {
+		var nodes []local.PatroniNode
+		host, err := t.ssh.Host(url)
+		if err == nil {
+			var line []byte
+			if line, err = host.Output(ctx, "patroni"); err == nil {
+				err = json.Unmarshal(line, &nodes)
 			}
-			if err == nil {
-				return agentNodes(nodes), nil
-			}
-			failed = errors.Join(failed, err)
 		}
-		return nil, failed
-	}, nil
+		if err == nil {
+			return agentNodes(nodes), nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return nil, failed
 }
 
 // hostsOf returns how to reach a machine: as a member's in the configuration, or else by one of the returned SSH URLs.

@@ -25,6 +25,7 @@ type restoreFlags struct {
 	discardWrites    bool
 	targetVersion    string
 	patroniSync      string
+	patroniConfig    []string
 	openPaused       bool
 	keepLeased       []string
 	dropLeased       []string
@@ -52,15 +53,17 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default as found)")
 	flags.StringVar(&f.patroniSync, "patroni-sync", "",
-		"what becomes of Patroni's sync keys in synchronous mode: `remove|keep`")
+		"what becomes of the sync keys of Patroni scopes that are not configured: `remove|keep`")
+	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
+		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
-		"open Patroni scopes with missing agents paused, wait for these, and open them again")
+		"pause Patroni scopes that are not configured, until patronictl resume")
 	flags.StringArrayVar(&f.keepLeased, "keep-leased", nil,
 		"leased keys below `PREFIX` are data and stay; may be repeated")
 	flags.StringArrayVar(&f.dropLeased, "drop-leased", nil,
 		"leased keys below `PREFIX` are registrations and go; may be repeated")
 	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
-		"open the Patroni `SCOPE` although nobody can tell whether that is safe; may be repeated")
+		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
 	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,
 		"how long to wait for the agents (default the longest deadline of the configured ones)")
 }

@@ -86,9 +86,8 @@ func (t *target) restoredAgents(f *restoreFlags) (o agents.Options, err error) {
 	o = agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased), KeepLeased: f.keepLeased, DropLeased: f.dropLeased,
 		PatroniSync: f.patroniSync, OpenPaused: f.openPaused, AcceptUnverified: f.acceptUnverified,
 		Elsewhere: f.elsewhere != nil}
-	if o.PatroniConfig, err = f.readEmpty(f); err == nil && f.empty {
-		o.PatroniNodes, err = t.patroniNodes()
-	}
+	o.PatroniNodes = t.patroniNodes()
+	o.PatroniConfig, err = f.readEmpty(f)
 	return o, err
 }
 

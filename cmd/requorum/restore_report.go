@@ -3,10 +3,12 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -104,8 +106,23 @@ func (w reportWriter) members() {
 	}
 }
 
+// agents writes the verdicts. If there are many, those without a finding share one line.
 func (w reportWriter) agents() {
-	for _, v := range w.Agents {
+	shown := w.Agents
+	if len(shown) > 3 {
+		fine := map[string]int{}
+		shown = slices.DeleteFunc(slices.Clone(shown), func(v agents.Verdict) bool {
+			if !v.OK || slices.ContainsFunc(v.Checks, func(c agents.Check) bool { return !c.OK }) {
+				return false
+			}
+			fine[v.Verdict]++
+			return true
+		})
+		for _, verdict := range slices.Sorted(maps.Keys(fine)) {
+			w.line("  agents   %d: %s; -o json lists their checks", fine[verdict], verdict)
+		}
+	}
+	for _, v := range shown {
 		w.line("  agent    %s: %s", v.Name, v.Verdict)
 		for _, c := range v.Checks {
 			ok := "ok"

@@ -2,162 +2,113 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
-	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// leaderlessAfter is how long a Patroni scope can be without a leader before serve reports that. An ordinary failover
-// takes less than a minute.
+// leaderlessAfter is how long an agent can be without a leader, or held by a restore, before serve reports that. An
+// ordinary failover takes less than a minute.
 const leaderlessAfter = 2 * time.Minute
 
-// leaderWatcher adds a problem to the observations of a cluster if Patroni scopes in it have lost their leader: then
-// their databases accept no writes.
+// leaderWatcher adds a problem to the observations of a cluster if agents in it have lost their leader, or cannot elect
+// one because a restore holds them.
 type leaderWatcher struct {
 	service.Watcher
-	scopes []agents.Configured
-	live   agents.Live
-	now    func() time.Time
-	states map[string]*scopeState // by the name of the agent
+	release func(context.Context) string // returns the command that ends a hold
+	now     func() time.Time
+	states  map[string]*leaderState // by the name of the agent
 }
 
-// scopeState is what is known about the leader of one scope.
-type scopeState struct {
-	known    bool      // by the last observation
-	lost     time.Time // when it was first observed without a leader; zero: it has one, or its leader is unknown
+// leaderState is what is known about the leader of one agent.
+type leaderState struct {
+	lost     time.Time // when it was first observed without a leader or held; zero: it is fine, or unknown
+	held     bool
 	reported bool
 }
 
-// watchWithLeaders returns the watcher of the cluster, and the function that closes it. If Patroni scopes are
-// configured, the watcher also reports those without a leader.
+// watchWithLeaders returns the watcher of the cluster and its agents, and the function that closes it.
 func (t *target) watchWithLeaders(repo *repository.Repository, events *serveEvents) (service.Watcher, func(), error) {
 	w, closeWatcher, err := t.watch(repo, events)
-	if err != nil {
-		return nil, nil, err
+	if err != nil || len(t.cluster.Agents) == 0 {
+		return w, closeWatcher, err
 	}
-	configured, _, _ := t.agents() // watch has logged the error
-	configured = slices.DeleteFunc(configured, func(c agents.Configured) bool {
-		_, isScope := c.Agent.(*patroni.Scope)
-		return !isScope
-	})
-	if len(configured) == 0 {
-		return w, closeWatcher, nil
-	}
-	client, err := t.dial() // connects only if a scope has no leader
-	if err != nil {
-		closeWatcher()
-		return nil, nil, err
-	}
-	return newLeaderWatcher(w, configured, client), func() {
-		_ = client.Close()
-		closeWatcher()
-	}, nil
+	return newLeaderWatcher(w, func(ctx context.Context) string { return t.releaseCommand(ctx, repo) }), closeWatcher, nil
 }
 
-func newLeaderWatcher(w service.Watcher, scopes []agents.Configured, live agents.Live) *leaderWatcher {
-	l := &leaderWatcher{Watcher: w, scopes: scopes, live: live, now: time.Now, states: map[string]*scopeState{}}
-	for _, s := range scopes {
-		l.states[s.Name] = &scopeState{}
-	}
-	return l
+func newLeaderWatcher(w service.Watcher, release func(context.Context) string) *leaderWatcher {
+	return &leaderWatcher{Watcher: w, release: release, now: time.Now, states: map[string]*leaderState{}}
 }
 
-// Observe implements [service.Watcher].
+// Observe implements [service.Watcher]. An agent whose state is unknown stays reported, but begins to wait again if it
+// is not reported yet.
 func (l *leaderWatcher) Observe(ctx context.Context) (service.Observation, error) {
 	o, err := l.Watcher.Observe(ctx)
 	if err != nil {
 		return o, err
 	}
-	var lost []string
-	decided := true
-	for _, scope := range l.scopes {
-		s := l.states[scope.Name]
-		leaderless, err := l.isLeaderless(ctx, scope, o.Agents)
-		s.update(leaderless, err == nil, l.now())
-		if s.reported {
-			lost = append(lost, scope.Name)
+	if o.Agents == nil {
+		maps.DeleteFunc(l.states, func(_ string, s *leaderState) bool { return !s.reported })
+	}
+	for _, a := range o.Agents {
+		s := l.states[a.Name]
+		switch {
+		case !a.Leaderless && !a.Held:
+			delete(l.states, a.Name)
+		case s == nil:
+			l.states[a.Name] = &leaderState{lost: l.now(), held: a.Held}
+		default:
+			s.held, s.reported = a.Held, l.now().Sub(s.lost) >= leaderlessAfter
 		}
-		decided = decided && s.known && s.lost.IsZero()
 	}
-	if len(lost) > 0 {
-		o.Problems = append(o.Problems, service.Problem{Name: health.Agents, Severity: service.Critical,
-			What:   strings.Join(lost, ", ") + ": no leader, so the database accepts no writes",
-			Advice: "patronictl list shows the nodes; their logs have the reason why none of them leads"})
+	if p, found := l.problem(ctx); found {
+		o.Problems = append(o.Problems, p)
 	}
-	undecided := o.Undecided
+	decided, undecided := o.Agents != nil && len(l.states) == 0, o.Undecided
 	o.Undecided = func(name string) bool {
 		return name == health.Agents && !decided || undecided != nil && undecided(name)
 	}
 	return o, nil
 }
 
-// update adds an observation. A scope whose state is unknown stays reported, but begins to wait again if it is not.
-func (s *scopeState) update(leaderless, known bool, now time.Time) {
-	s.known = known
-	switch {
-	case !known && !s.reported:
-		s.lost = time.Time{}
-	case !known:
-	case !leaderless:
-		s.lost, s.reported = time.Time{}, false
-	case s.lost.IsZero():
-		s.lost = now
-	case now.Sub(s.lost) >= leaderlessAfter:
-		s.reported = true
+// problem returns one problem for all agents that are reported.
+func (l *leaderWatcher) problem(ctx context.Context) (p service.Problem, found bool) {
+	var held, lost, what []string
+	for _, name := range slices.Sorted(maps.Keys(l.states)) {
+		if s := l.states[name]; s.reported && s.held {
+			held = append(held, name)
+		} else if s.reported {
+			lost = append(lost, name)
+		}
 	}
+	p = service.Problem{Name: health.Agents, Severity: service.Critical}
+	if len(lost) > 0 {
+		what = append(what, strings.Join(lost, ", ")+": no leader, so the database accepts no writes")
+		p.Advice = "the logs of the nodes have the reason why none of them leads"
+	}
+	if len(held) > 0 {
+		what = append(what, strings.Join(held, ", ")+": held by a restore that has not ended, so no node is promoted")
+		p.Advice = l.release(ctx)
+	}
+	p.What = strings.Join(what, "; ")
+	return p, len(what) > 0
 }
 
-// errNotReported means that the cluster did not return the state of a scope.
-var errNotReported = errors.New("the state of the agent is unknown")
-
-// isLeaderless reports whether a scope has no leader although it needs one. A scope in pause, or without a database,
-// does not need one. states are those in the observation of the cluster, which can be up to agentInterval old.
-func (l *leaderWatcher) isLeaderless(ctx context.Context, scope agents.Configured,
-	states []service.AgentState) (bool, error) {
-	i := slices.IndexFunc(states, func(s service.AgentState) bool { return s.Name == scope.Name })
-	switch {
-	case i < 0:
-		return false, errNotReported
-	case states[i].Leader != "":
-		return false, nil
+// releaseCommand returns the advice for agents that an unfinished run holds. repo can be nil.
+func (t *target) releaseCommand(ctx context.Context, repo *repository.Repository) string {
+	command := "requorum restore " + t.cluster.Name
+	if repo != nil {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		// Without a store, restore names the right command itself.
+		if runs, _ := repo.Holds(ctx); len(runs) > 0 {
+			command = runs[len(runs)-1].GoOn()
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	var failed error
-	text, err := scope.Agent.Observe(ctx, liveKeys(func(prefix string) iter.Seq[*mvccpb.KeyValue] {
-		found, err := l.live.Get(ctx, prefix)
-		failed = errors.Join(failed, err)
-		return slices.Values(found)
-	}))
-	var facts patroni.Facts
-	if err := errors.Join(err, failed); err != nil {
-		return false, err
-	}
-	if err := json.Unmarshal(text, &facts); err != nil {
-		return false, err
-	}
-	return facts.Leader == "" && !facts.Paused && facts.SystemIdentifier != "", nil
+	return "unless the run still works, end the hold with: " + command
 }
-
-// liveKeys reads the keys of the running cluster for functions that read a backup. It does not know leases.
-type liveKeys func(prefix string) iter.Seq[*mvccpb.KeyValue]
-
-// Keys implements [agents.Reader].
-func (k liveKeys) Keys(prefix string) iter.Seq[*mvccpb.KeyValue] { return k(prefix) }
-
-// Lease implements [agents.Reader].
-func (liveKeys) Lease(int64) (int64, bool) { return 0, false }
-
-// Revision implements [agents.Reader].
-func (liveKeys) Revision() int64 { return 0 }

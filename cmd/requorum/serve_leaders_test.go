@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,11 +27,11 @@ func (w *reportWatcher) Observe(ctx context.Context) (o service.Observation, err
 	if w.down {
 		return o, nil
 	}
-	reports, err := agents.Reports(ctx, w.agents, w.live)
+	reports, _ := agents.Reports(ctx, w.agents, w.live) // after an error, their state is unknown
 	for _, r := range reports {
-		o.Agents = append(o.Agents, service.AgentState{Name: r.Name, Leader: r.Leader, Problem: r.Problem, Live: true})
+		o.Agents = append(o.Agents, agentState(r))
 	}
-	return o, err
+	return o, nil
 }
 
 // People are notified if a database has no leader for longer than a failover takes. An unknown state, a pause, and a
@@ -45,7 +46,7 @@ func TestLeaderWatcher(t *testing.T) {
 	live := agentstest.NewCluster(10)
 	now := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	inner := &reportWatcher{agents: configured, live: live}
-	w := newLeaderWatcher(inner, configured, live)
+	w := newLeaderWatcher(inner, func(context.Context) string { return "the command" })
 	w.now = func() time.Time { return now }
 	// observe returns whether the problem exists, may exist, or does not, after observations for some time.
 	observe := func(d time.Duration) string {
@@ -102,10 +103,17 @@ func TestLeaderWatcher(t *testing.T) {
 	expect("without a leader, then without etcd", "problem", 10*time.Minute)
 	inner.down = false
 	live.Fail(errors.New("no answer"))
-	inner.live = agentstest.NewCluster(10) // only the state of the scope cannot be read
 	expect("without an answer about the scope", "problem", time.Minute)
 	live.Fail(nil)
-	inner.live = live
 	put("leader", "db1")
 	expect("with a new leader", "fine", 0)
+	put("config", `{"ttl": 30, "pause": true, "requorum_hold": {"pauses": true}}`)
+	expect("while a restore holds the scope", "undecided", time.Minute)
+	expect("after the restore was killed", "problem", 2*time.Minute)
+	o, err := w.Observe(t.Context())
+	if err != nil || !strings.Contains(o.Problems[0].What, "held") || o.Problems[0].Advice != "the command" {
+		t.Errorf("the problem of a held scope is %+v, %v", o.Problems, err)
+	}
+	put("config", `{"ttl": 30}`)
+	expect("after the hold", "fine", 0)
 }

@@ -128,10 +128,15 @@ func (w *watcher) reportAgents(ctx context.Context, o health.Observation) []serv
 		return nil
 	}
 	for _, r := range reports {
-		w.reports = append(w.reports,
-			service.AgentState{Name: r.Name, Leader: r.Leader, Problem: r.Problem, Live: true})
+		w.reports = append(w.reports, agentState(r))
 	}
 	return w.reports
+}
+
+// agentState describes an agent of the running cluster.
+func agentState(r agents.Report) service.AgentState {
+	return service.AgentState{Name: r.Name, Leader: r.Leader, Problem: r.Problem, Live: true,
+		Leaderless: r.Leaderless, Held: r.Held}
 }
 
 // memberState describes a member for the page.

@@ -198,6 +198,9 @@ type AgentState struct {
 	Leader  string // the program that leads; "" without a leader
 	Problem string // what is wrong; "" for nothing
 	Live    bool   // this is the state in the running cluster, not in the newest backup
+
+	Leaderless bool // it needs a leader and has none
+	Held       bool // a restore keeps it from electing one
 }
 
 // LastDrill is a drill that proved a restore, and what it measured.

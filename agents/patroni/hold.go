@@ -1,0 +1,165 @@
+package patroni
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// This file has the keys of a held scope, in which no node can be promoted without requorum. DESIGN.md explains them.
+
+const (
+	// holdSetting is the setting of config that marks a hold. Patroni ignores it, and patronictl preserves it.
+	holdSetting = "requorum_hold"
+	// unreachable is a WAL position behind which every node lags too far to be promoted.
+	unreachable = 1 << 62
+	// noNode is the leader in the key sync while PostgreSQL may start, and no node may be promoted.
+	noNode = "(nobody: requorum waits until PostgreSQL runs on every node)"
+)
+
+// A hold is the value of holdSetting. It contains all that another process needs to end the hold.
+type hold struct {
+	// Pauses reports that the pause in config belongs to the hold. Any other pause is the operator's.
+	Pauses bool `json:"pauses,omitempty"`
+	// Mode is the scope's own synchronous_mode, or null if it has none. It is nil until the hold replaces the mode.
+	Mode json.RawMessage `json:"synchronous_mode,omitempty"`
+	// Optime is the position that status had before the hold.
+	Optime uint64 `json:"optime,omitempty"`
+	// Unused reports that the backup had no member, and that no node answered.
+	Unused bool `json:"unused,omitempty"`
+	// Accepted reports that the restore began with --accept-unverified.
+	Accepted bool `json:"accepted,omitempty"`
+	// GivenUp describes the rows that the released node may lack, or is "".
+	GivenUp string `json:"given_up,omitempty"`
+}
+
+// holdOf returns the hold in the value of a config key. held is false if there is none.
+func holdOf(config []byte) (h hold, held bool) {
+	value, held := parseConfig(config)[holdSetting]
+	_ = json.Unmarshal(value, &h) // a damaged mark still marks a hold
+	return h, held
+}
+
+// mark returns config with the hold in it.
+func (h hold) mark(config []byte) []byte {
+	value, _ := json.Marshal(h) // Mode is part of a valid config
+	return with(config, holdSetting, value)
+}
+
+// withoutHold returns the value of a config key as it is after its hold, if it has one.
+func withoutHold(config []byte) []byte {
+	h, held := holdOf(config)
+	if !held {
+		return config
+	}
+	if h.Pauses {
+		config = with(config, "pause", nil)
+	}
+	if string(h.Mode) == "null" {
+		config = with(config, "synchronous_mode", nil)
+	} else if h.Mode != nil {
+		config = with(config, "synchronous_mode", h.Mode)
+	}
+	return with(config, holdSetting, nil)
+}
+
+// statusAt returns the value of status with another position. The rest stays, because a new primary would otherwise
+// drop the replication slots of members that have not registered yet.
+func (s *scope) statusAt(lsn uint64) []byte {
+	status := s.value("status")
+	if parseConfig(status) == nil {
+		status = []byte("{}")
+	}
+	return with(status, "optime", []byte(strconv.FormatUint(lsn, 10)))
+}
+
+// ownOptime returns the position of the last leader in status, also if the scope is held.
+func (s *scope) ownOptime() uint64 {
+	lsn, _ := optime(s.value("status"))
+	if h, _ := holdOf(s.value("config")); lsn == unreachable {
+		return h.Optime
+	}
+	return lsn
+}
+
+// admit returns the changes after which PostgreSQL starts on every node, and only the named node can be promoted. It
+// replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name.
+func (s *scope) admit(h hold, name string, at position) []agents.Change {
+	config := withoutHold(h.mark(s.value("config")))
+	h.Pauses, h.Mode = false, parseConfig(config)["synchronous_mode"]
+	if h.Mode == nil {
+		h.Mode = json.RawMessage("null")
+	}
+	sync, _ := json.Marshal(map[string]any{"leader": name, "sync_standby": nil}) // strings always marshal
+	keys := map[string][]byte{
+		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
+		"failsafe": nil, // Patroni promotes no node that is missing there
+	}
+	if history, _ := parseHistory(s.value("history")); at.Timeline > 0 && at.Timeline < lastPromotion(history).Timeline {
+		keys["history"] = nil // with check_timeline, it would exclude the node
+	}
+	changes := s.changesTo(keys)
+	if len(changes) == 0 {
+		return nil
+	}
+	return append(changes, s.change("leader", nil)) // they fail if a node has taken the leader key meanwhile
+}
+
+// endHold returns the changes that give the scope back to Patroni. lsn replaces the unreachable position.
+func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
+	keys := map[string][]byte{"config": withoutHold(h.mark(s.value("config")))}
+	if at, _ := optime(s.value("status")); at == unreachable {
+		keys["status"] = s.statusAt(lsn)
+	}
+	// A leader changes or removes its own sync key, in the right order with the settings of PostgreSQL.
+	sync, _ := parseSync(s.value("sync"))
+	if leader := string(s.value("leader")); sync.Leader == noNode || leader != "" && sync.Leader != leader {
+		keys["sync"] = nil
+	}
+	return s.changesTo(keys)
+}
+
+// changesTo returns the changes after which the keys have these values. A nil value removes a key.
+func (s *scope) changesTo(values map[string][]byte) (changes []agents.Change) {
+	for _, rel := range slices.Sorted(maps.Keys(values)) {
+		if !bytes.Equal(values[rel], s.value(rel)) {
+			changes = append(changes, s.change(rel, values[rel]))
+		}
+	}
+	return changes
+}
+
+func (s *scope) change(rel string, value []byte) agents.Change {
+	c := agents.Change{Key: s.dir + rel, Value: value}
+	if k := s.keys[rel]; k != nil {
+		c.ModRevision = k.ModRevision
+	}
+	return c
+}
+
+// unmarkedHold returns the hold of a run with a plan of format 1 or 2. Such a run has saved config in the key sync, or
+// has only paused the scope. paused reports whether the run has paused it.
+func (s *scope) unmarkedHold(paused bool) (h hold, held bool) {
+	var sync struct {
+		Leader   string
+		Requorum struct{ Config config }
+	}
+	if json.Unmarshal(s.value("sync"), &sync) != nil || sync.Leader != noNode || sync.Requorum.Config == nil {
+		return hold{Pauses: true}, paused && s.config.isPaused()
+	}
+	if h.Mode = sync.Requorum.Config["synchronous_mode"]; h.Mode == nil {
+		h.Mode = json.RawMessage("null")
+	}
+	return h, true
+}
+
+// isHeld reports whether the keys show a hold.
+func (s *scope) isHeld() bool {
+	_, marked := holdOf(s.value("config"))
+	_, unmarked := s.unmarkedHold(false)
+	return marked || unmarked
+}

@@ -1,0 +1,155 @@
+package patroni
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/agentstest"
+)
+
+// A restore takes the settings from the operator, from a node or from a disk. If they may be outdated, no replication
+// slot is dropped.
+func TestNewerSettings(t *testing.T) {
+	const told, saved, given = `{"ttl":31,"loop_wait":1,"x":"secret"}`, `{"ttl":32,"loop_wait":1}`, `{"ttl":33,"pause":0}`
+	for _, test := range []struct {
+		name      string
+		silent    bool
+		remembers string
+		disks     int
+		given     string
+		ttl       string
+		protected bool
+	}{
+		{name: "given", given: given, remembers: told, disks: 2, ttl: "33"},
+		{name: "a node remembers them", remembers: told, disks: 2, ttl: "31"},
+		{name: "the disk of a node that runs", disks: 1, ttl: "32"},
+		{name: "all disks after a power failure", silent: true, disks: 2, ttl: "32"},
+		{name: "one disk after a power failure", silent: true, disks: 1, ttl: "32", protected: true},
+		{name: "no disk", ttl: "30", protected: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			l, kv := newLab(t, 2, "4.1.4"), running(agentstest.NewBackup(), dir, 1)
+			var disks []agents.PatroniNode
+			for i, n := range l.nodes {
+				kv.Put(dir+"members/"+n.name, `{"state":"running","api_url":"`+n.server.URL+`/patroni"}`, 1)
+				if n.config = test.remembers; test.silent {
+					n.says = "not yet"
+					n.config = ""
+				}
+				if i < test.disks {
+					disks = append(disks, agents.PatroniNode{Scope: "main", REST: n.server.Listener.Addr().String(),
+						Saved: time.Unix(1, 0), Config: []byte(saved)})
+				}
+			}
+			a := l.agent(Options{})
+			base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})
+			if err != nil || strings.Contains(string(base.Data), "secret") {
+				t.Fatalf("the plan would show %s, %v", base.Data, err)
+			}
+			opt := agents.Options{Baseline: &base,
+				PatroniNodes: func(context.Context, string) ([]agents.PatroniNode, error) {
+					if disks == nil {
+						return nil, errors.New("no login")
+					}
+					return disks, nil
+				}}
+			if test.given != "" {
+				opt.PatroniConfig = map[string][]byte{"main": []byte(test.given)}
+			}
+			seed, err := a.Seed(t.Context(), opt)
+			if err != nil || (seed.Note != "") != test.protected {
+				t.Fatalf("note %q, %v", seed.Note, err)
+			}
+			opt.Seeded = seed.Keys
+			edits, err := a.Edits(kv, opt)
+			if err != nil || edits[0].Key != dir+"config" {
+				t.Fatalf("%v, %v", edits, err)
+			}
+			got := parseConfig(edits[0].Value)
+			if got.word("ttl") != test.ttl ||
+				(got.word("ignore_slots") == `[{"type":"logical"},{"type":"physical"}]`) != test.protected {
+				t.Errorf("config is %s", edits[0].Value)
+			}
+		})
+	}
+}
+
+func TestProtectSlots(t *testing.T) {
+	const want = `{"ignore_slots": [{"name":"a"},{"type":"physical"},{"type":"logical"}]}`
+	once := protectSlots([]byte(`{"ignore_slots":[{"name":"a"},{"type":"physical"}]}`))
+	if string(once) != want || string(protectSlots(once)) != want {
+		t.Errorf("got %s, then %s", once, protectSlots(once))
+	}
+}
+
+// A node that still knows the members names one that joined after the backup, which is asked as well.
+func TestAgentsNameWhoJoined(t *testing.T) {
+	for name, tell := range map[string]func(n *node, joined string){
+		"in failsafe mode": func(n *node, joined string) { n.failsafe = `{"db1":"` + joined + `/patroni"}` },
+		"while etcd is there": func(n *node, joined string) {
+			n.config = dynamic
+			n.cluster = `{"members":[{"name":"db1","role":"leader","api_url":"` + joined + `/patroni","timeline":3}]}`
+		},
+	} {
+		l := newLab(t, 2, "4.1.4")
+		l.do(func() { tell(l.nodes[1], l.urls()[0]) })
+		base, err := l.agent(Options{REST: l.urls()[1:]}).Gate(t.Context(), agents.Known{})
+		if err != nil || !strings.HasPrefix(base.Detail, "db1 was the primary") {
+			t.Errorf("%s: %s, %v", name, base.Detail, err)
+		}
+	}
+}
+
+// A scope without a member in the backup needs no answer, and gets its keys back.
+func TestUnusedScope(t *testing.T) {
+	t.Parallel()
+	const sync, status = `{"leader":"db1","sync_standby":"db2"}`, `{"optime": 77}`
+	l := newLab(t, 1, "4.1.4")
+	l.nodes[0].server.Close()
+	kv := agentstest.NewBackup().Put(dir+"config", synchronous, 0).Put(dir+"sync", sync, 0).Put(dir+"status", status, 0)
+	a := l.agent(Options{})
+	base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})
+	if err != nil {
+		t.Fatal(err)
+	}
+	edits, err := a.Edits(kv, agents.Options{Baseline: &base})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.etcd = agentstest.NewCluster(opened)
+	l.etcd.Restore(dir+"sync", sync, 1, 0)
+	for _, e := range edits {
+		if !e.Keep {
+			l.etcd.Restore(e.Key, string(e.Value), 1, 0)
+		}
+	}
+	done := l.restored()
+	done.Change = l.etcd.Change
+	r := <-l.verify(base, done).result
+	changed := parseConfig([]byte(synchronous)).settings().changes(parseConfig([]byte(l.value("config"))).settings())
+	if r.err != nil || !r.OK || r.Verdict.Verdict != agents.Unknown || len(changed) > 0 || l.value("sync") != sync ||
+		l.value("status") != status {
+		t.Errorf("%+v; config %s, sync %s, status %s", r, l.value("config"), l.value("sync"), l.value("status"))
+	}
+}
+
+// After a restore a missing replica is named and fails nothing. On any other day it is a problem.
+func TestMissingReplica(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3, "4.1.4")
+	l.nodes[2].server.Close()
+	l.etcd.Delete(dir + "members/db3")
+	base, err := l.agent(Options{}).Gate(t.Context(), agents.Known{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := <-l.verify(base, l.restored()).result
+	if !r.OK || r.Verdict.Verdict != agents.NoLoss || !strings.Contains(list(r.Verdict), "no answer from "+l.urls()[2]) {
+		t.Errorf("%s, %v\n%s", r.Verdict.Verdict, r.err, list(r.Verdict))
+	}
+}

@@ -1,0 +1,163 @@
+package patroni
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// whyPrimary returns what proves that a node was the primary when it last saw etcd, or "". The proof is valid only for
+// a Patroni that has run since then: one that was started later also reports a primary that was replaced long ago.
+func (s status) whyPrimary(lastSeen int64) string {
+	switch {
+	case s.isPrimary():
+		return "it runs as the primary"
+	case s.wasPrimary() && !s.Pause: // in a pause, a stopped primary keeps its role after a failover
+		return "its PostgreSQL went down as the primary"
+	case lastSeen > 0 && s.startTime().After(time.Unix(lastSeen+1, 0)) && s.endsOwnWAL(): // one clock, whole seconds
+		return "it was demoted when etcd was lost"
+	}
+	return ""
+}
+
+// endsOwnWAL reports whether PostgreSQL runs as a demoted primary does: it has replayed no commit since its start, and
+// receives no WAL.
+func (s status) endsOwnWAL() bool {
+	return s.Xlog.Replayed > 0 && s.Xlog.Received == s.Xlog.Replayed && s.Xlog.LastCommit == "" &&
+		s.ReplicationState != "streaming"
+}
+
+// evidence is how much shows that a node was the last primary.
+type evidence int
+
+const (
+	noEvidence evidence = iota
+	// The next three show that a node was a primary, but not that it was the last one.
+	ownWAL      // see endsOwnWAL
+	ledTimeline // the backup or the history names it as the leader of its timeline
+	primaryData // its data directory was a primary's
+	proven      // see whyPrimary
+)
+
+// A contender is a node of a held scope. Its position is the present one, and is zero if the node does not report it.
+type contender struct {
+	nodeState
+	label    string
+	err      error    // why it does not answer, or nil
+	atGate   position // zero if unknown
+	evidence evidence
+	leads    bool // it runs a primary and has the leader key
+}
+
+func (c contender) tells() bool { return c.Position.LSN > 0 }
+
+func (c contender) isPrimary() bool { return status{Role: c.Role, State: c.State}.isPrimary() }
+
+// isEmpty reports whether the node has no database.
+func (c contender) isEmpty() bool { return c.Role == "uninitialized" }
+
+// isChanging reports whether Patroni stops or starts PostgreSQL.
+func (c contender) isChanging() bool {
+	return slices.Contains([]string{"stopping", "starting", "restarting"}, c.State)
+}
+
+// isDown reports whether PostgreSQL does not run, and a paused Patroni leaves it so.
+func (c contender) isDown() bool {
+	return c.err == nil && !c.tells() && !c.isEmpty() && !c.isChanging() && c.State != "running" && c.State != "unknown"
+}
+
+// String describes a node that does not report its position.
+func (c contender) String() string {
+	text := c.label
+	if c.evidence == proven {
+		text += ", the last primary"
+	}
+	if c.atGate.isKnown() {
+		text += " (last seen at " + c.atGate.String() + ")"
+	}
+	switch {
+	case c.err != nil:
+		return fmt.Sprintf("%s, which does not answer (%v)", text, c.err)
+	case c.isEmpty():
+		return text + ", which has no data"
+	case c.tells():
+		return text + ", which does not report its timeline"
+	}
+	return fmt.Sprintf("%s, whose PostgreSQL is in state %q", text, c.State)
+}
+
+// A choice is the node to release, and why it may lack rows.
+type choice struct {
+	best    *contender  // the most advanced node that can be promoted, or nil
+	proven  bool        // the last primary is known, and best has its rows
+	missing []contender // nodes that may have more rows than best, and do not report their positions
+	doubt   string      // another reason why rows may be missing, or ""
+}
+
+// choose returns the node that was the primary last. then is the last promotion that was known before etcd opened.
+//
+// A primary has every row that its replicas have. So if it is proven to be the last one, no other node has to answer.
+// Otherwise all nodes must report their positions, and one on the newest timeline must have been a primary: if none
+// was, the primary is a node that requorum does not know.
+func choose(nodes []contender, then promotion) (c choice) {
+	told := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return !n.tells() || n.Name == "" })
+	slices.SortStableFunc(told, func(a, b contender) int {
+		return cmp.Or(b.Position.compare(a.Position), cmp.Compare(b.evidence, a.evidence))
+	})
+	var top position
+	if len(told) > 0 {
+		top = told[0].Position
+	}
+	most := noEvidence
+	for _, n := range told {
+		if n.Position.Timeline == top.Timeline {
+			most = max(most, n.evidence)
+		}
+	}
+	c.proven = most == proven
+	for _, n := range nodes {
+		mayBeAhead := top.less(n.atGate) || n.evidence == proven && (n.atGate.Timeline == 0 ||
+			n.atGate.Timeline >= top.Timeline)
+		if !n.tells() && (mayBeAhead || !c.proven && !n.isEmpty()) ||
+			n.tells() && n.Position.Timeline == 0 && top.Timeline > 0 && (!c.proven || n.evidence == proven) {
+			c.missing = append(c.missing, n)
+		}
+	}
+	if i := slices.IndexFunc(told, func(n contender) bool { return !n.NoFailover }); i >= 0 {
+		c.best = &told[i]
+	}
+	unnamed := slices.IndexFunc(nodes, func(n contender) bool { return n.tells() && n.Name == "" })
+	switch {
+	case unnamed >= 0:
+		c.doubt = nodes[unnamed].URL + " has not registered under this address"
+	case len(told) == 0:
+		c.doubt = "no node reports its position"
+	case c.best == nil || c.best.Position.less(top):
+		c.doubt = told[0].label + " has the newest rows, and its tags forbid a promotion"
+	case top.Timeline > 0 && top.Timeline < then.Timeline &&
+		!slices.ContainsFunc(told, func(n contender) bool { return n.Name == then.Leader }):
+		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
+			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
+	case most == noEvidence || top.Timeline == 0 && !c.proven:
+		c.doubt = "none of the nodes that answer was the primary of their timeline"
+	}
+	return c
+}
+
+// risk returns why the best node may lack rows, or "".
+func (c choice) risk() string {
+	missing := c.missing
+	if i := slices.IndexFunc(missing, func(n contender) bool { return n.evidence == proven }); i >= 0 {
+		missing = missing[i : i+1] // with it, the others do not matter
+	}
+	var parts []string
+	for _, n := range missing {
+		parts = append(parts, n.String())
+	}
+	if len(parts) == 0 {
+		return c.doubt
+	}
+	return "the newest rows may be on " + strings.Join(parts, ", or on ")
+}

@@ -1,0 +1,270 @@
+package patroni
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// registerTime is how long a Patroni that runs may need to find the new etcd. At its start, it tries every 5 s.
+const registerTime = 10 * time.Second
+
+// A release ends the hold of one scope. It decides each step anew from a sample, so that another process can continue
+// after any of them.
+type release struct {
+	base baseline
+	done agents.Restored
+	dir  string
+	wait time.Duration // registerTime
+
+	evidence map[string]evidence // by URL, what nodes have shown for a while only
+	failed   map[string]bool     // by URL, the nodes whose PostgreSQL could not start
+
+	wasHeld  bool
+	ended    bool     // a sample has shown no hold, so a later pause is the operator's
+	waits    string   // what the hold waits for, or ""
+	primary  string   // the node that led when the hold ended, or ""
+	givenUp  string   // why the primary may lack rows, or ""
+	furthest position // of all nodes, before one was promoted
+}
+
+func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
+	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
+		evidence: map[string]evidence{}, failed: map[string]bool{}}
+	for _, n := range base.Agents {
+		if n.Led != "" {
+			r.evidence[n.URL] = proven
+		}
+	}
+	return r
+}
+
+// advance does the next step that the sample allows.
+func (r *release) advance(ctx context.Context, s *sample) {
+	h, held := holdOf(s.scope.value("config"))
+	if !held && !r.ended {
+		h, held = s.scope.unmarkedHold(!r.base.Holds && r.done.Written[r.dir+"config"] && r.base.paused() != yes)
+	}
+	if !held {
+		r.ended, r.waits = true, ""
+		return
+	}
+	r.wasHeld = true
+	if r.done.Change == nil {
+		r.waits = "the scope is held by a restore that has not ended, so Patroni promotes no node by itself"
+		return
+	}
+	var changes []agents.Change
+	if changes, r.waits = r.next(s, h); len(changes) == 0 {
+		return
+	}
+	// If another program has changed a key first, the next sample shows it.
+	if _, err := r.done.Change(ctx, changes...); err != nil && ctx.Err() == nil {
+		r.waits = fmt.Sprintf("%s, but etcd did not accept the change: %v", r.waits, err)
+	}
+}
+
+// next returns the next changes of a held scope, if there are any, and what the scope waits for.
+func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string) {
+	later := r.done.Later != nil && accepts(*r.done.Later, s.scope.name())
+	accepted, waited := h.Accepted || later, s.at.Sub(r.done.HealthyAt)
+	nodes := r.contenders(s, h, accepted)
+	answering := slices.ContainsFunc(nodes, func(n contender) bool { return n.err == nil })
+	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !answering || later) {
+		return s.scope.endHold(h, h.Optime), "no node has registered"
+	}
+	if changes, waits = s.identify(accepted); waits != "" {
+		return changes, waits
+	}
+	if s.scope.keys["leader"] != nil {
+		return r.end(s, h, nodes, accepted)
+	}
+	if i := slices.IndexFunc(nodes, contender.isPrimary); i >= 0 {
+		return nil, "waits for " + nodes[i].label + ", which is still the primary, to take the leader key"
+	}
+	if s.scope.config.isStandby() && answering {
+		return r.endStandby(s, h, nodes, accepted)
+	}
+	if s.scope.config.isPaused() && !h.Pauses {
+		return nil, fmt.Sprintf("the scope was paused on purpose, and has no primary. After `patronictl resume %s`, "+
+			"only the last primary is promoted", path.Base(r.dir))
+	}
+	return r.admit(s, h, nodes, accepted)
+}
+
+// admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
+func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
+	if c.best != nil {
+		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
+	}
+	h.GivenUp = c.risk()
+	mayCome := func(n contender) bool { return r.mayCome(n, waited, s.scope.config.ttl()) }
+	switch {
+	case h.GivenUp == "" && c.proven,
+		c.best != nil && waited >= r.wait && (h.GivenUp == "" || accepted && !slices.ContainsFunc(c.missing, mayCome)):
+		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
+	case h.GivenUp == "":
+		return nil, "waits a moment for nodes that requorum does not know"
+	}
+	waits := fmt.Sprintf("%s. Start what is down. If it is lost, --accept-unverified %s promotes the most advanced "+
+		"node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
+	if accepted {
+		waits = h.GivenUp + ". It may still start; to give it up, stop its Patroni"
+	}
+	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
+	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
+		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
+	if h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
+		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging) {
+		return nil, waits
+	}
+	h.GivenUp = ""
+	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
+}
+
+// mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
+// nodes, so a primary that recovers from a crash gets the time that it needs.
+func (r *release) mayCome(n contender, waited, ttl time.Duration) bool {
+	return n.err == nil && !n.tells() && !n.isEmpty() && !r.failed[n.URL] && (n.evidence >= primaryData || waited < ttl)
+}
+
+// end ends the hold when the node with the leader key is a primary, and no other node can have newer rows.
+func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+	i := slices.IndexFunc(nodes, func(n contender) bool { return n.leads })
+	if i < 0 {
+		return nil, fmt.Sprintf("waits for %s, which has the leader key, to answer as the primary. If requorum "+
+			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.name())
+	}
+	leader := nodes[i]
+	for _, n := range nodes {
+		rival := n.isPrimary() || max(n.Position.Timeline, n.atGate.Timeline) > leader.Position.Timeline
+		if rival && !n.leads {
+			h.GivenUp = fmt.Sprintf("%s leads, but %s is a primary too, or on a later timeline", leader.label, n.label)
+			if !accepted {
+				return nil, fmt.Sprintf("%s. Stop PostgreSQL on the node whose rows you give up, or keep %s with "+
+					"--accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
+			}
+		}
+		// After the pause, the primary drops the replication slots of nodes that are not registered.
+		if h.Pauses && n.err == nil && s.scope.members[n.Name] == nil && s.at.Sub(r.done.HealthyAt) < r.wait {
+			return nil, "waits for " + n.label + " to register"
+		}
+	}
+	r.primary, r.givenUp = leader.label, h.GivenUp
+	if !r.furthest.isKnown() {
+		r.furthest = leader.Position
+	}
+	return s.scope.endHold(h, leader.Position.LSN), leader.label + " is the primary"
+}
+
+// endStandby ends the hold of a standby cluster. Its rows come from a primary elsewhere, so any node may lead it.
+func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+	i := slices.IndexFunc(nodes, func(n contender) bool { return n.evidence >= primaryData })
+	if i >= 0 && !accepted {
+		return nil, fmt.Sprintf("the settings are those of a standby cluster, but %s was a primary and would be "+
+			"rewound. Remove standby_cluster with `patronictl edit-config %s`, or give its rows up with "+
+			"--accept-unverified %s", nodes[i].label, path.Base(r.dir), s.scope.name())
+	}
+	return s.scope.endHold(h, 0), "it is a standby cluster"
+}
+
+// contenders returns the nodes of a sample. If the operator has accepted what cannot be verified, the registration of a
+// node replaces a missing answer.
+func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
+	names, leader := s.byURL(), string(s.scope.value("leader"))
+	for _, w := range s.answers {
+		gate := r.base.node(w.base)
+		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(s, w), err: w.err, atGate: gate.Position}
+		if w.err == nil {
+			n.nodeState = w.nodeState(cmp.Or(names[w.base], r.base.Names[w.base]))
+			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
+			r.notice(w, h, gate)
+			if w.endsOwnWAL() {
+				n.evidence = ownWAL
+			}
+			if then := r.base.Then; n.Name == then.Leader && w.Timeline == then.Timeline {
+				n.evidence = ledTimeline
+			}
+		}
+		n.evidence = max(n.evidence, r.evidence[w.base])
+		nodes = append(nodes, n)
+	}
+	if !accepted {
+		return nodes
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.scope.members)) {
+		m, _ := parseMember(s.scope.members[name].Value)
+		if _, answered := s.names[name]; answered || m.XlogLocation <= 0 || s.isSilent(name) && r.hasAnswered(m) {
+			continue
+		}
+		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
+			Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
+			Position: position{Timeline: m.Timeline, LSN: uint64(m.XlogLocation)}}}
+		n.leads = name == leader && n.isPrimary()
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+// hasAnswered reports whether a member has answered since etcd opened. If it is silent now, its registration is old.
+func (r *release) hasAnswered(m member) bool {
+	_, known := r.failed[baseOf(m.APIURL)]
+	return known
+}
+
+// notice remembers what an answer shows that later ones do not show. gate is the node's answer before etcd opened.
+func (r *release) notice(w answer, h hold, gate nodeState) {
+	seen := noEvidence
+	switch {
+	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
+	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
+		seen = proven
+	case w.wasPrimary(), w.Role == "demoted":
+		seen = primaryData
+	}
+	r.evidence[w.base] = max(r.evidence[w.base], seen)
+	r.failed[w.base] = r.failed[w.base] || w.State == "start failed"
+}
+
+// identify returns the change that gives the scope the system identifier of its nodes, because Patroni ends on a node
+// with another one as soon as the scope is not paused. waits is "" if the identifiers agree.
+func (s *sample) identify(accepted bool) (changes []agents.Change, waits string) {
+	ids, own := nodesByID{}, s.scope.systemID()
+	ids.addAnswers(s.answers)
+	switch {
+	case len(ids) > 1:
+		return nil, "the nodes belong to different PostgreSQL clusters: " + ids.String() +
+			". Stop Patroni on those that do not belong to the scope, or correct rest in the configuration"
+	case len(ids) == 0 || ids[own] != nil:
+		return nil, ""
+	case own != "" && !accepted:
+		return nil, fmt.Sprintf("the backup has system identifier %s, and the nodes have %s. After a major upgrade "+
+			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.name())
+	}
+	id := slices.Collect(maps.Keys(ids))[0]
+	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),
+		"writes the system identifier " + id
+}
+
+// check returns the check that the hold has ended.
+func (r *release) check() result {
+	c := result{name: "hold ended", ok: r.waits == "", detail: r.waits}
+	switch {
+	case !c.ok:
+	case r.givenUp != "":
+		c.detail = fmt.Sprintf("%s leads after --accept-unverified, although %s", r.primary, r.givenUp)
+	case r.primary != "":
+		c.detail = r.primary + " is the primary"
+	default:
+		c.detail = "Patroni elects a leader by itself"
+	}
+	return c
+}

@@ -1,0 +1,401 @@
+package patroni
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/agentstest"
+)
+
+// A world is a scope whose nodes are values, and whose clock is a number. In its backup db1 leads timeline 3.
+type world struct {
+	t     *testing.T
+	nodes map[string]*status // nil: the node does not answer
+	etcd  *agentstest.Cluster
+	base  baseline
+	done  agents.Restored
+	now   time.Time
+	r     *release
+}
+
+// lostAt is when the nodes of a world last saw etcd.
+var lostAt = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
+
+func runsAs(role, state string, timeline int64, lsn uint64, started time.Time) *status {
+	s := &status{Role: role, State: state, Timeline: timeline, SystemID: sysID, DCSLastSeen: lostAt.Unix(),
+		Started: started.Format("2006-01-02 15:04:05.000000-07:00")}
+	s.Xlog.Received, s.Xlog.Replayed = lsn, lsn
+	return s
+}
+
+func primaryAt(timeline int64, lsn uint64) *status {
+	return runsAs("primary", "running", timeline, lsn, lostAt.Add(-time.Hour))
+}
+
+func demotedAt(timeline int64, lsn uint64) *status {
+	return runsAs("replica", "running", timeline, lsn, lostAt.Add(20*time.Second))
+}
+
+func replicaAt(timeline int64, lsn uint64) *status {
+	s := runsAs("replica", "running", timeline, lsn, lostAt.Add(-time.Hour))
+	s.Xlog.LastCommit = "2026-12-01 11:59:59+00:00"
+	return s
+}
+
+func downAs(role, state string) *status { return runsAs(role, state, 0, 0, time.Time{}) }
+
+// newWorld plans a restore while db1, db2 and so on answer in this way, and opens etcd.
+func newWorld(t *testing.T, opt agents.Options, nodes ...*status) *world {
+	t.Helper()
+	w := &world{t: t, nodes: map[string]*status{}, etcd: agentstest.NewCluster(opened), now: lostAt.Add(time.Minute)}
+	backup := running(agentstest.NewBackup(), dir, 1)
+	w.base = baseline{Holds: true, Names: map[string]string{}, TTL: 30 * time.Second,
+		Then: readScope(dir, backup.Keys(dir)).lastPromotion()}
+	for i, n := range nodes {
+		name := fmt.Sprint("db", i+1)
+		w.nodes[name], w.base.Names["http://"+name] = n, name
+	}
+	w.base.addAnswers(w.answers(), "", false)
+	base := baselineOf(t, nil, w.base)
+	if opt.Baseline = &base; opt.Seeded == nil {
+		opt.Seeded = map[string][]byte{dir + "config": []byte(dynamic)}
+	}
+	edits, err := newScopeAgent(t, Options{}).Edits(backup, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for k := range backup.Keys(dir) {
+		w.etcd.Restore(string(k.Key), string(k.Value), 1, 0)
+	}
+	for _, e := range edits {
+		if e.Value != nil {
+			w.etcd.Restore(e.Key, string(e.Value), 1, 0)
+		} else if !e.Keep {
+			w.etcd.Delete(e.Key)
+		}
+	}
+	w.done = agents.Restored{Revision: opened, Live: w.etcd, Change: w.etcd.Change}
+	w.again()
+	return w
+}
+
+// again replaces the process that releases the scope by another one, which has these flags.
+func (w *world) again(accepted ...string) {
+	if w.done.HealthyAt = w.now; w.r != nil {
+		w.done.Later = &agents.Options{AcceptUnverified: accepted}
+	}
+	w.r = newScopeAgent(w.t, Options{}).newRelease(w.base, w.done)
+	w.r.wait = registerTime
+}
+
+func (w *world) answers() (all []answer) {
+	for i := range len(w.nodes) {
+		name := fmt.Sprint("db", i+1)
+		a := answer{endpoint: &endpoint{base: "http://" + name}, err: errors.New("no answer")}
+		if n := w.nodes[name]; n != nil {
+			a.status, a.err, a.lock.holds = *n, nil, string(w.scope().value("leader")) == name
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+func (w *world) scope() *scope {
+	kvs, err := w.etcd.Get(context.Background(), dir)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return readScope(dir, slices.Values(kvs))
+}
+
+// pass lets seconds pass, in each of which the nodes that answer register and the release takes a step.
+func (w *world) pass(seconds int) {
+	for range seconds {
+		w.now = w.now.Add(time.Second)
+		s := &sample{at: w.now, answers: w.answers(), names: map[string]answer{}}
+		for _, a := range s.answers {
+			if name := w.base.Names[a.base]; a.err == nil {
+				s.names[name] = a
+				w.etcd.Put(dir+"members/"+name, `{"state":"running","api_url":"`+a.base+`/patroni"}`, 0)
+			}
+		}
+		s.scope = w.scope()
+		w.r.advance(w.t.Context(), s)
+	}
+}
+
+// state returns "paused", "starting", "open", or the only node that can be promoted.
+func (w *world) state() string {
+	s := w.scope()
+	sync, _ := parseSync(s.value("sync"))
+	switch at, _ := optime(s.value("status")); {
+	case !s.isHeld() && at != unreachable:
+		return "open"
+	case s.config.isPaused() && at == unreachable:
+		return "paused"
+	case s.config.synchronousMode() != "on" || sync.SyncStandby != "" || s.config.isPaused():
+		return fmt.Sprintf("no fence: config %s, sync %s", s.value("config"), s.value("sync"))
+	case sync.Leader == noNode:
+		return "starting"
+	}
+	return sync.Leader
+}
+
+// expect lets seconds pass, and compares the state and what the release waits for.
+func (w *world) expect(seconds int, state string, waits ...string) {
+	w.t.Helper()
+	if w.pass(seconds); w.state() != state {
+		w.t.Fatalf("the scope is %s, want %s; %s", w.state(), state, w.r.waits)
+	}
+	for _, text := range waits {
+		if !strings.Contains(w.r.waits, text) {
+			w.t.Errorf("%q does not contain %q", w.r.waits, text)
+		}
+	}
+}
+
+// lead makes a node the primary, and requires that the scope gets these settings back.
+func (w *world) lead(name string, timeline int64, config string) {
+	w.t.Helper()
+	w.nodes[name] = primaryAt(timeline, 0x9000)
+	w.etcd.Put(dir+"leader", name, 0)
+	w.expect(2, "open")
+	got, want := w.scope().config.settings(), parseConfig([]byte(config)).settings()
+	if !reflect.DeepEqual(got, want) || w.r.waits != "" {
+		w.t.Errorf("config is %s, want %s; waits: %s", w.scope().value("config"), config, w.r.waits)
+	}
+}
+
+func TestReleasesTheLastPrimary(t *testing.T) {
+	for name, nodes := range map[string][]*status{
+		"all have the same rows": {replicaAt(4, 0x5000), demotedAt(4, 0x5000), replicaAt(4, 0x5000)},
+		"the replicas lag":       {replicaAt(4, 0x4000), demotedAt(4, 0x5000), replicaAt(3, 0x8000)},
+		"a replica is missing":   {replicaAt(4, 0x4000), demotedAt(4, 0x5000), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, nodes...)
+			w.expect(0, "paused")
+			w.expect(1, "db2")
+			if at, _ := optime(w.scope().value("status")); at != 0x5000 {
+				t.Errorf("status has position %x, which the primary may not reach", at)
+			}
+			w.nodes["db2"] = downAs("replica", "start failed")
+			w.expect(60, "db2", "db2, the last primary")
+			w.lead("db2", 5, dynamic)
+			if w.r.givenUp != "" {
+				t.Errorf("given up: %s", w.r.givenUp)
+			}
+		})
+	}
+}
+
+// Temporary synchronous mode would make commits wait for a replica that may hang.
+func TestRunningPrimaryIsLeftAlone(t *testing.T) {
+	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000), downAs("replica", "stopped"))
+	w.expect(60, "paused", "still the primary")
+	w.lead("db2", 4, dynamic)
+}
+
+func TestWaitsForThePositionOfThePrimary(t *testing.T) {
+	for state, want := range map[string]string{"stopping": "paused", "stopped": "starting"} {
+		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, replicaAt(4, 0x4000),
+			primaryAt(4, 0x4800), nil)
+		w.nodes["db2"] = downAs("primary", state)
+		w.expect(1, want, "db2, the last primary")
+		w.expect(600, want) // the flag is for lost nodes
+		w.nodes["db2"] = demotedAt(4, 0x5000)
+		w.expect(1, "db2")
+	}
+}
+
+// A node whose Patroni was started after etcd was lost may have been replaced long ago.
+func TestFormerPrimaryProvesNothing(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil, nil)
+	w.expect(60, "paused", "db1", "db2", "db3", "--accept-unverified /service/main")
+	w.nodes["db1"], w.nodes["db3"] = downAs("demoted", "stopped"), downAs("replica", "stopped")
+	w.expect(1, "starting")
+	w.nodes["db1"], w.nodes["db3"] = demotedAt(3, 0x8000), replicaAt(3, 0x7000)
+	w.expect(60, "starting", "db2")
+	w.again()
+	w.nodes["db2"] = demotedAt(4, 0x5000)
+	w.expect(11, "db2")
+	w.lead("db2", 5, dynamic)
+}
+
+func TestNoOtherNodeIsTakenForThePrimary(t *testing.T) {
+	restarted, cutOff, tagged := replicaAt(4, 0x4000), demotedAt(3, 0x4000), demotedAt(4, 0x5000)
+	restarted.Started = demotedAt(0, 0).Started
+	cutOff.DCSLastSeen -= 3600
+	tagged.Tags = tags{"nofailover": true}
+	for why, nodes := range map[string][]*status{
+		"db2), which does not answer":       {restarted, nil},
+		"db3), which does not answer":       {cutOff, replicaAt(3, 0x3000), nil},
+		"none of the nodes that answer was": {replicaAt(4, 0x4000), replicaAt(4, 0x4000)},
+		"db1 was promoted to timeline 3":    {nil, demotedAt(2, 0x4000)},
+		"its tags forbid a promotion":       {replicaAt(4, 0x4000), tagged},
+	} {
+		newWorld(t, agents.Options{}, nodes...).expect(600, "paused", why)
+	}
+}
+
+// While etcd serves, a switchover can follow the plan.
+func TestPrimaryOfThePlanMayBeOutdated(t *testing.T) {
+	w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), replicaAt(3, 0x4000))
+	w.nodes["db1"], w.nodes["db2"] = replicaAt(3, 0x4100), nil
+	w.base.addAnswers(w.answers(), "", true)
+	w.again()
+	w.expect(600, "paused", "db2")
+}
+
+func TestGivesThePrimaryUp(t *testing.T) {
+	for name, lost := range map[string]*status{"silent": nil, "broken": downAs("replica", "start failed"),
+		"empty": downAs("uninitialized", "stopped")} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000), replicaAt(4, 0x4800))
+			w.nodes["db2"] = lost
+			w.pass(600)
+			if !strings.Contains(w.r.waits, "--accept-unverified /service/main") || strings.HasPrefix(w.state(), "db") {
+				t.Fatalf("the scope is %s: %s", w.state(), w.r.waits)
+			}
+			w.again("main")
+			w.expect(11, "db3")
+			w.again() // the next process knows what was given up
+			w.lead("db3", 5, dynamic)
+			got := w.r.check().detail
+			if !strings.Contains(got, "the last primary (last seen at timeline 4, LSN 0/5000)") {
+				t.Errorf("the report has %q", got)
+			}
+		})
+	}
+}
+
+func TestSecondPrimaryKeepsTheHold(t *testing.T) {
+	w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), primaryAt(4, 0x5000))
+	w.etcd.Put(dir+"leader", "db1", 0)
+	w.expect(60, "paused", "db2 is a primary too")
+}
+
+// The settings of the nodes, and the operator's pause, are there after the hold.
+func TestSettingsAfterTheHold(t *testing.T) {
+	const quorum = `{"ttl":30,"loop_wait":10,"synchronous_mode":"quorum","slots":{"s":{"type":"logical"}}}`
+	const paused = `{"ttl":30,"loop_wait":10,"pause":true}`
+	with := func(config string) agents.Options {
+		return agents.Options{Seeded: map[string][]byte{dir + "config": []byte(config)}}
+	}
+	w := newWorld(t, with(quorum), demotedAt(3, 0x5000), replicaAt(3, 0x5000))
+	w.expect(1, "db1")
+	held := string(w.scope().value("config"))
+	w.lead("db1", 4, quorum)
+
+	w = newWorld(t, with(held), primaryAt(3, 0x5000)) // etcd was lost again during the hold
+	w.lead("db1", 3, quorum)
+
+	w = newWorld(t, with(paused), primaryAt(3, 0x5000))
+	w.lead("db1", 3, paused)
+
+	w = newWorld(t, with(paused), demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+	w.expect(60, "paused", "patronictl resume main")
+	w.etcd.Put(dir+"config", strings.Replace(string(w.scope().value("config")), `"pause": true, `, "", 1), 0)
+	w.expect(1, "db1")
+	w.lead("db1", 4, `{"ttl":30,"loop_wait":10}`)
+}
+
+func TestSystemIdentifier(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.nodes["db1"], w.nodes["db2"] = demotedAt(1, 0x5000), replicaAt(1, 0x5000)
+	w.nodes["db1"].SystemID = otherSysID
+	w.again("main")
+	w.expect(60, "paused", "different PostgreSQL clusters")
+	w.nodes["db2"].SystemID = otherSysID
+	w.again()
+	w.expect(60, "paused", otherSysID, "--accept-unverified")
+	w.again("main")
+	w.expect(11, "db1")
+	if s := w.scope(); s.systemID() != otherSysID || s.keys["history"] != nil {
+		t.Errorf("initialize is %s, history %s", s.systemID(), s.value("history"))
+	}
+
+	w = newWorld(t, agents.Options{}, downAs("primary", "stopped"))
+	w.etcd.Delete(dir + "initialize")
+	if w.expect(2, "starting"); w.scope().systemID() != sysID {
+		t.Error("PostgreSQL starts in a scope without a system identifier")
+	}
+}
+
+func TestStandbyClusterElectsByItself(t *testing.T) {
+	opt := agents.Options{Seeded: map[string][]byte{dir + "config": []byte(`{"standby_cluster":{"host":"x"}}`)}}
+	newWorld(t, opt, replicaAt(3, 0x5000), nil).expect(1, "open")
+	newWorld(t, opt, demotedAt(4, 0x5000), nil).expect(60, "paused", "would be rewound")
+}
+
+// Runs of formats 1 and 2 have paused the scope without a mark, or have saved its settings in the key sync.
+func TestHoldOfAnEarlierFormat(t *testing.T) {
+	for _, keys := range [][2]string{
+		{`{"ttl":30,"pause":true}`, `{"leader":"db2","sync_standby":null}`},
+		{`{"ttl":30,"synchronous_mode":true}`,
+			`{"leader":"` + noNode + `","sync_standby":null,"requorum":{"config":{"ttl":30},"sync":null}}`},
+	} {
+		w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+		w.etcd.Put(dir+"config", keys[0], 0)
+		w.etcd.Put(dir+"sync", keys[1], 0)
+		w.base.Holds, w.done.Written = false, map[string]bool{dir + "config": true}
+		w.again()
+		w.expect(1, "db1")
+		w.lead("db1", 4, `{"ttl":30}`)
+	}
+}
+
+// `check` reports a hold and writes nothing.
+func TestLookingAtAHold(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000))
+	w.done.Change = nil
+	w.again()
+	w.expect(60, "paused", "held")
+}
+
+// Nodes come, go and crash at random, and so does requorum. No node is ever released but the last primary, and it is
+// released when all nodes run.
+func TestRandomOutages(t *testing.T) {
+	for seed := range uint64(300) {
+		rnd := rand.New(rand.NewPCG(seed, seed))
+		timeline := int64(3 + rnd.IntN(2))
+		last := 0
+		if timeline > 3 {
+			last = 1 + rnd.IntN(2)
+		}
+		up := make([]*status, 3)
+		for i := range up {
+			up[i] = replicaAt(timeline-int64(rnd.IntN(2)), 0x5000-uint64(rnd.IntN(2))*0x100)
+		}
+		up[last] = demotedAt(timeline, 0x5000)
+		draw := func(i int) *status {
+			down := downAs("replica", "stopped")
+			if i == last {
+				down.Role = "demoted"
+			}
+			return []*status{nil, down, downAs("replica", "starting"), up[i]}[rnd.IntN(4)]
+		}
+		w, want := newWorld(t, agents.Options{}, draw(0), draw(1), draw(2)), fmt.Sprint("db", last+1)
+		for range 30 {
+			if i := rnd.IntN(4); i < 3 {
+				w.nodes[fmt.Sprint("db", i+1)] = draw(i)
+			} else {
+				w.again()
+			}
+			if w.pass(1 + rnd.IntN(8)); !slices.Contains([]string{"paused", "starting", want}, w.state()) {
+				t.Fatalf("seed %d: the scope is %s, and %s was the primary", seed, w.state(), want)
+			}
+		}
+		w.nodes = map[string]*status{"db1": up[0], "db2": up[1], "db3": up[2]}
+		w.expect(11, want)
+		w.lead(want, timeline+1, dynamic)
+	}
+}

@@ -1,0 +1,177 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// heldFormat is the format of a plan whose agents open held: they cannot elect a leader until the step agents has
+// released them. A program that supports only earlier formats cannot do that. With this format, it refuses the run.
+const heldFormat = pastFormat + 1
+
+// planAgents asks the agents for their state, and for the keys that they know better than the source does.
+func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.Index) (err error) {
+	if plan.Gate, err = agents.Gate(ctx, r.Agents, index.Keys, nil); err != nil {
+		return err
+	}
+	for name, b := range plan.Gate {
+		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
+		plan.Gate[name] = b
+	}
+	held := r.heldAgents(plan)
+	if len(held) == 0 {
+		return nil
+	}
+	plan.Format = heldFormat
+	if plan.Source.Kind == FromEmpty { // it consists of these keys
+		return nil
+	}
+	seeds := make([]agents.Seed, len(held))
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range held {
+		group.Go(func() (err error) {
+			opt, base := r.agentOptions(), plan.Gate[c.Name]
+			opt.Baseline = &base
+			if seeds[i], err = c.Agent.(agents.Seeder).Seed(ctx, opt); err != nil {
+				return fmt.Errorf("ask agent %s for its settings: %w", c.Name, err)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	plan.addSeeds(held, seeds, index)
+	return nil
+}
+
+// heldAgents returns the agents that were asked, and whose programs supply keys.
+func (r *restoration) heldAgents(plan *Plan) []agents.Configured {
+	return slices.DeleteFunc(slices.Clone(r.Agents), func(c agents.Configured) bool {
+		_, seeds := c.Agent.(agents.Seeder)
+		return !seeds || len(plan.Gate[c.Name].Data) == 0
+	})
+}
+
+// addSeeds adds the keys of the agents to the plan, and each different note once. The key that --before names keeps the
+// value of the source, because its last change is what the operator wants to undo.
+func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source agents.Reader) {
+	p.Source.Keys = map[string][]byte{}
+	noted := map[string][]string{}
+	for i, seed := range seeds {
+		maps.Copy(p.Source.Keys, seed.Keys)
+		if seed.Note != "" {
+			noted[seed.Note] = append(noted[seed.Note], held[i].Name)
+		}
+	}
+	for _, note := range slices.Sorted(maps.Keys(noted)) {
+		p.Notes = append(p.Notes, nameSome(noted[note])+": "+note)
+	}
+	if key, ok := strings.CutPrefix(p.Request.At, BeforeKey); ok && p.Source.Keys[key] != nil {
+		for kv := range source.Keys(key) {
+			if string(kv.Key) == key {
+				p.Source.Keys[key] = kv.Value
+			}
+		}
+	}
+}
+
+// shown returns the plan without the keys of the agents, because their settings can contain secrets.
+func (p Plan) shown() Plan {
+	p.Source.Keys = nil
+	return p
+}
+
+// holdLate makes a run of an earlier format prepare its database again, so that its agents open held. That is possible
+// until a member is exchanged.
+func (x *execution) holdLate(ctx context.Context) error {
+	if x.plan.Format >= heldFormat || x.plan.step(StepPrepare) == nil || len(x.heldAgents(x.plan)) == 0 {
+		return nil
+	}
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	if !x.isExchangeBegun() {
+		x.plan.Prepared, x.plan.Gate = nil, nil
+	}
+	return nil
+}
+
+// gate asks the agents while no client can write. Their answers are the baseline for the proof.
+func (x *execution) gate(ctx context.Context) error {
+	begun := x.Now()
+	defer func() { x.waiting.Gate += x.Now().Sub(begun).Seconds() }()
+	answers, err := agents.Gate(ctx, x.Agents, nil, x.plan.Gate)
+	if err == nil {
+		x.plan.Gate = answers
+	}
+	return err
+}
+
+// fewAgents is the number of agents up to which plans and progress describe each of them in full.
+const fewAgents = 3
+
+// nameSome returns the first names of a list, and the number of the others.
+func nameSome(names []string) string {
+	if len(names) <= fewAgents {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:fewAgents], ", "), len(names)-fewAgents)
+}
+
+// describeAgents writes what the plan does with leased keys and with the keys of agents. Of many agents, it describes
+// only those whose programs do not all answer.
+func (p Plan) describeAgents(line lineWriter) {
+	var answered, silent []string
+	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
+		if b := p.Gate[name]; len(b.Missing) > 0 {
+			silent = append(silent, name)
+		} else if b.Detail != "" {
+			answered = append(answered, name)
+		}
+	}
+	brief := map[string]bool{}
+	if all := slices.Concat(answered, silent); len(all) > fewAgents {
+		for _, name := range all {
+			brief[name] = true
+		}
+		if len(answered) > 0 {
+			line("agents", "%s: all programs answer; -o json lists them, and the changes to their keys",
+				nameSome(answered))
+		}
+		answered = nil
+	}
+	describe := func(action string, groups []Ghost) {
+		for _, g := range groups {
+			if !brief[g.Agent] {
+				line(action, "%s below %s: %s", catalog.Count(g.Count, "leased key"), g.Prefix, g.Reason)
+			}
+		}
+	}
+	describe("remove", p.Ghosts)
+	describe("keep", p.Kept)
+	for _, e := range p.Edits {
+		if !brief[e.Agent] {
+			line(e.Action, "%s: %s", e.Key, e.Reason)
+		}
+	}
+	for _, name := range slices.Concat(answered, silent) {
+		line("agent", "%s: %s", name, p.Gate[name].Detail)
+	}
+}
+
+// mayHold reports whether agents may still wait for the run to release them.
+func (p *Plan) mayHold() bool {
+	step := p.step(StepAgents)
+	return step != nil && step.Done.IsZero() &&
+		slices.ContainsFunc(p.Edits, func(e EditNote) bool { return e.Action == "write" })
+}
