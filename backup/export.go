@@ -112,21 +112,17 @@ type exportRun struct {
 	progress Progress
 }
 
-// writeWhole writes the database to file. While it arrives, the disk writes it and the child process checks it.
+// writeWhole writes the database to file, and checks it while the disk writes the rest.
 func (r exportRun) writeWhole(ctx context.Context, file *os.File) error {
+	early := writeback.Start(file)
+	fetched, err := r.fetch(ctx, file, early.Advance)
+	if err != nil {
+		return errors.Join(err, early.Stop())
+	}
 	var disk errgroup.Group
-	err := r.check(ctx, file, func(growth *dbfile.Growth) (fetchedFile, error) {
-		early := writeback.Start(growth)
-		fetched, err := r.fetch(ctx, file, func(n int64) {
-			growth.Advance(n)
-			early.Advance(n)
-		})
-		disk.Go(early.Stop)
-		if err == nil {
-			disk.Go(file.Sync)
-		}
-		return fetched, err
-	})
+	disk.Go(early.Stop)
+	disk.Go(file.Sync)
+	err = r.check(ctx, fetched)
 	return errors.Join(err, disk.Wait())
 }
 
@@ -140,9 +136,9 @@ func (r exportRun) fetch(ctx context.Context, file *os.File, onWrite func(n int6
 	})
 }
 
-// check checks the database that fetch writes to file, and compares it with the manifest.
-func (r exportRun) check(ctx context.Context, file *os.File, fetch func(*dbfile.Growth) (fetchedFile, error)) error {
-	report, err := fetchAndCheck(ctx, file, r.progress, fetch)
+// check checks a fetched database, and compares it with the manifest.
+func (r exportRun) check(ctx context.Context, fetched fetchedFile) error {
+	report, err := fetched.check(ctx, r.progress)
 	if err != nil {
 		return err
 	}
@@ -160,8 +156,11 @@ func (r exportRun) writePast(ctx context.Context, path string, revision int64, f
 		return err
 	}
 	defer func() { err = errors.Join(err, whole.close()) }()
-	fetch := func(*dbfile.Growth) (fetchedFile, error) { return r.fetch(ctx, whole.File, func(int64) {}) }
-	if err := r.check(ctx, whole.File, fetch); err != nil {
+	fetched, err := r.fetch(ctx, whole.File, func(int64) {})
+	if err != nil {
+		return err
+	}
+	if err := r.check(ctx, fetched); err != nil {
 		return err
 	}
 	past, err := dbfile.CheckInChild(ctx, whole.File, dbfile.CheckOptions{Unhashed: true, Revision: revision})

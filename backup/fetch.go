@@ -30,34 +30,15 @@ func fetch(ctx context.Context, repo *repository.Repository, snap catalog.Snapsh
 
 // check checks the database in a child process. The child does not hash the file: fetch did.
 func (f fetchedFile) check(ctx context.Context, progress Progress) (dbfile.Report, error) {
-	return fetchAndCheck(ctx, f.File, progress, func(*dbfile.Growth) (fetchedFile, error) { return f, nil })
-}
-
-// fetchAndCheck does the same for a file that fetch writes. The child process starts meanwhile, and reads the pages
-// that fetch reports to the Growth.
-func fetchAndCheck(ctx context.Context, file *os.File, progress Progress,
-	fetch func(*dbfile.Growth) (fetchedFile, error)) (dbfile.Report, error) {
-	var sum *dbfile.Sum // nil before the file is complete
-	report, err := dbfile.CheckInChild(ctx, file, dbfile.CheckOptions{
+	info, err := f.Stat()
+	if err != nil {
+		return dbfile.Report{}, err
+	}
+	progress.Start(StageCheck, info.Size())
+	defer progress.Done(StageCheck, "")
+	report, err := dbfile.CheckInChild(ctx, f.File, dbfile.CheckOptions{
 		TrailerRequired: true, Unhashed: true,
-		Fill: func(growth *dbfile.Growth) error {
-			fetched, err := fetch(growth)
-			if err != nil {
-				return err
-			}
-			info, err := file.Stat()
-			if err != nil {
-				return err
-			}
-			sum = fetched.sum
-			progress.Start(StageCheck, info.Size())
-			return nil
-		},
 		Progress: difference(func(n int64) { progress.Advance(StageCheck, n) }),
 	})
-	if sum == nil {
-		return report, err
-	}
-	progress.Done(StageCheck, "")
-	return report, cmp.Or(sum.CheckTrailer(), err) // a wrong trailer explains other errors
+	return report, cmp.Or(f.sum.CheckTrailer(), err) // a wrong trailer explains other errors
 }

@@ -18,12 +18,11 @@ import (
 
 // checker checks a database file. Hashing and reading the pages run at the same time.
 type checker struct {
-	opts    request
-	outline *outline     // of the same file; can be nil
-	file    io.ReaderAt  // see pages.file
-	hashed  atomic.Int64 // number of hashed bytes
-	walked  atomic.Int64 // number of bytes in visited pages
-	stage   atomic.Pointer[string]
+	opts   request
+	file   io.ReaderAt  // see pages.file
+	hashed atomic.Int64 // number of hashed bytes
+	walked atomic.Int64 // number of bytes in visited pages
+	stage  atomic.Pointer[string]
 }
 
 // request contains the options that the child process needs.
@@ -33,7 +32,6 @@ type request struct {
 	Unhashed        bool
 	Revision        int64
 	Trimmed         *trimmed.Layout
-	Growing         bool // fileState messages follow
 }
 
 func (c *checker) setStage(stage string) { c.stage.Store(&stage) }
@@ -199,9 +197,6 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	c.setStage(StageRows)
 	s := newScan(p, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
-	if c.outline != nil && c.outline.pageSize == p.pageSize {
-		p.outline, s.seen = c.outline, c.outline.scan.seen
-	}
 	if err := eachDecoded(p, key, descending, s.decodePage, s.addPage); err != nil {
 		return Report{}, nil, err
 	}

@@ -44,7 +44,6 @@ func TestCheckAgreesWithStore(t *testing.T) {
 						t.Fatalf("round %d: %v", round, err)
 					}
 					sameUnmapped(t, open(t, path), got.Size, sel, got, nil)
-					sameOutlined(t, readFile(t, path), 0)
 					if got.Revision != revision || got.CompactRevision != want.CompactRevision ||
 						got.Keys != int64(len(kvs)) || got.Leases != len(s.leases) {
 						t.Fatalf("round %d: the check finds revision %d, compacted %d, %d keys, %d leases; the store "+

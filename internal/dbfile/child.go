@@ -52,22 +52,12 @@ type failure struct{ Stage, Text string }
 //
 // The child maps the file, unless it is trimmed. Its other memory is a few batches of decoded rows, the Index, and at
 // most 14 MiB per million keys that were changed or deleted according to the history in the file.
-// BenchmarkCheckInChild measures it. Pages that Fill reports add at most outlineBytes.
+// BenchmarkCheckInChild measures it.
 func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, error) {
 	if o.Trimmed != nil && !o.Unhashed {
 		return Report{}, errors.New("check database file: the caller must hash a trimmed file")
 	}
-	var fillErr error
-	if fill := o.Fill; fill != nil {
-		o.Fill = func(g *Growth) error {
-			fillErr = fill(g)
-			return fillErr
-		}
-	}
 	r, err := checkAs(ctx, childRole, f, o)
-	if fillErr != nil {
-		return r, fillErr
-	}
 	var checkErr *CheckError
 	if err != nil && !errors.As(err, &checkErr) {
 		err = fmt.Errorf("check database file: %w", err)
@@ -77,33 +67,24 @@ func CheckInChild(ctx context.Context, f *os.File, o CheckOptions) (Report, erro
 
 // checkAs does the work of CheckInChild with a child process in the given role.
 func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Report, error) {
-	reply := childReply{options: o}
+	total, err := o.Size(f)
+	if err != nil {
+		return Report{}, err
+	}
+	reply := childReply{options: o, total: total}
 	request := request{
 		Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision,
-		Trimmed: o.Trimmed, Growing: o.Fill != nil,
+		Trimmed: o.Trimmed,
 	}
-	growth := &Growth{file: f, unsent: newLatestState()}
-	process := childProcess{
+	err = runChild(ctx, childProcess{
 		role: role, files: []*os.File{f}, request: request, stall: o.Stall,
-		prepare: func() (err error) {
-			if o.Fill != nil {
-				if err := growth.fill(o.Fill); err != nil {
-					return err
-				}
-			}
-			reply.total, err = o.Size(f)
-			return err
-		},
 		read: func(r io.Reader, w *watchdog) error {
 			reply.onProgress = w.reset
 			return reply.read(r)
 		},
 		stage: func() string { return reply.stage },
-	}
-	if o.Fill != nil {
-		process.send, reply.stage = growth.send, StageRows // the child sends no stage while the file grows
-	}
-	if err := runChild(ctx, process); err != nil {
+	})
+	if err != nil {
 		return Report{}, err
 	}
 	return *reply.report, nil
@@ -134,9 +115,7 @@ func (c *childReply) read(r io.Reader) error {
 		case m.Report != nil:
 			index.revision, index.truncated = m.Report.Revision, m.Truncated
 			index.live.n, index.count = m.Report.Rows, m.Report.Keys
-			if c.options.Fill == nil {
-				m.Report.Index = index
-			}
+			m.Report.Index = index
 			c.report = m.Report
 			c.setDone(c.total)
 			return nil
@@ -181,16 +160,10 @@ func RunChild() {
 }
 
 // serve is the work of the child process: it reads a request, checks f and writes the reply.
-func serve(f *os.File, in io.Reader, out io.Writer) (err error) {
+func serve(f *os.File, in io.Reader, out io.Writer) error {
 	var c checker
-	messages := json.NewDecoder(in)
-	if err := messages.Decode(&c.opts); err != nil {
+	if err := json.NewDecoder(in).Decode(&c.opts); err != nil {
 		return fmt.Errorf("read the request: %w", err)
-	}
-	if c.opts.Growing {
-		if c.outline, err = followGrowth(f, messages); err != nil {
-			return err
-		}
 	}
 	c.setStage(StageOpen)
 	reply := json.NewEncoder(out)

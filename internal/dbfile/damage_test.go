@@ -220,9 +220,12 @@ func TestDamage(t *testing.T) {
 			return b
 		}, stage: StageStructure, want: "out of order"},
 		{name: "page ends after the next one begins", change: func(b []byte) []byte {
-			g := parseHeader(b[branch:], size)
+			pageAt := func(b []byte) page {
+				return page{flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:])), b: b}
+			}
+			g := pageAt(b[branch:])
 			_, _, id := g.element(g.count - 2)
-			child := parseHeader(b[id*size:], size)
+			child := pageAt(b[id*size:])
 			last, _, _ := child.element(child.count - 1)
 			next, _, _ := g.element(g.count - 1)
 			copy(next, last)
@@ -274,7 +277,6 @@ func TestDamage(t *testing.T) {
 			if c.name == "bit flipped" {
 				return // a trimmed file is hashed by the caller
 			}
-			sameOutlined(t, data, 0)
 			f, o := trimmedCopy(t, path)
 			if _, same := CheckInChild(t.Context(), f, o); !reflect.DeepEqual(same, err) {
 				t.Errorf("trimmed: got %v, want %v", same, err)

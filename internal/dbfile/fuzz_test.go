@@ -104,7 +104,6 @@ func FuzzCheck(f *testing.F) {
 		if err == nil && r.Rows < r.Keys {
 			t.Fatalf("%d keys in %d rows", r.Keys, r.Rows)
 		}
-		sameOutlined(t, data, 0)
 	})
 }
 

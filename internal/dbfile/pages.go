@@ -2,7 +2,6 @@ package dbfile
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -59,8 +58,6 @@ type pages struct {
 	window  window
 	scratch *[]byte // if set, each copied leaf page replaces the one before
 	ahead   bool    // this is one of several readers ahead of the walk
-
-	outline *outline // if set, its pages are read instead of those in the file
 }
 
 // openPages opens a mapped database.
@@ -145,8 +142,6 @@ type page struct {
 	count int
 	size  int    // in bytes
 	b     []byte // without a mapping, the unused end can be missing
-
-	summary summary // replaces b in a leaf page from an outline
 }
 
 func damaged(format string, args ...any) error {
@@ -180,10 +175,6 @@ func (p *pages) read(id uint64) (page, error) {
 	g, err := p.readHeader(id)
 	switch {
 	case err != nil:
-	case p.outline.has(id) && g.flags == flagLeaf:
-		g.b, g.summary = nil, g.b[pageHeaderSize:]
-	case p.outline.has(id):
-		g.b = g.b[:g.size:g.size]
 	case g.size <= len(g.b) && g.flags == flagLeaf: // a branch page is needed longer than a window
 		g.b = g.b[:g.size:g.size]
 	case p.data != nil:
@@ -210,15 +201,9 @@ func (p *pages) readHeader(id uint64) (page, error) {
 	if overflow >= p.pages-id {
 		return page{}, damaged("page %d has %d overflow pages, but the last page is %d", id, overflow, p.pages-1)
 	}
-	return parseHeader(b, p.pageSize), nil
-}
-
-// parseHeader returns the page at the start of b. The caller has checked its number of overflow pages.
-func parseHeader(b []byte, pageSize int) page {
-	return page{
-		id: native.Uint64(b), flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:])),
-		size: (int(native.Uint32(b[12:])) + 1) * pageSize, b: b,
-	}
+	g := page{id: id, flags: native.Uint16(b[8:]), count: int(native.Uint16(b[10:])), b: b}
+	g.size = int(overflow+1) * p.pageSize
+	return g, nil
 }
 
 // mapped returns the bytes of a page in the mapping, or nil without one.
@@ -243,11 +228,16 @@ func (g page) element(i int) (key, value []byte, child uint64) {
 
 // row returns the key and the value of element i on a leaf page, which are adjacent.
 func (g page) row(i int) []byte {
+	start, end := g.rowBounds(i)
+	return g.b[start:end:end]
+}
+
+// rowBounds returns the offsets in the page at which a row starts and ends.
+func (g page) rowBounds(i int) (start, end int) {
 	at := pageHeaderSize + i*elementSize
 	e := g.b[at:][:elementSize]
-	start := at + int(native.Uint32(e[4:]))
-	end := start + int(native.Uint32(e[8:])) + int(native.Uint32(e[12:]))
-	return g.b[start:end:end]
+	start = at + int(native.Uint32(e[4:]))
+	return start, start + int(native.Uint32(e[8:])) + int(native.Uint32(e[12:]))
 }
 
 func (g page) isBucket(i int) bool {
@@ -271,10 +261,6 @@ func (g page) claimedBounds(i int) (start, keyEnd, end uint64) {
 // checkElements checks the elements of a branch or leaf page. They must be inside the page and must not overlap, and
 // their keys must ascend from low (inclusive) to high (exclusive). A nil bound is ignored.
 func (g page) checkElements(low, high []byte) error {
-	if g.summary != nil { // everything else was checked before the bounds were known
-		first, last := g.summary.bounds()
-		return cmp.Or(g.checkFirst(first, low), g.checkLast(last, high))
-	}
 	if g.flags != flagBranch && g.flags != flagLeaf {
 		return damaged("page %d has type %#x where a branch or leaf is expected", g.id, g.flags)
 	}
@@ -294,28 +280,16 @@ func (g page) checkElements(low, high []byte) error {
 		}
 		free = end
 		key := g.b[start:keyEnd:keyEnd]
-		if i == 0 {
-			if err := g.checkFirst(key, low); err != nil {
-				return err
-			}
-		} else if bytes.Compare(previous, key) >= 0 {
+		switch {
+		case i == 0 && low != nil && bytes.Compare(key, low) < 0:
+			return damaged("page %d begins with key %x, below its parent's %x", g.id, key, low)
+		case i > 0 && bytes.Compare(previous, key) >= 0:
 			return damaged("key %x of page %d follows %x: keys are out of order", key, g.id, previous)
 		}
 		previous = key
 	}
-	return g.checkLast(previous, high)
-}
-
-func (g page) checkFirst(key, low []byte) error {
-	if low != nil && bytes.Compare(key, low) < 0 {
-		return damaged("page %d begins with key %x, below its parent's %x", g.id, key, low)
-	}
-	return nil
-}
-
-func (g page) checkLast(key, high []byte) error {
-	if g.count > 0 && high != nil && bytes.Compare(key, high) >= 0 {
-		return damaged("page %d ends with key %x, but the next page begins at %x", g.id, key, high)
+	if g.count > 0 && high != nil && bytes.Compare(previous, high) >= 0 {
+		return damaged("page %d ends with key %x, but the next page begins at %x", g.id, previous, high)
 	}
 	return nil
 }

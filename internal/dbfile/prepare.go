@@ -473,8 +473,7 @@ func (p *pages) revisions(buckets map[string]bucket) (current, compact int64, er
 			return nil
 		}
 		k, _, _ := g.element(g.count - 1)
-		newest, err := parseRowKey(k)
-		s.newest = newest.main
+		s.newest, err = parseRowKey(k)
 		return errors.Join(err, errStop)
 	})
 	if err != nil && !errors.Is(err, errStop) {

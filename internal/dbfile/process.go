@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -11,7 +12,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -27,11 +27,6 @@ type childProcess struct {
 	request any           // is sent as JSON
 	stall   time.Duration // see CheckOptions.Stall
 
-	// send writes further messages after the request, in its own goroutine. It returns at the latest when the process
-	// has ended.
-	send func(to *json.Encoder, ended <-chan struct{}) // nil does nothing
-	// prepare is called while the process starts, before the watchdog runs. Its error ends the process.
-	prepare func() error // nil does nothing
 	// read reads the reply. It returns nil after the last message. It has to reset the watchdog when the child makes
 	// progress.
 	read  func(io.Reader, *watchdog) error
@@ -81,10 +76,7 @@ func runChild(ctx context.Context, p childProcess) error {
 	if err != nil {
 		return err
 	}
-	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
+	cmd.Stdin = bytes.NewReader(requestJSON)
 	var stderr stderrHead
 	cmd.Stderr = &stderr
 	messages, stdout, err := os.Pipe()
@@ -97,22 +89,6 @@ func runChild(ctx context.Context, p childProcess) error {
 	err = child.Start(cmd, func(error) { close(ended) }) // the result is also in cmd.ProcessState
 	if err := errors.Join(err, stdout.Close()); err != nil {
 		return fmt.Errorf("start a child process: %w", err)
-	}
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	sending.Go(func() {
-		_, _ = stdin.Write(requestJSON) // if the process has ended, the reason follows from its reply
-		if p.send != nil {
-			p.send(json.NewEncoder(stdin), ended)
-		}
-		_ = stdin.Close()
-	})
-	if p.prepare != nil {
-		if err := p.prepare(); err != nil {
-			kill(nil)
-			<-ended
-			return err
-		}
 	}
 	timer := time.AfterFunc(p.stall, func() { kill(fmt.Errorf("%w for %s, killed", errStalled, p.stall)) })
 	defer timer.Stop()

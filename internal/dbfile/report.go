@@ -101,11 +101,6 @@ type CheckOptions struct {
 	// the file gives a *CheckError with StageRevision.
 	Revision int64
 
-	// Fill, if set, writes the file from its start. The child process checks the pages that Fill reports to the Growth,
-	// and finishes when Fill has returned. CheckInChild returns the error of Fill. The report has no Index, and the
-	// file cannot be trimmed.
-	Fill func(*Growth) error
-
 	// Progress, if set, receives the number of checked bytes several times a second. Calls do not overlap.
 	Progress func(done, total int64)
 

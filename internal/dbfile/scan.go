@@ -32,7 +32,7 @@ type scan struct {
 
 	_ cpu.CacheLinePad // other processors read the fields above, while those below change
 
-	newest    int64 // revision of the newest row
+	newest    rowKey
 	rows      int64
 	keys      int64 // live keys that clients can see: all except the empty key
 	liveCount int64 // live keys, with the empty key
@@ -68,31 +68,18 @@ type scannedPage struct {
 }
 
 type scannedRow struct {
-	main      int64 // revision
-	hash      keyHash
-	size      int    // of the key and the value of the row
-	crc       uint32 // of this row and those before it on the page
-	tombstone bool
-	created   bool // the row is version 1 of its key
-	visible   bool // the key is not empty
-	selected  bool
-	leased    bool
+	rowKey
+	hash     keyHash
+	size     int  // of the key and the value of the row
+	created  bool // the row is version 1 of its key
+	visible  bool // the key is not empty
+	selected bool
+	leased   bool
 }
 
 // decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.
 func (s *scan) decodePage(g page, d *scannedPage) error {
 	d.rows = slices.Grow(d.rows[:0], g.count)[:g.count]
-	if g.summary != nil {
-		g.summary.decode(d.rows)
-	} else if err := s.decodeRows(g, d.rows); err != nil {
-		return err
-	}
-	d.all = checksumRows(d.rows, 0)
-	return nil
-}
-
-// decodeRows fills rows, which has one element for each row of the page.
-func (s *scan) decodeRows(g page, rows []scannedRow) error {
 	for i := g.count - 1; i >= 0; i-- {
 		k, v, _ := g.element(i)
 		r, kv, err := parseRow(k, v)
@@ -100,17 +87,12 @@ func (s *scan) decodeRows(g page, rows []scannedRow) error {
 			return &CheckError{Stage: StageRows, Err: err}
 		}
 		key := unsafe.String(unsafe.SliceData(kv.key), len(kv.key)) // valid only during this call
-		rows[i] = scannedRow{
-			main: r.main, tombstone: r.tombstone, hash: s.seen.hash(kv.key), size: len(k) + len(v),
-			created: kv.version == 1, visible: key != "", selected: s.exact[key] || s.sel.Matches(key),
-			leased: kv.lease != 0,
+		d.rows[i] = scannedRow{
+			rowKey: r, hash: s.seen.hash(kv.key), size: len(k) + len(v), created: kv.version == 1, visible: key != "",
+			selected: s.exact[key] || s.sel.Matches(key), leased: kv.lease != 0,
 		}
 	}
-	var crc uint32
-	for i := range rows {
-		crc = crc32.Update(crc, castagnoli, g.row(i))
-		rows[i].crc = crc
-	}
+	d.all = checksumRows(g, nil)
 	return nil
 }
 
@@ -126,7 +108,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 	for i := g.count - 1; i >= 0; i-- {
 		r := &d.rows[i]
 		if s.rows == 0 {
-			s.newest = r.main
+			s.newest = r.rowKey
 		}
 		s.rows++
 		if s.last > 0 && r.main > s.last {
@@ -149,50 +131,46 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 		s.inEverything[i] = r.main != s.compact || !r.tombstone
 		s.inCovered[i] = r.main > s.compact || live
 	}
-	d.prependTo(&s.covered, s.inCovered)
-	if undecided {
-		d.prependTo(&s.everything, s.inEverything)
-	}
-	if len(s.toIndex) == 0 { // as in most pages
+	if !undecided && len(s.toIndex) == 0 && !slices.Contains(s.inCovered, false) { // as in most pages
+		s.covered.prepend(d.all)
 		return nil
 	}
 	return s.pages.withBytes(g, func(g page) {
 		for _, i := range s.toIndex {
 			s.addToIndex(g, i, &d.rows[i])
 		}
+		s.covered.prepend(d.checksum(g, s.inCovered))
+		if undecided {
+			s.everything.prepend(d.checksum(g, s.inEverything))
+		}
 	})
 }
 
-// prependTo adds the marked rows to a checksum.
-func (d *scannedPage) prependTo(sum *suffixCRC, marked []bool) {
-	if !slices.Contains(marked, false) {
-		sum.prepend(d.all)
-		return
+// checksum returns the checksum of the marked rows.
+func (d *scannedPage) checksum(g page, marked []bool) suffixCRC {
+	if slices.Contains(marked, false) {
+		return checksumRows(g, marked)
 	}
-	for end := len(marked); end > 0; end-- {
-		start := end
-		for start > 0 && marked[start-1] {
-			start--
-		}
-		if start < end {
-			sum.prepend(checksumRows(d.rows[:end], start))
-		}
-		end = start
-	}
+	return d.all
 }
 
-// checksumRows returns the checksum of rows[start:]. rows must begin with the first row of their page.
-func checksumRows(rows []scannedRow, start int) suffixCRC {
+// checksumRows computes the checksum of the marked rows of a page. nil marks all rows.
+func checksumRows(g page, marked []bool) suffixCRC {
 	var crc uint32
-	var size int64
-	for i := start; i < len(rows); i++ {
-		crc, size = rows[i].crc, size+int64(rows[i].size)
+	var n int64
+	var start, end int // adjacent marked rows, which are hashed together
+	for i := range g.count {
+		if marked != nil && !marked[i] {
+			continue
+		}
+		from, to := g.rowBounds(i)
+		if from != end {
+			crc = crc32.Update(crc, castagnoli, g.b[start:end])
+			start = from
+		}
+		end, n = to, n+int64(to-from)
 	}
-	sum := suffixCRC{crc, shift(size)}
-	if start > 0 { // the same operation adds and removes a prefix
-		sum.crc ^= multiply(rows[start-1].crc, sum.power)
-	}
-	return sum
+	return suffixCRC{crc32.Update(crc, castagnoli, g.b[start:end]), shift(n)}
 }
 
 // addToIndex adds the live key in row i to the index.
@@ -237,5 +215,5 @@ func (s *scan) checkRevision(m metaBucket) (int64, error) {
 		return 0, &CheckError{Stage: StageRevision, Err: fmt.Errorf(
 			"compaction to revision %d is finished, but the last one scheduled is %d", m.finished, m.scheduled)}
 	}
-	return max(1, s.newest, m.finished, m.scheduled), nil
+	return max(1, s.newest.main, m.finished, m.scheduled), nil
 }

@@ -102,9 +102,6 @@ func (p *pages) eachLeaf(b bucket, o order, leaf func(page) error) error {
 
 // checkOnlyRows returns an error if a leaf page of a bucket contains another bucket.
 func (g page) checkOnlyRows() error {
-	if g.summary != nil { // checked before
-		return nil
-	}
 	for i := range g.count {
 		if g.isBucket(i) {
 			key, _, _ := g.element(i)

@@ -24,9 +24,13 @@ import (
 // trimmedCopy returns a trimmed copy of a snapshot, and the options for its check.
 func trimmedCopy(t testing.TB, path string) (*os.File, CheckOptions) {
 	t.Helper()
-	f := createFile(t)
+	f, err := os.Create(tempFile(t, "trimmed"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
 	w := trimmed.NewWriter(f)
-	_, err := io.Copy(w, open(t, path))
+	_, err = io.Copy(w, open(t, path))
 	if err := errors.Join(err, w.Close()); err != nil {
 		t.Fatal(err)
 	}

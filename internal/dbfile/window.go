@@ -36,7 +36,7 @@ func (p *pages) closeWindow() {
 // file cannot be read, the child is read by itself.
 func (p *pages) moveWindow(b *branch, n int) {
 	w := &p.window
-	if w.buffer == nil || p.file == nil || w.contains(b.childID(n)) || p.outline.has(b.childID(n)) {
+	if w.buffer == nil || p.file == nil || w.contains(b.childID(n)) {
 		return
 	}
 	first, end, ok := p.dense(b, n)
@@ -71,8 +71,6 @@ func (p *pages) dense(b *branch, n int) (first, end uint64, ok bool) {
 // from returns page id, and as many of the following pages as are at hand.
 func (p *pages) from(id uint64) ([]byte, error) {
 	switch w := p.window; {
-	case p.outline.has(id):
-		return p.outline.from(id), nil
 	case w.contains(id):
 		return w.buffer.adjacent[int(id-w.first)*p.pageSize : int(w.end-w.first)*p.pageSize], nil
 	case p.data != nil:
