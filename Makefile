@@ -18,6 +18,10 @@ GOLANGCI_VERSION := 2.15.0
 GOLANGCI         := $(CACHE)/golangci-lint-$(GOLANGCI_VERSION)/golangci-lint
 GOTESTSUM_VERSION := 1.13.0
 GOTESTSUM        := $(CACHE)/gotestsum-$(GOTESTSUM_VERSION)/gotestsum
+APIDIFF_VERSION  := 0.0.0-20261121134650-e1094eeca1b5
+APIDIFF          := $(CACHE)/apidiff-$(APIDIFF_VERSION)/apidiff
+# Programs that compile with the packages of this commit must keep compiling.
+API_COMMIT       := 06bab3229cf8b83ffe4202f3b55f3366b2b294bc
 
 # Debian packages whose programs tests call: a restore without requorum.
 PACKAGES := age zstd jq
@@ -96,8 +100,28 @@ race: packages servers ## every test under the race detector, for an hour (RACED
 	$(or $(RACE),$(error install a C compiler: the race detector needs it)) \
 	  $(GO) test $(RACEFLAGS) -count 1 -timeout 90m -p 2 $(RACED)
 
-lint: $(GOLANGCI) ## golangci-lint, with the rules of which package may import what
+lint: $(GOLANGCI) lint-api ## golangci-lint, with the rules of which package may import what, and apidiff
 	$(GOLANGCI) run --allow-parallel-runners ./...
+
+# The old API is read once and kept in CACHE, without the directories that have nothing to import. apidiff exits with 0
+# whatever it finds, so its output decides.
+.PHONY: lint-api
+lint-api: $(APIDIFF)
+	@if ! git cat-file -e '$(API_COMMIT)^{commit}' 2>/dev/null; then \
+	  echo "the Go API is not checked: this clone lacks commit $(API_COMMIT)"; exit 0; \
+	fi; \
+	module=$$($(GO) list -m); old=$(dir $(APIDIFF))$(API_COMMIT)-$$($(GO) env GOVERSION | cut -d ' ' -f 1).api; \
+	if [ ! -e "$$old" ]; then \
+	  tree=$$(mktemp -d); trap 'rm -rf "$$tree" "$$old.$$$$"' EXIT; \
+	  git archive $(API_COMMIT) -- . ':!cmd' ':!deploy' ':!docs' ':!e2e' | tar -x -C "$$tree"; \
+	  (cd "$$tree" && $(APIDIFF) -m -w "$$old.$$$$" "$$module"); \
+	  mv "$$old.$$$$" "$$old"; \
+	fi; \
+	changes=$$($(APIDIFF) -m -incompatible "$$old" "$$module" 2> >(grep -v '^Ignoring internal package' >&2)); \
+	if [ -n "$$changes" ]; then \
+	  echo "these changes break programs that compile with commit $(API_COMMIT); see CONTRIBUTING.md:"; \
+	  echo "$$changes"; exit 1; \
+	fi
 
 fmt:
 	@bad=$$(gofmt -l .); if [ -n "$$bad" ]; then echo "gofmt would change these, run gofmt -w on them:"; echo "$$bad"; exit 1; fi
@@ -184,3 +208,6 @@ $(GOTESTSUM):
 
 $(GOLANGCI):
 	GOBIN=$(@D) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(GOLANGCI_VERSION)
+
+$(APIDIFF):
+	GOBIN=$(@D) $(GO) install golang.org/x/exp/cmd/apidiff@v$(APIDIFF_VERSION)
