@@ -361,7 +361,7 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 		continued.later = &later
 		release := &execution{restoration: &continued, plan: &plan, healthyAt: r.Now()}
 		if _, err := release.askAgents(ctx); err != nil {
-			return fmt.Errorf("end run %s: %w", plan.Run, err)
+			return x.describeStop(ctx, StepAgents, err)
 		}
 	}
 	if plan.step(StepResume) != nil {

@@ -144,6 +144,9 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.name())
 	}
 	leader := nodes[i]
+	if leader.err != nil {
+		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
+	}
 	for _, n := range nodes {
 		rival := n.isPrimary() || max(n.Position.Timeline, n.atGate.Timeline) > leader.Position.Timeline
 		if rival && !n.leads {

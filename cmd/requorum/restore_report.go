@@ -12,6 +12,9 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
+// fewVerdicts is the number of agents up to which a report describes each of them in full.
+const fewVerdicts = 3
+
 // reportWriter writes the report of a restore, rollback or replacement for a person.
 type reportWriter struct {
 	restore.Report
@@ -80,6 +83,14 @@ func (w reportWriter) opened() {
 		return
 	}
 	w.line("  opened   at revision %d, cluster id %s", w.TargetRevision, orUnknown(w.ClusterID))
+	if len(w.Agents) > fewVerdicts {
+		removed := 0
+		for _, g := range w.Ghosts {
+			removed += g.Count
+		}
+		w.line("  ghosts   %d removed; -o json lists them, and the changes to the keys of agents", removed)
+		return
+	}
 	for _, g := range w.Ghosts {
 		w.line("  ghosts   %d removed below %s", g.Count, g.Prefix)
 	}
@@ -109,7 +120,7 @@ func (w reportWriter) members() {
 // agents writes the verdicts. If there are many, those without a finding share one line.
 func (w reportWriter) agents() {
 	shown := w.Agents
-	if len(shown) > 3 {
+	if len(shown) > fewVerdicts {
 		fine := map[string]int{}
 		shown = slices.DeleteFunc(slices.Clone(shown), func(v agents.Verdict) bool {
 			if !v.OK || slices.ContainsFunc(v.Checks, func(c agents.Check) bool { return !c.OK }) {

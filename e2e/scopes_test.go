@@ -1,0 +1,154 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The tests of this file are about what the commands do with held Patroni scopes, and use stand-ins for their nodes.
+// What real nodes do with a hold is tested in e2e/patroni.
+
+const scopeSystemID = "7123456789012345678"
+
+// A lonePrimary stands in for the only node of a Patroni scope. It answers and registers while it is on.
+type lonePrimary struct {
+	scope, url string
+	on         atomic.Bool
+}
+
+func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case !p.on.Load():
+		w.WriteHeader(http.StatusBadGateway)
+	case r.URL.Path == "/config":
+		fmt.Fprint(w, `{"ttl":30,"loop_wait":1}`)
+	case r.URL.Path == "/patroni":
+		fmt.Fprintf(w, `{"state":"running","role":"primary","timeline":1,"xlog":{"location":%d},"dcs_last_seen":%d,`+
+			`"database_system_identifier":%q,"patroni":{"version":"4.1.4","scope":%q,"name":"a"}}`,
+			time.Now().UnixMilli(), time.Now().Unix(), scopeSystemID, p.scope)
+	case r.URL.Path != "/primary":
+		w.WriteHeader(http.StatusNotFound)
+	}
+}
+
+// register writes the node's keys, unless they exist.
+func (p *lonePrimary) register(ctx context.Context, client *clientv3.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	dir := "/service/" + p.scope + "/"
+	if found, err := client.Get(ctx, dir+"leader"); err != nil || found.Count > 0 {
+		return err
+	}
+	lease, err := client.Grant(ctx, 600)
+	if err != nil {
+		return err
+	}
+	_, err = client.Txn(ctx).Then(clientv3.OpPut(dir+"leader", "a", clientv3.WithLease(lease.ID)),
+		clientv3.OpPut(dir+"members/a", `{"state":"running","role":"primary","api_url":"`+p.url+`/patroni"}`,
+			clientv3.WithLease(lease.ID))).Commit()
+	return err
+}
+
+// siteWithScopes returns a site with a backup of configured scopes. The last ones are abandoned: their nodes are off.
+func siteWithScopes(t *testing.T, members, scopes, abandoned int) (*site, []*lonePrimary) {
+	t.Helper()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: members}, cluster: "    agents:\n"})
+	client := s.Client(t)
+	nodes := make([]*lonePrimary, scopes)
+	for i := range nodes {
+		listener := etcdtest.Listen(t)
+		p := &lonePrimary{scope: fmt.Sprint("db", i), url: "http://" + listener.Addr().String()}
+		server := &http.Server{Handler: p, ReadHeaderTimeout: time.Minute}
+		go func() { _ = server.Serve(listener) }() // until it is closed
+		t.Cleanup(func() { _ = server.Close() })
+		etcdtest.Put(t, client, "/service/"+p.scope+"/config", `{"ttl":30,"loop_wait":1}`)
+		etcdtest.Put(t, client, "/service/"+p.scope+"/initialize", scopeSystemID)
+		if p.on.Store(i < scopes-abandoned); p.on.Load() {
+			until(t, "a registration", func() bool { return p.register(t.Context(), client) == nil })
+		}
+		s.cluster += fmt.Sprintf("      - patroni: {scope: %s, rest: [%q]}\n", p.scope, p.url)
+		nodes[i] = p
+	}
+	var registering sync.WaitGroup
+	t.Cleanup(registering.Wait)
+	registering.Go(func() {
+		for tick := time.Tick(200 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			for _, p := range nodes {
+				if p.on.Load() && p.register(t.Context(), client) != nil {
+					break // etcd is down
+				}
+			}
+		}
+	})
+	s.configure()
+	s.backup()
+	return s, nodes
+}
+
+// heldScopes returns the number of scopes that are paused or marked.
+func (s *site) heldScopes() (held int) {
+	s.t.Helper()
+	for _, row := range s.rows() {
+		if value := string(row.Value); strings.Contains(value, "pause") || strings.Contains(value, "requorum_hold") {
+			held++
+		}
+	}
+	return held
+}
+
+// Scopes that are fine share one line, and abandoned ones need no flag.
+func TestManyScopes(t *testing.T) {
+	t.Parallel()
+	s, _ := siteWithScopes(t, 1, 50, 2)
+	s.lose()
+	plan := s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "and 45 more: all programs answer",
+		"patroni /service/db49: the backup has no member")
+	result := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "48: NO LOSS DETECTED",
+		"patroni /service/db49: UNKNOWN")
+	for _, r := range []command.Result{plan, result} {
+		if lines := strings.Count(r.Stdout+r.Stderr, "\n"); lines > 80 {
+			t.Errorf("%d lines:\n%s", lines, r)
+		}
+	}
+	if held := s.heldScopes(); held > 0 {
+		t.Errorf("%d scopes are still held", held)
+	}
+}
+
+// A run that cannot be resumed is not ended while it holds a scope, because no command could end the hold afterwards.
+func TestHoldOutlivesALostMember(t *testing.T) {
+	t.Parallel()
+	s, nodes := siteWithScopes(t, 3, 1, 0)
+	nodes[0].on.Store(false)
+	s.lose()
+	settings := "db0=" + s.file("settings.json", `{"ttl":30,"loop_wait":1,"postgresql":{"x":"a secret"}}`)
+	secret := s.run("-o", "json", "restore", "dcs", "--plan", "--patroni-config", settings).Exits(t, command.ExitOK,
+		"differ from the backup's in postgresql.x").Stdout
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "2s", "--patroni-config", settings).Exits(t,
+		command.ExitAgents, "--accept-unverified /service/db0")
+	secret += s.run("-o", "json", "runs", "dcs").Exits(t, command.ExitOK, `"unfinished": {`).Stdout
+	if strings.Contains(secret, `"keys": {`) || strings.Contains(secret, "a secret") {
+		t.Errorf("the settings of the nodes are shown:\n%s", secret)
+	}
+	s.run("check", "dcs", "--wait", "2s").Exits(t, 2, "held", "restore dcs")
+
+	s.Members[2].Kill(t)
+	s.Members[2].Wipe(t)
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "2s").Exits(t, command.ExitAgents, "the newest rows may be on a")
+	nodes[0].on.Store(true)
+	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitOK)
+	if s.heldScopes() > 0 {
+		t.Error("the scope is still held")
+	}
+}
