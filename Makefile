@@ -66,6 +66,11 @@ SEED      := $(shell date +%s)
 MBPS      := 125
 HISTORIES := 40
 BENCH     := Tools
+# For lab: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, and the commit whose
+# program runs instead of this tree's.
+SEEDS     :=
+LABS      := $(if $(SEEDS),6,3)
+WITH      :=
 
 .DEFAULT_GOAL := help
 .PHONY: lab lab-danger lab-kubernetes help build demo check test test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos deb image clean packages servers
@@ -139,8 +144,9 @@ bench-fast: packages servers ## a table of speed against etcd's own tools (BENCH
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
 
-lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (20 minutes, root; PATRONI=3, 4 or a path)
-	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 60m ./e2e/patroni
+lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (30 minutes, root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
+	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
+	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$') ./e2e/patroni
 
 lab-danger: packages servers ## rows that Patroni loses if etcd is restored by hand or created anew, and with requorum
 	REQUORUM_LAB=danger REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \

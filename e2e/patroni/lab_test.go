@@ -43,7 +43,10 @@ func TestMain(m *testing.M) {
 	code := command.Main(m, func(built, dir string) { program, template = built, filepath.Join(dir, "template") })
 	switch os.Getenv("REQUORUM_LAB") {
 	case "1":
-		printOutcomes()
+		if os.Getenv("REQUORUM_LAB_SEEDS") == "" {
+			printOutcomes()
+		}
+		printSeeds()
 	case "danger":
 		printComparison()
 	}
@@ -63,6 +66,7 @@ type lab struct {
 	t         *testing.T
 	dir       string
 	namespace string
+	program   string // requorum
 	patroni   string // the program that every node runs
 	version   string // of Patroni, as its agents report it
 	etcd      *etcdtest.Cluster
@@ -78,6 +82,8 @@ type lab struct {
 	discover   bool // requorum finds the REST URLs by itself
 	apiV2      bool
 	archive    string // the directory in which every primary archives its WAL, or ""
+
+	senderTimeout time.Duration // wal_sender_timeout, 0 for PostgreSQL's default
 }
 
 type labOptions struct {
@@ -91,6 +97,9 @@ type labOptions struct {
 	auth     bool // with TLS
 	standby  bool // the scope is a standby cluster
 	discover bool
+
+	twoNodes      bool          // there is no node c
+	senderTimeout time.Duration // wal_sender_timeout, 0 for PostgreSQL's default
 }
 
 const dynamic = `"ttl": %d, "loop_wait": %d, "retry_timeout": %d, "maximum_lag_on_failover": 1048576, ` +
@@ -114,7 +123,10 @@ func newLab(t *testing.T, o labOptions) *lab {
 		t.Fatal(err)
 	}
 	l := &lab{t: t, dir: dir, namespace: "/service", patroni: patroni.program, discover: o.discover, apiV2: o.apiV2,
-		http: &http.Client{Timeout: 3 * time.Second}}
+		program: program, senderTimeout: o.senderTimeout, http: &http.Client{Timeout: 3 * time.Second}}
+	if commit := os.Getenv("REQUORUM_LAB_WITH"); commit != "" {
+		l.program = command.AtCommit(t, commit)
+	}
 	if patroni.copied {
 		run(t, "cp", "-a", filepath.Dir(patroni.program), filepath.Join(dir, "patroni"))
 		l.patroni = filepath.Join(dir, "patroni", filepath.Base(patroni.program))
@@ -143,7 +155,11 @@ func newLab(t *testing.T, o labOptions) *lab {
 		}
 		owned(t, l.archive)
 	}
-	for _, name := range []string{"a", "b", "c"} {
+	names := []string{"a", "b", "c"}
+	if o.twoNodes {
+		names = names[:2]
+	}
+	for _, name := range names {
 		n := &node{lab: l, name: name, tags: o.tags[name], dir: filepath.Join(dir, name), rest: etcdtest.FreePort(t),
 			pg: etcdtest.FreePort(t)}
 		if err := os.MkdirAll(n.dir, 0o755); err != nil {
@@ -292,15 +308,25 @@ func (l *lab) epilogue() {
 // patience is how long anything may take, on a machine that does much else.
 const patience = 4 * time.Minute
 
+// pollPause is between two looks. Each request costs Patroni several milliseconds of a processor.
+const pollPause = 250 * time.Millisecond
+
 // until polls until f returns true.
 func (l *lab) until(what string, f func() bool) {
 	l.t.Helper()
-	for deadline := time.Now().Add(patience); !f(); {
-		if time.Now().After(deadline) {
-			l.t.Fatalf("waited %s for %s", patience, what)
-		}
-		time.Sleep(100 * time.Millisecond)
+	if !within(patience, f) {
+		l.t.Fatalf("waited %s for %s", patience, what)
 	}
+}
+
+// within polls until f returns true, and reports whether that happened in time.
+func within(limit time.Duration, f func() bool) bool {
+	for deadline := time.Now().Add(limit); !f(); time.Sleep(pollPause) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
 }
 
 func listening(port int) bool {

@@ -79,6 +79,9 @@ func (n *node) configure() {
 	line("  authentication: {replication: {username: %s}, superuser: {username: postgres}}", n.role())
 	parameters := fmt.Sprintf("unix_socket_directories: %s, fsync: 'off', shared_buffers: 16MB, max_wal_size: 2GB",
 		n.dir)
+	if timeout := n.lab.senderTimeout; timeout != 0 {
+		parameters += fmt.Sprintf(", wal_sender_timeout: %d", timeout.Milliseconds())
+	}
 	if archive := n.lab.archive; archive != "" {
 		parameters += ", archive_mode: 'on', archive_timeout: 4s, " +
 			"archive_command: 'cp --sparse=always %p " + archive + "/%f'"
@@ -93,7 +96,7 @@ func (n *node) configure() {
 func (n *node) configFile() string { return filepath.Join(n.dir, "patroni.yml") }
 
 // start switches the machine on, unless it is. The first process of its namespace is a shell; Patroni runs as postgres
-// below it.
+// below it. Like a service manager, the shell starts Patroni again a second after it has ended.
 func (n *node) start() {
 	n.lab.t.Helper()
 	if n.program.Running() {
@@ -104,7 +107,7 @@ func (n *node) start() {
 		n.lab.t.Fatal(err)
 	}
 	n.program.Start(n.lab.t, "unshare", "--pid", "--fork", "--mount-proc", "--kill-child=KILL", "sh", "-c",
-		strings.Join(asPostgres(n.lab.patroni, n.configFile()), " ")+" & trap 'kill -TERM $!; wait' TERM; wait")
+		"while :; do "+strings.Join(asPostgres(n.lab.patroni, n.configFile()), " ")+" & wait $!; sleep 1; done")
 }
 
 // kill is a power failure of the node: all its processes end at once.
@@ -236,15 +239,17 @@ func (n *node) rows() []int64 {
 }
 
 // lacks returns how many of the ids are missing in the node's PostgreSQL.
-func (n *node) lacks(ids []int64) (missing int) {
+func (n *node) lacks(ids []int64) int {
 	n.lab.t.Helper()
-	have := n.rows()
-	for _, id := range ids {
-		if _, ok := slices.BinarySearch(have, id); !ok {
-			missing++
-		}
-	}
-	return missing
+	return len(missing(ids, n.rows()))
+}
+
+// missing returns the ids that are not in have, which is sorted.
+func missing(ids, have []int64) []int64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool {
+		_, found := slices.BinarySearch(have, id)
+		return found
+	})
 }
 
 // tail is the end of Patroni's log.

@@ -45,7 +45,7 @@ func (l *lab) configure() {
 	}
 	line("    members:")
 	for _, m := range l.etcd.Members {
-		c := m.Commands(l.t)
+		c := l.withBarriers(m.Commands(l.t))
 		line("      - {name: %s, host: %s, peer_url: %q, client_url: %q, data_dir: %s,", m.Name,
 			cmp.Or(l.sshURL, restore.HostLocal), m.PeerURL, m.ClientURL, m.DataDir)
 		line("         service: {start: %s, stop: %s, status: %s, inhibit: %s, allow: %s}}",
@@ -72,7 +72,7 @@ func (l *lab) requorum(args ...string) command.Result {
 func (l *lab) begin(args ...string) *command.Command {
 	l.t.Helper()
 	l.configure()
-	l.begun = command.Start(l.t, command.Options{Dir: l.dir}, append([]string{program}, args...)...)
+	l.begun = command.Start(l.t, command.Options{Dir: l.dir}, append([]string{l.program}, args...)...)
 	return l.begun
 }
 

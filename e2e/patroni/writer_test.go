@@ -42,6 +42,11 @@ func newWriter(l *lab) *writer {
 func (w *writer) stop() []int64 {
 	w.cancel()
 	<-w.done
+	return w.rows()
+}
+
+// rows returns the ids that were acknowledged so far, sorted.
+func (w *writer) rows() []int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Sorted(slices.Values(w.acked))
@@ -73,7 +78,7 @@ func (w *writer) run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(2 * pollPause):
 		}
 	}
 }

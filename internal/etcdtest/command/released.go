@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -12,20 +14,34 @@ import (
 // releasedCommit is the first released version, which wrote stored format 1.
 const releasedCommit = "5948e9d"
 
-// Released returns the path of the first released requorum. It is built from the history of this repository once, and
-// kept in the cache of test programs. Without this history, the test is skipped.
+// building lets parallel tests wait for one build.
+var building sync.Mutex
+
+// Released returns the path of the first released requorum, as [AtCommit] does.
 func Released(t testing.TB) string {
 	t.Helper()
+	return AtCommit(t, releasedCommit)
+}
+
+// AtCommit returns the path of the requorum of a commit, which is given by its hash. The program is built from the
+// history of this repository once, and kept in the cache of test programs. Without this history, the test is skipped.
+func AtCommit(t testing.TB, commit string) string {
+	t.Helper()
+	if len(commit) < 7 || strings.Trim(commit, "0123456789abcdef") != "" {
+		t.Fatalf("%q is not the hash of a commit", commit) // a name would keep its first program in the cache
+	}
+	building.Lock()
+	defer building.Unlock()
 	cache, err := etcdtest.CacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(cache, "requorum-"+releasedCommit)
+	path := filepath.Join(cache, "requorum-"+commit)
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	if out, err := exec.Command("git", "cat-file", "-e", releasedCommit).CombinedOutput(); err != nil {
-		t.Skipf("this clone does not have commit %s: %v: %s", releasedCommit, err, out)
+	if out, err := exec.Command("git", "cat-file", "-e", commit).CombinedOutput(); err != nil {
+		t.Skipf("this clone does not have commit %s: %v: %s", commit, err, out)
 	}
 	source, err := os.MkdirTemp(cache, "build-")
 	if err != nil {
@@ -33,7 +49,7 @@ func Released(t testing.TB) string {
 	}
 	defer os.RemoveAll(source)
 	Run(t, Options{}, "sh", "-c", `git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -xC "$1"`,
-		releasedCommit, source).Exits(t, ExitOK)
+		commit, source).Exits(t, ExitOK)
 	built := filepath.Join(source, "requorum")
 	if err := build(source, built); err != nil {
 		t.Fatal(err)
