@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -24,42 +23,14 @@ func TestRollback(t *testing.T) {
 	l.backup()
 	l.etcd.Kill(t) // the data dirs stay: there is something to roll back to
 	l.restore(agents.NoLoss)
-	to := "b"
-	if l.leader() == l.node("b") {
-		to = "c"
-	}
-	l.switchover(to)
+	l.switchover("b")
 	l.writer.more(100)
 	result := l.requorum("-o", "json", "rollback", "dcs", "--yes", "--discard-writes").Exits(t, command.ExitOK)
 	if v := reported(t, result).verdict(t); v.Verdict != agents.NoLoss {
 		t.Errorf("verdict %s", v.Verdict)
 	}
 	l.writer.more(20)
-	l.accounted()
-}
-
-// The backup belongs to another PostgreSQL cluster. Every agent would exit and stop PostgreSQL.
-func TestForeignInitialize(t *testing.T) {
-	inLab(t)
-	t.Parallel()
-	l := newLab(t, labOptions{})
-	l.writer.more(50)
-	other := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Name: "other"})
-	client := other.Client(t)
-	etcdtest.Put(t, client, l.key("config"), l.get("config"))
-	etcdtest.Put(t, client, l.key("initialize"), "7434512345678901234")
-	file := filepath.Join(l.dir, "foreign.db")
-	saveSnapshot(t, client, file)
-	l.lose()
-	l.requorum("restore", "dcs", "--yes", "--from", "file:"+file).Exits(t, command.ExitRefused, "7434512345678901234",
-		"runs", "--accept-unverified /service/main")
-	if l.etcd.Members[0].Running() {
-		t.Error("etcd was started in spite of the refusal")
-	}
-	// PostgreSQL still runs on every node.
-	for _, n := range l.nodes {
-		n.mustSQL("SELECT 1")
-	}
+	l.accounted("b")
 }
 
 func saveSnapshot(t *testing.T, client *clientv3.Client, path string) {

@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // Each test of this kind does by hand what the test without Danger in its name does with requorum.
@@ -62,22 +60,23 @@ func TestDangerStaleLeaderLags(t *testing.T) {
 	l.lossy()
 }
 
-// TestColdStart, but the paused scope is resumed by hand as soon as all agents are back. A paused Patroni does not
-// start PostgreSQL. After the pause, the first node that is ready can win the election, and a crashed primary is last.
+// TestColdStart, but etcd has only a pause, which is removed by hand as soon as all agents are back. A paused Patroni
+// does not start PostgreSQL. After the pause, the first node that is ready can win, and a crashed primary is last.
 func TestDangerColdStart(t *testing.T) {
 	inDanger(t)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
-	l.backup()
+	settings, identifier := l.get("config"), l.get("initialize")
 	l.switchover("b")
 	l.shutOut("a")
 	l.busy(4_000_000)
 	l.writer.more(300)
 	l.standing("before")
 	l.loseAll()
-	l.requorum("restore", "dcs", "--yes", "--open-paused", "--agent-deadline", "1s").Exits(t, command.ExitAgents,
-		"waits for")
+	l.emptyByHand()
+	l.put("initialize", identifier)
+	l.put("config", l.changed(settings, "pause", true))
 	for _, n := range l.nodes {
 		n.start()
 	}
@@ -89,7 +88,7 @@ func TestDangerColdStart(t *testing.T) {
 		}
 		return true
 	})
-	l.put("config", strings.NewReplacer(`, "pause": true`, "", `"pause": true,`, "").Replace(l.get("config")))
+	l.put("config", settings)
 	l.leader()
 	l.standing("after")
 	l.count() // it is a race, so that rows are lost in some runs only

@@ -93,7 +93,7 @@ func TestDangerEmptyAfterPowerFailure(t *testing.T) {
 	}
 }
 
-// All nodes run: their settings are known for one ttl, and no pause is needed.
+// All nodes run: their settings are known for one ttl.
 func TestEmptyRunning(t *testing.T) {
 	inLab(t)
 	t.Parallel()
@@ -107,7 +107,7 @@ func TestEmptyRunning(t *testing.T) {
 		t.Errorf("unfinished: %+v", r.Agents)
 	}
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }
 
 // After a power failure, no node is promoted before all nodes are back, even if the one that lags behind is the first.
@@ -146,7 +146,7 @@ func TestEmptyAfterPowerFailure(t *testing.T) {
 				t.Errorf("config is %s, and was %s", got, config)
 			}
 			l.writer.more(20)
-			l.accounted("b", "c") // a lags
+			l.accounted("b")
 		})
 	}
 }
@@ -166,8 +166,7 @@ func (l *lab) startWithoutEtcd(name string) {
 	})
 }
 
-// In synchronous mode an empty etcd has no sync key, so that any node could be promoted: the one with the newest rows
-// is.
+// In synchronous mode an empty etcd has no sync key, so that any node could be promoted. The last primary is.
 func TestEmptySynchronous(t *testing.T) {
 	inLab(t)
 	t.Parallel()
@@ -186,7 +185,7 @@ func TestEmptySynchronous(t *testing.T) {
 	done(agents.NoLoss)
 	l.standing("after")
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }
 
 // sameSettings reports whether two values of the config key have the same settings.

@@ -95,7 +95,7 @@ func TestFailsafeJoinedPrimary(t *testing.T) {
 	t.Parallel()
 	l := joinedLab(t, labOptions{config: `"failsafe_mode": true`})
 	l.loseAll()
-	done := l.restoring("--open-paused")
+	done := l.restoring()
 	for _, n := range l.nodes {
 		n.start()
 	}

@@ -98,6 +98,8 @@ type labOptions struct {
 	standby  bool // the scope is a standby cluster
 	discover bool
 
+	defaultTimers bool          // ttl, loop_wait and retry_timeout are Patroni's defaults
+	logical       bool          // wal_level allows logical slots
 	twoNodes      bool          // there is no node c
 	senderTimeout time.Duration // wal_sender_timeout, 0 for PostgreSQL's default
 }
@@ -178,6 +180,12 @@ func newLab(t *testing.T, o labOptions) *lab {
 	}
 	if !o.apiV2 {
 		config := fmt.Sprintf(dynamic, ttl, loopWait, retryTimeout)
+		if o.defaultTimers {
+			config = fmt.Sprintf(dynamic, 30, 10, 10)
+		}
+		if o.logical {
+			config = strings.Replace(config, `"parameters": {`, `"parameters": {"wal_level": "logical", `, 1)
+		}
 		if o.config != "" {
 			config += ", " + o.config
 		}

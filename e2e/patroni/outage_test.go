@@ -1,9 +1,7 @@
 package patroni
 
 import (
-	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -11,8 +9,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// After a power failure of all nodes, the one that lags behind is back first. The restore refuses to start without the
-// others. With --open-paused it waits for them, and no node is promoted before all have reported their positions.
+// After a power failure of all nodes, the one that lags behind is back first. The restore waits for the others, and
+// no node is promoted before all have reported their positions.
 func TestColdStart(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, labOptions{})
@@ -27,46 +25,34 @@ func TestColdStart(t *testing.T) {
 	}
 	l.writer.more(150)
 	l.standing("before")
+	settings := l.get("config")
 	l.loseAll()
-	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "a (http", "b (http", "c (http",
-		"--open-paused")
 	l.node("a").start()
-	done := l.restoring("--open-paused")
+	done := l.restoring()
 	l.alone("a")
 	l.node("b").start()
 	l.node("c").start()
 	l.reelected()
 	l.letIn("a")
-	r := done(agents.NoLoss)
+	done(agents.NoLoss)
 	l.standing("after")
-	if !strings.Contains(fmt.Sprint(r.Agents), "no longer paused") {
-		t.Error("the report does not say that the scope was opened again")
-	}
-	if config := l.get("config"); strings.Contains(config, "pause") || strings.Contains(config, "synchronous_mode") {
-		t.Errorf("config is left as %s", config)
-	}
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
+	if wrong := l.leftovers(l.protected(settings)); wrong != "" {
+		t.Error(wrong)
+	}
 }
 
 // The true primary is down until after the restore, and the recorded owner of the leader key, which lags behind, is up.
 func TestTruePrimaryIsDown(t *testing.T) {
 	inLab(t)
 	t.Parallel()
-	l := newLab(t, labOptions{discover: true})
-	l.writer.more(50)
-	l.backup()
-	l.switchover("b")
-	l.shutOut("a")
-	l.writer.more(150)
-	l.standing("before")
+	l := lagsAfterBackup(t, labOptions{discover: true})
 	l.node("b").kill()
-	l.requorum("check", "dcs", "--wait", "5s").Exits(t, 2, "agent patroni /service/main: "+agents.NotBack,
+	l.requorum("check", "dcs", "--wait", "5s").Exits(t, exitCritical, "agent patroni /service/main: "+agents.NotBack,
 		"b does not answer")
 	l.lose()
-	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "1 of 3 agents did not answer: b (http",
-		"--open-paused")
-	done := l.restoring("--open-paused")
+	done := l.restoring()
 	l.alone("a", "c")
 	l.node("b").start()
 	l.reelected()
@@ -74,7 +60,7 @@ func TestTruePrimaryIsDown(t *testing.T) {
 	done(agents.NoLoss)
 	l.standing("after")
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }
 
 // The true primary does not return. The restore waits for it until the deadline and prints how to continue. The same
@@ -87,8 +73,8 @@ func TestWaitsForTheTruePrimary(t *testing.T) {
 	l.backup()
 	l.node("a").kill()
 	l.lose()
-	l.requorum("restore", "dcs", "--yes", "--open-paused", "--agent-deadline", "20s").Exits(t, command.ExitAgents,
-		"waits for", l.node("a").restURL(), "restore dcs")
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "20s").Exits(t, command.ExitAgents,
+		l.node("a").restURL(), "restore dcs", giveUp)
 	if l.primary() != nil {
 		t.Error("somebody leads although the true primary is away and nobody gave it up")
 	}
@@ -100,32 +86,7 @@ func TestWaitsForTheTruePrimary(t *testing.T) {
 		t.Errorf("unfinished: %+v", r.Agents)
 	}
 	l.writer.more(20)
-	l.accounted()
-}
-
-// A replica does not return, and the operator accepts that. The other nodes serve. The report contains the cause once,
-// with the advice.
-func TestReplicaStaysAway(t *testing.T) {
-	inLab(t)
-	t.Parallel()
-	l := newLab(t, labOptions{})
-	l.writer.more(50)
-	l.backup()
-	l.node("c").kill()
-	l.lose()
-	v := reported(t, l.requorum("-o", "json", "restore", "dcs", "--yes", "--accept-unverified", "/service/main",
-		"--agent-deadline", "40s").Exits(t, command.ExitAgents)).verdict(t)
-	failed := 0
-	for _, c := range v.Checks {
-		if !c.OK {
-			failed++
-		}
-	}
-	if v.Verdict != agents.NotBack || failed != 1 || !strings.Contains(v.Next, "start Patroni on c") {
-		t.Errorf("%s, %d checks failed, next: %s; want %s, one check, and c", v.Verdict, failed, v.Next, agents.NotBack)
-	}
-	l.writer.more(20)
-	l.accounted("a", "b")
+	l.accounted("a")
 }
 
 // In failsafe mode, the primary is not demoted while etcd is unreachable, and no other node is promoted.

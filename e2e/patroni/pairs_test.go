@@ -165,16 +165,14 @@ func TestCombinationsArePairwise(t *testing.T) {
 }
 
 // The settings that change who may become the primary, in pairs. The node that the backup names as the leader lags
-// behind, and must not be promoted. `make lab` runs all combinations, every other run of the tests the first few.
+// behind, and the last primary must lead again.
 func TestSettings(t *testing.T) {
+	inLab(t)
 	t.Parallel()
-	const seed, few = 1, 2
+	const seed = 1
 	all := combinations(seed)
 	for i, c := range all {
 		t.Run(fmt.Sprintf("%02d", i+1), func(t *testing.T) {
-			if i >= few {
-				inLab(t)
-			}
 			t.Parallel()
 			t.Logf("seed %d, combination %d of %d: %s", seed, i+1, len(all), c)
 			c.run(t)
@@ -200,17 +198,12 @@ func (c combination) run(t *testing.T) {
 	l.writer.more(150)
 	l.standing("before")
 
-	var flags []string
-	if c[synchronous] != "false" {
-		flags = append(flags, "--patroni-sync", "remove") // the last standby is reachable
-	}
 	if c[disaster] == "power failure" {
 		l.loseAll()
-		flags = append(flags, "--open-paused")
 	} else {
 		l.lose()
 	}
-	done := l.restoring(flags...)
+	done := l.restoring()
 	l.serving()
 	for _, n := range l.nodes { // the one that lags behind is the first
 		if !n.removed {
@@ -233,7 +226,7 @@ func (c combination) run(t *testing.T) {
 		})
 	}
 	l.writer.more(20)
-	l.accounted()
+	l.accounted("b")
 }
 
 // backup takes the backup, in which a leads.

@@ -42,5 +42,5 @@ func TestRestoreBeforeMistake(t *testing.T) {
 		l.until(n.name+" to register", func() bool { return l.get("members/"+n.name) != "" })
 	}
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }

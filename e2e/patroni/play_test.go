@@ -34,7 +34,7 @@ type play struct {
 // newPlay starts a lab with the story's topology, takes the backup, and lets replicas fall behind.
 func newPlay(t *testing.T, s story) *play {
 	t.Helper()
-	o := labOptions{twoNodes: s.nodes == 2, etcd: etcdtest.Options{
+	o := labOptions{twoNodes: s.nodes == 2, defaultTimers: s.defaultTimers, etcd: etcdtest.Options{
 		ExtraFlags: []string{"--heartbeat-interval=200"}, // an idle member costs half as much
 	}}
 	o.config = fmt.Sprintf(`"failsafe_mode": %t, "synchronous_mode": %s`, s.failsafe,

@@ -64,6 +64,11 @@ func printComparison() {
 		}
 		fmt.Println()
 	}
+	printParts()
+}
+
+// printParts prints the times that tests have measured in parts.
+func printParts() {
 	fmt.Println()
 	for _, test := range slices.Sorted(maps.Keys(outcomes)) {
 		if o := outcomes[test]; o.parts != "" {
@@ -122,7 +127,7 @@ func printOutcomes() {
 		fmt.Printf("| %s | %s | %s | %s | %s | %d of %d |\n", strings.TrimPrefix(test, "Test"), o.version, o.verdict,
 			o.writableText(), proven, o.lost, o.acked)
 	}
-	fmt.Println()
+	printParts()
 }
 
 // count ends the writer, and returns the primary and how many acknowledged rows it lacks.

@@ -17,8 +17,9 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// fixedSeeds are played if no others are asked for. Their stories are short.
-const fixedSeeds = "1,2"
+// fixedSeeds are played if no others are asked for. Their stories are short. With the program of racingCommit,
+// the seeds 72, 140, 262, 317 and 394 have lost rows.
+const fixedSeeds = "5,317"
 
 // TestSeeds plays the stories of the seeds that `make lab SEEDS=…` names.
 func TestSeeds(t *testing.T) {
@@ -82,8 +83,9 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 	lost := missing(missing(acked, leader.rows()), p.excused)
 	p.standing("after")
 	row.lost, row.same = fmt.Sprintf("%d of %d", len(lost), len(acked)), "yes"
+	record(p.t, func(o *outcome) { o.version, o.lost, o.acked = p.version, len(lost), len(acked) })
 	if len(lost) > 0 {
-		fail("rows lost")
+		fail("%d rows lost", len(lost))
 	}
 	switch {
 	case p.gone == p.last:

@@ -1,7 +1,6 @@
 package patroni
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -24,10 +23,11 @@ func TestPaused(t *testing.T) {
 	l.until("the pause", func() bool { r, _ := l.node("c").ask("/patroni"); return r.Pause })
 	l.backup()
 	l.writer.more(50)
+	settings := l.get("config")
 	l.lose()
 	l.restore(agents.NoLoss)
-	if !strings.Contains(l.get("config"), `"pause":true`) {
-		t.Error("the pause is gone")
+	if wrong := l.leftovers(settings); wrong != "" {
+		t.Error(wrong)
 	}
 	l.writer.more(20)
 	l.accounted("b")
@@ -55,7 +55,7 @@ func TestPausedInBackup(t *testing.T) {
 		t.Errorf("config is %s", config)
 	}
 	l.writer.more(20)
-	l.accounted()
+	l.accounted("b")
 }
 
 // pausedEverywhere waits until every agent reports the given state of the pause.
@@ -86,7 +86,7 @@ func TestNoStream(t *testing.T) {
 	l.lose()
 	l.restore(agents.NoLoss, "--agent-deadline", "90s")
 	l.writer.more(20)
-	l.accounted()
+	l.accounted("b")
 }
 
 // etcd with authentication and TLS, and Patroni's REST API with client certificates.
@@ -115,7 +115,7 @@ func TestSecured(t *testing.T) {
 	done(agents.NoLoss)
 	l.writer.more(20)
 	l.requorum("check", "dcs", "--wait", "6m").Exits(t, command.ExitOK, agents.Converged)
-	l.accounted()
+	l.accounted("b")
 }
 
 // Patroni with `etcd:` instead of `etcd3:` keeps its keys in the v2 store, and no snapshot contains that. Such a backup
@@ -135,7 +135,7 @@ func TestAPIv2(t *testing.T) {
 }
 
 // The etcd also contains a scope that is not configured. Its ghosts are removed too, and its verdict is UNKNOWN. In the
-// configured scope, synchronous mode was switched on after the backup, and the report contains this.
+// configured scope, synchronous mode was switched on after the backup, and stays on.
 func TestUnconfiguredBeside(t *testing.T) {
 	inLab(t)
 	t.Parallel()
@@ -155,10 +155,11 @@ func TestUnconfiguredBeside(t *testing.T) {
 		`{"synchronous_mode": true, "ttl": 60, "loop_wait": 3, "retry_timeout": 25`, 1))
 	l.until("a synchronous standby", func() bool { return l.syncStandby() != "" })
 	l.writer.more(50)
+	settings := l.get("config")
 	l.lose()
 	r := l.restore(agents.NoLoss, "--accept-unverified", "/service/other")
-	if said := fmt.Sprint(r.Agents); !strings.Contains(said, "synchronous_mode true (now not set)") {
-		t.Errorf("the report does not say which settings are others now: %s", said)
+	if wrong := l.leftovers(settings); wrong != "" {
+		t.Error(wrong)
 	}
 	removed := map[string]int{}
 	for _, g := range r.GhostsRemoved {
@@ -173,7 +174,7 @@ func TestUnconfiguredBeside(t *testing.T) {
 		}
 	}
 	l.writer.more(20)
-	l.accounted()
+	l.accounted("b")
 }
 
 // since skips the test with a Patroni that does not know what it is about yet. The version is that of a lab that runs.

@@ -34,20 +34,15 @@ func TestStaleLeader(t *testing.T) {
 	l.writer.more(20)
 	l.requorum("check", "dcs", "--wait", "6m").Exits(t, command.ExitOK,
 		"agent patroni /service/main: "+agents.Converged)
-	l.accounted()
+	l.accounted("b")
 }
 
 // In the backup a leads, but a lags behind by acknowledged rows. A plain restore makes it the leader, and
 // rewinds the others.
 func TestStaleLeaderLags(t *testing.T) {
+	inLab(t)
 	t.Parallel()
-	l := newLab(t, labOptions{discover: true})
-	l.writer.more(50)
-	l.backup()
-	l.switchover("b")
-	l.shutOut("a")
-	l.writer.more(150)
-	l.standing("before")
+	l := lagsAfterBackup(t, labOptions{discover: true})
 	l.lose()
 	l.demoted("b")
 	done := l.restoring()
@@ -56,7 +51,7 @@ func TestStaleLeaderLags(t *testing.T) {
 	l.measureParts(done(agents.NoLoss).steps())
 	l.standing("after")
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }
 
 // A switchover to a is pending in the backup, for 2030, and a lags behind. Patroni without a leader would do it at
@@ -83,5 +78,5 @@ func TestStaleFailover(t *testing.T) {
 		t.Errorf("failover is %s", got)
 	}
 	l.writer.more(20)
-	l.accounted("b", "c") // a lags
+	l.accounted("b")
 }

@@ -33,7 +33,7 @@ func (l *lab) startUpstream() {
 func TestStandbyCluster(t *testing.T) {
 	inLab(t)
 	for name, flags := range map[string][]string{
-		"backup": {"--open-paused"}, "empty": {"--empty", "--target-version", etcdtest.Latest},
+		"backup": nil, "empty": {"--empty", "--target-version", etcdtest.Latest},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -24,6 +24,8 @@ type story struct {
 	early       bool          // after a power failure, the replicas are switched on before the restore
 	late        time.Duration // after a power failure, the primary is switched on so long after etcd has opened
 	events      []event       // in the order of their steps
+
+	defaultTimers bool // Patroni has its own timers, which are too slow for a seed
 }
 
 // A loss is what happens to etcd.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // syncLab is a scope in synchronous mode, with a backup: a leads, and b is its only synchronous standby, because c
@@ -44,17 +43,15 @@ func (l *lab) outdated() {
 	l.demoted("c")
 }
 
-// The key sync is outdated, and all positions are known. The question shows them. The answer that loses rows needs a
-// confirmation. With the other answer, the node with the most WAL is promoted.
-func TestStaleSyncRemoved(t *testing.T) {
+// The backup's key sync does not name the last primary. This node leads again, also with --patroni-sync keep, which
+// changes nothing for a configured scope.
+func TestStaleSync(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	l := syncLab(t)
+	settings := l.get("config")
 	l.outdated()
-	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "synchronous mode is on", "a, b",
-		"c at timeline", "--patroni-sync remove")
-	l.requorum("restore", "dcs", "--yes", "--patroni-sync", "keep").Exits(t, command.ExitRefused,
-		"is lost, which c has", "--patroni-sync remove")
-	done := l.restoring("--patroni-sync", "remove")
+	done := l.restoring("--patroni-sync", "keep")
 	l.reelected()
 	l.letIn("a")
 	l.letIn("b")
@@ -62,45 +59,9 @@ func TestStaleSyncRemoved(t *testing.T) {
 	l.standing("after")
 	l.writer.more(20)
 	l.accounted("c")
-}
-
-// The key sync is up to date, and the operator keeps it. A node that it does not name lags behind and stays a replica.
-func TestSyncKept(t *testing.T) {
-	inLab(t)
-	t.Parallel()
-	l := syncLab(t)
-	l.shutOut("c")
-	l.writer.more(150)
-	l.standing("before")
-	l.lose()
-	l.demoted("a")
-	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--patroni-sync remove or --patroni-sync keep")
-	done := l.restoring("--patroni-sync", "keep")
-	l.reelected()
-	l.letIn("c")
-	done(agents.NoLoss)
-	l.standing("after")
-	l.writer.more(20)
-	l.accounted("a", "b")
-}
-
-// The key sync is outdated, and the operator keeps it and accepts the loss. The restore reports the loss as an error.
-func TestStaleSyncKept(t *testing.T) {
-	inLab(t)
-	t.Parallel()
-	l := syncLab(t)
-	l.outdated()
-	begun := l.begin("-o", "json", "restore", "dcs", "--yes", "--patroni-sync", "keep", "--accept-unverified",
-		"/service/main")
-	l.reelected()
-	l.letIn("a")
-	l.letIn("b")
-	result := begun.Wait(t).Exits(t, command.ExitAgents)
-	v := reported(t, result).verdict(t)
-	if v.Verdict != agents.DataLossSuspected {
-		t.Errorf("verdict %s", v.Verdict)
+	if wrong := l.leftovers(settings); wrong != "" {
+		t.Error(wrong)
 	}
-	l.lossy()
 }
 
 // Quorum commit: any of the replicas may have the newest row. The nodes that the backup's sync key names are gone for
@@ -123,11 +84,9 @@ func TestQuorumVotersAreGone(t *testing.T) {
 	l.standing("before")
 	l.lose()
 	l.demoted("c")
-	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "synchronous mode quorum")
-	l.requorum("restore", "dcs", "--yes", "--patroni-sync", "keep").Exits(t, command.ExitRefused, "nobody")
-	l.restore(agents.NoLoss, "--patroni-sync", "remove")
+	l.restore(agents.NoLoss)
 	l.writer.more(20)
-	l.accounted()
+	l.accounted("c")
 }
 
 // remove takes a node out of the scope for good, and out of requorum's configuration.

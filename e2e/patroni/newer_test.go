@@ -1,0 +1,155 @@
+package patroni
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// In these scenarios the nodes know better than the backup.
+
+// unreadChanges is how many changes the logical slot has that no client has read.
+const unreadChanges = 300
+
+// changedAfterBackup is a scope that has got synchronous mode and a permanent logical slot after its backup. It also
+// returns the key config from before and after this change.
+func changedAfterBackup(t *testing.T) (l *lab, before, after string) {
+	t.Helper()
+	l = newLab(t, labOptions{twoNodes: true, logical: true})
+	l.backup()
+	before = l.get("config")
+	slot := map[string]string{"type": "logical", "database": "postgres", "plugin": "test_decoding"}
+	after = l.changed(l.changed(before, "synchronous_mode", true), "slots", map[string]any{"feed": slot})
+	l.put("config", after)
+	for _, n := range l.nodes { // Patroni restarts a replica to copy the slot
+		l.until("the slot on "+n.name, func() bool {
+			count, _ := n.sql("SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed'")
+			return count == "1"
+		})
+	}
+	l.until("a synchronous standby", func() bool { return l.syncStandby() == "b" })
+	l.writer.more(unreadChanges)
+	return l, before, after
+}
+
+// keepsSlot fails the test unless a leads with all rows, and its slot has the unread changes.
+func (l *lab) keepsSlot() {
+	l.t.Helper()
+	l.writer.more(20)
+	l.accounted("a")
+	enough := l.node("a").mustSQL(fmt.Sprintf("SELECT count(*) >= %d FROM pg_logical_slot_peek_changes('feed', NULL, "+
+		"NULL) WHERE data LIKE 'table public.acked%%'", unreadChanges))
+	if enough != "t" {
+		l.t.Error("the slot has lost its changes")
+	}
+}
+
+// The nodes' settings replace those of the backup, whether Patroni reports them or they are read from a disk.
+func TestNewerSettingsStay(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	for _, source := range []string{"REST", "disk"} {
+		t.Run(source, func(t *testing.T) {
+			t.Parallel()
+			l, _, settings := changedAfterBackup(t)
+			if source == "REST" {
+				l.lose()
+			} else {
+				l.loseAll()
+				l.startWithoutEtcd("a")
+				l.startWithoutEtcd("b")
+			}
+			l.restore(agents.NoLoss)
+			if wrong := l.leftovers(settings); wrong != "" {
+				t.Error(wrong)
+			}
+			l.keepsSlot()
+		})
+	}
+}
+
+// No Patroni runs, so the nodes' settings are unknown. The restore says so, and protects the slot.
+func TestUnreadSettingsKeepSlots(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l, settings, _ := changedAfterBackup(t)
+	l.loseAll()
+	done := l.restoring()
+	l.serving()
+	l.node("a").start()
+	l.node("b").start()
+	if r := done(agents.NoLoss); !strings.Contains(fmt.Sprint(r.Notes), "ignore_slots") {
+		t.Errorf("no note on the settings: %q", r.Notes)
+	}
+	if !strings.Contains(l.get("config"), "ignore_slots") {
+		t.Errorf("config is %s", l.get("config"))
+	}
+	if wrong := l.leftovers(l.protected(settings)); wrong != "" {
+		t.Error(wrong)
+	}
+	l.keepsSlot()
+}
+
+// snapshotWith returns the value of --from for a snapshot of the scope's lasting keys, of which one has another value.
+func (l *lab) snapshotWith(name, value string) string {
+	l.t.Helper()
+	client := etcdtest.StartCluster(l.t, etcdtest.Options{Members: 1, Name: "other"}).Client(l.t)
+	for _, key := range []string{"config", "initialize", "history", "status"} {
+		if value := l.get(key); value != "" {
+			etcdtest.Put(l.t, client, l.key(key), value)
+		}
+	}
+	etcdtest.Put(l.t, client, l.key(name), value)
+	file := filepath.Join(l.dir, "changed.db")
+	saveSnapshot(l.t, client, file)
+	return "file:" + file
+}
+
+// All nodes have another system identifier than the backup, as after a major upgrade. With the backup's, every Patroni
+// would stop PostgreSQL and exit. The restore offers the nodes' identifier.
+func TestNewSystemIdentifier(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true})
+	l.writer.more(50)
+	const old = "7434512345678901234"
+	identifier, from := l.get("initialize"), l.snapshotWith("initialize", old)
+	l.lose()
+	l.demoted("a")
+	l.requorum("restore", "dcs", "--yes", "--from", from).Exits(t, command.ExitRefused, old, identifier, giveUp)
+	if l.etcd.Members[0].Running() {
+		t.Error("etcd was started in spite of the refusal")
+	}
+	l.restore(agents.NoLoss, append(strings.Fields(giveUp), "--from", from)...)
+	if got := l.get("initialize"); got != identifier {
+		t.Errorf("initialize is %s, and the nodes have %s", got, identifier)
+	}
+	l.writer.more(20)
+	l.accounted("a")
+}
+
+// The backup's status is far ahead of every node, as after a recovery of PostgreSQL to an earlier time. No position is
+// known before etcd opens, because the power has failed. With this status, Patroni would never promote a node.
+func TestStatusIsAhead(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true})
+	l.writer.more(50)
+	settings, from := l.get("config"), l.snapshotWith("status", `{"optime":4000000000}`)
+	l.loseAll()
+	done := l.restoring("--from", from, "--open-paused")
+	l.serving()
+	l.node("b").start()
+	l.node("a").start()
+	done("")
+	l.writer.more(20)
+	l.accounted("a")
+	if wrong := l.leftovers(l.protected(settings)); wrong != "" {
+		t.Error(wrong)
+	}
+}

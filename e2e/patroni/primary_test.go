@@ -1,0 +1,120 @@
+package patroni
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// In these scenarios the primary cannot take part in an election when etcd opens, and the replicas lag. It must stay
+// the primary, with one command and no flag.
+
+// keepsPrimary plays a story, which must end well after one command.
+func keepsPrimary(t *testing.T, s story) {
+	t.Helper()
+	t.Log(s)
+	p := newPlay(t, s)
+	p.disaster()
+	results := p.operate()
+	p.judge(results, &seedRow{})
+	reported(t, results[0].Exits(t, command.ExitOK)).verdict(t)
+}
+
+// The primary's demotion waits for a frozen replica, so the primary has no position for a minute.
+func TestDemotionHangs(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	keepsPrimary(t, story{nodes: 2, synchronous: "false", lagging: 1, frozen: true, patient: true,
+		defaultTimers: true, loss: disksLost, delay: 5 * time.Second})
+}
+
+// The primary's Patroni answers, and its PostgreSQL is down.
+func TestPostgresKilledInFailsafeMode(t *testing.T) {
+	t.Parallel()
+	keepsPrimary(t, story{nodes: 3, failsafe: true, synchronous: "false", lagging: 2, loss: disksLost,
+		delay: 2 * time.Second, events: []event{{action: postgresKilled, onPrimary: true, step: inOutage}}})
+}
+
+// The restore itself stops etcd, and Patroni demotes the primary before etcd is back.
+func TestHealthyEtcdIsSlow(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	keepsPrimary(t, story{nodes: 2, synchronous: "false", lagging: 1, frozen: true, patient: true, loss: healthy,
+		events: []event{
+			{action: etcdSlow, step: stopped, time: 24 * time.Second},
+			{action: etcdSlow, step: starting, time: 10 * time.Second},
+		}})
+}
+
+// A Patroni that has answered for the plan is restarted, and does not answer again without etcd.
+func TestPatroniRestartedAfterPlan(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := lagsAfterBackup(t, labOptions{})
+	l.lose()
+	l.demoted("b")
+	l.block(planned)
+	done := l.restoring()
+	l.reach(planned)
+	b := l.node("b")
+	b.restartPatroni()
+	l.until("Patroni of b to end", func() bool { return !listening(b.rest) })
+	l.unblock(planned)
+	l.reelected()
+	l.letIn("a")
+	done(agents.NoLoss)
+	l.writer.more(20)
+	l.accounted("b")
+}
+
+// In synchronous mode there is no question if all nodes answer, and the mode works afterwards.
+func TestSynchronousAsksNothing(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	keepsPrimary(t, story{nodes: 3, synchronous: "true", loss: disksLost, delay: 15 * time.Second})
+}
+
+// A replica is switched off. The primary continues at once, and the report names the replica.
+func TestReplicaStaysAway(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{})
+	l.writer.more(50)
+	l.backup()
+	l.node("c").kill()
+	l.lose()
+	l.demoted("a")
+	const deadline = 3 * time.Minute
+	r := reported(t, l.requorum("-o", "json", "restore", "dcs", "--yes", "--agent-deadline", deadline.String()).Exits(t,
+		command.ExitOK))
+	v := r.verdict(t)
+	namesC := func(c agents.Check) bool {
+		return !c.OK && (strings.Contains(c.Detail, l.node("c").restURL()) ||
+			slices.Contains(strings.Fields(strings.ReplaceAll(c.Detail, ",", " ")), "c"))
+	}
+	if !slices.ContainsFunc(v.Checks, namesC) {
+		t.Errorf("no failed check names c: %+v", v.Checks)
+	}
+	if r.RTO > deadline.Seconds()/2 {
+		t.Errorf("the restore took %.0f s: it has waited for c", r.RTO)
+	}
+	l.writer.more(20)
+	l.accounted("a")
+}
+
+// lagsAfterBackup is a scope whose backup names a as the leader. Now b leads, and a lags behind.
+func lagsAfterBackup(t *testing.T, o labOptions) *lab {
+	t.Helper()
+	l := newLab(t, o)
+	l.writer.more(50)
+	l.backup()
+	l.switchover("b")
+	l.shutOut("a")
+	l.writer.more(150)
+	l.standing("before")
+	return l
+}
