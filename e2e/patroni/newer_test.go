@@ -95,8 +95,8 @@ func TestUnreadSettingsKeepSlots(t *testing.T) {
 	l.keepsSlot()
 }
 
-// snapshotWith returns the value of --from for a snapshot of the scope's lasting keys, of which one has another value.
-func (l *lab) snapshotWith(name, value string) string {
+// snapshotWith returns the flags to restore a snapshot of the scope's lasting keys, of which one has another value.
+func (l *lab) snapshotWith(name, value string) []string {
 	l.t.Helper()
 	client := etcdtest.StartCluster(l.t, etcdtest.Options{Members: 1, Name: "other"}).Client(l.t)
 	for _, key := range []string{"config", "initialize", "history", "status"} {
@@ -107,7 +107,7 @@ func (l *lab) snapshotWith(name, value string) string {
 	etcdtest.Put(l.t, client, l.key(name), value)
 	file := filepath.Join(l.dir, "changed.db")
 	saveSnapshot(l.t, client, file)
-	return "file:" + file
+	return []string{"--from", "file:" + file, "--target-version", etcdtest.Latest}
 }
 
 // All nodes have another system identifier than the backup, as after a major upgrade. With the backup's, every Patroni
@@ -121,11 +121,12 @@ func TestNewSystemIdentifier(t *testing.T) {
 	identifier, from := l.get("initialize"), l.snapshotWith("initialize", old)
 	l.lose()
 	l.demoted("a")
-	l.requorum("restore", "dcs", "--yes", "--from", from).Exits(t, command.ExitRefused, old, identifier, giveUp)
+	l.requorum(append([]string{"restore", "dcs", "--yes"}, from...)...).Exits(t, command.ExitRefused, old, identifier,
+		giveUp)
 	if l.etcd.Members[0].Running() {
 		t.Error("etcd was started in spite of the refusal")
 	}
-	l.restore(agents.NoLoss, append(strings.Fields(giveUp), "--from", from)...)
+	l.restore(agents.NoLoss, append(strings.Fields(giveUp), from...)...)
 	if got := l.get("initialize"); got != identifier {
 		t.Errorf("initialize is %s, and the nodes have %s", got, identifier)
 	}
@@ -142,7 +143,7 @@ func TestStatusIsAhead(t *testing.T) {
 	l.writer.more(50)
 	settings, from := l.get("config"), l.snapshotWith("status", `{"optime":4000000000}`)
 	l.loseAll()
-	done := l.restoring("--from", from, "--open-paused")
+	done := l.restoring(append(from, "--open-paused")...)
 	l.serving()
 	l.node("b").start()
 	l.node("a").start()

@@ -24,12 +24,18 @@ func keepsPrimary(t *testing.T, s story) {
 	reported(t, results[0].Exits(t, command.ExitOK)).verdict(t)
 }
 
-// The primary's demotion waits for a frozen replica, so the primary has no position for a minute.
+// The primary's demotion waits for a frozen replica, so the primary has no position for a minute. The restore begins
+// just before the demotion, or during it.
 func TestDemotionHangs(t *testing.T) {
 	inLab(t)
 	t.Parallel()
-	keepsPrimary(t, story{nodes: 2, synchronous: "false", lagging: 1, frozen: true, patient: true,
-		defaultTimers: true, loss: disksLost, delay: 5 * time.Second})
+	for _, delay := range []time.Duration{5 * time.Second, 25 * time.Second} {
+		t.Run(delay.String(), func(t *testing.T) {
+			t.Parallel()
+			keepsPrimary(t, story{nodes: 2, synchronous: "false", lagging: 1, frozen: true, patient: true,
+				defaultTimers: true, loss: disksLost, delay: delay})
+		})
+	}
 }
 
 // The primary's Patroni answers, and its PostgreSQL is down.
