@@ -20,6 +20,7 @@ type restoreKeysFlags struct {
 	prefixes, keys                []string
 	at                            string
 	overwrite, exact, dryRun, yes bool
+	all                           bool
 }
 
 func newRestoreKeysCommand(a *app) *cobra.Command {
@@ -36,6 +37,7 @@ After an interruption, the same command continues. Keys with a lease and Patroni
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.prefixes, "prefix", nil, "all keys that begin with `PREFIX`; may be repeated")
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
+	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	addAt(cmd, &f.at)
 	flags.BoolVar(&f.overwrite, "overwrite", false, "also reset keys that have another value by now")
 	flags.BoolVar(&f.exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
@@ -47,6 +49,9 @@ After an interruption, the same command continues. Keys with a lease and Patroni
 }
 
 func (f restoreKeysFlags) ranges() []dbfile.KeyRange {
+	if f.all {
+		return []dbfile.KeyRange{{}}
+	}
 	var all []dbfile.KeyRange
 	for _, prefix := range f.prefixes {
 		all = append(all, dbfile.WithPrefix(prefix))
@@ -59,7 +64,11 @@ func (f restoreKeysFlags) ranges() []dbfile.KeyRange {
 
 func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) error {
 	switch {
-	case len(f.prefixes)+len(f.keys) == 0:
+	case slices.Contains(f.prefixes, ""): // such as an unset variable of a script
+		return usage("--prefix is empty: for every key of the cluster, give --all-keys")
+	case f.all && len(f.prefixes)+len(f.keys) > 0:
+		return usage("either --all-keys, or --prefix and --key")
+	case !f.all && len(f.prefixes)+len(f.keys) == 0:
 		return usage("--prefix or --key is missing: which keys to put back")
 	case slices.Contains(f.keys, ""):
 		return usage("--key is empty")
