@@ -139,9 +139,6 @@ func (o *Options) complete() error {
 	if o.AgentDeadline <= 0 {
 		o.AgentDeadline = 2 * time.Minute
 	}
-	if o.From == FromEmpty {
-		o.AgentOptions.OpenPaused = true // an empty cluster has no members, and the nodes are waited for
-	}
 	if o.HealthDeadline <= 0 {
 		o.HealthDeadline = 2 * time.Minute
 	}

@@ -91,6 +91,7 @@ func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *prepar
 func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
 	opt := r.agentOptions()
 	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
+	opt.OpenPaused = opt.OpenPaused || plan.Source.Kind == FromEmpty // it has no members, and they are waited for
 	d, err := agents.Ghosts(plan.readerOf(index), r.Agents, opt)
 	if err != nil {
 		return d, err

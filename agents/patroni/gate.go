@@ -62,6 +62,9 @@ type nodeState struct {
 	Led string `json:"led,omitempty"`
 	// Seen is when the node last saw etcd, in unix seconds. It is 0 if the node lost etcd long before the others did.
 	Seen int64 `json:"seen,omitempty"`
+	// Current reports that no other node can have been promoted since then: the leader key cannot have expired yet, or
+	// failsafe mode is active.
+	Current bool `json:"current,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
 }
@@ -123,6 +126,15 @@ func (b baseline) primary() (last nodeState, ok bool) {
 		}
 	}
 	return last, ok
+}
+
+// isConfirmed reports whether more than its own word shows that the primary was the last one. A primary that was cut
+// off from etcd and then replaced looks as if etcd had been lost at that moment.
+func (b baseline) isConfirmed() bool {
+	last, known := b.primary()
+	return known && (last.Current || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
+		return a.URL != last.URL && a.Seen > 0
+	}))
 }
 
 // label names a node for a person, also one that is not registered.
@@ -285,6 +297,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
+				one.Current = w.Failsafe || time.Since(time.Unix(w.DCSLastSeen, 0)) < b.TTL
 			}
 			if one.Led == "" && leader != "" && one.Name == leader {
 				one.Led = "it has the leader key"

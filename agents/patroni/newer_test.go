@@ -153,3 +153,23 @@ func TestMissingReplica(t *testing.T) {
 		t.Errorf("%s, %v\n%s", r.Verdict.Verdict, r.err, list(r.Verdict))
 	}
 }
+
+// A lone primary that lost etcd long ago may have been replaced by the node that is missing now.
+func TestLonePrimaryIsNoProof(t *testing.T) {
+	t.Parallel()
+	for ago, want := range map[time.Duration]string{0: agents.NoLoss, time.Hour: agents.Converged} {
+		l := newLab(t, 2, "4.1.4")
+		l.nodes[1].server.Close()
+		l.etcd.Delete(dir + "members/db2")
+		l.do(func() { l.nodes[0].seen -= int64(ago.Seconds()) })
+		base, err := l.agent(Options{}).Gate(t.Context(), agents.Known{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.do(func() { l.nodes[0].seen = time.Now().Unix() })
+		r := <-l.verify(base, l.restored()).result
+		if !r.OK || r.Verdict.Verdict != want || strings.Contains(list(r.Verdict), "BEFORE you start") != (ago > 0) {
+			t.Errorf("%s ago: %s, %v\n%s", ago, r.Verdict.Verdict, r.err, list(r.Verdict))
+		}
+	}
+}

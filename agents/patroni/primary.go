@@ -141,7 +141,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
-		c.doubt = "none of the nodes that answer was the primary of their timeline"
+		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
 	return c
 }

@@ -63,6 +63,9 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if done.Tell != nil {
 			done.Tell(v)
 		}
+		if v.Unfinished != "" && done.Change == nil { // waiting does not end a hold
+			return v, nil
+		}
 		if v.Unfinished == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
 			v.Verdict == agents.Converged && !p.isComparable()) {
 			return v, nil
@@ -101,15 +104,31 @@ func (p *proof) isComparable() bool { return p.done.Revision > 0 && p.whyIncompa
 
 // whyIncomparable returns why a node may have been further than the baseline, or "".
 func (p *proof) whyIncomparable() string {
-	if p.release.primary != "" {
+	last, known := p.base.primary()
+	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
+	switch {
+	case p.release.givenUp != "":
 		return p.release.givenUp
-	}
-	last, known := p.base.primary() // an earlier call has ended the hold
-	if known && (p.base.Complete || last.Name == string(p.now.scope.value("leader"))) ||
-		p.base.Complete && p.now.scope.config.isStandby() {
+	case len(p.absent) > 0 && !seen && known && last.Name != leader:
+		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
+	case len(p.absent) > 0 && !p.base.isConfirmed():
+		return fmt.Sprintf("no other node confirms that %s was the last primary", leader)
+	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():
 		return ""
 	}
 	return "the position of the last primary was not seen"
+}
+
+// absenceCheck names the nodes that are left out of the checks. Patroni rewinds a node that has other rows than the
+// primary, so it advises a start only if that is excluded.
+func (p *proof) absenceCheck() agents.Check {
+	advice := "start Patroni there"
+	if !p.isComparable() {
+		advice = "BEFORE you start Patroni there, copy PostgreSQL's data directory: Patroni deletes the rows that the " +
+			"primary lacks"
+	}
+	return agents.Check{Name: "all nodes are back",
+		Detail: "no answer from " + strings.Join(p.absent, ", ") + ": " + advice}
 }
 
 // level is the part of the proof that is true.
@@ -134,7 +153,7 @@ type proof struct {
 	etcdErr  error              // of the last sample, if etcd did not answer
 	held     [3]*sample         // the first sample since which a level's checks hold
 	reached  level              // what two samples prove
-	absent   []string           // replicas that are left out of the checks
+	absent   []string           // nodes that are left out of the checks
 	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 }
 
@@ -206,8 +225,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, agents.Check{Name: "etcd answers", Detail: p.etcdErr.Error()})
 	}
 	if len(p.absent) > 0 {
-		v.Checks = append(v.Checks, agents.Check{Name: "all replicas are back",
-			Detail: "no answer from " + strings.Join(p.absent, ", ") + ": start Patroni there"})
+		v.Checks = append(v.Checks, p.absenceCheck())
 	}
 	v.Unfinished = p.release.waits
 	defer func() {

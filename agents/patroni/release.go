@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -59,6 +60,9 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	r.wasHeld = true
 	if r.done.Change == nil {
 		r.waits = "the scope is held by a restore that has not ended, so Patroni promotes no node by itself"
+		if s.scope.config.isPaused() && !h.Pauses && s.scope.keys["leader"] == nil {
+			r.waits += "; " + r.describePause()
+		}
 		return
 	}
 	var changes []agents.Change
@@ -93,10 +97,15 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 		return r.endStandby(s, h, nodes, accepted)
 	}
 	if s.scope.config.isPaused() && !h.Pauses {
-		return nil, fmt.Sprintf("the scope was paused on purpose, and has no primary. After `patronictl resume %s`, "+
-			"only the last primary is promoted", path.Base(r.dir))
+		return nil, r.describePause()
 	}
 	return r.admit(s, h, nodes, accepted)
+}
+
+// describePause returns what to do about a scope that the operator has paused, and that has no primary.
+func (r *release) describePause() string {
+	return fmt.Sprintf("it was paused on purpose, and has no primary: run `patronictl resume %s`, and let the restore "+
+		"continue, which promotes the last primary", path.Base(r.dir))
 }
 
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
@@ -116,8 +125,14 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	waits := fmt.Sprintf("%s. Start what is down. If it is lost, --accept-unverified %s promotes the most advanced "+
 		"node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
-	if accepted {
+	switch later := r.done.Later; {
+	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
+		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
+			"wal_sender_timeout"
+	case accepted:
 		waits = h.GivenUp + ". It may still start; to give it up, stop its Patroni"
+	case later != nil && len(later.AcceptUnverified) > 0:
+		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
 	}
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
 	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&

@@ -100,6 +100,8 @@ func (t *target) validateRestore(f restoreFlags) error {
 	switch {
 	case f.patroniSync != "" && f.patroniSync != "remove" && f.patroniSync != "keep":
 		return usage("--patroni-sync %s: expected remove or keep", f.patroniSync)
+	case slices.Contains(f.acceptUnverified, ""):
+		return usage("--accept-unverified: expected the name of a scope, and the value is empty")
 	case f.targetVersion != "" && !serverVersion.MatchString(f.targetVersion):
 		return usage("--target-version %s: expected all three numbers, such as 3.5.35", f.targetVersion)
 	case f.agentDeadline < 0:
