@@ -94,7 +94,10 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 		row.same = "no"
 		fail("%s leads, not %s", leader.name, p.last.name)
 	}
-	if p.story.loss == powerFailure {
+	if strings.Contains(output.String(), "ignore_slots is set") {
+		if p.story.loss != powerFailure && p.gone == nil {
+			fail("the settings of the nodes were not read")
+		}
 		p.settings = p.protected(p.settings)
 	}
 	if wrong := p.leftovers(p.settings); wrong != "" {
