@@ -136,14 +136,20 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.doubt = "no node reports its position"
 	case c.best == nil || c.best.Position.less(top):
 		c.doubt = told[0].label + " has the newest rows, and its tags forbid a promotion"
-	case top.Timeline > 0 && top.Timeline < then.Timeline &&
-		!slices.ContainsFunc(told, func(n contender) bool { return n.Name == then.Leader }):
+	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
 	return c
+}
+
+// isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a
+// position. If it does, the timelines have begun again, as after an upgrade.
+func (p promotion) isUnaccounted(top position, nodes []contender) bool {
+	return top.Timeline > 0 && top.Timeline < p.Timeline &&
+		!slices.ContainsFunc(nodes, func(n contender) bool { return n.Name == p.Leader && n.tells() })
 }
 
 // risk returns why the best node may lack rows, or "".

@@ -162,15 +162,14 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 	if leader.err != nil {
 		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
 	}
-	for _, n := range nodes {
-		rival := n.isPrimary() || max(n.Position.Timeline, n.atGate.Timeline) > leader.Position.Timeline
-		if rival && !n.leads {
-			h.GivenUp = fmt.Sprintf("%s leads, but %s is a primary too, or on a later timeline", leader.label, n.label)
-			if !accepted {
-				return nil, fmt.Sprintf("%s. Stop PostgreSQL on the node whose rows you give up, or keep %s with "+
-					"--accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
-			}
+	if rival := r.rival(leader, nodes); rival != "" {
+		h.GivenUp = fmt.Sprintf("%s leads, but %s is a primary too, or on a later timeline", leader.label, rival)
+		if !accepted {
+			return nil, fmt.Sprintf("%s. Stop PostgreSQL on the node whose rows you give up, or keep %s with "+
+				"--accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
 		}
+	}
+	for _, n := range nodes {
 		// After the pause, the primary drops the replication slots of nodes that are not registered.
 		if h.Pauses && n.err == nil && s.scope.members[n.Name] == nil && s.at.Sub(r.done.HealthyAt) < r.wait {
 			return nil, "waits for " + n.label + " to register"
@@ -181,6 +180,19 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 		r.furthest = leader.Position
 	}
 	return s.scope.endHold(h, leader.Position.LSN), leader.label + " is the primary"
+}
+
+// rival returns a node that may have replaced the leader, or "".
+func (r *release) rival(leader contender, nodes []contender) string {
+	for _, n := range nodes {
+		if !n.leads && (n.isPrimary() || max(n.Position.Timeline, n.atGate.Timeline) > leader.Position.Timeline) {
+			return n.label
+		}
+	}
+	if r.base.Then.isUnaccounted(leader.Position, nodes) {
+		return cmp.Or(r.base.Then.Leader, "another node")
+	}
+	return ""
 }
 
 // endStandby ends the hold of a standby cluster. Its rows come from a primary elsewhere, so any node may lead it.

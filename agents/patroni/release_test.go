@@ -281,6 +281,10 @@ func TestSecondPrimaryKeepsTheHold(t *testing.T) {
 	w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), primaryAt(4, 0x5000))
 	w.etcd.Put(dir+"leader", "db1", 0)
 	w.expect(60, "paused", "db2 is a primary too")
+
+	w = newWorld(t, agents.Options{}, nil, primaryAt(2, 0x4000)) // the backup knows its successor
+	w.etcd.Put(dir+"leader", "db2", 0)
+	w.expect(60, "paused", "db1 is a primary too, or on a later timeline")
 }
 
 // The settings of the nodes, and the operator's pause, are there after the hold.
