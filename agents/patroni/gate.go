@@ -62,9 +62,8 @@ type nodeState struct {
 	Led string `json:"led,omitempty"`
 	// Seen is when the node last saw etcd, in unix seconds. It is 0 if the node lost etcd long before the others did.
 	Seen int64 `json:"seen,omitempty"`
-	// Current reports that no other node can have been promoted since then: the leader key cannot have expired yet, or
-	// failsafe mode is active.
-	Current bool `json:"current,omitempty"`
+	// Failsafe reports that failsafe mode is active: all nodes have accepted the primary since etcd was lost.
+	Failsafe bool `json:"failsafe,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
 }
@@ -129,10 +128,11 @@ func (b baseline) primary() (last nodeState, ok bool) {
 }
 
 // isConfirmed reports whether more than its own word shows that the primary was the last one. A primary that was cut
-// off from etcd and then replaced looks as if etcd had been lost at that moment.
+// off from etcd and then replaced looks as if etcd had been lost at that moment. Even a recent dcs_last_seen proves
+// nothing, because a Patroni that hung sets it from its cache.
 func (b baseline) isConfirmed() bool {
 	last, known := b.primary()
-	return known && (last.Current || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
+	return known && (last.Failsafe || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
 		return a.URL != last.URL && a.Seen > 0
 	}))
 }
@@ -297,7 +297,6 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
-				one.Current = w.Failsafe || time.Since(time.Unix(w.DCSLastSeen, 0)) < b.TTL
 			}
 			if one.Led == "" && leader != "" && one.Name == leader {
 				one.Led = "it has the leader key"
@@ -321,7 +320,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 func (w answer) nodeState(name string) nodeState {
 	return nodeState{
 		URL: w.base, Name: name, Role: w.Role, State: w.State, Position: position{Timeline: w.Timeline, LSN: w.lsn()},
-		SystemID: w.SystemID, Paused: w.Pause, NoFailover: w.Tags.nofailover(),
+		SystemID: w.SystemID, Paused: w.Pause, Failsafe: w.Failsafe, NoFailover: w.Tags.nofailover(),
 	}
 }
 

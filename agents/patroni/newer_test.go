@@ -154,22 +154,22 @@ func TestMissingReplica(t *testing.T) {
 	}
 }
 
-// A lone primary that lost etcd long ago may have been replaced by the node that is missing now.
+// A lone primary may have been cut off from etcd, and replaced by the node that is missing now.
 func TestLonePrimaryIsNoProof(t *testing.T) {
 	t.Parallel()
-	for ago, want := range map[time.Duration]string{0: agents.NoLoss, time.Hour: agents.Converged} {
+	for extra, want := range map[string]string{`,"failsafe_mode_is_active":true`: agents.NoLoss, "": agents.Converged} {
 		l := newLab(t, 2, "4.1.4")
 		l.nodes[1].server.Close()
 		l.etcd.Delete(dir + "members/db2")
-		l.do(func() { l.nodes[0].seen -= int64(ago.Seconds()) })
+		l.do(func() { l.nodes[0].extra = extra })
 		base, err := l.agent(Options{}).Gate(t.Context(), agents.Known{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.do(func() { l.nodes[0].seen = time.Now().Unix() })
+		l.do(func() { l.nodes[0].extra = "" })
 		r := <-l.verify(base, l.restored()).result
-		if !r.OK || r.Verdict.Verdict != want || strings.Contains(list(r.Verdict), "BEFORE you start") != (ago > 0) {
-			t.Errorf("%s ago: %s, %v\n%s", ago, r.Verdict.Verdict, r.err, list(r.Verdict))
+		if !r.OK || r.Verdict.Verdict != want || strings.Contains(list(r.Verdict), "BEFORE you start") != (extra == "") {
+			t.Errorf("with %q: %s, %v\n%s", extra, r.Verdict.Verdict, r.err, list(r.Verdict))
 		}
 	}
 }
