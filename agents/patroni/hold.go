@@ -141,15 +141,18 @@ func (s *scope) change(rel string, value []byte) agents.Change {
 	return c
 }
 
-// unmarkedHold returns the hold of a run with a plan of format 1 or 2. Such a run has saved config in the key sync, or
-// has only paused the scope. paused reports whether the run has paused it.
+// unmarkedHold returns a hold that config does not mark. An operator may have replaced config, so that only status
+// shows it. A run with a plan of format 1 or 2 has saved config in the key sync, or has only paused the scope. paused
+// reports whether such a run has paused it.
 func (s *scope) unmarkedHold(paused bool) (h hold, held bool) {
 	var sync struct {
 		Leader   string
 		Requorum struct{ Config config }
 	}
 	if json.Unmarshal(s.value("sync"), &sync) != nil || sync.Leader != noNode || sync.Requorum.Config == nil {
-		return hold{Pauses: true}, paused && s.config.isPaused()
+		at, _ := optime(s.value("status"))
+		h.Pauses = paused && s.config.isPaused()
+		return h, h.Pauses || at == unreachable
 	}
 	if h.Mode = sync.Requorum.Config["synchronous_mode"]; h.Mode == nil {
 		h.Mode = json.RawMessage("null")

@@ -93,6 +93,7 @@ type choice struct {
 	best    *contender  // the most advanced node that can be promoted, or nil
 	proven  bool        // the last primary is known, and best has its rows
 	missing []contender // nodes that may have more rows than best, and do not report their positions
+	barred  bool        // the node with the newest rows answers, and cannot be promoted
 	doubt   string      // another reason why rows may be missing, or ""
 }
 
@@ -135,7 +136,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case len(told) == 0:
 		c.doubt = "no node reports its position"
 	case c.best == nil || c.best.Position.less(top):
-		c.doubt = told[0].label + " has the newest rows, and its tags forbid a promotion"
+		c.barred, c.doubt = true, told[0].label+" has the newest rows, and its tags forbid a promotion"
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)

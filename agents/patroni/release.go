@@ -118,7 +118,8 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	mayCome := func(n contender) bool { return r.mayCome(n, waited, s.scope.config.ttl()) }
 	switch {
 	case h.GivenUp == "" && c.proven,
-		c.best != nil && waited >= r.wait && (h.GivenUp == "" || accepted && !slices.ContainsFunc(c.missing, mayCome)):
+		c.best != nil && waited >= r.wait &&
+			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
 		return nil, "waits a moment for nodes that requorum does not know"
@@ -129,6 +130,8 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"
+	case c.barred:
+		waits = c.doubt + ". Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
 	case accepted:
 		waits = h.GivenUp + ". It may still start; to give it up, stop its Patroni"
 	case later != nil && len(later.AcceptUnverified) > 0:

@@ -403,3 +403,23 @@ func TestRandomOutages(t *testing.T) {
 		w.lead(want, timeline+1, dynamic)
 	}
 }
+
+// The flag is for lost nodes, so it does not give up a primary that only its tags keep back.
+func TestTaggedPrimaryIsNotGivenUp(t *testing.T) {
+	tagged := demotedAt(4, 0x5000)
+	tagged.Tags = tags{"nofailover": true}
+	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, replicaAt(4, 0x4000), tagged)
+	w.expect(600, "paused", "Remove nofailover")
+	tagged.Tags = nil
+	w.expect(1, "db2")
+}
+
+// `patronictl edit-config --replace` removes the mark of the hold.
+func TestHoldSurvivesNewSettings(t *testing.T) {
+	const settings = `{"ttl":40,"loop_wait":10}`
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.etcd.Put(dir+"config", settings, 0)
+	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x5000), replicaAt(3, 0x4000)
+	w.expect(11, "db1")
+	w.lead("db1", 4, settings)
+}
