@@ -33,6 +33,8 @@ type hold struct {
 	Unused bool `json:"unused,omitempty"`
 	// Accepted reports that the restore began with --accept-unverified.
 	Accepted bool `json:"accepted,omitempty"`
+	// Primaries are the URLs of the nodes that had the data directory of a primary. A start may hide that.
+	Primaries []string `json:"primaries,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
 }

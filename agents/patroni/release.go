@@ -114,6 +114,13 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	if c.best != nil {
 		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
 	}
+	var remember []agents.Change
+	for _, n := range nodes {
+		if n.evidence >= primaryData && !slices.Contains(h.Primaries, n.URL) {
+			h.Primaries = append(h.Primaries, n.URL)
+			remember = []agents.Change{s.scope.change("config", h.mark(s.scope.value("config")))}
+		}
+	}
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return r.mayCome(n, waited, s.scope.config.ttl()) }
 	switch {
@@ -122,7 +129,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
-		return nil, "waits a moment for nodes that requorum does not know"
+		return remember, "waits a moment for nodes that requorum does not know"
 	}
 	waits := fmt.Sprintf("%s. Start what is down. If it is lost, --accept-unverified %s promotes the most advanced "+
 		"node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
@@ -142,7 +149,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
 	if h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
 		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging) {
-		return nil, waits
+		return remember, waits
 	}
 	h.GivenUp = ""
 	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
@@ -226,6 +233,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			if then := r.base.Then; n.Name == then.Leader && w.Timeline == then.Timeline {
 				n.evidence = ledTimeline
 			}
+		}
+		if slices.Contains(h.Primaries, w.base) {
+			n.evidence = primaryData
 		}
 		n.evidence = max(n.evidence, r.evidence[w.base])
 		nodes = append(nodes, n)

@@ -423,3 +423,16 @@ func TestHoldSurvivesNewSettings(t *testing.T) {
 	w.expect(11, "db1")
 	w.lead("db1", 4, settings)
 }
+
+// A primary that recovers from its crash as a replica looks like any other replica afterwards.
+func TestHoldRemembersThePrimary(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.nodes["db1"] = downAs("replica", "stopped")
+	w.expect(11, "starting")
+	w.nodes["db2"] = downAs("demoted", "stopped")
+	w.expect(1, "starting")
+	w.again()
+	w.nodes["db1"], w.nodes["db2"] = replicaAt(4, 0x4000), replicaAt(4, 0x5000)
+	w.expect(11, "db2")
+	w.lead("db2", 5, dynamic)
+}
