@@ -144,7 +144,7 @@ bench-fast: packages servers ## a table of speed against etcd's own tools (BENCH
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
 
-lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (30 minutes, root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
+lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
 	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
 	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$') ./e2e/patroni
 
