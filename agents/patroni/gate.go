@@ -127,14 +127,12 @@ func (b baseline) primary() (last nodeState, ok bool) {
 	return last, ok
 }
 
-// isConfirmed reports whether more than its own word shows that the primary was the last one. A primary that was cut
-// off from etcd and then replaced looks as if etcd had been lost at that moment. Even a recent dcs_last_seen proves
-// nothing, because a Patroni that hung sets it from its cache.
-func (b baseline) isConfirmed() bool {
+// excludes reports whether a missing node cannot have replaced the last primary: it has answered since etcd was lost,
+// or has accepted the primary in failsafe mode. No other answer shows that, because nodes that were cut off from etcd
+// see the same as after its loss.
+func (b baseline) excludes(url string) bool {
 	last, known := b.primary()
-	return known && (last.Failsafe || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
-		return a.URL != last.URL && a.Seen > 0
-	}))
+	return known && (last.Failsafe || b.node(url).Seen > 0)
 }
 
 // label names a node for a person, also one that is not registered.

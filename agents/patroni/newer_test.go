@@ -138,7 +138,7 @@ func TestUnusedScope(t *testing.T) {
 	}
 }
 
-// After a restore a missing replica is named and fails nothing. On any other day it is a problem.
+// After a restore a missing replica is named and fails nothing. The other replica does not exclude a loss.
 func TestMissingReplica(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3, "4.1.4")
@@ -149,7 +149,8 @@ func TestMissingReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := <-l.verify(base, l.restored()).result
-	if !r.OK || r.Verdict.Verdict != agents.NoLoss || !strings.Contains(list(r.Verdict), "no answer from "+l.urls()[2]) {
+	if !r.OK || r.Verdict.Verdict != agents.Converged ||
+		!strings.Contains(list(r.Verdict), "no answer from "+l.urls()[2]) {
 		t.Errorf("%s, %v\n%s", r.Verdict.Verdict, r.err, list(r.Verdict))
 	}
 }

@@ -28,7 +28,7 @@ import (
 // if only WAL is missing: an idle leader writes none, and its replicas stream and have the same position.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
-// UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and does not change the verdict.
+// UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing.
 func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Restored) (agents.Verdict, error) {
 	known, err := parseBaseline(base)
 	if err != nil {
@@ -111,8 +111,8 @@ func (p *proof) whyIncomparable() string {
 		return p.release.givenUp
 	case len(p.absent) > 0 && !seen && known && last.Name != leader:
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
-	case len(p.absent) > 0 && !p.base.isConfirmed():
-		return fmt.Sprintf("no other node confirms that %s was the last primary", leader)
+	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
+		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
 	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():
 		return ""
 	}
@@ -122,13 +122,17 @@ func (p *proof) whyIncomparable() string {
 // absenceCheck names the nodes that are left out of the checks. Patroni rewinds a node that has other rows than the
 // primary, so it advises a start only if that is excluded.
 func (p *proof) absenceCheck() agents.Check {
+	var names []string
+	for _, w := range p.absent {
+		names = append(names, p.base.label(p.now, w))
+	}
 	advice := "start Patroni there"
 	if !p.isComparable() {
 		advice = "BEFORE you start Patroni there, copy PostgreSQL's data directory: Patroni deletes the rows that the " +
 			"primary lacks"
 	}
 	return agents.Check{Name: "all nodes are back",
-		Detail: "no answer from " + strings.Join(p.absent, ", ") + ": " + advice}
+		Detail: "no answer from " + strings.Join(names, ", ") + ": " + advice}
 }
 
 // level is the part of the proof that is true.
@@ -153,7 +157,7 @@ type proof struct {
 	etcdErr  error              // of the last sample, if etcd did not answer
 	held     [3]*sample         // the first sample since which a level's checks hold
 	reached  level              // what two samples prove
-	absent   []string           // nodes that are left out of the checks
+	absent   []answer           // nodes that are left out of the checks
 	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 }
 
@@ -169,9 +173,7 @@ func (p *proof) addSample(s *sample, err error) {
 		p.hurried = nil
 	}
 	if p.release.ended && p.done.Revision > 0 && s.names[string(s.scope.value("leader"))].lock.holds {
-		for _, w := range s.removeAbsent() {
-			p.absent = append(p.absent, p.base.label(s, w))
-		}
+		p.absent = s.removeAbsent()
 	}
 	p.noteWritable(s)
 	alone := p.check(s)
