@@ -109,3 +109,20 @@ func TestIsAnAgentKnown(t *testing.T) {
 		}
 	}
 }
+
+// Patroni can fail over by itself between the end of the hold and the verdict.
+func TestFailoverDuringTheProof(t *testing.T) {
+	s := &sample{scope: newScope(dir), names: map[string]answer{
+		"db2": {endpoint: &endpoint{base: "http://db2"}, status: *primaryAt(4, 0x9000)}}}
+	keys := agentstest.NewBackup().Put(dir+"leader", "db2", 1).Put(dir+"history", `[[3,24576,"x"]]`, 0)
+	for k := range keys.Keys(dir) {
+		s.scope.add(k)
+	}
+	for seen, want := range map[uint64]string{0x6000: agents.Converged, 0x7000: agents.DataLossSuspected} {
+		p := &proof{now: s, written: map[int64]uint64{3: seen},
+			release: &release{primary: "db1", furthest: position{Timeline: 3, LSN: 0x5000}}}
+		if got := p.loss(s); got.verdict != want {
+			t.Errorf("the old primary was seen at %x: %+v, want %s", seen, got, want)
+		}
+	}
+}

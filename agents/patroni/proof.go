@@ -38,7 +38,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		known.Then = readScope(a.dir, done.Backup.Keys(a.dir)).lastPromotion()
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
-		release: a.newRelease(known, done)}
+		written: map[int64]uint64{}, release: a.newRelease(known, done)}
 	tick := time.NewTicker(a.poll)
 	defer tick.Stop()
 	for {
@@ -109,6 +109,8 @@ func (p *proof) whyIncomparable() string {
 	switch {
 	case p.release.givenUp != "":
 		return p.release.givenUp
+	case seen && p.release.primary != leader:
+		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
 	case len(p.absent) > 0 && !seen && known && last.Name != leader:
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
@@ -158,6 +160,7 @@ type proof struct {
 	held     [3]*sample         // the first sample since which a level's checks hold
 	reached  level              // what two samples prove
 	absent   []answer           // nodes that are left out of the checks
+	written  map[int64]uint64   // by timeline, the highest LSN that a primary has reported in a sample
 	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 }
 
@@ -174,6 +177,11 @@ func (p *proof) addSample(s *sample, err error) {
 	}
 	if p.release.ended && p.done.Revision > 0 && s.names[string(s.scope.value("leader"))].lock.holds {
 		p.absent = s.removeAbsent()
+	}
+	for _, w := range s.answers {
+		if w.isPrimary() {
+			p.written[w.Timeline] = max(p.written[w.Timeline], w.lsn())
+		}
 	}
 	p.noteWritable(s)
 	alone := p.check(s)
@@ -331,6 +339,10 @@ func (p *proof) loss(s *sample) lossVerdict {
 		return p.describeFork(s.label(leader))
 	}
 	for _, c := range history {
+		if at := p.written[c.Timeline]; c.Timeline < final.Timeline && c.LSN < at {
+			return lossOf(agents.DataLossSuspected, "timeline %d ended at LSN %s, but its primary was seen at %s: "+
+				"Patroni has failed over since etcd opened", c.Timeline, formatLSN(c.LSN), formatLSN(at))
+		}
 		if c.Timeline+1 == want.Timeline && p.wasOlder(c.Leader) {
 			return p.describeFork(c.Leader)
 		}
