@@ -80,9 +80,9 @@ Host gate
 		"]:22 gate\" ended: exit status 255", "Host key verification failed.")
 	d.file(t, ".ssh/config", config)
 
-	// If one agent does not respond, the error counts one of two, so the other one responded.
+	// The plan shows which agent responds, and which does not.
 	b.close()
-	d.run(t, "restore", "dcs", "--yes").Exits(t, command.ExitRefused, "1 of 2 agents did not answer", b.url())
+	d.run(t, "restore", "dcs", "--plan").Exits(t, command.ExitOK, "a was the primary", "b did not answer")
 	b.serve(t)
 	d.run(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "members registered anew", "agents see etcd after",
 		"WAL moves on every replica after")
