@@ -100,7 +100,7 @@ func siteWithScopes(t *testing.T, members, scopes, abandoned int) (*site, []*lon
 func (s *site) heldScopes() (held int) {
 	s.t.Helper()
 	for _, row := range s.rows() {
-		if value := string(row.Value); strings.Contains(value, "pause") || strings.Contains(value, "requorum_hold") {
+		if strings.Contains(row.Value, "pause") || strings.Contains(row.Value, "requorum_hold") {
 			held++
 		}
 	}

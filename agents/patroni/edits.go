@@ -157,6 +157,22 @@ func (t *scopeEdits) refuseForeign(known baseline) {
 		"--accept-unverified "+t.name())
 }
 
+// refuseSplit refuses a scope in which a primary still runs although another node has replaced it. The hold is no
+// fence against a running primary: it takes the leader key, and the other nodes are rewound to follow it.
+func (t *scopeEdits) refuseSplit(known baseline) {
+	for _, old := range known.Agents {
+		i := slices.IndexFunc(known.Agents, func(n nodeState) bool { return n.Position.Timeline > old.Position.Timeline })
+		if old.isPrimary() && old.Position.isKnown() && i >= 0 && !t.isAccepted() {
+			t.refuse(fmt.Sprintf("%s runs as a primary on timeline %d, but %s is on timeline %d", old.label(),
+				old.Position.Timeline, known.Agents[i].label(), known.Agents[i].Position.Timeline),
+				"it was replaced and has not noticed, so both may have rows that the other lacks. It would lead again, "+
+					"and the rows of the later timeline would be deleted. Stop Patroni and PostgreSQL on "+old.label()+
+					", copy its data directory, start its Patroni, and try again",
+				"--accept-unverified "+t.name())
+		}
+	}
+}
+
 // isAccepted reports whether --accept-unverified names the scope, by its directory or by its last part.
 func (t *scopeEdits) isAccepted() bool { return accepts(t.opt, t.name()) }
 

@@ -68,6 +68,8 @@ type nodeState struct {
 	NoFailover bool `json:"nofailover,omitempty"`
 }
 
+func (s nodeState) isPrimary() bool { return status{Role: s.Role, State: s.State}.isPrimary() }
+
 func (s nodeState) label() string { return cmp.Or(s.Name, s.URL) }
 
 // joinedNode is an agent that is expected although neither the configuration nor the backup names it.

@@ -53,8 +53,6 @@ type contender struct {
 
 func (c contender) tells() bool { return c.Position.LSN > 0 }
 
-func (c contender) isPrimary() bool { return status{Role: c.Role, State: c.State}.isPrimary() }
-
 // isEmpty reports whether the node has no database.
 func (c contender) isEmpty() bool { return c.Role == "uninitialized" }
 

@@ -39,6 +39,11 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
 		written: map[int64]uint64{}, release: a.newRelease(known, done)}
+	for _, n := range known.Agents {
+		if n.isPrimary() {
+			p.written[n.Position.Timeline] = n.Position.LSN
+		}
+	}
 	tick := time.NewTicker(a.poll)
 	defer tick.Stop()
 	for {
@@ -160,7 +165,7 @@ type proof struct {
 	held     [3]*sample         // the first sample since which a level's checks hold
 	reached  level              // what two samples prove
 	absent   []answer           // nodes that are left out of the checks
-	written  map[int64]uint64   // by timeline, the highest LSN that a primary has reported in a sample
+	written  map[int64]uint64   // by timeline, the highest LSN that a primary has reported
 	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 }
 
@@ -340,8 +345,8 @@ func (p *proof) loss(s *sample) lossVerdict {
 	}
 	for _, c := range history {
 		if at := p.written[c.Timeline]; c.Timeline < final.Timeline && c.LSN < at {
-			return lossOf(agents.DataLossSuspected, "timeline %d ended at LSN %s, but its primary was seen at %s: "+
-				"Patroni has failed over since etcd opened", c.Timeline, formatLSN(c.LSN), formatLSN(at))
+			return lossOf(agents.DataLossSuspected, "timeline %d ended at LSN %s, but its primary was seen at %s",
+				c.Timeline, formatLSN(c.LSN), formatLSN(at))
 		}
 		if c.Timeline+1 == want.Timeline && p.wasOlder(c.Leader) {
 			return p.describeFork(c.Leader)

@@ -175,8 +175,8 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 	if rival := r.rival(leader, nodes); rival != "" {
 		h.GivenUp = fmt.Sprintf("%s leads, but %s is a primary too, or on a later timeline", leader.label, rival)
 		if !accepted {
-			return nil, fmt.Sprintf("%s. Stop PostgreSQL on the node whose rows you give up, or keep %s with "+
-				"--accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
+			return nil, fmt.Sprintf("%s. Copy the data directories of all nodes. Then stop PostgreSQL on the node whose "+
+				"rows you give up, or keep %s with --accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
 		}
 	}
 	for _, n := range nodes {

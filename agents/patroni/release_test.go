@@ -278,7 +278,8 @@ func TestGivesThePrimaryUp(t *testing.T) {
 }
 
 func TestSecondPrimaryKeepsTheHold(t *testing.T) {
-	w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), primaryAt(4, 0x5000))
+	w := newWorld(t, agents.Options{}, nil, primaryAt(4, 0x5000))
+	w.nodes["db1"] = primaryAt(3, 0x4000)
 	w.etcd.Put(dir+"leader", "db1", 0)
 	w.expect(60, "paused", "db2 is a primary too")
 
@@ -435,4 +436,16 @@ func TestHoldRemembersThePrimary(t *testing.T) {
 	w.nodes["db1"], w.nodes["db2"] = replicaAt(4, 0x4000), replicaAt(4, 0x5000)
 	w.expect(11, "db2")
 	w.lead("db2", 5, dynamic)
+}
+
+// A primary that runs takes the leader key in spite of the hold, so one that was replaced must be stopped first.
+func TestReplacedPrimaryIsRefused(t *testing.T) {
+	base := baselineOf(t, nil, baseline{Agents: []nodeState{
+		{Name: "db1", Role: "primary", State: "running", Position: position{Timeline: 3, LSN: 0x9000}},
+		{Name: "db2", Role: "replica", State: "running", Position: position{Timeline: 4, LSN: 0x5000}}}})
+	backup := running(agentstest.NewBackup(), dir, 1)
+	_, err := newScopeAgent(t, Options{}).Edits(backup, agents.Options{Baseline: &base})
+	if err == nil || !strings.Contains(err.Error(), "Stop Patroni and PostgreSQL on db1") {
+		t.Errorf("got %v", err)
+	}
 }

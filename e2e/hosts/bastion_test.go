@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -86,7 +87,9 @@ Host gate
 	b.serve(t)
 	d.run(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "members registered anew", "agents see etcd after",
 		"WAL moves on every replica after")
-	etcdtest.MustEqual(t, want, s.rows(t, member))
+	// The hold has written config and status.
+	ofScope := func(r etcdtest.Row) bool { return strings.HasPrefix(r.Key, "/service/main/") }
+	etcdtest.MustEqual(t, slices.DeleteFunc(want, ofScope), slices.DeleteFunc(s.rows(t, member), ofScope))
 
 	until(t, "every ssh at the desk to be gone", func() bool {
 		out, err := exec.Command("ip", "netns", "pids", s.desk).Output()
