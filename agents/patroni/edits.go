@@ -167,7 +167,8 @@ func (t *scopeEdits) refuseSplit(known baseline) {
 				old.Position.Timeline, known.Agents[i].label(), known.Agents[i].Position.Timeline),
 				"it was replaced and has not noticed, so both may have rows that the other lacks. It would lead again, "+
 					"and the rows of the later timeline would be deleted. Stop Patroni and PostgreSQL on "+old.label()+
-					", copy its data directory, start its Patroni, and try again",
+					", copy its data directory, start its Patroni, and try again. Keep the copy, whatever the restore "+
+					"reports: the rows that only this node has are then only there",
 				"--accept-unverified "+t.name())
 		}
 	}

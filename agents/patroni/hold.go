@@ -35,6 +35,8 @@ type hold struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Primaries are the URLs of the nodes that had the data directory of a primary. A start may hide that.
 	Primaries []string `json:"primaries,omitempty"`
+	// Split describes two nodes that were primaries side by side, or is "". The rows of one of them get lost.
+	Split string `json:"split,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
 }

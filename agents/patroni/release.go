@@ -173,10 +173,13 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
 	}
 	if rival := r.rival(leader, nodes); rival != "" {
-		h.GivenUp = fmt.Sprintf("%s leads, but %s is a primary too, or on a later timeline", leader.label, rival)
+		h.Split = cmp.Or(h.Split, fmt.Sprintf("%s ran as a primary, and %s was a primary too, or on a later timeline",
+			leader.label, rival))
 		if !accepted {
-			return nil, fmt.Sprintf("%s. Copy the data directories of all nodes. Then stop PostgreSQL on the node whose "+
-				"rows you give up, or keep %s with --accept-unverified %s", h.GivenUp, leader.label, s.scope.name())
+			return s.scope.changesTo(map[string][]byte{"config": h.mark(s.scope.value("config"))}), fmt.Sprintf(
+				"%s. Stop PostgreSQL on the node whose rows you give up, then copy its data directory. "+
+					"--accept-unverified %s keeps %s, and gives up the rows of the others", h.Split, s.scope.name(),
+				leader.label)
 		}
 	}
 	for _, n := range nodes {
@@ -185,7 +188,7 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	r.primary, r.givenUp = leader.label, h.GivenUp
+	r.primary, r.givenUp = leader.label, cmp.Or(h.GivenUp, h.Split)
 	if !r.furthest.isKnown() {
 		r.furthest = leader.Position
 	}
@@ -303,7 +306,7 @@ func (r *release) check() result {
 	switch {
 	case !c.ok:
 	case r.givenUp != "":
-		c.detail = fmt.Sprintf("%s leads after --accept-unverified, although %s", r.primary, r.givenUp)
+		c.detail = fmt.Sprintf("%s leads, although %s", r.primary, r.givenUp)
 	case r.primary != "":
 		c.detail = r.primary + " is the primary"
 	default:

@@ -281,11 +281,16 @@ func TestSecondPrimaryKeepsTheHold(t *testing.T) {
 	w := newWorld(t, agents.Options{}, nil, primaryAt(4, 0x5000))
 	w.nodes["db1"] = primaryAt(3, 0x4000)
 	w.etcd.Put(dir+"leader", "db1", 0)
-	w.expect(60, "paused", "db2 is a primary too")
+	w.expect(60, "paused", "db2 was a primary too")
+	w.nodes["db1"] = replicaAt(3, 0x4000)
+	w.again() // the next process knows that rows were given up
+	if w.lead("db2", 4, dynamic); !strings.Contains(w.r.givenUp, "db1 ran as a primary") {
+		t.Errorf("given up: %q", w.r.givenUp)
+	}
 
 	w = newWorld(t, agents.Options{}, nil, primaryAt(2, 0x4000)) // the backup knows its successor
 	w.etcd.Put(dir+"leader", "db2", 0)
-	w.expect(60, "paused", "db1 is a primary too, or on a later timeline")
+	w.expect(60, "paused", "db1 was a primary too, or on a later timeline")
 }
 
 // The settings of the nodes, and the operator's pause, are there after the hold.
