@@ -358,6 +358,7 @@ linters:
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/internal/problem$
         history:
           list-mode: strict
           files: ["${base-path}/internal/history/**", "!$test"]
@@ -393,6 +394,11 @@ linters:
             - github.com/requorum/requorum/internal/claim$
             - github.com/requorum/requorum/internal/dbfile$
             - github.com/requorum/requorum/internal/member$
+        problem:
+          list-mode: strict
+          files: ["${base-path}/internal/problem/**", "!$test"]
+          allow:
+            - $gostd
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -404,6 +410,7 @@ linters:
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/schedules$
+            - github.com/requorum/requorum/internal/problem$
         notify:
           list-mode: strict
           files: ["${base-path}/internal/notify/**", "!$test"]
@@ -413,6 +420,7 @@ linters:
             - golang.org/x/sys
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+            - github.com/requorum/requorum/internal/problem$
         metrics:
           list-mode: strict
           files: ["${base-path}/internal/metrics/**", "!$test"]
@@ -425,6 +433,7 @@ linters:
             - github.com/requorum/requorum/storage$
             - github.com/requorum/requorum/internal/health$
             - github.com/prometheus
+            - github.com/requorum/requorum/internal/problem$
         # What holds everywhere but in cmd and internal/config, which connect the packages, and in whole-system tests.
         never:
           list-mode: lax

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -65,16 +66,16 @@ func statuses() map[string]service.Status {
 	troubled.Clusters = []service.ClusterState{calm("dcs"), held, none, {Cluster: "other", Role: service.Follower},
 		{Cluster: "soon", Role: service.Leader}, sick}
 	troubled.Alerts = []service.Alert{
-		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: service.Problem{Name: "backup_age",
-			Severity: service.Critical, What: "the newest backup is 3h old, and asked for is one each 90m",
+		{Cluster: sick.Cluster, Since: *ago(3 * time.Hour), Problem: problem.Problem{Name: "backup_age",
+			Severity: problem.Critical, What: "the newest backup is 3h old, and asked for is one each 90m",
 			Advice: "see the log of serve for runs of kind snapshot"}},
-		{Cluster: sick.Cluster, Since: *ago(time.Hour), Problem: service.Problem{Name: "drill_failed",
-			Severity: service.Warning, What: "drill d4t7k2m9q0xw failed at step \"check\": found: " +
+		{Cluster: sick.Cluster, Since: *ago(time.Hour), Problem: problem.Problem{Name: "drill_failed",
+			Severity: problem.Warning, What: "drill d4t7k2m9q0xw failed at step \"check\": found: " +
 				strings.Repeat("0123456789abcdef", 12) + " <script>alert(1)</script>"}},
-		{Since: *ago(time.Minute), Problem: service.Problem{Name: service.ReloadRefused, Severity: service.Critical,
+		{Since: *ago(time.Minute), Problem: problem.Problem{Name: service.ReloadRefused, Severity: problem.Critical,
 			What:   "the changed configuration is refused, the one before stays: line 3: unknown key nonsense",
 			Advice: "correct it, try it with requorum config check, and reload again"}},
-		{Cluster: "held", Since: *ago(time.Minute), Problem: service.Problem{Name: "access", Severity: service.Unknown,
+		{Cluster: "held", Since: *ago(time.Minute), Problem: problem.Problem{Name: "access", Severity: problem.Unknown,
 			What: "cluster held cannot be watched"}},
 	}
 	many := well

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -38,7 +39,7 @@ type checkResult struct {
 	LastBackup *checkedBackup   `json:"last_backup"`
 	Problems   []checkedProblem `json:"problems"`
 
-	found   []health.Problem
+	found   []health.Finding
 	command string // that runs requorum with this configuration, for advice; "" for requorum alone
 	unread  bool   // not every store could be listed, and the others have no backup
 }
@@ -127,18 +128,19 @@ func (t *target) runChecks(ctx context.Context, wait time.Duration) (*checkResul
 	case serving:
 		t.checkAgents(ctx, c, wait)
 	default:
-		c.add(health.Problem{Severity: health.Unknown, Name: health.Agents,
-			What: "agents: they cannot be judged while no member is healthy"})
+		c.add(health.NewFinding(problem.Unknown, health.Agents,
+			"agents: they cannot be judged while no member is healthy",
+			""))
 	}
 	c.finish()
 	return c, context.Cause(ctx)
 }
 
-func (c *checkResult) add(problems ...health.Problem) { c.found = append(c.found, problems...) }
+func (c *checkResult) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
 
 // finish sets Problems and OK from all found problems, the worst first.
 func (c *checkResult) finish() {
-	slices.SortStableFunc(c.found, func(a, b health.Problem) int { return b.Severity.Rank() - a.Severity.Rank() })
+	slices.SortStableFunc(c.found, func(a, b health.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
 	for _, p := range c.found {
 		advice := p.Advice
 		complete := strings.Contains(advice, c.command) || strings.Contains(advice, "requorum -c ")
@@ -154,11 +156,11 @@ func (c *checkResult) finish() {
 // code returns the exit code.
 func (c *checkResult) code() int {
 	switch health.Worst(c.found) {
-	case health.Warning:
+	case problem.Warning:
 		return checkWarning
-	case health.Critical:
+	case problem.Critical:
 		return checkCritical
-	case health.Unknown:
+	case problem.Unknown:
 		return checkUnknown
 	}
 	return checkOK
@@ -190,7 +192,7 @@ func (t *target) checkBackups(ctx context.Context, c *checkResult) {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		c.unread = true
-		c.add(health.Failure(health.Unknown, health.Stores, "backups", err))
+		c.add(health.Failure(problem.Unknown, health.Stores, "backups", err))
 		return
 	}
 	var s health.Stored
@@ -225,12 +227,12 @@ func (t *target) checkBackups(ctx context.Context, c *checkResult) {
 func (t *target) checkAgents(ctx context.Context, c *checkResult, wait time.Duration) {
 	configured, _, err := t.agents()
 	if err != nil {
-		c.add(health.Failure(health.Unknown, health.Agents, "agents", err))
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	client, err := t.dial()
 	if err != nil {
-		c.add(health.Failure(health.Unknown, health.Agents, "agents", err))
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	defer client.Close()
@@ -247,15 +249,15 @@ func (t *target) checkAgents(ctx context.Context, c *checkResult, wait time.Dura
 	}
 	bases, err := agents.Gate(look, configured, keys, nil)
 	if err = errors.Join(err, unread); err != nil {
-		c.add(health.Failure(health.Unknown, health.Agents, "agents", err))
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	for _, w := range warnKeyless(look, client, configured) {
-		c.add(health.Problem{Severity: health.Warning, Name: health.Agents, What: w})
+		c.add(health.NewFinding(problem.Warning, health.Agents, w, ""))
 	}
 	verdicts, err := agents.Verify(look, configured, bases, agents.Restored{HealthyAt: time.Now(), Live: client})
 	if err != nil {
-		c.add(health.Failure(health.Unknown, health.Agents, "agents", err))
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	c.Agents = verdicts
@@ -265,8 +267,9 @@ func (t *target) checkAgents(ctx context.Context, c *checkResult, wait time.Dura
 			v.Next = t.releaseCommand(ctx, repo)
 		}
 		if !v.OK {
-			c.add(health.Problem{Severity: health.Critical, Name: health.Agents, Subject: v.Name, What: verdictWords(v),
-				Advice: cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")})
+			c.add(health.NewFinding(problem.Critical, health.Agents,
+				verdictWords(v),
+				cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name))
 		}
 	}
 }

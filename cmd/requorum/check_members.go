@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -26,7 +27,7 @@ const (
 func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool) {
 	client, err := t.dial()
 	if err != nil {
-		c.add(health.Failure(health.Unknown, health.Access, "members", err))
+		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
 		return false
 	}
 	defer client.Close()
@@ -56,7 +57,7 @@ func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool
 	}
 	c.Serving = o.Serving()
 	problems := health.Judge(c.Cluster, o, t.thresholds())
-	whole := slices.IndexFunc(problems, func(p health.Problem) bool {
+	whole := slices.IndexFunc(problems, func(p health.Finding) bool {
 		return p.Name == health.Quorum || p.Name == health.Access && p.Subject == ""
 	})
 	if whole >= 0 { // what is wrong with the cluster as a whole comes before the members
@@ -72,9 +73,9 @@ func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool
 	}
 	c.add(problems...)
 	if len(unnamed) > 0 {
-		c.add(health.Problem{Severity: health.Warning, Name: health.Unasked,
-			What:   "the newest backup names members that the configuration does not: " + strings.Join(unnamed, ", "),
-			Advice: "add the client URL of every member to endpoints"})
+		c.add(health.NewFinding(problem.Warning, health.Unasked,
+			"the newest backup names members that the configuration does not: "+strings.Join(unnamed, ", "),
+			"add the client URL of every member to endpoints"))
 	}
 	return o.Healthy > 0
 }
@@ -178,9 +179,9 @@ func (t *target) diagnose(ctx context.Context) *restore.Diagnosis {
 
 // adviseReplacement replaces the advice to start etcd on members that have no data. Such a member would vote without
 // what it has acknowledged, and the cluster could lose writes.
-func adviseReplacement(cluster string, problems []health.Problem, members []health.Member, empty []string) {
+func adviseReplacement(cluster string, problems []health.Finding, members []health.Member, empty []string) {
 	for _, m := range members {
-		i := slices.IndexFunc(problems, func(p health.Problem) bool {
+		i := slices.IndexFunc(problems, func(p health.Finding) bool {
 			return p.Name == health.MemberDown && p.Subject == m.Endpoint
 		})
 		if i >= 0 && slices.Contains(empty, m.Name) {
@@ -192,12 +193,12 @@ func adviseReplacement(cluster string, problems []health.Problem, members []heal
 }
 
 // diagnosed returns the problem that a diagnosis describes.
-func (c *checkResult) diagnosed(d restore.Diagnosis, o health.Observation) health.Problem {
-	p := health.Problem{Severity: health.Critical, Name: health.Quorum, What: d.What, Advice: d.Advice}
+func (c *checkResult) diagnosed(d restore.Diagnosis, o health.Observation) health.Finding {
+	p := health.NewFinding(problem.Critical, health.Quorum, d.What, d.Advice)
 	switch d.State {
 	case restore.StateServing:
 		c.Serving = health.ServingYes
-		p.Severity, p.Name, p.Advice = health.Unknown, health.Access, "requorum config check"
+		p.Severity, p.Name, p.Advice = problem.Unknown, health.Access, "requorum config check"
 	case restore.StateStopped:
 		c.Serving = health.ServingNo
 		p.What, p.Advice = "quorum lost: "+d.Advice, "systemctl start etcd on the host, or however it is run "+
@@ -207,7 +208,7 @@ func (c *checkResult) diagnosed(d restore.Diagnosis, o health.Observation) healt
 	case restore.StateUnknown:
 		c.Serving = health.ServingUnknown
 		if !o.Electing() { // no member reports that it has lost the quorum
-			p.Severity = health.Unknown
+			p.Severity = problem.Unknown
 		}
 	}
 	return p

@@ -6,6 +6,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -24,21 +25,21 @@ func TestDiagnosed(t *testing.T) {
 		d        restore.Diagnosis
 		o        health.Observation
 		serving  health.Serving
-		severity health.Severity
+		severity problem.Severity
 		what     string
 	}{
 		"serving": {restore.Diagnosis{State: restore.StateServing, What: "it is healthy"},
-			seen(stopped, stopped, stopped), health.ServingYes, health.Unknown, "it is healthy"},
+			seen(stopped, stopped, stopped), health.ServingYes, problem.Unknown, "it is healthy"},
 		"stopped": {restore.Diagnosis{State: restore.StateStopped, Advice: "start etcd on m0 and m1"},
-			seen(silent, silent, silent), health.ServingNo, health.Critical, "quorum lost: start etcd on m0 and m1"},
+			seen(silent, silent, silent), health.ServingNo, problem.Critical, "quorum lost: start etcd on m0 and m1"},
 		"stopped, and one has no data": {restore.Diagnosis{State: restore.StateStopped, Advice: "start etcd on m0 and m1"},
-			seen(stopped, stopped, stopped), health.ServingNo, health.Critical, "quorum lost: start etcd on m0 and m1"},
+			seen(stopped, stopped, stopped), health.ServingNo, problem.Critical, "quorum lost: start etcd on m0 and m1"},
 		"lost": {restore.Diagnosis{State: restore.StateLost, What: "it is lost"},
-			seen(silent, silent, silent), health.ServingNo, health.Critical, "it is lost"},
+			seen(silent, silent, silent), health.ServingNo, problem.Critical, "it is lost"},
 		"unknown": {restore.Diagnosis{State: restore.StateUnknown, What: "it is unknown"},
-			seen(stopped, stopped, stopped), health.ServingUnknown, health.Unknown, "it is unknown"},
+			seen(stopped, stopped, stopped), health.ServingUnknown, problem.Unknown, "it is unknown"},
 		"unknown, and one is cut off": {restore.Diagnosis{State: restore.StateUnknown, What: "it is unknown"},
-			seen(alone, silent, silent), health.ServingUnknown, health.Critical, "it is unknown"},
+			seen(alone, silent, silent), health.ServingUnknown, problem.Critical, "it is unknown"},
 	} {
 		c := &checkResult{}
 		if p := c.diagnosed(tc.d, tc.o); c.Serving != tc.serving || p.Severity != tc.severity ||

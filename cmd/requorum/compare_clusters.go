@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -53,17 +54,17 @@ func (t *target) compareClusters(ctx context.Context, repo *repository.Repositor
 
 // clusterProblems returns a problem if endpoints, members and backups belong to different clusters. If an unconfirmed
 // line is reported already, it does not report that the cluster has moved.
-func (t *target) clusterProblems(ctx context.Context, repo *repository.Repository, unconfirmed bool) []health.Problem {
-	var problems []health.Problem
-	add := func(severity health.Severity, name, what, advice string) {
-		problems = append(problems, health.Problem{Severity: severity, Name: name, What: what, Advice: advice})
+func (t *target) clusterProblems(ctx context.Context, repo *repository.Repository, unconfirmed bool) []health.Finding {
+	var problems []health.Finding
+	add := func(severity problem.Severity, name, what, advice string) {
+		problems = append(problems, health.NewFinding(severity, name, what, advice))
 	}
 	for _, f := range t.compareClusters(ctx, repo) {
 		switch {
 		case f.Kind == identity.MixedUp:
-			add(health.Critical, health.Mixed, f.What, mixedAdvice)
+			add(problem.Critical, health.Mixed, f.What, mixedAdvice)
 		case !unconfirmed:
-			add(health.Warning, health.Rebuilt, f.What, movedAdvice(t.cluster.Name))
+			add(problem.Warning, health.Rebuilt, f.What, movedAdvice(t.cluster.Name))
 		}
 	}
 	return problems

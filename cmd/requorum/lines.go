@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -126,7 +127,7 @@ func (t *target) liveID(ctx context.Context) string {
 }
 
 // unconfirmedLines returns a problem if there are histories that no one has confirmed.
-func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Problem) {
+func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
 	var ids []string
 	for _, l := range lines {
 		if l.Unconfirmed() {
@@ -136,8 +137,8 @@ func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Prob
 	if len(ids) == 0 {
 		return nil
 	}
-	return []health.Problem{{Severity: health.Warning, Name: health.Rebuilt,
-		What: fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
+	return []health.Finding{health.NewFinding(problem.Warning, health.Rebuilt,
+		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
 			"addresses", name, strings.Join(ids, ", ")),
-		Advice: "correct the configuration of the other cluster, or: requorum lines accept " + name + " " + ids[0]}}
+		"correct the configuration of the other cluster, or: requorum lines accept "+name+" "+ids[0])}
 }

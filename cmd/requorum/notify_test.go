@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 )
 
@@ -114,7 +115,7 @@ func TestFailingReceiverIsVisible(t *testing.T) {
 	running.Go(func() { events.run(ctx) })
 	defer running.Wait()
 	defer cancel()
-	events.service.Raise("reload", service.Problem{Name: service.ReloadRefused, Severity: service.Warning,
+	events.service.Raise("reload", problem.Problem{Name: service.ReloadRefused, Severity: problem.Warning,
 		What: "a problem to tell"})
 	handler := service.API{Service: events.service, Metrics: events.handler()}.Handler()
 	for path, want := range map[string]string{

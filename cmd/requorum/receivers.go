@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/notify"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // receiverSet has the receivers of notifications in a configuration.
@@ -49,7 +50,7 @@ func newReceivers(cfg *config.Config, before receiverSet) (receiverSet, error) {
 			problems = append(problems, p)
 			continue
 		}
-		now.Targets = append(now.Targets, notify.Target{Name: key, Receiver: receiver, Severity: string(r.Severity),
+		now.Targets = append(now.Targets, notify.Target{Name: key, Receiver: receiver, Severity: problem.Severity(r.Severity),
 			Clusters: r.Clusters})
 	}
 	if len(problems) > 0 {

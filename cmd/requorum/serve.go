@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/schedules"
 )
@@ -196,7 +197,7 @@ func (a *app) reload(
 	}
 	events.reloaded(err == nil)
 	if err != nil {
-		svc.Raise("reload", service.Problem{Name: service.ReloadRefused, Severity: service.Warning,
+		svc.Raise("reload", problem.Problem{Name: service.ReloadRefused, Severity: problem.Warning,
 			What:   "the changed configuration is refused, the one before stays: " + err.Error(),
 			Advice: "correct it, try it with requorum config check, and reload again"})
 		return
@@ -206,7 +207,7 @@ func (a *app) reload(
 	// These settings apply immediately.
 	before.Watch, before.RunsAtOnce, before.Grace = cfg.Serve.Watch, cfg.Serve.RunsAtOnce, cfg.Serve.Grace
 	if !reflect.DeepEqual(cfg.Serve, before) || !reflect.DeepEqual(cfg.Election, running.Election) {
-		svc.Raise("restart", service.Problem{Name: service.RestartNeeded, Severity: service.Warning,
+		svc.Raise("restart", problem.Problem{Name: service.RestartNeeded, Severity: problem.Warning,
 			What: "election, or where and how serve listens, has changed in the configuration: " +
 				"that holds from the next start on",
 			Advice: "restart serve when it suits"})

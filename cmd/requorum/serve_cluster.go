@@ -21,6 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/schedules"
@@ -76,7 +77,7 @@ func (t *target) serviceCluster(ctx context.Context, events *serveEvents) (servi
 		Patience: time.Duration(len(t.cluster.Endpoints)+3) * (time.Duration(t.cluster.Snapshot.DialTimeout) +
 			3*time.Second),
 		Watch: func() (service.Watcher, func(), error) { return t.watchWithLeaders(repo, events) },
-		Judge: func(now time.Time, s service.Stored) []service.Problem {
+		Judge: func(now time.Time, s service.Stored) []problem.Problem {
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
 				HoldsErr: s.HoldsErr, Verdicts: openVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr}
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
@@ -85,7 +86,7 @@ func (t *target) serviceCluster(ctx context.Context, events *serveEvents) (servi
 			all := serviceProblems(found.Judge(t.cluster.Name, now, t.objectives()))
 			// The service itself reports the stores that do not answer, once for all clusters.
 			if len(repository.StoreErrors(errors.Join(s.Err, s.HoldsErr))) > 0 {
-				all = slices.DeleteFunc(all, func(p service.Problem) bool { return p.Name == service.Stores })
+				all = slices.DeleteFunc(all, func(p problem.Problem) bool { return p.Name == service.Stores })
 			}
 			return all
 		},

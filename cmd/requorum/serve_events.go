@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/metrics"
 	"github.com/requorum/requorum/internal/notify"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage"
 )
@@ -55,7 +56,7 @@ func (t *serveEvents) reportFailures(failures []notify.Failure) {
 		words = append(words, fmt.Sprintf("%s accepts no messages since %s: %s",
 			f.Name, f.Since.UTC().Format("2006-01-02 15:04 MST"), f.What))
 	}
-	t.service.Raise(source, service.Problem{Name: service.Notifications, Severity: service.Warning,
+	t.service.Raise(source, problem.Problem{Name: service.Notifications, Severity: problem.Warning,
 		What: strings.Join(words, "; "), Advice: "correct the receiver, then: requorum notify test"})
 }
 
@@ -186,7 +187,7 @@ func (t *serveEvents) StateChanged(s service.State) {
 
 // Alerted implements [service.Events].
 func (t *serveEvents) Alerted(a service.Alert) {
-	t.metrics.Problem(a.Cluster, a.Name, health.Severity(a.Severity), a.Over)
+	t.metrics.Problem(a.Cluster, a.Name, a.Severity, a.Over)
 	switch {
 	case a.Unseen:
 		t.notifier.Drop(a.Cluster, a.Name)
@@ -197,8 +198,7 @@ func (t *serveEvents) Alerted(a service.Alert) {
 	case a.Quiet:
 		return
 	}
-	t.notifier.Problem(notify.Problem{Cluster: a.Cluster, Name: a.Name, Severity: string(a.Severity),
-		What: a.What, Advice: a.Advice, Since: a.Since, Cause: a.Cause,
+	t.notifier.Problem(notify.Alert{Cluster: a.Cluster, Problem: a.Problem, Since: a.Since,
 		Happens:   strings.HasSuffix(a.Name, "_failed") || strings.HasSuffix(a.Name, "_partly"),
 		Urgent:    a.Name == health.Quorum,
 		Receivers: a.Name == service.Notifications,

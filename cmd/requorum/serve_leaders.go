@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -77,7 +78,7 @@ func (l *leaderWatcher) Observe(ctx context.Context) (service.Observation, error
 }
 
 // problem returns one problem for all agents that are reported.
-func (l *leaderWatcher) problem(ctx context.Context) (p service.Problem, found bool) {
+func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found bool) {
 	var held, lost, what []string
 	for _, name := range slices.Sorted(maps.Keys(l.states)) {
 		if s := l.states[name]; s.reported && s.held {
@@ -86,7 +87,7 @@ func (l *leaderWatcher) problem(ctx context.Context) (p service.Problem, found b
 			lost = append(lost, name)
 		}
 	}
-	p = service.Problem{Name: health.Agents, Severity: service.Critical}
+	p = problem.Problem{Name: health.Agents, Severity: problem.Critical}
 	if len(lost) > 0 {
 		what = append(what, strings.Join(lost, ", ")+": no leader, so the database accepts no writes")
 		p.Advice = "the logs of the nodes have the reason why none of them leads"

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 )
 
@@ -59,8 +60,8 @@ func TestLeaderWatcher(t *testing.T) {
 			if now.Before(end) {
 				continue
 			}
-			isAgents := func(p service.Problem) bool {
-				return p.Name == health.Agents && p.Severity == service.Critical
+			isAgents := func(p problem.Problem) bool {
+				return p.Name == health.Agents && p.Severity == problem.Critical
 			}
 			switch {
 			case slices.ContainsFunc(o.Problems, isAgents):

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -178,7 +179,7 @@ func (w *watcher) readStores(ctx context.Context, now time.Time) {
 }
 
 // detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.
-func detailsValidFor(found []health.Problem) time.Duration {
+func detailsValidFor(found []health.Finding) time.Duration {
 	if hasProblem(found, health.Certificate) || hasProblem(found, health.Clock) {
 		return detailsAgainInterval
 	}
@@ -186,19 +187,17 @@ func detailsValidFor(found []health.Problem) time.Duration {
 }
 
 // hasProblem reports whether one of the problems has that name.
-func hasProblem(found []health.Problem, name string) bool {
-	return slices.ContainsFunc(found, func(p health.Problem) bool { return p.Name == name })
+func hasProblem(found []health.Finding, name string) bool {
+	return slices.ContainsFunc(found, func(p health.Finding) bool { return p.Name == name })
 }
 
-// serviceProblems converts problems of package health for the service, one for each name.
-func serviceProblems(found []health.Problem) []service.Problem {
-	var all []service.Problem
-	for _, p := range health.ByName(found) {
-		problem := service.Problem{Name: p.Name, Severity: service.Severity(p.Severity), What: p.What, Advice: p.Advice}
-		if p.Name == health.MemberDown { // the problem of the quorum names the members
-			problem.Cause = health.Quorum
+// serviceProblems returns one problem for each name among the findings.
+func serviceProblems(found []health.Finding) (all []problem.Problem) {
+	for _, f := range health.ByName(found) {
+		if f.Name == health.MemberDown { // the problem of the quorum names the members
+			f.Cause = health.Quorum
 		}
-		all = append(all, problem)
+		all = append(all, f.Problem)
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/health"
-	"github.com/requorum/requorum/internal/service"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -20,7 +20,9 @@ func TestLooksAgainSoonAfterAnAlert(t *testing.T) {
 		problem string
 		want    time.Duration
 	}{{health.Certificate, time.Minute}, {health.Clock, time.Minute}, {health.Lag, 10 * time.Minute}} {
-		if got := detailsValidFor([]health.Problem{{Name: health.Quorum}, {Name: tc.problem}}); got != tc.want {
+		found := []health.Finding{{Problem: problem.Problem{Name: health.Quorum}},
+			{Problem: problem.Problem{Name: tc.problem}}}
+		if got := detailsValidFor(found); got != tc.want {
 			t.Errorf("after the problem %s the last check is valid for %s, want %s", tc.problem, got, tc.want)
 		}
 	}
@@ -56,7 +58,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		i := slices.IndexFunc(c.Problems, func(p checkedProblem) bool { return p.Name == health.Quorum })
-		j := slices.IndexFunc(o.Problems, func(p service.Problem) bool { return p.Name == health.Quorum })
+		j := slices.IndexFunc(o.Problems, func(p problem.Problem) bool { return p.Name == health.Quorum })
 		if i < 0 || j < 0 {
 			t.Fatalf("no lost quorum in %+v or %+v", c.Problems, o.Problems)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -53,54 +54,57 @@ func TestServing(t *testing.T) {
 	for _, tc := range []struct {
 		how      []string
 		serving  Serving
-		severity Severity // of the problem with the quorum, or with the access to the cluster
+		severity problem.Severity // of the problem with the quorum, or with the access to the cluster
 		what     string
 		advice   string
 	}{
 		{[]string{serves, serves, serves}, ServingYes, "", "", ""},
-		{[]string{serves, serves, "stopped"}, ServingYes, Critical, "2 of 3 voting members are healthy: no more " +
+		{[]string{serves, serves, "stopped"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
 			"may fail", "start the others"},
-		{[]string{serves, serves, "destroyed"}, ServingYes, Critical, "2 of 3 voting members are healthy: no more " +
+		{[]string{serves, serves, "destroyed"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
 			"may fail", "requorum replace-member dcs MEMBER"},
-		{[]string{serves, serves, "untrusted"}, ServingYes, Unknown, "whether more may fail is unknown",
+		{[]string{serves, serves, "untrusted"}, ServingYes, problem.Unknown, "whether more may fail is unknown",
 			"requorum config check"},
-		{[]string{"locked", "locked", "locked"}, ServingYes, Unknown, "the cluster has a quorum, but no member lets " +
-			"requorum in", "username and password_file"},
-		{[]string{"locked", "untrusted", "stopped"}, ServingYes, Unknown, "the cluster has a quorum", "username"},
+		{[]string{"locked", "locked", "locked"}, ServingYes, problem.Unknown,
+			"the cluster has a quorum, but no member lets " +
+				"requorum in", "username and password_file"},
+		{[]string{"locked", "untrusted", "stopped"}, ServingYes, problem.Unknown, "the cluster has a quorum", "username"},
 
-		{[]string{"alone", "stopped", "stopped"}, ServingNo, Critical, "quorum lost: start etcd on etcd2 or etcd3",
+		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
 			"systemctl start etcd"},
-		{[]string{"alone", "stopped", "destroyed"}, ServingNo, Critical, "quorum lost: start etcd on etcd2",
+		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2",
 			"systemctl start etcd"},
-		{[]string{"stopped", "stopped", "stopped"}, ServingNo, Critical, "quorum lost: start etcd on etcd1, etcd2 " +
+		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd1, etcd2 " +
 			"and etcd3", "systemctl start etcd"},
-		{[]string{"hung", "stopped", "stopped"}, ServingNo, Critical, "quorum lost: start etcd on etcd2 or etcd3",
+		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
 			"systemctl start etcd"},
-		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, Critical, "quorum lost: start etcd on etcd1 or etcd2",
+		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, problem.Critical,
+			"quorum lost: start etcd on etcd1 or etcd2",
 			"systemctl start etcd"},
-		{[]string{"alone", "alone", "stopped"}, ServingNo, Critical, "quorum lost: no leader on etcd1 and etcd2",
+		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
 			"requorum restore dcs --plan"},
-		{[]string{"alone", "alone", "destroyed"}, ServingNo, Critical, "quorum lost: no leader on etcd1 and etcd2",
+		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
 			"requorum restore dcs --plan --fenced etcd3"},
 
-		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, Unknown,
+		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, problem.Unknown,
 			"unknown whether the cluster serves: etcd1, etcd2 and etcd3 could not be asked", "repair untrusted"},
-		{[]string{"unnamed", "unnamed", "unnamed"}, ServingUnknown, Unknown, "could not be asked", "repair unnamed"},
-		{[]string{"hung", "hung", "stopped"}, ServingUnknown, Unknown, "etcd1 and etcd2 could not be asked",
+		{[]string{"unnamed", "unnamed", "unnamed"}, ServingUnknown, problem.Unknown, "could not be asked", "repair unnamed"},
+		{[]string{"hung", "hung", "stopped"}, ServingUnknown, problem.Unknown, "etcd1 and etcd2 could not be asked",
 			"repair hung"},
-		{[]string{"destroyed", "destroyed", "destroyed"}, ServingUnknown, Unknown,
+		{[]string{"destroyed", "destroyed", "destroyed"}, ServingUnknown, problem.Unknown,
 			"it is unknown whether the cluster serves", "requorum restore dcs --plan --fenced etcd1 --fenced etcd2 " +
 				"--fenced etcd3"},
-		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, Critical, "etcd1 lost the quorum, and whether " +
-			"the others serve is unknown", "requorum restore dcs --plan --fenced etcd2 --fenced etcd3"},
-		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, Critical, "etcd2 and etcd3 could not be asked",
+		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, problem.Critical,
+			"etcd1 lost the quorum, and whether " +
+				"the others serve is unknown", "requorum restore dcs --plan --fenced etcd2 --fenced etcd3"},
+		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, problem.Critical, "etcd2 and etcd3 could not be asked",
 			"repair untrusted"},
 	} {
 		o := members(tc.how...)
 		if got := o.Serving(); got != tc.serving {
 			t.Errorf("%v: serving %q, want %q", tc.how, got, tc.serving)
 		}
-		var found Problem
+		var found Finding
 		for _, p := range Judge("dcs", o, usual) {
 			if p.Name == Quorum || p.Name == Access && p.Subject == "" {
 				found = p
@@ -152,8 +156,8 @@ func TestDecisions(t *testing.T) {
 		}
 		return o
 	}
-	observed := func(o Observation) []Problem { return Judge("dcs", o, usual) }
-	tracked := func(after ...Observation) (problems []Problem) {
+	observed := func(o Observation) []Finding { return Judge("dcs", o, usual) }
+	tracked := func(after ...Observation) (problems []Finding) {
 		k := NewTracker("dcs", usual)
 		for _, o := range append([]Observation{three(nil)}, after...) {
 			problems = k.Add(o)
@@ -161,15 +165,15 @@ func TestDecisions(t *testing.T) {
 		return problems
 	}
 	led := func(by string) Observation { return three(func(o *Observation) { o.LeaderID = by }) }
-	if worst := Worst(observed(silent(nil))); worst != Unknown {
+	if worst := Worst(observed(silent(nil))); worst != problem.Unknown {
 		t.Errorf("a cluster of which nothing is known is %q", worst)
 	}
 	asked := Objectives{RPO: time.Hour, DrillAge: 100 * day, VerificationAge: 7 * day}
-	stored := func(s Stored) []Problem { return s.Judge("dcs", start, asked) }
+	stored := func(s Stored) []Finding { return s.Judge("dcs", start, asked) }
 	fresh := catalog.Snapshot{ID: "b1", Time: start.Add(-time.Minute)}
 	old := catalog.Snapshot{ID: "b0", Time: start.Add(-30 * day)}
 	proven := Stored{Snapshots: []catalog.Snapshot{fresh}, LastDrill: start}
-	with := func(change func(*Stored)) []Problem {
+	with := func(change func(*Stored)) []Finding {
 		s := proven
 		change(&s)
 		return stored(s)
@@ -177,15 +181,15 @@ func TestDecisions(t *testing.T) {
 	away := errors.New("gone")
 	for name, tc := range map[string]struct {
 		problem          string // name
-		yes, no, unknown []Problem
-		severity         Severity // of the problem while it is unknown; "" if other problems report that nothing is known
+		yes, no, unknown []Finding
+		severity         problem.Severity // while it is unknown; "" if other problems report that nothing is known
 	}{
 		"does the cluster serve": {Quorum, observed(members("stopped", "stopped", "stopped")), observed(three(nil)),
-			observed(members("untrusted", "untrusted", "untrusted")), Unknown},
+			observed(members("untrusted", "untrusted", "untrusted")), problem.Unknown},
 		"may no more fail": {Quorum, observed(members("serves", "serves", "stopped")), observed(three(nil)),
-			observed(members("serves", "serves", "untrusted")), Unknown},
+			observed(members("serves", "serves", "untrusted")), problem.Unknown},
 		"is a member down": {MemberDown, observed(members("serves", "serves", "stopped")), observed(three(nil)),
-			observed(members("serves", "serves", "untrusted")), Unknown},
+			observed(members("serves", "serves", "untrusted")), problem.Unknown},
 		"is requorum let in": {Access, observed(members("locked", "locked", "locked")), observed(three(nil)),
 			observed(silent(nil)), ""},
 		"is a member not asked": {Unasked, observed(three(func(o *Observation) { o.Voters, o.Unasked = 5, 2 })),
@@ -220,20 +224,20 @@ func TestDecisions(t *testing.T) {
 		"is the backup too old": {RPO, with(func(s *Stored) { s.Snapshots = []catalog.Snapshot{old} }), stored(proven),
 			with(func(s *Stored) {
 				s.Snapshots, s.SnapshotsErr = []catalog.Snapshot{old}, away
-			}), Unknown},
+			}), problem.Unknown},
 		"is none verified": {Unverified, with(func(s *Stored) { s.Snapshots = []catalog.Snapshot{old, fresh} }),
 			stored(proven),
 			with(func(s *Stored) { s.Snapshots, s.SnapshotsErr = []catalog.Snapshot{old, fresh}, away }), ""},
 		"is none rehearsed": {DrillAge, with(func(s *Stored) { s.LastDrill = time.Time{} }), stored(proven),
-			with(func(s *Stored) { s.LastDrill, s.LastDrillErr = time.Time{}, away }), Unknown},
+			with(func(s *Stored) { s.LastDrill, s.LastDrillErr = time.Time{}, away }), problem.Unknown},
 		"is a restore under way": {Held, with(func(s *Stored) { s.Holds = []catalog.Hold{{Run: "r1"}} }),
 			stored(proven), with(func(s *Stored) { s.HoldsErr = away }), ""},
 		"is a restore unconfirmed": {Unproven, with(func(s *Stored) { s.Verdicts = []Verdict{{Run: "r1"}} }),
 			stored(proven), with(func(s *Stored) { s.VerdictsErr = away }), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			find := func(problems []Problem) Severity {
-				if i := slices.IndexFunc(problems, func(p Problem) bool { return p.Name == tc.problem }); i >= 0 {
+			find := func(problems []Finding) problem.Severity {
+				if i := slices.IndexFunc(problems, func(p Finding) bool { return p.Name == tc.problem }); i >= 0 {
 					return problems[i].Severity
 				}
 				return ""

@@ -15,30 +15,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/problem"
 )
-
-// Severity of a problem, as in the output of requorum check.
-type Severity string
-
-// The severities. Unknown means that something could not be judged.
-const (
-	Warning  Severity = "warning"
-	Unknown  Severity = "unknown"
-	Critical Severity = "critical"
-)
-
-// Rank orders severities: critical outweighs unknown, and unknown outweighs a warning; "" is 0.
-func (s Severity) Rank() int {
-	switch s {
-	case Warning:
-		return 1
-	case Unknown:
-		return 2
-	case Critical:
-		return 3
-	}
-	return 0
-}
 
 // The names of problems. They are labels of metrics.
 const (
@@ -73,22 +51,33 @@ var Names = []string{
 	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents,
 }
 
-// A Problem is something that a person should know.
-type Problem struct {
-	Severity Severity `json:"severity"`
-	What     string   `json:"what"`
-	Advice   string   `json:"advice,omitempty"`
-	Name     string   `json:"name"`              // one of Names
-	Subject  string   `json:"subject,omitempty"` // the endpoint or backup that it is about, or ""
+// A Finding is a problem with what it is about. Its Name is one of Names.
+type Finding struct {
+	problem.Problem
+	Subject string // the endpoint or backup that it is about, or ""
+
+	// Verbatim reports that the commands in Advice name their configuration, so that they work as they are.
+	Verbatim bool
 
 	degree  int      // of two with the same severity, the higher one is worse
 	members []string // that What names
 	serving bool     // the problem is that members do not serve, and the cluster serves without them
 }
 
+// NewFinding returns a finding without a subject.
+func NewFinding(severity problem.Severity, name, what, advice string) Finding {
+	return Finding{Problem: problem.Problem{Severity: severity, Name: name, What: what, Advice: advice}}
+}
+
+// About returns the finding with a subject.
+func (f Finding) About(subject string) Finding {
+	f.Subject = subject
+	return f
+}
+
 // Worst returns the highest severity, or "" without problems.
-func Worst(problems []Problem) Severity {
-	var worst Severity
+func Worst(problems []Finding) problem.Severity {
+	var worst problem.Severity
 	for _, p := range problems {
 		if p.Severity.Rank() > worst.Rank() {
 			worst = p.Severity
@@ -99,8 +88,8 @@ func Worst(problems []Problem) Severity {
 
 // ByName combines all problems with the same name into one, with the worst severity and the texts of all. The combined
 // problem has no subject.
-func ByName(problems []Problem) []Problem {
-	var out []Problem
+func ByName(problems []Finding) []Finding {
+	var out []Finding
 	at := map[string]int{}
 	for _, p := range problems {
 		i, seen := at[p.Name]
@@ -126,8 +115,8 @@ func ByName(problems []Problem) []Problem {
 }
 
 // Failure returns the problem for an error, with the advice in the error.
-func Failure(severity Severity, name, what string, err error) Problem {
-	p := Problem{Severity: severity, Name: name, What: fmt.Sprintf("%s: %v", what, err)}
+func Failure(severity problem.Severity, name, what string, err error) Finding {
+	p := NewFinding(severity, name, fmt.Sprintf("%s: %v", what, err), "")
 	if e, ok := errors.AsType[*cluster.Error](err); ok {
 		if !strings.HasSuffix(what, e.Endpoint) { // a member of unknown name is named after it
 			what += ": " + e.Endpoint

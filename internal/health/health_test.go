@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -49,7 +50,7 @@ func down(members ...int) func(o *Observation) {
 }
 
 // said writes problems as "severity name subject".
-func said(problems []Problem) string {
+func said(problems []Finding) string {
 	var all []string
 	for _, p := range problems {
 		all = append(all, strings.TrimSpace(string(p.Severity)+" "+p.Name+" "+p.Subject))
@@ -296,7 +297,7 @@ func TestTrackerWaitsForReboots(t *testing.T) {
 	patient := usual
 	patient.Reboot = 5 * time.Minute
 	const every = 15 * time.Second
-	quorum := func(problems []Problem) string {
+	quorum := func(problems []Finding) string {
 		for _, p := range problems {
 			if p.Name == Quorum {
 				return p.What
@@ -501,16 +502,16 @@ func TestStored(t *testing.T) {
 }
 
 func TestByName(t *testing.T) {
-	merged := ByName([]Problem{
-		{Severity: Warning, Name: MemberDown, Subject: "a", What: "a is down", Advice: "start it"},
-		{Severity: Critical, Name: Quorum, What: "stopped"},
-		{Severity: Critical, Name: MemberDown, Subject: "b", What: "b is down", Advice: "start it"},
+	merged := ByName([]Finding{
+		NewFinding(problem.Warning, MemberDown, "a is down", "start it").About("a"),
+		NewFinding(problem.Critical, Quorum, "stopped", ""),
+		NewFinding(problem.Critical, MemberDown, "b is down", "start it").About("b"),
 	})
-	if len(merged) != 2 || !reflect.DeepEqual(merged[0], Problem{Severity: Critical, Name: MemberDown,
-		What: "a is down; b is down", Advice: "start it"}) {
+	if len(merged) != 2 || !reflect.DeepEqual(merged[0],
+		NewFinding(problem.Critical, MemberDown, "a is down; b is down", "start it")) {
 		t.Errorf("%+v", merged)
 	}
-	if Worst(merged) != Critical || Worst(nil) != "" {
+	if Worst(merged) != problem.Critical || Worst(nil) != "" {
 		t.Error("the worst is not the worst")
 	}
 }

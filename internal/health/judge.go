@@ -6,19 +6,20 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // slack is the share of its threshold below which a value must fall to end a problem.
 const slack = 0.9
 
 // Judge returns the problems that a single observation shows. name is the cluster's, for the commands in the advice.
-func Judge(name string, o Observation, t Thresholds) []Problem {
-	return judge(name, o, t, func(string, string) Severity { return "" })
+func Judge(name string, o Observation, t Thresholds) []Finding {
+	return judge(name, o, t, func(string, string) problem.Severity { return "" })
 }
 
 // judge returns the problems of an observation. raised returns the severity that a problem already has, so that a value
 // near its threshold does not raise and end it again and again.
-func judge(name string, o Observation, t Thresholds, raised func(name, subject string) Severity) []Problem {
+func judge(name string, o Observation, t Thresholds, raised func(name, subject string) problem.Severity) []Finding {
 	j := &judgement{name: name, Observation: o, t: t, raised: raised}
 	j.members()
 	j.quorum()
@@ -35,18 +36,17 @@ type judgement struct {
 	Observation
 	name     string
 	t        Thresholds
-	raised   func(name, subject string) Severity
-	problems []Problem
+	raised   func(name, subject string) problem.Severity
+	problems []Finding
 }
 
-func (j *judgement) add(severity Severity, name, subject, what, advice string) {
-	j.problems = append(j.problems, Problem{Severity: severity, Name: name, Subject: subject, What: what,
-		Advice: advice})
+func (j *judgement) add(severity problem.Severity, name, subject, what, advice string) {
+	j.problems = append(j.problems, NewFinding(severity, name, what, advice).About(subject))
 }
 
 // above reports whether a value has reached its threshold. If the problem already has this severity, the threshold is
 // lower by slack.
-func (j *judgement) above(value, limit float64, severity Severity, name, subject string) bool {
+func (j *judgement) above(value, limit float64, severity problem.Severity, name, subject string) bool {
 	if limit <= 0 {
 		return false
 	}
@@ -65,12 +65,12 @@ func (j *judgement) members() {
 		}
 	}
 	if len(j.ClusterIDs) > 1 {
-		j.add(Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
+		j.add(problem.Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
 			strings.Join(j.ClusterIDs, ", ")),
 			"correct endpoints in the configuration")
 	}
 	if j.Unasked > 0 && j.Answered() {
-		j.add(Warning, Unasked, "", fmt.Sprintf("%d of %d voting members are not among the endpoints, so it is "+
+		j.add(problem.Warning, Unasked, "", fmt.Sprintf("%d of %d voting members are not among the endpoints, so it is "+
 			"unknown whether they run", j.Unasked, j.Voters),
 			"add the client URL of every member to endpoints")
 	}
@@ -84,10 +84,10 @@ func (j *judgement) alarms() {
 		}
 		switch a.Type {
 		case cluster.AlarmNoSpace:
-			j.add(Critical, NoSpace, a.Member, what+": the cluster takes no writes",
+			j.add(problem.Critical, NoSpace, a.Member, what+": the cluster takes no writes",
 				"compact and defragment, then: etcdctl alarm disarm")
 		case cluster.AlarmCorrupt:
-			j.add(Critical, Corrupt, a.Member, what+": members hold different data",
+			j.add(problem.Critical, Corrupt, a.Member, what+": members hold different data",
 				"see docs/alerts.md before anything is disarmed")
 		}
 	}
@@ -115,21 +115,21 @@ func (j *judgement) database() {
 	const advice = "compact and defragment, find out what grows, or raise --quota-backend-bytes; at 100 % " +
 		"the cluster takes no writes"
 	switch {
-	case j.above(full, j.t.DatabaseCritical, Critical, Database, ""):
-		j.add(Critical, Database, "", what, advice)
-	case j.above(full, j.t.DatabaseWarning, Warning, Database, ""):
-		j.add(Warning, Database, "", what, advice)
+	case j.above(full, j.t.DatabaseCritical, problem.Critical, Database, ""):
+		j.add(problem.Critical, Database, "", what, advice)
+	case j.above(full, j.t.DatabaseWarning, problem.Warning, Database, ""):
+		j.add(problem.Warning, Database, "", what, advice)
 	}
-	if j.above(loose, j.t.Fragmentation, Warning, Fragmentation, "") {
-		j.add(Warning, Fragmentation, "", fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose,
+	if j.above(loose, j.t.Fragmentation, problem.Warning, Fragmentation, "") {
+		j.add(problem.Warning, Fragmentation, "", fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose,
 			loosest.Name),
 			"defragment one member after the other, the leader last: etcdctl defrag --endpoints URL")
 	}
 }
 
 func (j *judgement) member(m Member) {
-	if m.Answered && !m.Learner && j.above(float64(m.Lag), float64(j.t.Lag), Warning, Lag, m.Endpoint) {
-		j.add(Warning, Lag, m.Endpoint, fmt.Sprintf("member %s is %d raft entries behind", m.Name, m.Lag),
+	if m.Answered && !m.Learner && j.above(float64(m.Lag), float64(j.t.Lag), problem.Warning, Lag, m.Endpoint) {
+		j.add(problem.Warning, Lag, m.Endpoint, fmt.Sprintf("member %s is %d raft entries behind", m.Name, m.Lag),
 			"look at its disk and its network")
 	}
 	if m.SkewSeconds != nil {
@@ -137,8 +137,8 @@ func (j *judgement) member(m Member) {
 		if seconds < 0 {
 			seconds, word = -seconds, "behind"
 		}
-		if j.above(seconds, j.t.ClockSkew.Seconds(), Warning, Clock, m.Endpoint) {
-			j.add(Warning, Clock, m.Endpoint, fmt.Sprintf("the clock of %s is at least %.1f s %s this machine's",
+		if j.above(seconds, j.t.ClockSkew.Seconds(), problem.Warning, Clock, m.Endpoint) {
+			j.add(problem.Warning, Clock, m.Endpoint, fmt.Sprintf("the clock of %s is at least %.1f s %s this machine's",
 				m.Name, seconds, word), "check time synchronization on both")
 		}
 	}
@@ -150,12 +150,12 @@ func (j *judgement) certificate(whose, subject string, ends time.Time) {
 		return
 	}
 	left := ends.Sub(j.Time)
-	severity := Severity("")
+	severity := problem.Severity("")
 	switch {
 	case j.t.CertificateCritical > 0 && left <= j.t.CertificateCritical:
-		severity = Critical
+		severity = problem.Critical
 	case j.t.CertificateWarning > 0 && left <= j.t.CertificateWarning:
-		severity = Warning
+		severity = problem.Warning
 	default:
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // What real members tell, whole, with one of them down, and with an alarm.
@@ -71,7 +72,7 @@ func TestObserve(t *testing.T) {
 		t.Fatal(err)
 	}
 	if worst := health.Worst(health.Judge("dcs", hidden,
-		health.Thresholds{})); hidden.Serving() != health.ServingUnknown || worst != health.Unknown {
+		health.Thresholds{})); hidden.Serving() != health.ServingUnknown || worst != problem.Unknown {
 		t.Errorf("with an untrusted certificate the cluster serves: %q, and is %q", hidden.Serving(), worst)
 	}
 

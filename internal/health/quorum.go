@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -15,8 +16,8 @@ const startEtcd = "systemctl start etcd on the host, or however it is run there;
 	"configuration"
 
 // problem returns what is wrong with a member that does not serve, or that could not be asked whether it does.
-func (m Member) problem() Problem {
-	p := Failure(Warning, MemberDown, "member "+m.Name, m.err)
+func (m Member) problem() Finding {
+	p := Failure(problem.Warning, MemberDown, "member "+m.Name, m.err)
 	p.Subject = m.Endpoint
 	if errors.Is(m.err, cluster.ErrUnreachable) && m.Proves != cluster.AnswerNoLeader {
 		p.What = "cannot connect to " + m.Name + ": " + reason(m.err)
@@ -31,9 +32,9 @@ func (m Member) problem() Problem {
 		p.What = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint)
 		p.Advice = startEtcd
 	case m.Proves == cluster.AnswerQuorum:
-		p.Severity, p.Name = Unknown, Access
+		p.Severity, p.Name = problem.Unknown, Access
 	case m.hidden():
-		p.Severity = Unknown
+		p.Severity = problem.Unknown
 	}
 	return p
 }
@@ -67,23 +68,24 @@ func (j *judgement) quorum() {
 		j.margin()
 	case ServingNo:
 		what, advice := j.lost()
-		j.quorumProblem(Critical, degreeLost, what, advice)
+		j.quorumProblem(problem.Critical, degreeLost, what, advice)
 	case ServingUnknown:
 		severity, what, advice := j.unknown()
 		j.quorumProblem(severity, degreeUnknown, what, advice)
 	}
 }
 
-func (j *judgement) quorumProblem(severity Severity, degree int, what, advice string) {
+func (j *judgement) quorumProblem(severity problem.Severity, degree int, what, advice string) {
 	missing := slices.DeleteFunc(j.voters(), func(m Member) bool { return m.Healthy })
-	j.problems = append(j.problems, Problem{Severity: severity, Name: Quorum, What: what, Advice: advice,
-		degree: degree + j.Voters - j.Healthy, members: names(missing), serving: j.Serving() == ServingYes})
+	f := NewFinding(severity, Quorum, what, advice)
+	f.degree, f.members, f.serving = degree+j.Voters-j.Healthy, names(missing), j.Serving() == ServingYes
+	j.problems = append(j.problems, f)
 }
 
 // margin judges a cluster that serves.
 func (j *judgement) margin() {
 	if j.Healthy == 0 { // a member checks a password only with a quorum
-		j.add(Unknown, Access, "", "the cluster has a quorum, but no member lets requorum in, so nothing else is "+
+		j.add(problem.Unknown, Access, "", "the cluster has a quorum, but no member lets requorum in, so nothing else is "+
 			"known of it", "check username and password_file in the configuration")
 		return
 	}
@@ -99,12 +101,12 @@ func (j *judgement) margin() {
 		"requorum replace-member " + j.name + " MEMBER"
 	switch {
 	case !known:
-		j.quorumProblem(Unknown, 0, found+"whether more may fail is unknown, since the others could not be asked",
+		j.quorumProblem(problem.Unknown, 0, found+"whether more may fail is unknown, since the others could not be asked",
 			"make every member reachable: requorum config check")
 	case margin > 0:
-		j.quorumProblem(Warning, 0, fmt.Sprintf("%s%d more may fail%s", found, margin, until), replace)
+		j.quorumProblem(problem.Warning, 0, fmt.Sprintf("%s%d more may fail%s", found, margin, until), replace)
 	default:
-		j.quorumProblem(Critical, 0, found+"no more may fail"+until, replace)
+		j.quorumProblem(problem.Critical, 0, found+"no more may fail"+until, replace)
 	}
 }
 
@@ -133,7 +135,7 @@ func (j *judgement) lost() (what, advice string) {
 }
 
 // unknown returns what to do if the members that could not be asked may be a quorum.
-func (j *judgement) unknown() (severity Severity, what, advice string) {
+func (j *judgement) unknown() (severity problem.Severity, what, advice string) {
 	silent, leaderless := j.proving(cluster.AnswerUnknown), j.proving(cluster.AnswerNoLeader)
 	found := fmt.Sprintf("%d of %d voting members are not among the endpoints", j.Unasked, j.Voters)
 	advice = "add the client URL of every member to endpoints"
@@ -145,10 +147,10 @@ func (j *judgement) unknown() (severity Severity, what, advice string) {
 		advice = "repair the way to them; if they are destroyed: " + j.restore()
 	}
 	if len(leaderless) > 0 {
-		return Critical, fmt.Sprintf("%s lost the quorum, and whether the others serve is unknown: %s",
+		return problem.Critical, fmt.Sprintf("%s lost the quorum, and whether the others serve is unknown: %s",
 			list(leaderless, "and"), found), advice
 	}
-	return Unknown, "it is unknown whether the cluster serves: " + found, advice
+	return problem.Unknown, "it is unknown whether the cluster serves: " + found, advice
 }
 
 // restore returns the command that plans a restore, with a flag for each member whose host cannot be reached.
@@ -180,12 +182,12 @@ func names(members []Member) (all []string) {
 
 // DuringRestore returns the problems of a cluster while a run rebuilds its members. It replaces the advice to start
 // members, because a person could start old and new members together.
-func DuringRestore(problems []Problem, run catalog.Hold) []Problem {
+func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
 	problems = slices.Clone(problems)
 	for i, p := range problems {
 		switch {
 		case p.serving:
-		case p.Name == Quorum && p.Severity == Critical:
+		case p.Name == Quorum && p.Severity == problem.Critical:
 			problems[i].What = "quorum lost while run " + run.Run + " rebuilds the members: do not start them by hand"
 			problems[i].Advice = "wait for the run; if it is dead, finish it: " + run.GoOn()
 		case p.Name == MemberDown && p.Advice == startEtcd:

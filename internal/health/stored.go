@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -60,12 +61,12 @@ func (s Stored) LastVerified() time.Time {
 
 // Judge returns the problems of the cluster's backups. Their texts do not change with time alone, because they contain
 // dates instead of ages. name is the cluster's, for the commands in the advice.
-func (s Stored) Judge(name string, now time.Time, o Objectives) []Problem {
+func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	j := &storedJudgement{Stored: s, name: name, now: now, objectives: o}
 	if s.SnapshotsErr != nil {
-		severity := Warning
+		severity := problem.Warning
 		if len(s.Snapshots) == 0 {
-			severity = Unknown
+			severity = problem.Unknown
 		}
 		j.fail(severity, Stores, "backups", s.SnapshotsErr)
 	}
@@ -82,16 +83,15 @@ type storedJudgement struct {
 	name       string
 	now        time.Time
 	objectives Objectives
-	problems   []Problem
+	problems   []Finding
 }
 
-func (j *storedJudgement) add(severity Severity, kind, subject, what, advice string) {
-	j.problems = append(j.problems, Problem{Severity: severity, Name: kind, Subject: subject, What: what,
-		Advice: advice})
+func (j *storedJudgement) add(severity problem.Severity, kind, subject, what, advice string) {
+	j.problems = append(j.problems, NewFinding(severity, kind, what, advice).About(subject))
 }
 
 // fail adds the problem that something could not be read.
-func (j *storedJudgement) fail(severity Severity, kind, what string, err error) {
+func (j *storedJudgement) fail(severity problem.Severity, kind, what string, err error) {
 	j.problems = append(j.problems, Failure(severity, kind, what, err))
 }
 
@@ -102,10 +102,10 @@ func (j *storedJudgement) known() bool { return j.SnapshotsErr == nil || j.Compl
 func (j *storedJudgement) badBackups() {
 	for _, snap := range j.Snapshots {
 		if snap.Failed() {
-			j.add(Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
 				"requorum verify "+j.name+" "+snap.ID)
 		} else if d := snap.Drilled; d.Failed {
-			j.add(Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
 				fmt.Sprintf("to see why: requorum show %s %s; to try again: requorum drill %s --at %s", j.name, snap.ID,
 					j.name, snap.ID))
 		}
@@ -121,11 +121,11 @@ func (j *storedJudgement) age() {
 		if slices.ContainsFunc(j.Snapshots, func(s catalog.Snapshot) bool { return s.Imported }) {
 			what += " but imported ones"
 		}
-		j.add(Critical, RPO, "", what, "requorum backup "+j.name)
+		j.add(problem.Critical, RPO, "", what, "requorum backup "+j.name)
 	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO:
-		severity, which := Critical, "the newest backup"
+		severity, which := problem.Critical, "the newest backup"
 		if !j.known() { // a store that did not answer may have a newer one
-			severity, which = Unknown, "the newest backup that could be listed,"
+			severity, which = problem.Unknown, "the newest backup that could be listed,"
 		}
 		j.add(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
 			newest.ID, moment(newest.Time), short(j.objectives.RPO)), "requorum backup "+j.name)
@@ -143,7 +143,7 @@ func (j *storedJudgement) verification() {
 	if !last.IsZero() {
 		what = "no backup was verified since " + moment(last)
 	}
-	j.add(Warning, Unverified, "", what, "requorum verify "+j.name+", or schedules.verify in the configuration")
+	j.add(problem.Warning, Unverified, "", what, "requorum verify "+j.name+", or schedules.verify in the configuration")
 }
 
 // drills compares the age of the last drill with the objective.
@@ -152,31 +152,31 @@ func (j *storedJudgement) drills() {
 	switch {
 	case limit <= 0:
 	case j.LastDrillErr != nil && j.SnapshotsErr == nil:
-		j.fail(Unknown, DrillAge, "whether a restore was rehearsed is unknown", j.LastDrillErr)
+		j.fail(problem.Unknown, DrillAge, "whether a restore was rehearsed is unknown", j.LastDrillErr)
 	case j.LastDrillErr == nil && j.now.Sub(j.LastDrill) > limit:
 		what := "no restore was ever rehearsed"
 		if !j.LastDrill.IsZero() {
 			what = "no restore was rehearsed since " + moment(j.LastDrill)
 		}
-		j.add(Warning, DrillAge, "", what+", the objective is "+short(limit), "requorum drill "+j.name)
+		j.add(problem.Warning, DrillAge, "", what+", the objective is "+short(limit), "requorum drill "+j.name)
 	}
 }
 
 // restores finds restores that run, and restores that did not prove everything.
 func (j *storedJudgement) restores() {
 	if j.HoldsErr != nil && len(j.Snapshots) > 0 {
-		j.fail(Unknown, Stores, "holds", j.HoldsErr)
+		j.fail(problem.Unknown, Stores, "holds", j.HoldsErr)
 	}
 	if j.VerdictsErr != nil && j.SnapshotsErr == nil {
-		j.fail(Unknown, Stores, "verdicts of restores", j.VerdictsErr)
+		j.fail(problem.Unknown, Stores, "verdicts of restores", j.VerdictsErr)
 	}
 	for _, v := range j.Verdicts {
-		j.add(Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
+		j.add(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
 			moment(v.Ended), v.What),
 			fmt.Sprintf("once you know what is missing: requorum runs acknowledge %s %s", j.name, v.Run))
 	}
 	for _, h := range j.Holds {
-		j.add(Warning, Held, h.Run, fmt.Sprintf("run %s of %s is rebuilding members since %s: nothing is "+
+		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s is rebuilding members since %s: nothing is "+
 			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
 			"if it is dead: "+h.GoOn())
 	}

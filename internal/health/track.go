@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // window is the time for which a Tracker counts events, such as changes of the leader.
@@ -42,11 +44,11 @@ type Tracker struct {
 type subject struct{ name, of string }
 
 type state struct {
-	Problem
+	Finding
 	raised bool
 	since  time.Time // of the first observation in a row that shows it
 	streak int       // successive observations that contradict raised, without those that may be a reboot
-	better int       // successive observations that show a lower degree than Problem, or other members
+	better int       // successive observations that show a lower degree than Finding, or other members
 }
 
 // NewTracker returns a tracker for a cluster.
@@ -73,13 +75,13 @@ func (k *Tracker) Undecided(name string) bool {
 
 // Add adds an observation and returns the open problems, the oldest first. The text of an open problem changes
 // only with its degree, because values change all the time.
-func (k *Tracker) Add(o Observation) []Problem {
+func (k *Tracker) Add(o Observation) []Finding {
 	if k.observations++; k.observations == 1 {
 		k.began = o.Time
 	}
 	k.last = o.Time
 	k.remember(o)
-	found := judge(k.name, o, k.t, func(name, of string) Severity {
+	found := judge(k.name, o, k.t, func(name, of string) problem.Severity {
 		if s := k.known[subject{name, of}]; s != nil && s.raised {
 			return s.Severity
 		}
@@ -93,21 +95,21 @@ func (k *Tracker) Add(o Observation) []Problem {
 		k.present(key, p)
 	}
 	answered := o.Answered()
-	var open []Problem
+	var open []Finding
 	k.order = slices.DeleteFunc(k.order, func(key subject) bool {
 		if !seen[key] && (answered || slices.Contains(judgedWithoutAnswer, key.name)) {
 			k.absent(key)
 		}
 		s := k.known[key]
 		if s != nil && s.raised {
-			open = append(open, s.Problem)
+			open = append(open, s.Finding)
 		}
 		return s == nil
 	})
 	return open
 }
 
-func (k *Tracker) present(key subject, p Problem) {
+func (k *Tracker) present(key subject, p Finding) {
 	s := k.known[key]
 	if s == nil {
 		s = &state{since: k.last}
@@ -122,7 +124,7 @@ func (k *Tracker) present(key subject, p Problem) {
 		case change <= 0 && s.better+1 < k.t.Streak && !slices.Contains(sudden, key.name):
 			s.better++
 		default:
-			s.Problem, s.better = p, 0
+			s.Finding, s.better = p, 0
 		}
 		return
 	}
@@ -130,7 +132,7 @@ func (k *Tracker) present(key subject, p Problem) {
 	if len(s.members) > 0 && !slices.ContainsFunc(s.members, stillMissing) { // other members reboot
 		s.since = k.last
 	}
-	s.Problem = p
+	s.Finding = p
 	if p.serving && k.t.Reboot > 0 {
 		s.raised, s.streak = k.last.Sub(s.since) >= k.t.Reboot && !k.last.Before(k.maintenance), 0
 		return
@@ -190,17 +192,17 @@ func (k *Tracker) remember(o Observation) {
 }
 
 // past returns the problems that remember found within the last hour.
-func (k *Tracker) past() []Problem {
-	var out []Problem
+func (k *Tracker) past() []Finding {
+	var out []Finding
 	if n := len(k.changes); k.t.LeaderChanges > 0 && n >= k.t.LeaderChanges {
-		out = append(out, Problem{Severity: Warning, Name: Leaders,
-			What:   fmt.Sprintf("the leader changed %d times within an hour", n),
-			Advice: "look for slow disks, a slow network or starved machines in the members' logs"})
+		out = append(out, NewFinding(problem.Warning, Leaders,
+			fmt.Sprintf("the leader changed %d times within an hour", n),
+			"look for slow disks, a slow network or starved machines in the members' logs"))
 	}
 	if k.rebuiltWhat != "" {
-		out = append(out, Problem{Severity: Warning, Name: Rebuilt, What: k.rebuiltWhat + ": it was rebuilt, or " +
-			"another one answers",
-			Advice: "if no one restored it, look at the members before the next backup: requorum list " + k.name})
+		out = append(out, NewFinding(problem.Warning, Rebuilt,
+			k.rebuiltWhat+": it was rebuilt, or another one answers",
+			"if no one restored it, look at the members before the next backup: requorum list "+k.name))
 	}
 	return out
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // Metrics contains all metrics.
@@ -51,7 +52,7 @@ type clusterState struct {
 	quota       int64 // for members that do not report theirs
 	leader      string
 	changes     float64
-	problems    map[string]health.Severity
+	problems    map[string]problem.Severity
 }
 
 // kindState contains the newest values of one kind of runs.
@@ -85,7 +86,7 @@ func (m *Metrics) lockState(name string) *clusterState {
 	if c == nil {
 		c = &clusterState{
 			runs: map[[2]string]float64{}, failures: map[[2]string]float64{}, kinds: map[string]kindState{},
-			retention: map[string]Retention{}, problems: map[string]health.Severity{},
+			retention: map[string]Retention{}, problems: map[string]problem.Severity{},
 		}
 		m.states[name] = c
 	}
@@ -248,7 +249,7 @@ func (m *Metrics) Observed(cluster string, o health.Observation) {
 }
 
 // Problem reports that a problem with this severity exists, or that it is solved.
-func (m *Metrics) Problem(cluster, name string, severity health.Severity, solved bool) {
+func (m *Metrics) Problem(cluster, name string, severity problem.Severity, solved bool) {
 	c := m.lockState(cluster)
 	defer m.mu.Unlock()
 	if solved {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/storagetest"
@@ -75,9 +76,9 @@ func filledMetrics(t *testing.T) *Metrics {
 	m.Observed("dcs", o)
 	o.LeaderID = "b"
 	m.Observed("dcs", o)
-	m.Problem("dcs", health.NoSpace, health.Critical, false)
-	m.Problem("dcs", health.Lag, health.Warning, false)
-	m.Problem("dcs", health.Lag, health.Warning, true)
+	m.Problem("dcs", health.NoSpace, problem.Critical, false)
+	m.Problem("dcs", health.Lag, problem.Warning, false)
+	m.Problem("dcs", health.Lag, problem.Warning, true)
 	if _, err := m.Store("main", memory.New(nil)).Put(t.Context(), "a", strings.NewReader("abc")); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // A cause is a problem with the problems that it explains. If several clusters have it, a message describes it once.
@@ -47,9 +49,10 @@ func causes(all []Entry) []cause {
 
 // A likeness contains the properties by which two clusters have the same problem.
 type likeness struct {
-	name, severity string
-	reminder       bool
-	what, advice   string // perhaps without the name of the cluster
+	name         string
+	severity     problem.Severity
+	reminder     bool
+	what, advice string // perhaps without the name of the cluster
 }
 
 // likenesses returns all likenesses of a problem: two clusters have the same problem if they share one. Words may

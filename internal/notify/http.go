@@ -12,6 +12,8 @@ import (
 	"strings"
 	"text/template"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // A Secret returns the current secret. It is called for each message, so that a changed secret is used immediately.
@@ -177,8 +179,9 @@ func ParseTemplate(text string) (*template.Template, error) {
 	if err != nil {
 		return nil, err
 	}
-	sample := Message{Problems: []Entry{{Problem: Problem{Cluster: "dcs", Name: "rpo", Severity: "critical",
-		What: "a problem"}}}, Recovered: []Entry{{}}, News: []News{{}}}
+	sample := Message{Problems: []Entry{{Alert: Alert{Cluster: "dcs",
+		Problem: problem.Problem{Name: "rpo", Severity: "critical", What: "a problem"}}}}, Recovered: []Entry{{}},
+		News: []News{{}}}
 	sample.describe()
 	return t, t.Execute(io.Discard, sample)
 }

@@ -26,18 +26,21 @@ type Message struct {
 
 // An Entry is one problem in a message.
 type Entry struct {
-	Problem
+	Alert
 	Times    int     `json:"times"`              // how often it happened, such as runs that failed again
 	Reminder bool    `json:"reminder,omitempty"` // it was sent before and still exists
 	Seconds  float64 `json:"seconds,omitempty"`  // how long it existed, after a recovery
 }
+
+// Problem returns the whole alert. Templates use it, as in {{.Problem.Cluster}} and {{json .Problem}}.
+func (e Entry) Problem() Alert { return e.Alert }
 
 func (m Message) empty() bool { return len(m.Problems)+len(m.Recovered)+len(m.News) == 0 }
 
 // repeats reports whether m has the same content as another message, apart from times.
 func (m Message) repeats(other Message) bool {
 	same := func(a, b Entry) bool {
-		return a.Problem == b.Problem && a.Times == b.Times && a.Reminder == b.Reminder
+		return a.Alert == b.Alert && a.Times == b.Times && a.Reminder == b.Reminder
 	}
 	sameNews := func(a, b News) bool { return a.Cluster == b.Cluster && a.Name == b.Name && a.What == b.What }
 	return slices.EqualFunc(m.Problems, other.Problems, same) &&
@@ -64,7 +67,7 @@ func (m *Message) summarize(problems, recovered []cause) string {
 	first := ""
 	switch {
 	case len(problems) > 0:
-		first = problems[0].summary(problems[0].Severity)
+		first = problems[0].summary(string(problems[0].Severity))
 	case len(recovered) > 0:
 		first = recovered[0].summary("recovered")
 	case len(m.News) == 1:
@@ -99,7 +102,7 @@ func (m *Message) summarize(problems, recovered []cause) string {
 func (m *Message) write(problems, recovered []cause) string {
 	var b strings.Builder
 	for _, c := range problems {
-		c.write(&b, strings.ToUpper(c.Severity))
+		c.write(&b, strings.ToUpper(string(c.Severity)))
 		if c.Advice != "" {
 			fmt.Fprintf(&b, "  try: %s\n", c.Advice)
 		}

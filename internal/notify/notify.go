@@ -19,35 +19,25 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
-// A Problem is a problem that people should know. Cluster and Name identify it.
-type Problem struct {
-	Cluster  string    `json:"cluster"`  // "" for the service itself
-	Name     string    `json:"name"`     // of a closed set
-	Severity string    `json:"severity"` // warning, unknown, critical
-	What     string    `json:"what"`
-	Advice   string    `json:"advice,omitempty"`
-	Since    time.Time `json:"since"`
+// An Alert is a problem that people should know. Cluster and Name identify it.
+type Alert struct {
+	Cluster string `json:"cluster"` // "" for the service itself
+	problem.Problem
+	Since time.Time `json:"since"`
 
 	// Happens marks a problem that happens again with each report, such as a run that fails. These reports are counted,
 	// and changed words alone are not sent.
 	Happens bool `json:"-"`
-
-	// Cause is the Name of a problem of the same cluster that explains this one. People are not notified of this
-	// problem while the cause exists.
-	Cause string `json:"cause,omitempty"`
 
 	// Urgent sorts the problem before others of its severity.
 	Urgent bool `json:"-"`
 
 	// Receivers marks the problem that receivers accept no messages. It is not sent to these receivers.
 	Receivers bool `json:"-"`
-}
-
-// rank returns a higher number for a worse severity.
-func rank(severity string) int {
-	return slices.Index([]string{"warning", "unknown", "critical"}, severity) + 1
 }
 
 // A Receiver accepts messages. Calls of one receiver never overlap.
@@ -72,16 +62,16 @@ func (e *Error) Error() string { return e.What }
 type Target struct {
 	Name     string // for logs: the key in the configuration
 	Receiver Receiver
-	Severity string   // the lowest to send; "" is warning
-	Clusters []string // nil: all, and the service itself
+	Severity problem.Severity // the lowest to send; "" is warning
+	Clusters []string         // nil: all, and the service itself
 }
 
-func (t Target) wants(p Problem) bool {
-	return rank(p.Severity) >= max(rank(t.Severity), 1) && t.covers(p.Cluster)
+func (t Target) wants(p Alert) bool {
+	return p.Severity.Rank() >= max(t.Severity.Rank(), 1) && t.covers(p.Cluster)
 }
 
 func (t Target) wantsNews(n News) bool {
-	return rank(t.Severity) <= rank("warning") && t.covers(n.Cluster)
+	return t.Severity.Rank() <= problem.Warning.Rank() && t.covers(n.Cluster)
 }
 
 func (t Target) covers(cluster string) bool {
@@ -160,7 +150,7 @@ type Notifier struct {
 }
 
 type openProblem struct {
-	Problem
+	Alert
 	times int // it happened
 }
 
@@ -235,7 +225,7 @@ func (n *Notifier) replace(a Audience) {
 }
 
 // Problem reports a new problem, or new words or another severity of an open one.
-func (n *Notifier) Problem(p Problem) {
+func (n *Notifier) Problem(p Alert) {
 	n.change(func() {
 		k := key{p.Cluster, p.Name}
 		s := n.open[k]
@@ -243,7 +233,7 @@ func (n *Notifier) Problem(p Problem) {
 			s = &openProblem{}
 			n.open[k] = s
 		}
-		s.Problem = p
+		s.Alert = p
 		if p.Happens || s.times == 0 {
 			s.times++
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // fake takes messages, or refuses them while err is set.
@@ -67,8 +69,9 @@ func (f *fake) taken() string {
 	return strings.Join(all, " | ")
 }
 
-func problem(cluster, name, severity string) Problem {
-	return Problem{Cluster: cluster, Name: name, Severity: severity, What: name + " is wrong", Since: time.Now()}
+func alert(cluster, name string, severity problem.Severity) Alert {
+	return Alert{Cluster: cluster, Since: time.Now(),
+		Problem: problem.Problem{Name: name, Severity: severity, What: name + " is wrong"}}
 }
 
 // run runs a notifier in a bubble until f returns.
@@ -101,28 +104,28 @@ func TestGroupedOnceAndRecovered(t *testing.T) {
 				t.Errorf("told %q, want %q", got, want)
 			}
 		}
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(10 * time.Second)
-		n.Problem(problem("lab", "lag", "warning"))
+		n.Problem(alert("lab", "lag", "warning"))
 		expect("")
 		after(21 * time.Second)
 		expect("CRITICAL: dcs: rpo is wrong (1 more problem: dcs, lab)")
 
 		for range 5 { // the same fails again and again
-			again := problem("dcs", "rpo", "critical")
+			again := alert("dcs", "rpo", "critical")
 			again.Happens = true
 			again.What += " in other words"
 			n.Problem(again)
-			n.Problem(problem("lab", "lag", "warning"))
+			n.Problem(alert("lab", "lag", "warning"))
 			after(time.Hour)
 		}
 		expect("")
-		other := problem("lab", "lag", "warning")
+		other := alert("lab", "lag", "warning")
 		other.What = "two members lag"
 		n.Problem(other)
 		after(time.Minute)
 		expect("WARNING: lab: two members lag")
-		n.Problem(problem("lab", "lag", "critical"))
+		n.Problem(alert("lab", "lag", "critical"))
 		after(time.Minute)
 		expect("CRITICAL: lab: lag is wrong")
 		after(8 * time.Hour)
@@ -139,7 +142,7 @@ func TestGroupedOnceAndRecovered(t *testing.T) {
 		after(48 * time.Hour)
 		expect("")
 
-		n.Problem(problem("dcs", "rpo", "warning"))
+		n.Problem(alert("dcs", "rpo", "warning"))
 		n.Over("dcs", "rpo")
 		after(time.Minute)
 		expect("")
@@ -150,13 +153,13 @@ func TestTargetsWantDifferentThings(t *testing.T) {
 	all, critical, lab := &fake{}, &fake{}, &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: all}, {Receiver: critical, Severity: "critical"},
 		{Receiver: lab, Clusters: []string{"lab"}}}}}, func(n *Notifier) {
-		n.Problem(problem("dcs", "lag", "warning"))
+		n.Problem(alert("dcs", "lag", "warning"))
 		after(time.Second)
-		n.Problem(problem("", "reload_refused", "warning"))
+		n.Problem(alert("", "reload_refused", "warning"))
 		after(time.Second)
-		n.Problem(problem("dcs", "lag", "critical"))
+		n.Problem(alert("dcs", "lag", "critical"))
 		after(time.Second)
-		n.Problem(problem("dcs", "lag", "warning")) // better, and still wrong: over for who wants critical ones only
+		n.Problem(alert("dcs", "lag", "warning")) // better, and still wrong: over for who wants critical ones only
 		after(time.Second)
 		if got, want := all.taken(), "WARNING: dcs: lag is wrong | WARNING: requorum: reload_refused is wrong | "+
 			"CRITICAL: dcs: lag is wrong"; got != want {
@@ -183,13 +186,13 @@ func TestOutageOfAReceiver(t *testing.T) {
 			sent[ok]++
 		}}
 	run(t, o, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(50 * time.Second)
 		if tries := f.tried(); tries != attempts || other.taken() == "" {
 			t.Errorf("tried %d times within a minute, want %d; the other target must not wait", tries, attempts)
 		}
 		n.Over("dcs", "rpo")
-		n.Problem(problem("dcs", "quorum", "critical"))
+		n.Problem(alert("dcs", "quorum", "critical"))
 		after(4 * time.Hour)
 		if tries := f.tried(); tries == 0 || tries > 12*attempts {
 			t.Errorf("tried %d times within hours", tries)
@@ -218,24 +221,24 @@ func TestOutageOfAReceiver(t *testing.T) {
 func TestCriticalProblemDuringAnOutage(t *testing.T) {
 	f := &fake{err: &Error{What: "it answered 429", Wait: time.Hour}}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Wait: 30 * time.Second}}, func(n *Notifier) {
-		n.Problem(problem("dcs", "lag", "warning"))
+		n.Problem(alert("dcs", "lag", "warning"))
 		after(4 * time.Hour) // the pauses are as long as they get
 		f.refuse(nil)
-		n.Problem(problem("dcs", "clock_skew", "warning"))
+		n.Problem(alert("dcs", "clock_skew", "warning"))
 		after(31 * time.Second)
 		if got := f.taken(); got != "" {
 			t.Errorf("a warning did not wait for the end of the pause: %q", got)
 		}
-		n.Problem(problem("dcs", "quorum", "critical"))
+		n.Problem(alert("dcs", "quorum", "critical"))
 		after(31 * time.Second)
 		if got, want := f.taken(), "CRITICAL: dcs: quorum is wrong (2 more problems: dcs)"; got != want {
 			t.Errorf("told %q, want %q", got, want)
 		}
 		f.refuse(&Error{What: "it answered 500"})
-		n.Problem(problem("lab", "rpo", "critical"))
+		n.Problem(alert("lab", "rpo", "critical"))
 		after(4 * time.Hour)
 		f.refuse(nil)
-		worse := problem("dcs", "quorum", "critical")
+		worse := alert("dcs", "quorum", "critical")
 		worse.What = "the quorum is lost"
 		n.Problem(worse)
 		after(31 * time.Second)
@@ -264,7 +267,8 @@ func TestFailingReceivers(t *testing.T) {
 			n.Over("", "notifications")
 			return
 		}
-		n.Problem(Problem{Name: "notifications", Severity: "warning", What: strings.Join(all, ", "), Receivers: true})
+		n.Problem(Alert{Receivers: true,
+			Problem: problem.Problem{Name: "notifications", Severity: "warning", What: strings.Join(all, ", ")}})
 	}}
 	expect := func(want ...string) {
 		t.Helper()
@@ -280,7 +284,7 @@ func TestFailingReceivers(t *testing.T) {
 		Heartbeats: heartbeats}
 	run(t, o, func(started *Notifier) {
 		n = started
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(time.Hour)
 		expect("dead: it answered 500")
 		if got, want := critical.taken(), "CRITICAL: dcs: rpo is wrong | WARNING: requorum: dead: it "+
@@ -312,7 +316,7 @@ func TestMessagesHaveIDs(t *testing.T) {
 	failing := func(failures []Failure) { why.Store(failures[0].What) }
 	o := Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Repeat: 24 * time.Hour}, Failing: failing}
 	run(t, o, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(time.Hour)
 		ids := slices.Clone(f.ids)
 		if len(ids) < 2*attempts || ids[0] == "" || len(slices.Compact(ids)) != 1 {
@@ -321,7 +325,7 @@ func TestMessagesHaveIDs(t *testing.T) {
 		if got := why.Load(); got != "no answer within 30s" {
 			t.Errorf("the receiver fails because of %q", got)
 		}
-		n.Problem(problem("dcs", "quorum", "critical"))
+		n.Problem(alert("dcs", "quorum", "critical"))
 		after(time.Minute)
 		if last := f.ids[len(f.ids)-1]; last == ids[0] {
 			t.Error("a message with another problem has the same id")
@@ -343,7 +347,7 @@ func (s *slow) Send(ctx context.Context, m Message) error {
 func TestReceiversAskedWaitIsKept(t *testing.T) {
 	f := &fake{err: &Error{What: "slow down", Wait: 40 * time.Second}}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}}}, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(39 * time.Second)
 		if tries := f.tried(); tries != 1 {
 			t.Errorf("tried %d times within the wait that was asked for", tries)
@@ -359,8 +363,8 @@ func TestReceiversAskedWaitIsKept(t *testing.T) {
 func TestForget(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Repeat: time.Hour}}, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
-		n.Problem(problem("lab", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
+		n.Problem(alert("lab", "rpo", "critical"))
 		after(time.Second)
 		f.taken()
 		n.Forget("dcs")
@@ -368,7 +372,7 @@ func TestForget(t *testing.T) {
 		if got, want := f.taken(), "CRITICAL: lab: rpo is wrong"; got != want {
 			t.Errorf("told %q, want %q", got, want)
 		}
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(time.Second)
 		if got, want := f.taken(), "CRITICAL: dcs: rpo is wrong"; got != want {
 			t.Errorf("told %q when the cluster came back, want %q", got, want)
@@ -380,15 +384,15 @@ func TestForget(t *testing.T) {
 func TestDrop(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}}}, func(n *Notifier) {
-		n.Problem(problem("", "stores", "critical"))
-		n.Problem(problem("", "reload_refused", "warning"))
+		n.Problem(alert("", "stores", "critical"))
+		n.Problem(alert("", "reload_refused", "warning"))
 		after(time.Second)
 		f.taken()
 		n.Drop("", "stores")
 		after(time.Second)
 		n.Over("", "reload_refused")
 		after(time.Second)
-		n.Problem(problem("", "stores", "critical"))
+		n.Problem(alert("", "stores", "critical"))
 		after(time.Second)
 	})
 	if got, want := f.taken(), "RECOVERED: requorum: reload_refused is wrong | CRITICAL: requorum: stores "+
@@ -400,7 +404,7 @@ func TestDrop(t *testing.T) {
 func TestLastWords(t *testing.T) {
 	f := &fake{}
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Wait: time.Hour}}, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(time.Second)
 	})
 	if got, want := f.taken(), "CRITICAL: dcs: rpo is wrong"; got != want {
@@ -433,11 +437,11 @@ func TestReplace(t *testing.T) {
 	before := Audience{Targets: []Target{{Receiver: gone}, {Receiver: kept}},
 		Heartbeats: []Heartbeat{{Cluster: "dcs", Receiver: oldBeat}}, Wait: 10 * time.Second}
 	run(t, Options{Audience: before}, func(n *Notifier) {
-		n.Problem(problem("dcs", "rpo", "critical"))
+		n.Problem(alert("dcs", "rpo", "critical"))
 		after(time.Minute)
 		kept.taken()
 		gone.taken()
-		n.Problem(problem("lab", "lag", "warning"))
+		n.Problem(alert("lab", "lag", "warning"))
 		after(time.Second)
 		n.Replace(Audience{Targets: []Target{{Receiver: kept}, {Receiver: fresh}},
 			Heartbeats: []Heartbeat{{Cluster: "dcs", Receiver: newBeat}}, Repeat: time.Hour})
@@ -464,7 +468,7 @@ func TestReplace(t *testing.T) {
 		if o, w := oldBeat.tried(), newBeat.tried(); o != 0 || w != 1 {
 			t.Errorf("the old heartbeat was called %d times, the new one %d times", o, w)
 		}
-		n.Problem(problem("dcs", "quorum", "critical"))
+		n.Problem(alert("dcs", "quorum", "critical"))
 		after(90 * time.Minute)
 		if got := kept.all(); len(got) != 2 || !got[1].Problems[0].Reminder {
 			t.Errorf("with the new time for reminders: %+v", got)
@@ -486,7 +490,7 @@ func TestNews(t *testing.T) {
 		if got := all.taken(); got != "OK: a: drill d1 proved a restore" {
 			t.Errorf("told %q", got)
 		}
-		n.Problem(problem("a", "quorum", "critical"))
+		n.Problem(alert("a", "quorum", "critical"))
 		n.News(News{Cluster: "b", Name: "drill", What: "drill d2 proved a restore", Time: time.Now()})
 		after(time.Minute)
 		if got := other.taken(); got != "OK: b: drill d2 proved a restore" {
@@ -512,15 +516,17 @@ func TestOneMessageForOneCause(t *testing.T) {
 	run(t, Options{Audience: Audience{Targets: []Target{{Receiver: f}}, Wait: 30 * time.Second,
 		Repeat: 12 * time.Hour}}, func(n *Notifier) {
 		clusters := []string{"a", "b", "etcd", "d"}
-		down := func(cluster, endpoint string) Problem {
-			return Problem{Cluster: cluster, Name: "member_down", Severity: "warning", Cause: "quorum",
-				What: "cannot connect to " + endpoint, Since: time.Now()}
+		down := func(cluster, endpoint string) Alert {
+			return Alert{Cluster: cluster, Since: time.Now(),
+				Problem: problem.Problem{Name: "member_down", Severity: "warning", What: "cannot connect to " + endpoint,
+					Cause: "quorum"}}
 		}
 		for _, c := range clusters {
 			n.Problem(down(c, "m1"))
-			n.Problem(problem(c, "agents", "critical"))
-			n.Problem(Problem{Cluster: c, Name: "quorum", Severity: "critical", Urgent: true,
-				What: "quorum lost: start etcd on m1", Advice: "see requorum check " + c, Since: time.Now()})
+			n.Problem(alert(c, "agents", "critical"))
+			n.Problem(Alert{Cluster: c, Urgent: true, Since: time.Now(),
+				Problem: problem.Problem{Name: "quorum", Severity: "critical", What: "quorum lost: start etcd on m1",
+					Advice: "see requorum check " + c}})
 		}
 		after(31 * time.Second)
 		got := f.all()
@@ -553,17 +559,19 @@ func TestOneMessageForOneCause(t *testing.T) {
 func TestMessage(t *testing.T) {
 	since := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
 	m := Message{Standing: 3,
-		Problems: []Entry{{Problem: Problem{Cluster: "dcs", Severity: "critical", What: "no backup",
-			Advice: "requorum backup dcs", Since: since}, Times: 3, Reminder: true}},
-		Recovered: []Entry{{Problem: Problem{Severity: "warning", What: "the configuration was refused"}, Seconds: 90}}}
+		Problems: []Entry{{Alert: Alert{Cluster: "dcs", Since: since,
+			Problem: problem.Problem{Severity: "critical", What: "no backup", Advice: "requorum backup dcs"}}, Times: 3,
+			Reminder: true}},
+		Recovered: []Entry{{Alert: Alert{Problem: problem.Problem{Severity: "warning",
+			What: "the configuration was refused"}}, Seconds: 90}}}
 	m.describe()
 	want := []string{"CRITICAL: dcs: no backup (3 times) (since 2026-11-22 05:55 UTC)", "  try: requorum backup dcs",
 		"RECOVERED after 1m30s: requorum: the configuration was refused", "2 problems that were reported before still exist"}
 	if got := strings.Split(strings.TrimSpace(m.Text), "\n"); !slices.Equal(got, want) {
 		t.Errorf("text\n%s", m.Text)
 	}
-	one := Message{Problems: []Entry{{Problem: Problem{Cluster: "dcs", Severity: "critical",
-		What: "no member can be asked:\n  a: refused\n  b: refused"}}}}
+	one := Message{Problems: []Entry{{Alert: Alert{Cluster: "dcs",
+		Problem: problem.Problem{Severity: "critical", What: "no member can be asked:\n  a: refused\n  b: refused"}}}}}
 	one.describe()
 	if one.Summary != "CRITICAL: dcs: no member can be asked" || !strings.Contains(one.Text, "b: refused") {
 		t.Errorf("%q: %q", one.Summary, one.Text)

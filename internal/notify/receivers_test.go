@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 func is(s string) Secret { return func() (string, error) { return s, nil } }
@@ -30,8 +31,9 @@ func is(s string) Secret { return func() (string, error) { return s, nil } }
 func message() Message {
 	m := Message{Time: time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC), Host: "replica-1", Standing: 1,
 		Recovered: []Entry{},
-		Problems: []Entry{{Problem: Problem{Cluster: "dcs", Name: "rpo", Severity: "critical",
-			What: `no backup of "größe" <now>`, Advice: "requorum backup dcs"}, Times: 1}}}
+		Problems: []Entry{{Alert: Alert{Cluster: "dcs",
+			Problem: problem.Problem{Name: "rpo", Severity: "critical", What: `no backup of "größe" <now>`,
+				Advice: "requorum backup dcs"}}, Times: 1}}}
 	m.describe()
 	return m
 }
@@ -103,12 +105,39 @@ func TestWebhook(t *testing.T) {
 	}
 }
 
+// Templates of users name the fields of an entry directly, or below .Problem.
+func TestTemplateFields(t *testing.T) {
+	m := Message{Problems: []Entry{{Times: 2, Alert: Alert{Cluster: "dcs", Urgent: true,
+		Since:   time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC),
+		Problem: problem.Problem{Name: "rpo", Severity: "critical", What: "late", Advice: "look", Cause: "quorum"}}}}}
+	m.Recovered = m.Problems
+	const fields = `{{.Cluster}} {{.Name}} {{.Severity}} {{eq .Severity "critical"}} {{.What}} {{.Advice}} {{.Cause}} ` +
+		`{{.Since.Year}} {{.Happens}} {{.Urgent}} {{.Receivers}}`
+	const values = "dcs rpo critical true late look quorum 2026 false true false"
+	for text, want := range map[string]string{
+		fields:                                   values,
+		"{{with .Problem}}" + fields + "{{end}}": values,
+		"{{.Problem.Cluster}} {{.Problem.Since}}": "dcs 2026-12-01 12:00:00 +0000 UTC",
+		"{{json .Problem}}": `{"cluster":"dcs","name":"rpo","severity":"critical","what":"late","advice":"look",` +
+			`"cause":"quorum","since":"2026-12-01T12:00:00Z"}`,
+	} {
+		parsed, err := ParseTemplate("{{range .Problems}}" + text + "{{end}}{{range .Recovered}}" + text + "{{end}}")
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		var got strings.Builder
+		if err := parsed.Execute(&got, m); err != nil || got.String() != want+want {
+			t.Errorf("%s made %s (%v), want %s twice", text, &got, err, want)
+		}
+	}
+}
+
 func TestSlack(t *testing.T) {
 	address, requests := receiver(t, nil)
 	long := message()
 	for i := range 200 {
-		long.Problems = append(long.Problems, Entry{Problem: Problem{Cluster: fmt.Sprint("c", i), Severity: "warning",
-			What: fmt.Sprint("länger als der Rest ", i)}})
+		long.Problems = append(long.Problems, Entry{Alert: Alert{Cluster: fmt.Sprint("c", i),
+			Problem: problem.Problem{Severity: "warning", What: fmt.Sprint("länger als der Rest ", i)}}})
 	}
 	long.Standing = len(long.Problems)
 	long.describe()

@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"slices"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // A sender sends its target the changes since the last message.
@@ -20,7 +22,7 @@ type sender struct {
 
 // sentProblem is a problem as it was last sent to a target.
 type sentProblem struct {
-	Problem
+	Alert
 	at    time.Time
 	times int
 }
@@ -91,7 +93,7 @@ func (t *sender) pause(ctx context.Context, d time.Duration, m Message) bool {
 // urgent reports whether there is a new critical problem that is not in m.
 func (t *sender) urgent(m Message) bool {
 	return slices.ContainsFunc(t.difference(time.Now()).Problems, func(p Entry) bool {
-		return p.Severity == "critical" && !p.Reminder && !slices.ContainsFunc(m.Problems, func(tried Entry) bool {
+		return p.Severity == problem.Critical && !p.Reminder && !slices.ContainsFunc(m.Problems, func(tried Entry) bool {
 			return tried.Cluster == p.Cluster && tried.Name == p.Name && tried.Severity == p.Severity &&
 				(tried.What == p.What || p.Happens)
 		})
@@ -148,19 +150,19 @@ func (t *sender) difference(now time.Time) Message {
 			delete(t.known, k)
 			continue
 		}
-		if !t.wants(s.Problem) || failing && s.Receivers {
+		if !t.wants(s.Alert) || failing && s.Receivers {
 			continue
 		}
 		cause := key{s.Cluster, s.Cause}
-		if c := t.n.open[cause]; c != nil && c.times != forgotten && t.wants(c.Problem) {
-			explained[cause] = append(explained[cause], Entry{Problem: s.Problem, Times: s.times})
+		if c := t.n.open[cause]; c != nil && c.times != forgotten && t.wants(c.Alert) {
+			explained[cause] = append(explained[cause], Entry{Alert: s.Alert, Times: s.times})
 			continue
 		}
 		m.Standing++
 		known, ok := t.known[k]
 		again := ok && t.n.repeat > 0 && now.Sub(known.at) >= t.n.repeat
-		if !ok || again || rank(s.Severity) > rank(known.Severity) || s.What != known.What && !s.Happens {
-			m.Problems = append(m.Problems, Entry{Problem: s.Problem, Times: s.times, Reminder: again})
+		if !ok || again || s.Severity.Rank() > known.Severity.Rank() || s.What != known.What && !s.Happens {
+			m.Problems = append(m.Problems, Entry{Alert: s.Alert, Times: s.times, Reminder: again})
 		}
 	}
 	for _, p := range m.Problems {
@@ -169,13 +171,13 @@ func (t *sender) difference(now time.Time) Message {
 		m.Standing += len(effects)
 	}
 	for k, known := range t.known {
-		if s := t.n.open[k]; s == nil || !t.wants(s.Problem) {
+		if s := t.n.open[k]; s == nil || !t.wants(s.Alert) {
 			seconds := now.Sub(known.Since).Seconds()
-			m.Recovered = append(m.Recovered, Entry{Problem: known.Problem, Times: known.times, Seconds: seconds})
+			m.Recovered = append(m.Recovered, Entry{Alert: known.Alert, Times: known.times, Seconds: seconds})
 		}
 	}
 	order := func(a, b Entry) int {
-		return cmp.Or(rank(b.Severity)-rank(a.Severity), boolRank(b.Urgent)-boolRank(a.Urgent),
+		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), boolRank(b.Urgent)-boolRank(a.Urgent),
 			cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name))
 	}
 	slices.SortFunc(m.Problems, order)
@@ -194,7 +196,7 @@ func boolRank(b bool) int {
 // markSent records that the target has accepted m.
 func (t *sender) markSent(m Message) {
 	for _, p := range m.Problems {
-		t.known[key{p.Cluster, p.Name}] = sentProblem{p.Problem, m.Time, p.Times}
+		t.known[key{p.Cluster, p.Name}] = sentProblem{p.Alert, m.Time, p.Times}
 	}
 	for _, p := range m.Recovered {
 		delete(t.known, key{p.Cluster, p.Name})

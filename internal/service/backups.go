@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -78,14 +79,14 @@ func (u *unit) judgeBackups(c Cluster, unsure time.Time) time.Time {
 
 // judgeStored returns the problems of the backups. outdated are the problems that only the time since the last
 // listing has made: another replica, or a person, may have taken a backup meanwhile.
-func judgeStored(c Cluster, stored Stored, now time.Time) (found, outdated []Problem) {
+func judgeStored(c Cluster, stored Stored, now time.Time) (found, outdated []problem.Problem) {
 	found = c.Judge(now, stored)
 	if now.Sub(stored.At) < judgeInterval {
 		return found, nil
 	}
 	then := c.Judge(stored.At, stored)
-	found = slices.DeleteFunc(found, func(p Problem) bool {
-		if slices.ContainsFunc(then, func(t Problem) bool { return t.Name == p.Name }) {
+	found = slices.DeleteFunc(found, func(p problem.Problem) bool {
+		if slices.ContainsFunc(then, func(t problem.Problem) bool { return t.Name == p.Name }) {
 			return false
 		}
 		outdated = append(outdated, p)
@@ -95,7 +96,7 @@ func judgeStored(c Cluster, stored Stored, now time.Time) (found, outdated []Pro
 }
 
 // addCause sets the cause of a missed RPO if the cluster is down, so that no backup can be taken.
-func (u *unit) addCause(problems []Problem) []Problem {
+func (u *unit) addCause(problems []problem.Problem) []problem.Problem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i, p := range problems {
@@ -107,7 +108,7 @@ func (u *unit) addCause(problems []Problem) []Problem {
 }
 
 // missedRuns returns the problem that runs are due but have not begun, or nothing.
-func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []Problem {
+func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []problem.Problem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	var waiting []string
@@ -120,7 +121,7 @@ func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []Problem {
 	if len(waiting) == 0 {
 		return nil
 	}
-	return []Problem{{Name: RunMissed, Severity: Warning, What: strings.Join(waiting, "; "),
+	return []problem.Problem{{Name: RunMissed, Severity: problem.Warning, What: strings.Join(waiting, "; "),
 		Advice: "see what other runs are under way: they may hold all places, which serve.runs_at_once counts"}}
 }
 

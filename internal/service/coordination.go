@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -33,7 +34,7 @@ func (s *Service) watchElector(ctx context.Context) {
 			if own != "" {
 				announced = own
 			}
-			s.Raise("elector", Problem{Name: Coordination, Severity: Warning, Quiet: own == "",
+			s.Raise("elector", problem.Problem{Name: Coordination, Severity: problem.Warning, Quiet: own == "",
 				What:   "the coordination etcd cannot be used; backups continue, but replicas may do the same work",
 				Advice: "start it; until then the records in the stores prevent most double runs"})
 		}

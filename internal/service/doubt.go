@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -100,7 +101,7 @@ func (u *unit) suspect(now time.Time, found map[string]doubt, settled []string) 
 }
 
 // suspicious returns the problem that contains all doubts about the backups of a cluster, if there are any.
-func suspicious(cluster string, doubts map[string]doubt) []Problem {
+func suspicious(cluster string, doubts map[string]doubt) []problem.Problem {
 	if len(doubts) == 0 {
 		return nil
 	}
@@ -111,7 +112,7 @@ func suspicious(cluster string, doubts map[string]doubt) []Problem {
 	}
 	slices.Sort(texts)
 	slices.Sort(commands)
-	return []Problem{{Name: SuspiciousBackup, Severity: Critical,
+	return []problem.Problem{{Name: SuspiciousBackup, Severity: problem.Critical,
 		What: strings.Join(texts, "; "),
 		Advice: "compare with: requorum list " + cluster +
 			"; if it was intended: " + strings.Join(slices.Compact(commands), "; ")}}

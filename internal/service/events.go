@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -209,16 +210,6 @@ type LastDrill struct {
 	RPO, RTO time.Duration
 }
 
-// Severity of a problem.
-type Severity string
-
-// The severities, as in the output of `requorum check`.
-const (
-	Warning  Severity = "warning"
-	Critical Severity = "critical"
-	Unknown  Severity = "unknown"
-)
-
 // The names of the problems that the service itself finds, beside those of watchers and of Cluster.Judge: a closed set,
 // fit for labels. Each kind of run has two more: snapshot_failed, and snapshot_partly if it did not reach every store.
 // drill_partly means that an objective was missed.
@@ -249,17 +240,6 @@ func Names() []string {
 func failedName(k Kind) string { return string(k) + "_failed" }
 func partlyName(k Kind) string { return string(k) + "_partly" }
 
-// A Problem is something a person should know.
-type Problem struct {
-	Name     string   `json:"name"` // of a closed set, lower case with underscores, fit for labels
-	Severity Severity `json:"severity"`
-	What     string   `json:"what"`
-	Advice   string   `json:"advice,omitempty"`
-	Cause    string   `json:"cause,omitempty"` // the name of another problem of the cluster that explains this one
-
-	Quiet bool `json:"-"` // another replica notifies people
-}
-
 // The names of problems that others find and the service knows.
 const (
 	quorum = "quorum"
@@ -268,7 +248,7 @@ const (
 
 // An Alert reports that a problem began, changed or has ended.
 type Alert struct {
-	Problem
+	problem.Problem
 	Cluster string    `json:"cluster,omitempty"` // "" for the service itself
 	Since   time.Time `json:"since"`
 	Over    bool      `json:"over"`
@@ -301,9 +281,13 @@ type Watcher interface {
 
 // An Observation is what a Watcher found.
 type Observation struct {
-	Seen     *catalog.Seen // the highest revision and raft term of the members that answered; nil if no member answered
-	Problems []Problem     // each Name at most once
-	Down     bool          // one of Problems is that the cluster does not serve, or may not: no backup can be taken
+	// Seen has the highest revision and raft term of the members that answered. It is nil if no member answered.
+	Seen *catalog.Seen
+
+	Problems []problem.Problem // each Name at most once
+
+	// Down reports that one of Problems is that the cluster does not serve, or may not: no backup can be taken.
+	Down bool
 
 	// Undecided reports whether a problem that is not among Problems may still exist: the watcher has not looked for
 	// long enough. nil: no other problem exists.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -137,15 +138,15 @@ func (v statusView) state() (text, class string) {
 
 // countBySeverity returns the numbers of problems, such as "1 critical, 2 warnings".
 func countBySeverity(alerts []Alert) string {
-	counts := map[Severity]int{}
+	counts := map[problem.Severity]int{}
 	for _, a := range alerts {
 		counts[a.Severity]++
 	}
 	var parts []string
-	for _, s := range []Severity{Critical, Warning, Unknown} {
+	for _, s := range []problem.Severity{problem.Critical, problem.Warning, problem.Unknown} {
 		switch n := counts[s]; {
 		case n == 0:
-		case s == Warning:
+		case s == problem.Warning:
 			parts = append(parts, catalog.Count(n, string(s)))
 		default:
 			parts = append(parts, fmt.Sprintf("%d %s", n, s))
@@ -156,7 +157,7 @@ func countBySeverity(alerts []Alert) string {
 
 // classOf returns the colour for open problems.
 func classOf(alerts []Alert) string {
-	if slices.ContainsFunc(alerts, func(a Alert) bool { return a.Severity == Critical }) {
+	if slices.ContainsFunc(alerts, func(a Alert) bool { return a.Severity == problem.Critical }) {
 		return "bad"
 	}
 	if len(alerts) > 0 {

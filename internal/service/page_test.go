@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -24,9 +25,9 @@ func TestPageEscapes(t *testing.T) {
 			Drilled: &Rehearsed{ID: evil, Time: now}, Stores: []StoreState{{Name: evil}},
 			Next: map[Kind]time.Time{Kind(evil): now}}},
 		Alerts: []Alert{
-			{Problem: Problem{Name: evil, Severity: Severity(evil), What: evil, Advice: evil},
+			{Problem: problem.Problem{Name: evil, Severity: problem.Severity(evil), What: evil, Advice: evil},
 				Cluster: evil, Since: now},
-			{Problem: Problem{Name: evil, What: evil}}}}.Page()
+			{Problem: problem.Problem{Name: evil, What: evil}}}}.Page()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,9 +85,9 @@ func TestStates(t *testing.T) {
 	other := ClusterState{Cluster: "other", Role: Follower}
 	s := Status{Now: now, Host: "here", Clusters: []ClusterState{other, {Cluster: "calm", Role: Leader}, c},
 		Alerts: []Alert{
-			{Problem: Problem{Name: "stores", Severity: Warning, What: "store away is away"}, Cluster: "dcs",
+			{Problem: problem.Problem{Name: "stores", Severity: problem.Warning, What: "store away is away"}, Cluster: "dcs",
 				Since: ago(1)},
-			{Problem: Problem{Name: "no_quorum", Severity: Critical, What: "no quorum"}, Cluster: "dcs",
+			{Problem: problem.Problem{Name: "no_quorum", Severity: problem.Critical, What: "no quorum"}, Cluster: "dcs",
 				Since: ago(1)}}}
 	page, err := s.Page()
 	if err != nil {
@@ -109,7 +110,8 @@ func TestStates(t *testing.T) {
 	unread := ClusterState{Cluster: "unread", Role: Leader}
 	unread.stored(Stored{At: now, StoreErr: map[string]error{"away": errStore}, Err: errStore})
 	page, err = Status{Now: now, Clusters: []ClusterState{unread},
-		Alerts: []Alert{{Problem: Problem{Severity: Warning}}, {Problem: Problem{Severity: Warning}}}}.Page()
+		Alerts: []Alert{{Problem: problem.Problem{Severity: problem.Warning}},
+			{Problem: problem.Problem{Severity: problem.Warning}}}}.Page()
 	if text, jsonErr := json.Marshal(unread); err != nil || jsonErr != nil ||
 		!strings.Contains(string(text), `"backups":null`) {
 		t.Errorf("backups that nobody could list: %s", text)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // openProblems records the problems that exist now, and what their sources need to judge them again. Each source sets
@@ -35,13 +37,13 @@ func newOpenProblems(now func() time.Time, report func(Alert)) *openProblems {
 }
 
 // set replaces the problems of a source.
-func (a *openProblems) set(cluster, source string, problems ...Problem) {
+func (a *openProblems) set(cluster, source string, problems ...problem.Problem) {
 	a.update(cluster, source, nil, problems)
 }
 
 // update replaces the problems of a source. Its other problems have ended, except those that may still exist according
 // to undecided, which can be nil.
-func (a *openProblems) update(cluster, source string, undecided func(name string) bool, problems []Problem) {
+func (a *openProblems) update(cluster, source string, undecided func(name string) bool, problems []problem.Problem) {
 	a.withSource(cluster, source, func(s *sourceProblems) { a.replace(cluster, s, undecided, problems...) })
 }
 
@@ -64,10 +66,10 @@ func (a *openProblems) withSource(cluster, source string, use func(s *sourceProb
 
 // replace is update for functions that withSource calls.
 func (a *openProblems) replace(
-	cluster string, s *sourceProblems, undecided func(name string) bool, problems ...Problem,
+	cluster string, s *sourceProblems, undecided func(name string) bool, problems ...problem.Problem,
 ) {
 	for name, old := range s.alerts {
-		exists := slices.ContainsFunc(problems, func(p Problem) bool { return p.Name == name })
+		exists := slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Name == name })
 		if !exists && (undecided == nil || !undecided(name)) {
 			delete(s.alerts, name)
 			old.Over = true
@@ -92,7 +94,7 @@ func (a *openProblems) replace(
 func (a *openProblems) critical(cluster, source string) (critical bool) {
 	a.withSource(cluster, source, func(s *sourceProblems) {
 		for _, alert := range s.alerts {
-			critical = critical || alert.Severity == Critical
+			critical = critical || alert.Severity == problem.Critical
 		}
 	})
 	return critical

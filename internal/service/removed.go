@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // removedFor is how long it is reported that the configuration no longer has a cluster: long enough to notice a
@@ -46,7 +48,7 @@ func (s *Service) restoreRemoved(clusters []Cluster) {
 }
 
 func (s *Service) raiseRemoved() {
-	s.Raise(ClusterRemoved, Problem{Name: ClusterRemoved, Severity: Warning,
+	s.Raise(ClusterRemoved, problem.Problem{Name: ClusterRemoved, Severity: problem.Warning,
 		What: "no more backups of " + strings.Join(s.removed.clusters, ", ") +
 			": removed from the configuration of this replica",
 		Advice: "if that is a mistake, add it again and reload; stored backups are kept"})

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
@@ -26,10 +27,10 @@ func TestUnprovenRestore(t *testing.T) {
 		}})
 		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store})
 		c := Cluster{Name: "dcs", Repository: repo, Unproven: func(r catalog.Run) bool { return r.Outcome == "agents" },
-			Judge: func(_ time.Time, s Stored) (problems []Problem) {
+			Judge: func(_ time.Time, s Stored) (problems []problem.Problem) {
 				for _, r := range s.Restores {
 					if r.Outcome == "agents" && r.Acknowledged == nil {
-						problems = append(problems, Problem{Name: "restore_verdict", Severity: Warning, What: r.ID})
+						problems = append(problems, problem.Problem{Name: "restore_verdict", Severity: problem.Warning, What: r.ID})
 					}
 				}
 				return problems

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/repository"
 )
 
 // runProblem is the problem of the last run of a kind.
 type runProblem struct {
-	Problem
+	problem.Problem
 	ended    time.Time
 	stores   []string // that could not be used, if nothing else was wrong
 	reported bool
@@ -24,9 +25,9 @@ func runSource(kind Kind) string { return "run " + string(kind) }
 func (u *unit) judge(run Run, r Result) {
 	switch r.Outcome {
 	case OK:
-		u.setRunProblem(run, r, Problem{})
+		u.setRunProblem(run, r, problem.Problem{})
 	case Partly:
-		p := Problem{Name: partlyName(run.Kind), Severity: Warning,
+		p := problem.Problem{Name: partlyName(run.Kind), Severity: problem.Warning,
 			What:   fmt.Sprintf("%s of %s is not done in every store: %v", run.Kind, u.name, r.Err),
 			Advice: "look at the store; what is missing is made up for when it is back"}
 		if run.Kind == Drill {
@@ -37,11 +38,11 @@ func (u *unit) judge(run Run, r Result) {
 		if r.Again && run.Attempt < patience {
 			break
 		}
-		severity := Warning
+		severity := problem.Warning
 		if run.Kind == Snapshot || r.Reason == Verification {
-			severity = Critical
+			severity = problem.Critical
 		}
-		u.setRunProblem(run, r, Problem{Name: failedName(run.Kind), Severity: severity,
+		u.setRunProblem(run, r, problem.Problem{Name: failedName(run.Kind), Severity: severity,
 			What: fmt.Sprintf("%s of %s failed: %v", run.Kind, u.name, r.Err)})
 	case Skipped, Stopped:
 	}
@@ -56,14 +57,14 @@ func (u *unit) judge(run Run, r Result) {
 
 // setRunProblem records the problem of the last run of a kind. The zero Problem means that the run was successful.
 // reportRuns reports the problem after the stores were listed.
-func (u *unit) setRunProblem(run Run, r Result, p Problem) {
+func (u *unit) setRunProblem(run Run, r Result, p problem.Problem) {
 	stored := u.current().Stored
 	u.s.problems.withSource(u.name, runSource(run.Kind), func(s *sourceProblems) {
 		last := &runProblem{Problem: p, ended: r.Ended, stores: unreached(r), unreachable: r.Reason == Unreachable}
 		last.reported = s.run != nil && s.run.reported
 		s.run = last
 		// An outage explains the run, also if the store is back before the next listing.
-		if p == (Problem{}) || !last.reported && stored.cannotList(last.stores) {
+		if p == (problem.Problem{}) || !last.reported && stored.cannotList(last.stores) {
 			s.run = nil
 		}
 	})

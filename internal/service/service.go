@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -60,7 +61,7 @@ type Cluster struct {
 	Patience time.Duration // the timeout of one observation; longer than Interval if members hang
 
 	// Judge returns the problems of the backups. It can be nil.
-	Judge func(now time.Time, s Stored) []Problem
+	Judge func(now time.Time, s Stored) []problem.Problem
 
 	// Unproven reports whether a restore or rollback left something open that a person has to acknowledge. It
 	// can be nil.
@@ -297,7 +298,7 @@ func (s *Service) Limit(atOnce int, grace time.Duration) {
 }
 
 // Raise reports a problem of the service itself, one for each source.
-func (s *Service) Raise(source string, p Problem) { s.problems.set("", source, p) }
+func (s *Service) Raise(source string, p problem.Problem) { s.problems.set("", source, p) }
 
 // Clear reports that the problem of a source has ended.
 func (s *Service) Clear(source string) { s.problems.set("", source) }

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -554,8 +555,8 @@ func TestRemovedCluster(t *testing.T) {
 		var both []Cluster
 		for _, name := range []string{"dcs", "lab"} {
 			both = append(both, Cluster{Name: name, Repository: memoryRepository(t, name),
-				Judge: func(time.Time, Stored) []Problem {
-					return []Problem{{Name: "rpo", Severity: Critical, What: "there is no backup"}}
+				Judge: func(time.Time, Stored) []problem.Problem {
+					return []problem.Problem{{Name: "rpo", Severity: problem.Critical, What: "there is no backup"}}
 				}})
 		}
 		s, j, stop := serve(t, Options{}, both...)
@@ -671,7 +672,7 @@ func TestStopping(t *testing.T) {
 type eye struct {
 	mu        sync.Mutex
 	revision  int64
-	problems  []Problem
+	problems  []problem.Problem
 	undecided func(string) bool
 	down      bool
 }
@@ -689,13 +690,13 @@ func (e *eye) Observe(context.Context) (Observation, error) {
 func TestWatching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		repo := memoryRepository(t, "dcs")
-		e := &eye{problems: []Problem{{Name: "quorum", Severity: Critical, What: "one more and it is gone"}}}
+		e := &eye{problems: []problem.Problem{{Name: "quorum", Severity: problem.Critical, What: "one more and it is gone"}}}
 		var closed atomic.Int32
 		c := Cluster{Name: "dcs", Repository: repo, Interval: 15 * time.Second, Patience: time.Minute,
 			Watch: func() (Watcher, func(), error) { return e, func() { closed.Add(1) }, nil },
-			Judge: func(_ time.Time, s Stored) []Problem {
+			Judge: func(_ time.Time, s Stored) []problem.Problem {
 				if len(s.Backups) == 0 {
-					return []Problem{{Name: "rpo", Severity: Critical, What: "there is no backup"}}
+					return []problem.Problem{{Name: "rpo", Severity: problem.Critical, What: "there is no backup"}}
 				}
 				return nil
 			}}
@@ -742,7 +743,7 @@ func TestWatchingBeginsLate(t *testing.T) {
 				if tries.Add(1) <= 3 {
 					return nil, nil, errors.New("backup.pem is not there")
 				}
-				return &eye{problems: []Problem{{Name: "quorum", Severity: Critical, What: "gone"}}}, func() {}, nil
+				return &eye{problems: []problem.Problem{{Name: "quorum", Severity: problem.Critical, What: "gone"}}}, func() {}, nil
 			}})
 		defer stop()
 		time.Sleep(time.Minute)
@@ -802,7 +803,7 @@ func TestCoordinationOutageIsOneWarning(t *testing.T) {
 			replicas = append(replicas, j)
 			defer func() {
 				if open := s.problems.list(""); len(open) != 1 || open[0].Name != Coordination ||
-					open[0].Severity != Warning {
+					open[0].Severity != problem.Warning {
 					t.Errorf("replica %d reports %+v", i, open)
 				}
 			}()
@@ -893,8 +894,8 @@ func TestNothingIsToldAfterTheTerm(t *testing.T) {
 		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: slow})
 		e := &election{roles: make(chan schedules.Term), ctxs: make(chan context.Context)}
 		_, j, stop := serve(t, Options{Elector: e}, Cluster{Name: "dcs", Repository: repo,
-			Judge: func(time.Time, Stored) []Problem {
-				return []Problem{{Name: "rpo", Severity: Critical, What: "there is no backup"}}
+			Judge: func(time.Time, Stored) []problem.Problem {
+				return []problem.Problem{{Name: "rpo", Severity: problem.Critical, What: "there is no backup"}}
 			}})
 		defer stop()
 		yield := make(chan struct{})

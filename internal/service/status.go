@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -199,13 +200,13 @@ func (a API) status() Status {
 }
 
 // severityRank returns the position of a severity in a list that begins with the worst. "" is last.
-func severityRank(s Severity) int {
+func severityRank(s problem.Severity) int {
 	switch s {
-	case Critical:
+	case problem.Critical:
 		return 0
-	case Unknown: // it may be critical
+	case problem.Unknown: // it may be critical
 		return 1
-	case Warning:
+	case problem.Warning:
 		return 2
 	}
 	return 3

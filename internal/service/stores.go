@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -53,8 +54,8 @@ func (o *outages) record(cluster string, results map[string]error) {
 
 // failing returns the stores that cannot be listed with their errors. The severity is critical if a cluster has no
 // other store.
-func (o *outages) failing() (failing map[string]error, severity Severity) {
-	failing, severity = map[string]error{}, Warning
+func (o *outages) failing() (failing map[string]error, severity problem.Severity) {
+	failing, severity = map[string]error{}, problem.Warning
 	for _, results := range o.listed {
 		hasOther := false
 		for store, err := range results {
@@ -64,7 +65,7 @@ func (o *outages) failing() (failing map[string]error, severity Severity) {
 			hasOther = hasOther || err == nil
 		}
 		if !hasOther {
-			severity = Critical
+			severity = problem.Critical
 		}
 	}
 	return failing, severity
@@ -87,7 +88,7 @@ func (o *outages) forgetOthers(failing, results map[string]error) (recovered boo
 
 // problem returns the problem of all failing stores. It keeps the first reason of each store, so that the text does not
 // change with every listing.
-func (o *outages) problem(failing map[string]error, severity Severity) Problem {
+func (o *outages) problem(failing map[string]error, severity problem.Severity) problem.Problem {
 	var texts []string
 	for _, store := range slices.Sorted(maps.Keys(failing)) {
 		if o.reasons[store] == "" {
@@ -96,10 +97,10 @@ func (o *outages) problem(failing map[string]error, severity Severity) Problem {
 		texts = append(texts, fmt.Sprintf("store %s cannot be listed: %s", store, o.reasons[store]))
 	}
 	advice := "see requorum config check; backups go to the other stores, and are copied to this one when it is back"
-	if severity == Critical {
+	if severity == problem.Critical {
 		advice = "see requorum config check; clusters without another store get no backups"
 	}
-	return Problem{Name: Stores, Severity: severity, What: strings.Join(texts, "; "), Advice: advice}
+	return problem.Problem{Name: Stores, Severity: severity, What: strings.Join(texts, "; "), Advice: advice}
 }
 
 // storeReason returns the cause of a store's error, without the cluster and the operation.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/schedules"
 )
 
@@ -210,14 +211,14 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c Cluste
 		triggers[kind] = make(chan struct{}, 1)
 	}
 	var jobs []schedules.Job
-	var missing []Problem
+	var missing []problem.Problem
 	for _, kind := range Kinds {
 		job, ok := c.Jobs[kind]
 		if !ok {
 			continue
 		}
 		if job.Work == nil {
-			missing = append(missing, Problem{Name: NotSupported, Severity: Warning,
+			missing = append(missing, problem.Problem{Name: NotSupported, Severity: problem.Warning,
 				What: "the schedule of kind " + string(kind) + " of cluster " + c.Name +
 					" is not run: this version of requorum does not do that by itself",
 				Advice: "remove the schedule, or start it by other means"})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"time"
+
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // watch observes the cluster until stop is closed or ctx ends.
@@ -69,7 +71,7 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c Cluster,
 			return watcher, closeWatcher
 		}
 		u.duringTerm(term, func() {
-			u.s.problems.set(c.Name, watchSource, Problem{Name: "access", Severity: Unknown,
+			u.s.problems.set(c.Name, watchSource, problem.Problem{Name: "access", Severity: problem.Unknown,
 				What: "cluster " + c.Name + " cannot be watched: " + err.Error()})
 		})
 		select {
@@ -83,8 +85,8 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c Cluster,
 }
 
 // notWatched is the problem that several observations in a row did not end in time.
-func notWatched(c Cluster) Problem {
-	return Problem{Name: NotWatched, Severity: Unknown,
+func notWatched(c Cluster) problem.Problem {
+	return problem.Problem{Name: NotWatched, Severity: problem.Unknown,
 		What:   fmt.Sprintf("%s is not watched: its members could not be observed within %s", c.Name, c.Patience),
 		Advice: "requorum check " + c.Name}
 }

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
@@ -20,16 +21,16 @@ import (
 )
 
 // aged judges as the real one does: a backup older than ten minutes is a problem, and an unknown age is not.
-func aged(now time.Time, s Stored) []Problem {
-	var all []Problem
+func aged(now time.Time, s Stored) []problem.Problem {
+	var all []problem.Problem
 	if n := len(s.Backups); n == 0 && s.Complete || n > 0 && now.Sub(s.Backups[n-1].Time) > 10*time.Minute {
-		all = append(all, Problem{Name: "rpo", Severity: Critical, What: "too old"})
+		all = append(all, problem.Problem{Name: "rpo", Severity: problem.Critical, What: "too old"})
 	}
 	if s.Drill == nil && s.DrillErr == nil {
-		all = append(all, Problem{Name: "drill_age", Severity: Warning, What: "none"})
+		all = append(all, problem.Problem{Name: "drill_age", Severity: problem.Warning, What: "none"})
 	}
 	if len(s.Holds) > 0 {
-		all = append(all, Problem{Name: "held", Severity: Warning, What: "a restore"})
+		all = append(all, problem.Problem{Name: "held", Severity: problem.Warning, What: "a restore"})
 	}
 	return all
 }
@@ -98,8 +99,8 @@ func TestBackupsOfOthersCount(t *testing.T) {
 		if err := stored(t.Context(), repo); err != nil {
 			t.Fatal(err)
 		}
-		judge := func(now time.Time, s Stored) []Problem {
-			return slices.DeleteFunc(aged(now, s), func(p Problem) bool { return p.Name != "rpo" })
+		judge := func(now time.Time, s Stored) []problem.Problem {
+			return slices.DeleteFunc(aged(now, s), func(p problem.Problem) bool { return p.Name != "rpo" })
 		}
 		time.Sleep(5 * time.Minute)
 		_, j, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo, Judge: judge})
@@ -168,7 +169,7 @@ func (stuck) Observe(ctx context.Context) (Observation, error) {
 // An observation may take longer than its interval, and one that never ends is reported.
 func TestLooksThatTakeLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slow := &eye{problems: []Problem{{Name: "quorum", Severity: Critical, What: "two of three hang"}}}
+		slow := &eye{problems: []problem.Problem{{Name: "quorum", Severity: problem.Critical, What: "two of three hang"}}}
 		watch := func(w Watcher) Cluster {
 			return Cluster{Name: "dcs", Repository: memoryRepository(t, "dcs"), Interval: 5 * time.Second,
 				Patience: 20 * time.Second, Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
@@ -236,7 +237,7 @@ func TestOneStoreIsOneProblem(t *testing.T) {
 		time.Sleep(3 * time.Hour)
 		if open := s.problems.list(""); len(open) != 1 || open[0].Cluster != "" ||
 			open[0].What != "store main cannot be listed: the store cannot be reached: connection refused" ||
-			open[0].Severity != Warning || j.told() != Stores {
+			open[0].Severity != problem.Warning || j.told() != Stores {
 			t.Errorf("three hours without a store: %+v, told %q", open, j.told())
 		}
 		broken.Store(false)
@@ -291,13 +292,13 @@ func TestOutageThatNobodySawEnd(t *testing.T) {
 // has not recovered.
 func TestReloadKeepsProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		down := Problem{Name: "quorum", Severity: Critical, What: "one more and it is gone"}
+		down := problem.Problem{Name: "quorum", Severity: problem.Critical, What: "one more and it is gone"}
 		with := func(settings string, w Watcher) Cluster {
 			return Cluster{Name: "dcs", Settings: settings, Repository: memoryRepository(t, "dcs"),
 				Interval: 15 * time.Second, Patience: time.Minute,
 				Watch: func() (Watcher, func(), error) { return w, func() {}, nil }}
 		}
-		s, j, stop := serve(t, Options{}, with("1", &eye{problems: []Problem{down}}))
+		s, j, stop := serve(t, Options{}, with("1", &eye{problems: []problem.Problem{down}}))
 		defer stop()
 		time.Sleep(time.Minute)
 		undecided := &eye{undecided: func(name string) bool { return name == "quorum" }}
@@ -402,7 +403,7 @@ func TestBackupsOfAClusterThatIsDown(t *testing.T) {
 				defer stop()
 				time.Sleep(time.Minute) // backups fail before the watcher is sure
 				w.mu.Lock()
-				w.problems, w.down = []Problem{{Name: "quorum", Severity: Critical, What: "quorum lost"}}, tc.down
+				w.problems, w.down = []problem.Problem{{Name: "quorum", Severity: problem.Critical, What: "quorum lost"}}, tc.down
 				w.mu.Unlock()
 				time.Sleep(time.Hour)
 				if j.told() != tc.want {

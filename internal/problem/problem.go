@@ -1,0 +1,40 @@
+// Package problem describes what is wrong with a cluster or with the service, for check, the API and notifications.
+package problem
+
+// A Problem is something that a person should know.
+type Problem struct {
+	Name     string   `json:"name"` // of a closed set, lower case with underscores, fit for labels
+	Severity Severity `json:"severity"`
+	What     string   `json:"what"`
+	Advice   string   `json:"advice,omitempty"`
+
+	// Cause is the Name of a problem of the same cluster that explains this one. People are not notified of this
+	// problem while the cause exists.
+	Cause string `json:"cause,omitempty"`
+
+	// Quiet reports that another replica of serve notifies people.
+	Quiet bool `json:"-"`
+}
+
+// Severity of a problem, as in the output of requorum check.
+type Severity string
+
+// The severities. Unknown means that something could not be judged.
+const (
+	Warning  Severity = "warning"
+	Unknown  Severity = "unknown"
+	Critical Severity = "critical"
+)
+
+// Rank orders severities: critical outweighs unknown, and unknown outweighs a warning; "" is 0.
+func (s Severity) Rank() int {
+	switch s {
+	case Warning:
+		return 1
+	case Unknown:
+		return 2
+	case Critical:
+		return 3
+	}
+	return 0
+}
