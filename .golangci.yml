@@ -399,6 +399,16 @@ linters:
           files: ["${base-path}/internal/problem/**", "!$test"]
           allow:
             - $gostd
+        unproven:
+          list-mode: strict
+          files: ["${base-path}/internal/unproven/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/health$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -205,7 +206,7 @@ func (t *target) checkBackups(ctx context.Context, c *checkResult) {
 		c.add(t.clusterProblems(ctx, repo, len(unconfirmed) > 0)...)
 	}
 	restores, err := repo.Restores(ctx)
-	s.Verdicts, s.VerdictsErr = openVerdicts(restores, s.Snapshots), err
+	s.Verdicts, s.VerdictsErr = unproven.Verdicts(restores, s.Snapshots), err
 	if t.cluster.Objectives.DrillAge > 0 {
 		var last *drills.Past
 		if last, s.LastDrillErr = new(drills.Memory).Last(ctx, repo); last != nil {
@@ -268,7 +269,7 @@ func (t *target) checkAgents(ctx context.Context, c *checkResult, wait time.Dura
 		}
 		if !v.OK {
 			c.add(health.NewFinding(problem.Critical, health.Agents,
-				verdictWords(v),
+				unproven.DescribeVerdict(v),
 				cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name))
 		}
 	}

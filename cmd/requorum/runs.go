@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -148,7 +149,7 @@ func addAcknowledgements(runs, read []catalog.Run) {
 // describeRun returns what a run worked on, or its error. It adds what a restore did not prove or what is suspicious
 // about a backup, and who acknowledged that. others are further runs of the cluster, which may have proved it later.
 func describeRun(r catalog.Run, others []catalog.Run) string {
-	open := cmp.Or(unproven(r, others, nil), describeSuspicion(r))
+	open := cmp.Or(unproven.Of(r, others, nil), unproven.Suspicion(r))
 	switch {
 	case open == "":
 		return workedOn(r)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -53,7 +53,11 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	if err != nil {
 		return err
 	}
-	run, open, covered, err := findOpenRun(ctx, repo, id)
+	run, open, covered, err := unproven.Find(ctx, repo, id)
+	if errors.Is(err, unproven.ErrNoRecord) {
+		return usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
+			"requorum runs %[1]s --since \"365d ago\" shows those of a year", repo.Cluster(), id)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,33 +94,6 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	}
 	fmt.Fprintln(a.out, message)
 	return err
-}
-
-// findOpenRun returns the restore or rollback with an id, or the record of the suspicious backup with this id. open is
-// what a person has to acknowledge. covered are all records that the acknowledgement covers: for a suspicious backup,
-// also the records with the same text about other backups.
-func findOpenRun(ctx context.Context, repo *repository.Repository, id string) (
-	run catalog.Run, open string, covered []catalog.Run, err error,
-) {
-	restores, errRestores := repo.Restores(ctx)
-	if i := slices.IndexFunc(restores, func(r catalog.Run) bool { return r.ID == id }); i >= 0 {
-		return restores[i], unproven(restores[i], restores, nil), restores[i : i+1], nil
-	}
-	doubts, errDoubts := repo.Doubts(ctx, time.Time{})
-	if i := slices.IndexFunc(doubts, func(r catalog.Run) bool { return r.ID == id || r.Snapshot == id }); i >= 0 {
-		run, open = doubts[i], describeSuspicion(doubts[i])
-		for _, r := range doubts {
-			if r.Acknowledged == nil && describeSuspicion(r) == open {
-				covered = append(covered, r)
-			}
-		}
-		return run, open, covered, nil
-	}
-	if err := errors.Join(errRestores, errDoubts); err != nil {
-		return run, "", nil, err
-	}
-	return run, "", nil, usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
-		"requorum runs %[1]s --since \"365d ago\" shows those of a year", repo.Cluster(), id)
 }
 
 // acknowledgedBy returns who acknowledged a run, and when.

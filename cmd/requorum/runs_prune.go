@@ -3,13 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // pruneFlags allow what may be removed.
@@ -83,13 +82,5 @@ func (t *target) unprovenBy(ctx context.Context, run string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	restores, err := repo.Restores(ctx)
-	i := slices.IndexFunc(restores, func(r catalog.Run) bool { return r.ID == run })
-	switch {
-	case i < 0 && err != nil:
-		return fmt.Sprintf("how it ended is unknown: %v", err), nil
-	case i < 0 || restores[i].Acknowledged != nil:
-		return "", nil
-	}
-	return unproven(restores[i], restores, nil), nil
+	return unproven.Unacknowledged(ctx, repo, run), nil
 }

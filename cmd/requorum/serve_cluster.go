@@ -24,6 +24,7 @@ import (
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/service"
+	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -79,7 +80,7 @@ func (t *target) serviceCluster(ctx context.Context, events *serveEvents) (servi
 		Watch: func() (service.Watcher, func(), error) { return t.watchWithLeaders(repo, events) },
 		Judge: func(now time.Time, s service.Stored) []problem.Problem {
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
-				HoldsErr: s.HoldsErr, Verdicts: openVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr}
+				HoldsErr: s.HoldsErr, Verdicts: unproven.Verdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr}
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}
@@ -90,7 +91,7 @@ func (t *target) serviceCluster(ctx context.Context, events *serveEvents) (servi
 			}
 			return all
 		},
-		Unproven: func(r catalog.Run) bool { return unproven(r, nil, nil) != "" },
+		Unproven: func(r catalog.Run) bool { return unproven.Of(r, nil, nil) != "" },
 		List: func(ctx context.Context) (any, error) {
 			snaps, err := repo.Marked(ctx)
 			if err != nil && len(snaps) == 0 {

@@ -1,4 +1,4 @@
-package main
+package unproven
 
 import (
 	"encoding/json"
@@ -55,18 +55,18 @@ func TestUnproven(t *testing.T) {
 			if r.Detail, err = json.Marshal(tc.report); err != nil {
 				t.Fatal(err)
 			}
-			if got := unproven(r, nil, nil); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := Of(r, nil, nil); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("%q, want %q", got, tc.want)
 			}
-			open := openVerdicts([]catalog.Run{r}, nil)
+			open := Verdicts([]catalog.Run{r}, nil)
 			r.Acknowledged = &catalog.Acknowledgement{}
-			if (len(open) == 1) != (tc.want != "") || len(openVerdicts([]catalog.Run{r}, nil)) > 0 {
+			if (len(open) == 1) != (tc.want != "") || len(Verdicts([]catalog.Run{r}, nil)) > 0 {
 				t.Errorf("open before the acknowledgement: %+v, and after it: %+v", open,
-					openVerdicts([]catalog.Run{r}, nil))
+					Verdicts([]catalog.Run{r}, nil))
 			}
 		})
 	}
-	if got := unproven(catalog.Run{Kind: "restore", Outcome: "ok", Detail: json.RawMessage(`"x"`)},
+	if got := Of(catalog.Run{Kind: "restore", Outcome: "ok", Detail: json.RawMessage(`"x"`)},
 		nil, nil); !strings.Contains(got, "unknown") {
 		t.Errorf("a report that cannot be read: %q", got)
 	}
@@ -103,7 +103,7 @@ func TestLeftOutAndReplaced(t *testing.T) {
 		"both replaced later": {[]catalog.Run{replaced(time.Hour, "m2", true), replaced(2*time.Hour, "m3", true)},
 			"no first backup"},
 	} {
-		if got := unproven(left, tc.others, nil); got != tc.want {
+		if got := Of(left, tc.others, nil); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
@@ -126,8 +126,31 @@ func TestFirstBackupLater(t *testing.T) {
 		"later, but damaged": {catalog.Snapshot{Time: ended.Add(time.Hour), FailedAt: ended.Add(time.Hour)}, 1},
 		"later, an import":   {catalog.Snapshot{Time: ended.Add(time.Hour), Imported: true}, 1},
 	} {
-		if open := openVerdicts(runs, []catalog.Snapshot{tc.backup}); len(open) != tc.open {
+		if open := Verdicts(runs, []catalog.Snapshot{tc.backup}); len(open) != tc.open {
 			t.Errorf("%s: open are %+v", name, open)
+		}
+	}
+}
+
+// Records stay in the stores for years. If one is misread, a warning never ends, or ends too early.
+func TestStoredRecords(t *testing.T) {
+	ended := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	replaced := []catalog.Run{{Kind: "replace", Started: ended.Add(time.Hour),
+		Detail: json.RawMessage(`{"members": [{"name": "m3", "healthy": true}]}`)}}
+	backups := []catalog.Snapshot{{Time: ended.Add(time.Hour)}}
+	const lost = "m3 could not be reached and is as run r0123456789a left it"
+	for detail, remains := range map[string]string{
+		`{"without": ["m3"]}`: "",
+		`{"without": ["m3"], "partly": ["m3 left out; add them later with requorum replace-member dcs m3"]}`:      "",
+		`{"partly": ["the first backup of the new cluster failed: no space; take one with requorum backup dcs"]}`: "",
+		`{"without": ["m3"], "partly": ["` + lost + `"]}`:                                                         lost,
+	} {
+		r := catalog.Run{Kind: "restore", Outcome: "ok", Ended: ended, Detail: json.RawMessage(detail)}
+		if Of(r, nil, nil) == "" {
+			t.Errorf("%s: nothing is open", detail)
+		}
+		if got := Of(r, replaced, backups); got != remains {
+			t.Errorf("%s: after a replacement and a backup %q is open, want %q", detail, got, remains)
 		}
 	}
 }
