@@ -409,6 +409,28 @@ linters:
             - github.com/requorum/requorum/restore$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+        loopback:
+          list-mode: strict
+          files: ["${base-path}/internal/loopback/**", "!$test"]
+          allow:
+            - $gostd
+        check:
+          list-mode: strict
+          files: ["${base-path}/internal/check/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/drills$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/health$
+            - github.com/requorum/requorum/internal/identity$
+            - github.com/requorum/requorum/internal/loopback$
+            - github.com/requorum/requorum/internal/problem$
+            - github.com/requorum/requorum/internal/unproven$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
+            - go.etcd.io/etcd/api
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]

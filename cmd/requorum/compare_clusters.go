@@ -6,68 +6,23 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/storage/repository"
 )
-
-// mixedAdvice is the advice if endpoints and members belong to two clusters.
-const mixedAdvice = "correct endpoints or members: backups are taken from the former, and a restore rebuilds the latter"
-
-// movedAdvice returns the advice if the cluster at the endpoints has nothing in common with the newest backup.
-func movedAdvice(name string) string {
-	return "if this configuration was copied from another cluster, give it a name or a path of its own; if " + name +
-		" was moved to other machines, take a backup, and confirm its line with requorum lines accept"
-}
 
 // configured returns the members in the configuration, to compare them with the cluster that was reached.
 func (t *target) configured() identity.Configuration {
 	c := identity.Configuration{Connect: t.dialTo}
-	here := slices.ContainsFunc(t.cluster.Endpoints, func(e config.URL) bool { return isLoopback(string(e)) })
+	here := slices.ContainsFunc(t.cluster.Endpoints, func(e config.URL) bool { return loopback.URL(string(e)) })
 	for _, m := range t.cluster.Members {
 		c.Members = append(c.Members, identity.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)}})
 		// On this machine another etcd may have the port of a member that is elsewhere.
-		if here || !isLoopback(string(m.ClientURL)) {
+		if here || !loopback.URL(string(m.ClientURL)) {
 			c.ClientURLs = append(c.ClientURLs, string(m.ClientURL))
 		}
 	}
 	return c
-}
-
-// compareClusters compares the cluster at the endpoints with that of the members and that of the newest backup. It
-// returns nothing if no endpoint answers, or if they lead to several clusters, which is reported with their health.
-func (t *target) compareClusters(ctx context.Context, repo *repository.Repository) []identity.Finding {
-	client, err := t.dial()
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-	found := identity.Ask(ctx, "at the endpoints", client)
-	if len(found) != 1 {
-		return nil
-	}
-	e := identity.Gather(ctx, found[0], t.configured())
-	e.Backups = func() []identity.Cluster { return identity.Newest(ctx, repo) }
-	return identity.Compare(e)
-}
-
-// clusterProblems returns a problem if endpoints, members and backups belong to different clusters. If an unconfirmed
-// line is reported already, it does not report that the cluster has moved.
-func (t *target) clusterProblems(ctx context.Context, repo *repository.Repository, unconfirmed bool) []health.Finding {
-	var problems []health.Finding
-	add := func(severity problem.Severity, name, what, advice string) {
-		problems = append(problems, health.NewFinding(severity, name, what, advice))
-	}
-	for _, f := range t.compareClusters(ctx, repo) {
-		switch {
-		case f.Kind == identity.MixedUp:
-			add(problem.Critical, health.Mixed, f.What, mixedAdvice)
-		case !unconfirmed:
-			add(problem.Warning, health.Rebuilt, f.What, movedAdvice(t.cluster.Name))
-		}
-	}
-	return problems
 }
 
 // probeClusters finds endpoints and members of two clusters. A cluster that has moved is only a warning, since the
@@ -80,13 +35,13 @@ func (t *target) probeClusters(ctx context.Context) (problems []config.Problem) 
 	if err != nil {
 		return nil // probeStore reports it
 	}
-	for _, f := range t.compareClusters(ctx, repo) {
+	for _, f := range t.configured().CompareRunning(ctx, repo) {
 		if f.Kind == identity.MixedUp {
 			p := t.cfg.At("clusters." + t.cluster.Name + ".endpoints")
-			p.What, p.Advice = f.What, mixedAdvice
+			p.What, p.Advice = f.What, f.Advice(t.cluster.Name)
 			problems = append(problems, p)
 		} else {
-			t.printNote("warning: cluster %s: %s; %s", t.cluster.Name, f.What, movedAdvice(t.cluster.Name))
+			t.printNote("warning: cluster %s: %s; %s", t.cluster.Name, f.What, f.Advice(t.cluster.Name))
 		}
 	}
 	return problems
@@ -96,14 +51,11 @@ func (t *target) probeClusters(ctx context.Context) (problems []config.Problem) 
 // newest backup. The function returns the reason with advice, or "".
 func (t *target) otherCluster(repo *repository.Repository) func(ctx context.Context) string {
 	return func(ctx context.Context) string {
-		findings := t.compareClusters(ctx, repo)
-		switch {
-		case len(findings) == 0:
+		findings := t.configured().CompareRunning(ctx, repo)
+		if len(findings) == 0 {
 			return ""
-		case findings[0].Kind == identity.MixedUp:
-			return findings[0].What + "; " + mixedAdvice
 		}
-		return findings[0].What + "; " + movedAdvice(t.cluster.Name)
+		return findings[0].What + "; " + findings[0].Advice(t.cluster.Name)
 	}
 }
 
@@ -118,7 +70,7 @@ func (t *target) warnOfOtherClusters(ctx context.Context) {
 	if err != nil {
 		return // the drill reports it
 	}
-	for _, f := range t.compareClusters(ctx, repo) {
+	for _, f := range t.configured().CompareRunning(ctx, repo) {
 		t.printNote("warning: %s", f.What)
 	}
 }

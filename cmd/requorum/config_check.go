@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/storage"
@@ -113,7 +114,7 @@ func (a *app) keylessAgents(ctx context.Context, cfg *config.Config, known confi
 		if err != nil {
 			continue
 		}
-		for _, w := range warnKeyless(ctx, client, configured) {
+		for _, w := range check.WarnKeyless(ctx, client, configured) {
 			warnings = append(warnings, "cluster "+cl.Name+": "+w)
 		}
 		client.Close()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/ssh"
@@ -12,7 +13,7 @@ import (
 
 // probeHosts logs in to every machine that members live on, and inspects the members there.
 func (t *target) probeHosts(ctx context.Context) (problems []config.Problem) {
-	ctx, cancel := context.WithTimeout(ctx, diagnosePatience)
+	ctx, cancel := context.WithTimeout(ctx, check.HostPatience)
 	defer cancel()
 	members := map[config.Host][]int{}
 	for i, m := range t.cluster.Members {

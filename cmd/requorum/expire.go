@@ -251,7 +251,7 @@ func (r spentRecords) describe(dryRun bool) string {
 // expireOptions returns the options that expire and serve have in common.
 func (t *target) expireOptions(repo *repository.Repository) backup.ExpireOptions {
 	o := backup.ExpireOptions{
-		Repository: repo, ClusterID: t.liveID, OtherCluster: t.otherCluster(repo), Cautious: true,
+		Repository: repo, ClusterID: t.configured().RunningID, OtherCluster: t.otherCluster(repo), Cautious: true,
 		Version: version, Host: hostname(), User: username(),
 	}
 	if t.cluster.Retention != nil {

@@ -4,14 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/health"
-	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -106,39 +102,4 @@ func (a *app) acceptLine(ctx context.Context, name, id string) error {
 	}
 	fmt.Fprintf(a.out, "line %s is confirmed as a history of %s\n", id, t.cluster.Name)
 	return nil
-}
-
-// liveID returns the cluster id that etcd reports, or "" if no member answers.
-func (t *target) liveID(ctx context.Context) string {
-	client, err := t.dial()
-	if err != nil {
-		return ""
-	}
-	defer client.Close()
-	statuses, err := client.Status(ctx)
-	if err != nil {
-		return ""
-	}
-	i := slices.IndexFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil })
-	if i < 0 {
-		return ""
-	}
-	return fmt.Sprintf("%016x", statuses[i].ClusterID)
-}
-
-// unconfirmedLines returns a problem if there are histories that no one has confirmed.
-func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
-	var ids []string
-	for _, l := range lines {
-		if l.Unconfirmed() {
-			ids = append(ids, l.Line)
-		}
-	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return []health.Finding{health.NewFinding(problem.Warning, health.Rebuilt,
-		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
-			"addresses", name, strings.Join(ids, ", ")),
-		"correct the configuration of the other cluster, or: requorum lines accept "+name+" "+ids[0])}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -100,7 +101,7 @@ func (t *target) serviceCluster(ctx context.Context, events *serveEvents) (servi
 			return backupRows(t.cluster.Name, snaps), nil
 		},
 		Schedules: func(ctx context.Context, next int) (any, error) { return t.upcoming(ctx, repo, time.Now(), next) },
-		Check:     func(ctx context.Context) (any, error) { return t.runChecks(ctx, 0) },
+		Check:     func(ctx context.Context) (any, error) { return check.Run(ctx, t.checkTarget(), 0) },
 	}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
@@ -39,7 +40,10 @@ func (t *target) watchWithLeaders(repo *repository.Repository, events *serveEven
 	if err != nil || len(t.cluster.Agents) == 0 {
 		return w, closeWatcher, err
 	}
-	return newLeaderWatcher(w, func(ctx context.Context) string { return t.releaseCommand(ctx, repo) }), closeWatcher, nil
+	return newLeaderWatcher(w, func(ctx context.Context) string {
+		advice, _ := check.AdviseRelease(ctx, repo, t.cluster.Name)
+		return advice
+	}), closeWatcher, nil
 }
 
 func newLeaderWatcher(w service.Watcher, release func(context.Context) string) *leaderWatcher {
@@ -98,18 +102,4 @@ func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found b
 	}
 	p.What = strings.Join(what, "; ")
 	return p, len(what) > 0
-}
-
-// releaseCommand returns the advice for agents that an unfinished run holds. repo can be nil.
-func (t *target) releaseCommand(ctx context.Context, repo *repository.Repository) string {
-	command := "requorum restore " + t.cluster.Name
-	if repo != nil {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-		// Without a store, restore names the right command itself.
-		if runs, _ := repo.Holds(ctx); len(runs) > 0 {
-			command = runs[len(runs)-1].GoOn()
-		}
-	}
-	return "unless the run still works, end the hold with: " + command
 }

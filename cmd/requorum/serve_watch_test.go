@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
@@ -42,9 +43,9 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	advice := func() (check, serve string) {
+	advice := func() (byCheck, byServe string) {
 		t.Helper()
-		c, err := target.runChecks(t.Context(), 0)
+		c, err := check.Run(t.Context(), target.checkTarget(), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +58,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := slices.IndexFunc(c.Problems, func(p checkedProblem) bool { return p.Name == health.Quorum })
+		i := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Quorum })
 		j := slices.IndexFunc(o.Problems, func(p problem.Problem) bool { return p.Name == health.Quorum })
 		if i < 0 || j < 0 {
 			t.Fatalf("no lost quorum in %+v or %+v", c.Problems, o.Problems)

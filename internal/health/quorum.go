@@ -190,6 +190,7 @@ func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
 		case p.Name == Quorum && p.Severity == problem.Critical:
 			problems[i].What = "quorum lost while run " + run.Run + " rebuilds the members: do not start them by hand"
 			problems[i].Advice = "wait for the run; if it is dead, finish it: " + run.GoOn()
+			problems[i].Verbatim = run.Command != ""
 		case p.Name == MemberDown && p.Advice == startEtcd:
 			problems[i].Advice = ""
 		}

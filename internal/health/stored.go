@@ -179,6 +179,7 @@ func (j *storedJudgement) restores() {
 		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s is rebuilding members since %s: nothing is "+
 			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
 			"if it is dead: "+h.GoOn())
+		j.problems[len(j.problems)-1].Verbatim = h.Command != ""
 	}
 }
 

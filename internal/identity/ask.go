@@ -20,7 +20,8 @@ type Configuration struct {
 	// ClientURLs are where the members can be asked themselves. A URL that may lead elsewhere, such as one on loopback,
 	// is left out.
 	ClientURLs []string
-	Connect    func(endpoints []string) (*cluster.Client, error)
+	// Connect returns a client of these endpoints, or with nil of the configured endpoints.
+	Connect func(endpoints []string) (*cluster.Client, error)
 }
 
 // Gather returns what there is to compare with the cluster that answers at the endpoints. It asks the members

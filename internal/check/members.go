@@ -1,16 +1,15 @@
-package main
+package check
 
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
 )
@@ -19,13 +18,13 @@ const (
 	// electionPatience is how long members that run without a leader may be electing one. It is longer than etcd's
 	// election timeout, 1 s unless configured.
 	electionPatience = 5 * time.Second
-	// diagnosePatience limits the wait for the members' own hosts, which may be unreachable.
-	diagnosePatience = 40 * time.Second
+	// HostPatience limits the wait for the members' own hosts, which may be unreachable.
+	HostPatience = 40 * time.Second
 )
 
 // checkMembers asks every member, and reports whether any is healthy.
-func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool) {
-	client, err := t.dial()
+func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
+	client, err := t.Connect(nil)
 	if err != nil {
 		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
 		return false
@@ -39,7 +38,7 @@ func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool
 	var diagnosis *restore.Diagnosis
 	switch {
 	case o.Serving() == health.ServingYes:
-	case t.restorable():
+	case t.Restorer != nil:
 		diagnosis = t.diagnose(ctx)
 		if diagnosis != nil && diagnosis.State == restore.StateServing { // perhaps it was an election, which has ended
 			if again, err := t.observe(ctx, client); err == nil && again.Healthy > 0 {
@@ -50,13 +49,13 @@ func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool
 		o, unnamed = t.observeListed(ctx, client, o)
 	}
 	for _, m := range o.Members {
-		c.Members = append(c.Members, checkedMember{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy,
+		c.Members = append(c.Members, Member{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy,
 			Leader:  m.Leader,
 			Learner: m.Learner,
 			Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
 	}
 	c.Serving = o.Serving()
-	problems := health.Judge(c.Cluster, o, t.thresholds())
+	problems := health.Judge(c.Cluster, o, t.Thresholds)
 	whole := slices.IndexFunc(problems, func(p health.Finding) bool {
 		return p.Name == health.Quorum || p.Name == health.Access && p.Subject == ""
 	})
@@ -82,13 +81,13 @@ func (t *target) checkMembers(ctx context.Context, c *checkResult) (serving bool
 
 // observe asks the members for their state. While members may be electing a leader, it asks again, unless diagnose
 // follows. The only error is that of ctx.
-func (t *target) observe(ctx context.Context, client *cluster.Client) (health.Observation, error) {
+func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Observation, error) {
 	details := health.ReadDetails(ctx, client, time.Now())
 	for first := time.Now(); ; {
 		now := time.Now()
 		o, err := health.Observe(ctx, client, details, now)
-		if err != nil || !o.Electing() || t.restorable() || now.Sub(first) > electionPatience {
-			o.Rename(t.memberNames())
+		if err != nil || !o.Electing() || t.Restorer != nil || now.Sub(first) > electionPatience {
+			o.Rename(t.MemberNames)
 			return o, err
 		}
 		select {
@@ -99,20 +98,11 @@ func (t *target) observe(ctx context.Context, client *cluster.Client) (health.Ob
 	}
 }
 
-// memberNames returns the names of the configured members by their client URLs.
-func (t *target) memberNames() map[string]string {
-	names := map[string]string{}
-	for _, m := range t.cluster.Members {
-		names[string(m.ClientURL)] = m.Name
-	}
-	return names
-}
-
 // observeListed observes the cluster again, including members that are in the newest backup but not in the
 // configuration: after a replacement, they may be the cluster. Without such members, it returns o.
-func (t *target) observeListed(ctx context.Context, client *cluster.Client,
+func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 	o health.Observation) (all health.Observation, unnamed []string) {
-	repo, err := t.repository(ctx)
+	repo, err := t.Repository(ctx)
 	if err != nil {
 		return o, nil
 	}
@@ -127,20 +117,20 @@ func (t *target) observeListed(ctx context.Context, client *cluster.Client,
 		return o, nil
 	}
 	endpoints := client.Endpoints()
-	here := slices.ContainsFunc(endpoints, isLoopback)
+	here := slices.ContainsFunc(endpoints, loopback.URL)
 	for _, m := range manifest.Members {
 		if slices.ContainsFunc(m.ClientURLs, func(u string) bool { return slices.Contains(endpoints, u) }) {
 			continue
 		}
 		// On this machine another etcd may have the port of a member that is elsewhere.
-		if i := slices.IndexFunc(m.ClientURLs, func(u string) bool { return here || !isLoopback(u) }); i >= 0 {
+		if i := slices.IndexFunc(m.ClientURLs, func(u string) bool { return here || !loopback.URL(u) }); i >= 0 {
 			unnamed = append(unnamed, m.ClientURLs[i])
 		}
 	}
 	if len(unnamed) == 0 {
 		return o, nil
 	}
-	more, err := t.dialTo(slices.Concat(endpoints, unnamed))
+	more, err := t.Connect(slices.Concat(endpoints, unnamed))
 	if err != nil {
 		return o, nil
 	}
@@ -151,24 +141,14 @@ func (t *target) observeListed(ctx context.Context, client *cluster.Client,
 	return all, unnamed
 }
 
-// isLoopback reports whether a URL leads to the machine that uses it.
-func isLoopback(endpoint string) bool {
-	u, err := url.Parse(endpoint)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
-}
-
 // diagnose asks the hosts of the members whether the cluster serves. It returns nil if that is unknown after
-// diagnosePatience.
-func (t *target) diagnose(ctx context.Context) *restore.Diagnosis {
-	r, err := t.restorer(ctx, restoreFlags{})
+// HostPatience.
+func (t Target) diagnose(ctx context.Context) *restore.Diagnosis {
+	r, err := t.Restorer(ctx)
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, diagnosePatience)
+	ctx, cancel := context.WithTimeout(ctx, HostPatience)
 	defer cancel()
 	d, err := r.Diagnose(ctx)
 	if err != nil {
@@ -193,12 +173,13 @@ func adviseReplacement(cluster string, problems []health.Finding, members []heal
 }
 
 // diagnosed returns the problem that a diagnosis describes.
-func (c *checkResult) diagnosed(d restore.Diagnosis, o health.Observation) health.Finding {
+func (c *Result) diagnosed(d restore.Diagnosis, o health.Observation) health.Finding {
 	p := health.NewFinding(problem.Critical, health.Quorum, d.What, d.Advice)
+	p.Verbatim = true // the restorer knows the whole command
 	switch d.State {
 	case restore.StateServing:
 		c.Serving = health.ServingYes
-		p.Severity, p.Name, p.Advice = problem.Unknown, health.Access, "requorum config check"
+		p = health.NewFinding(problem.Unknown, health.Access, d.What, "requorum config check")
 	case restore.StateStopped:
 		c.Serving = health.ServingNo
 		p.What, p.Advice = "quorum lost: "+d.Advice, "systemctl start etcd on the host, or however it is run "+

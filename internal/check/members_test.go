@@ -1,4 +1,4 @@
-package main
+package check
 
 import (
 	"strings"
@@ -41,7 +41,7 @@ func TestDiagnosed(t *testing.T) {
 		"unknown, and one is cut off": {restore.Diagnosis{State: restore.StateUnknown, What: "it is unknown"},
 			seen(alone, silent, silent), health.ServingUnknown, problem.Critical, "it is unknown"},
 	} {
-		c := &checkResult{}
+		c := &Result{}
 		if p := c.diagnosed(tc.d, tc.o); c.Serving != tc.serving || p.Severity != tc.severity ||
 			!strings.Contains(p.What, tc.what) {
 			t.Errorf("%s: serving %s, %s: %s; want %s, %s: %s", name, c.Serving, p.Severity, p.What, tc.serving,
@@ -51,21 +51,21 @@ func TestDiagnosed(t *testing.T) {
 	}
 }
 
-func TestMembersHealthy(t *testing.T) {
-	up, down := checkedMember{Healthy: true}, checkedMember{}
-	learner, silent := checkedMember{Version: "3.5.35", Learner: true}, checkedMember{Learner: true}
+func TestDescribeMembers(t *testing.T) {
+	up, down := Member{Healthy: true}, Member{}
+	learner, silent := Member{Version: "3.5.35", Learner: true}, Member{Learner: true}
 	for want, test := range map[string]struct {
-		members []checkedMember
+		members []Member
 		serving health.Serving
 	}{
-		"3 of 3 members healthy":                {[]checkedMember{up, up, up}, health.ServingYes},
-		"3 of 3 members healthy, and 1 learner": {[]checkedMember{up, up, up, learner}, health.ServingYes},
-		"2 of 3 members healthy, and 1 learner without an answer": {[]checkedMember{up, up, down, silent},
+		"3 of 3 members healthy":                {[]Member{up, up, up}, health.ServingYes},
+		"3 of 3 members healthy, and 1 learner": {[]Member{up, up, up, learner}, health.ServingYes},
+		"2 of 3 members healthy, and 1 learner without an answer": {[]Member{up, up, down, silent},
 			health.ServingYes},
-		"0 of 3 members healthy":      {[]checkedMember{down, down, down}, health.ServingNo},
-		"health of 3 members unknown": {[]checkedMember{down, down, down}, health.ServingUnknown},
+		"0 of 3 members healthy":      {[]Member{down, down, down}, health.ServingNo},
+		"health of 3 members unknown": {[]Member{down, down, down}, health.ServingUnknown},
 	} {
-		if got := membersHealthy(test.members, test.serving); got != want {
+		if got := DescribeMembers(test.members, test.serving); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -1,0 +1,76 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/unproven"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// checkBackups judges what the stores contain, and whether it belongs to the cluster that answers.
+func (t Target) checkBackups(ctx context.Context, c *Result) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		c.Unread = true
+		c.add(health.Failure(problem.Unknown, health.Stores, "backups", err))
+		return
+	}
+	var s health.Stored
+	s.Snapshots, s.SnapshotsErr = repo.Marked(ctx)
+	s.Holds, s.HoldsErr = repo.Holds(ctx)
+	lines, _ := repo.Lines(ctx) // an unreachable store is reported with the backups
+	unconfirmed := unconfirmedLines(c.Cluster, lines)
+	c.add(unconfirmed...)
+	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" }) {
+		for _, f := range t.CompareRunning(ctx, repo) {
+			switch {
+			case f.Kind == identity.MixedUp:
+				c.add(health.NewFinding(problem.Critical, health.Mixed, f.What, f.Advice(t.Name)))
+			case len(unconfirmed) == 0: // otherwise it is reported already
+				c.add(health.NewFinding(problem.Warning, health.Rebuilt, f.What, f.Advice(t.Name)))
+			}
+		}
+	}
+	restores, err := repo.Restores(ctx)
+	s.Verdicts, s.VerdictsErr = unproven.Verdicts(restores, s.Snapshots), err
+	if t.Objectives.DrillAge > 0 {
+		var last *drills.Past
+		if last, s.LastDrillErr = new(drills.Memory).Last(ctx, repo); last != nil {
+			s.LastDrill = last.Started
+		}
+	}
+	now := time.Now()
+	if newest, ok := s.Newest(); ok {
+		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+	}
+	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
+	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
+	if len(s.Holds) > 0 {
+		c.found = health.DuringRestore(c.found, s.Holds[0])
+	}
+}
+
+// unconfirmedLines returns a problem if there are histories that no one has confirmed.
+func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
+	var ids []string
+	for _, l := range lines {
+		if l.Unconfirmed() {
+			ids = append(ids, l.Line)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return []health.Finding{health.NewFinding(problem.Warning, health.Rebuilt,
+		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
+			"addresses", name, strings.Join(ids, ", ")),
+		"correct the configuration of the other cluster, or: requorum lines accept "+name+" "+ids[0])}
+}
