@@ -431,6 +431,42 @@ linters:
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
             - go.etcd.io/etcd/api
+        receivers:
+          list-mode: strict
+          files: ["${base-path}/internal/receivers/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/internal/config$
+            - github.com/requorum/requorum/internal/notify$
+            - github.com/requorum/requorum/internal/problem$
+        serve:
+          list-mode: strict
+          files: ["${base-path}/internal/serve/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/backup$
+            - github.com/requorum/requorum/drills$
+            - github.com/coreos/go-systemd/v22/daemon
+            - go.etcd.io/etcd/client/v3
+            - go.uber.org/zap
+            - golang.org/x/sys/unix
+            - github.com/requorum/requorum/internal/check$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/config$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/health$
+            - github.com/requorum/requorum/internal/metrics$
+            - github.com/requorum/requorum/internal/notify$
+            - github.com/requorum/requorum/internal/problem$
+            - github.com/requorum/requorum/internal/receivers$
+            - github.com/requorum/requorum/internal/seal$
+            - github.com/requorum/requorum/internal/service$
+            - github.com/requorum/requorum/internal/unproven$
+            - github.com/requorum/requorum/schedules$
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -466,14 +502,14 @@ linters:
             - github.com/requorum/requorum/internal/health$
             - github.com/prometheus
             - github.com/requorum/requorum/internal/problem$
-        # What holds everywhere but in cmd and internal/config, which connect the packages, and in whole-system tests.
+        # What holds everywhere but in whole-system tests, in cmd, and in the packages whose subject is the configuration.
         never:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
           deny:
             - {pkg: github.com/requorum/requorum/cmd, desc: nothing imports a command}
-            - {pkg: github.com/requorum/requorum/internal/config, desc: only cmd knows the configuration; take options}
-            - {pkg: github.com/requorum/requorum/internal/service, desc: only cmd imports the serve loop}
+            - {pkg: github.com/requorum/requorum/internal/config, desc: take options instead of the configuration}
+            - {pkg: github.com/requorum/requorum/internal/service, desc: only internal/serve and cmd import the serve loop}
             - {pkg: github.com/requorum/requorum/agents/, desc: only internal/config and cmd import kinds of agents; take agents.Agent}
             - {pkg: github.com/spf13/cobra, desc: flags belong to cmd}
         never-servers:

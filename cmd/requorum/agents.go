@@ -31,3 +31,9 @@ func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error)
 	}
 	return append(all, config.UnconfiguredAgents(all)...), deadlines, errors.Join(errs...)
 }
+
+// allAgents is like agents, without the deadlines.
+func (t *target) allAgents() ([]agents.Configured, error) {
+	all, _, err := t.agents()
+	return all, err
+}

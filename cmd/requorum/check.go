@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
@@ -87,10 +86,7 @@ func (t *target) checkTarget() check.Target {
 		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.restorer(ctx, restoreFlags{}) }
 	}
 	if len(t.cluster.Agents) > 0 {
-		c.Agents = func() ([]agents.Configured, error) {
-			configured, _, err := t.agents()
-			return configured, err
-		}
+		c.Agents = t.allAgents
 	}
 	return c
 }

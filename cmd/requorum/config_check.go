@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/receivers"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -79,9 +80,9 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 func (a *app) checkConfig(ctx context.Context, cfg *config.Config, known config.Problems,
 	offline bool) config.Problems {
 	problems := append(known, cfg.CheckFiles(time.Now())...)
-	var receivers config.Problems
-	if _, err := newReceivers(cfg, receiverSet{}); len(known) == 0 && errors.As(err, &receivers) {
-		problems = append(problems, receivers...)
+	var wrong config.Problems
+	if _, err := receivers.New(cfg, hostname(), receivers.Set{}); len(known) == 0 && errors.As(err, &wrong) {
+		problems = append(problems, wrong...)
 	}
 	if !offline {
 		problems = append(problems, config.RunProbes(ctx, a.probes(cfg, problems)...)...)
@@ -218,7 +219,7 @@ func probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []con
 		}
 		return []config.Problem{p}
 	}
-	s, err := openStore(ctx, st)
+	s, err := st.OpenRetrying(ctx)
 	if err != nil {
 		return problem(err)
 	}

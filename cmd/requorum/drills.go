@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -69,7 +70,7 @@ func (a *app) drills(ctx context.Context, args []string, count int) error {
 			}
 			of.Due = &due
 		}
-		rows, err := t.upcoming(ctx, repo, now(), 1)
+		rows, err := serve.Upcoming(ctx, t.cluster, repo, now(), 1)
 		storeErr = errors.Join(storeErr, err)
 		for _, s := range rows {
 			if s.Kind == string(service.Drill) && len(s.Next) > 0 {

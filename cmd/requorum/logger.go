@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 )
 
 // plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)". With -v, another log also writes times and
@@ -49,3 +50,30 @@ func (l plainLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (l plainLog) WithGroup(string) slog.Handler { return l }
+
+// stageLog logs the stages of a scheduled run.
+type stageLog struct {
+	log *slog.Logger
+
+	mu    sync.Mutex
+	began map[string]time.Time
+}
+
+func (s *stageLog) Start(stage string, _ int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.began == nil {
+		s.began = map[string]time.Time{}
+	}
+	s.began[stage] = time.Now()
+	s.log.Debug("stage starts", "stage", stage)
+}
+
+func (*stageLog) Advance(string, int64) {}
+
+func (s *stageLog) Done(stage, detail string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.log.Info("stage is done", "stage", stage, "took", time.Since(s.began[stage]).Round(time.Millisecond),
+		"detail", detail)
+}

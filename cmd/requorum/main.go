@@ -3,7 +3,7 @@
 //
 // Each command is in the file with its name: "requorum runs prune" is in runs_prune.go, and begins with
 // newPruneCommand. root.go lists all commands, target.go turns the configuration into the options of other packages,
-// and exit.go maps errors to exit codes. The work of serve is in the files that begin with serve.
+// and exit.go maps errors to exit codes.
 package main
 
 import (

@@ -9,12 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
-
-// longestMaintenance limits an announcement, because a forgotten one would hide a dead member.
-const longestMaintenance = 7 * 24 * time.Hour
 
 func newMaintenanceCommand(a *app) *cobra.Command {
 	var length string
@@ -35,8 +33,8 @@ stored beside the backups, where every replica of serve reads it. A new announce
 				lasts = 0
 			case err != nil:
 				return usage("--for: %v", err)
-			case lasts <= 0 || lasts > longestMaintenance:
-				return usage("--for %s: maintenance lasts up to %s", length, catalog.Age(longestMaintenance))
+			case lasts <= 0 || lasts > serve.LongestMaintenance:
+				return usage("--for %s: maintenance lasts up to %s", length, catalog.Age(serve.LongestMaintenance))
 			}
 			return a.announceMaintenance(cmd.Context(), args[0], lasts)
 		},
@@ -83,13 +81,4 @@ func (a *app) announceMaintenance(ctx context.Context, name string, lasts time.D
 	}
 	fmt.Fprintln(a.out, message)
 	return err
-}
-
-// maintenanceEnd returns when the last announced maintenance ends, or zero without an announcement.
-func maintenanceEnd(ctx context.Context, repo *repository.Repository, now time.Time) (time.Time, error) {
-	announced, err := repo.RunsOf(ctx, catalog.MaintenanceRecords, now.Add(-longestMaintenance))
-	if len(announced) == 0 {
-		return time.Time{}, err
-	}
-	return announced[len(announced)-1].Ended, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/notify"
+	"github.com/requorum/requorum/internal/receivers"
 )
 
 func newNotifyCommand(a *app) *cobra.Command {
@@ -43,7 +44,7 @@ func (a *app) testReceivers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to, err := newReceivers(cfg, receiverSet{})
+	to, err := receivers.New(cfg, hostname(), receivers.Set{})
 	if err != nil {
 		return err
 	}

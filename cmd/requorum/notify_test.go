@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -12,10 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
-
-	"github.com/requorum/requorum/internal/problem"
-	"github.com/requorum/requorum/internal/service"
 )
 
 // mockReceivers is a server whose paths below /works take messages; it refuses all others.
@@ -94,53 +89,5 @@ func TestNotifyTest(t *testing.T) {
 				t.Errorf("the receivers got %q", r.all())
 			}
 		})
-	}
-}
-
-// A receiver that accepts no messages is visible in the API, on the page and as a metric, and the others are notified.
-func TestFailingReceiverIsVisible(t *testing.T) {
-	r := startReceivers(t)
-	a, _ := notifying(t, r, "/gone", "/works")
-	cfg, err := a.load()
-	if err != nil {
-		t.Fatal(err)
-	}
-	events, err := newServeEvents(a, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	events.service = service.New(service.Options{Events: events})
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { events.run(ctx) })
-	defer running.Wait()
-	defer cancel()
-	events.service.Raise("reload", problem.Problem{Name: service.ReloadRefused, Severity: problem.Warning,
-		What: "a problem to tell"})
-	handler := service.API{Service: events.service, Metrics: events.handler()}.Handler()
-	for path, want := range map[string]string{
-		"/api/v1/alerts": `"name":"notifications","severity":"warning","what":"notify.to[0] accepts no messages since `,
-		"/":              "notify.to[0] accepts no messages since ",
-		"/metrics":       `requorum_problem{cluster="",name="notifications",severity="warning"} 1`,
-	} {
-		eventually(t, path+" shows the receiver that fails", func() bool {
-			w := httptest.NewRecorder()
-			req := httptest.NewRequest(http.MethodGet, path, nil)
-			req.Host = "localhost"
-			handler.ServeHTTP(w, req)
-			return strings.Contains(w.Body.String(), want)
-		})
-	}
-	eventually(t, "the other receiver is notified", func() bool {
-		return strings.Contains(r.all(), "notify.to[0] accepts no messages since ")
-	})
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for begun := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begun) > patience {
-			t.Fatalf("not within %s: %s", patience, what)
-		}
 	}
 }

@@ -41,7 +41,7 @@ func (t *target) adviseOtherClusters(ctx context.Context) string {
 func (t *target) storedPaths(ctx context.Context) []string {
 	var names []string
 	for _, name := range t.cluster.Stores {
-		if s, err := openStore(ctx, t.cfg.Stores[name]); err == nil {
+		if s, err := t.cfg.Stores[name].OpenRetrying(ctx); err == nil {
 			names = append(names, pathsIn(ctx, s)...)
 		}
 	}

@@ -2,27 +2,20 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
 	"os"
 	"os/signal"
-	"reflect"
-	"sync"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/problem"
-	"github.com/requorum/requorum/internal/service"
-	"github.com/requorum/requorum/schedules"
+	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 type serveFlags struct {
@@ -101,187 +94,38 @@ func (a *app) serve(ctx context.Context, f serveFlags) error {
 		return err
 	}
 	a.logger = log
-	cfg, err := a.loadServe(f)
-	if err != nil {
-		return err
-	}
-	events, err := newServeEvents(a, cfg)
-	if err != nil {
-		return err
-	}
-	clusters, err := a.serviceClusters(ctx, cfg, events)
-	if err != nil {
-		return err
-	}
-	elector, err := a.newElector(cfg.Election)
-	if err != nil {
-		return err
-	}
-	svc := service.New(service.Options{
-		Elector: elector, AtOnce: cfg.Serve.RunsAtOnce, Grace: time.Duration(cfg.Serve.Grace), Classify: classify,
-		Host: hostname(), Version: version, Events: events, Log: log,
-	})
-	events.service = svc
-	stopHTTP, err := a.listen(ctx, svc, cfg.Serve, events)
-	if err != nil {
-		return err
-	}
-	defer stopHTTP()
-
-	notifications, stopNotifications := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopNotifications()
-	var runs, notifier sync.WaitGroup
-	runs.Go(func() { svc.Run(ctx, clusters) })
-	runs.Go(func() { a.sweepRegularly(ctx, string(cfg.SpoolDir)) })
-	notifier.Go(func() { events.run(notifications) })
-	log.Info("serving", "clusters", len(clusters), "version", version, "configuration", cfg.File)
-	a.handleSignals(ctx, svc, f, cfg, events)
-	runs.Wait()
-	stopNotifications() // after the last runs, so that people are notified of their problems
-	notifier.Wait()
-	log.Info("stopped")
-	return nil
-}
-
-// handleSignals reloads the configuration on SIGHUP, and reports the state of serve to systemd, until ctx ends.
-func (a *app) handleSignals(
-	ctx context.Context, svc *service.Service, f serveFlags, cfg *config.Config, events *serveEvents,
-) {
-	manager := systemd{log: a.log()}
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
-	var watchdog <-chan time.Time
-	if every := manager.watchdog(); every > 0 {
-		tick := time.NewTicker(every / 3)
-		defer tick.Stop()
-		watchdog = tick.C
-	}
-	select {
-	case <-svc.Begun():
-		manager.ready()
-	case <-ctx.Done():
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			manager.stopping()
-			return
-		case <-watchdog:
-			if err := svc.Alive(); err != nil {
-				a.log().Error("the service does not respond, so the watchdog of systemd is not notified", "error", err)
-				continue
-			}
-			manager.alive()
-		case <-hup:
-			manager.reloading()
-			a.reload(ctx, svc, f, cfg, events)
-			manager.ready()
-		}
-	}
-}
-
-// reload applies the changed configuration. running is the configuration at the start of serve. If the changed one is
-// invalid, reload reports this as a problem and applies nothing.
-func (a *app) reload(
-	ctx context.Context, svc *service.Service, f serveFlags, running *config.Config, events *serveEvents,
-) {
-	cfg, err := a.loadServe(f)
-	var clusters []service.Cluster
-	var receivers receiverSet
-	if err == nil {
-		receivers, err = newReceivers(cfg, events.receivers)
-	}
-	if err == nil {
-		clusters, err = a.serviceClusters(ctx, cfg, events)
-	}
-	events.reloaded(err == nil)
-	if err != nil {
-		svc.Raise("reload", problem.Problem{Name: service.ReloadRefused, Severity: problem.Warning,
-			What:   "the changed configuration is refused, the one before stays: " + err.Error(),
-			Advice: "correct it, try it with requorum config check, and reload again"})
-		return
-	}
-	svc.Clear("reload")
-	before := running.Serve
-	// These settings apply immediately.
-	before.Watch, before.RunsAtOnce, before.Grace = cfg.Serve.Watch, cfg.Serve.RunsAtOnce, cfg.Serve.Grace
-	if !reflect.DeepEqual(cfg.Serve, before) || !reflect.DeepEqual(cfg.Election, running.Election) {
-		svc.Raise("restart", problem.Problem{Name: service.RestartNeeded, Severity: problem.Warning,
-			What: "election, or where and how serve listens, has changed in the configuration: " +
-				"that holds from the next start on",
-			Advice: "restart serve when it suits"})
-	} else {
-		svc.Clear("restart")
-	}
-	svc.Limit(cfg.Serve.RunsAtOnce, time.Duration(cfg.Serve.Grace))
-	events.setReceivers(receivers)
-	events.setClusters(cfg)
-	svc.Apply(clusters)
-	a.log().Info("the configuration is reloaded", "clusters", len(clusters))
-}
-
-// listen serves metrics and the API until stop is called. It returns an error if the address is in use.
-func (a *app) listen(
-	ctx context.Context, svc *service.Service, s config.Serve, events *serveEvents,
-) (stop func(), err error) {
-	secure, err := s.TLSConfig(time.Now)
-	if err != nil {
-		return nil, err
-	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("listening for metrics and the API: %w; use another address with --listen "+
-			"or serve.listen", err)
-	}
-	a.log().Info("listening", "address", l.Addr().String(), "tls", secure != nil)
-	if secure != nil {
-		secure.NextProtos = []string{"h2", "http/1.1"}
-		l = tls.NewListener(l, secure)
-	}
-	server := service.NewServer(service.API{Service: svc, Metrics: events.handler(), Token: s.Bearer()}.Handler())
-	server.ErrorLog = slog.NewLogLogger(a.log().Handler(), slog.LevelDebug)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			a.log().Error("metrics and the API are not served any more", "error", err)
-		}
-	}()
-	return func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		if err := server.Shutdown(ctx); err != nil {
-			_ = server.Close()
-		}
-		<-done
-	}, nil
-}
-
-// newElector returns the elector that shares the clusters among replicas, or nil if no election is configured.
-func (a *app) newElector(e *config.Election) (service.Elector, error) {
-	if e == nil {
-		return nil, nil
-	}
-	var endpoints []string
-	for _, u := range e.Endpoints {
-		endpoints = append(endpoints, string(u))
-	}
-	lease := time.Duration(e.Lease)
-	return schedules.NewElector(schedules.ElectorOptions{
-		Prefix: e.Prefix, ID: fmt.Sprintf("%s/%d", hostname(), os.Getpid()), Lease: lease, Log: a.log(),
-		Connect: func(context.Context) (*clientv3.Client, error) {
-			secure, err := e.TLSConfig(time.Now)
-			if err != nil {
-				return nil, err
-			}
-			username, password, err := e.Credentials()
-			if err != nil {
-				return nil, err
-			}
-			return clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: secure, Username: username,
-				Password: password.Reveal(), DialTimeout: lease / 2, DialKeepAliveTime: 10 * time.Second,
-				DialKeepAliveTimeout: 3 * time.Second, Logger: zap.NewNop()})
+	var moments momentLog // outlasts reloads
+	return serve.Run(ctx, serve.Options{
+		Load: func() (*config.Config, error) { return a.loadServe(f) }, Reload: hup, Sweep: a.sweep,
+		Open: func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+			stores map[string]storage.Store) (serve.Cluster, error) {
+			return (&target{app: a, cfg: cfg, cluster: cl, stores: stores}).served(ctx, &moments)
 		},
-	}), nil
+		Progress: func(log *slog.Logger) backup.Progress { return &stageLog{log: log} },
+		Host:     hostname(), User: username(), Version: version, Commit: thisVersion().Commit, Log: log,
+	})
+}
+
+// served returns the cluster for package serve.
+func (t *target) served(ctx context.Context, moments *momentLog) (serve.Cluster, error) {
+	name := t.cluster.Name
+	repo, err := t.withLog(t.log().With("cluster", name)).repository(ctx)
+	if err != nil {
+		return serve.Cluster{}, err
+	}
+	policy, _ := t.policy()
+	return serve.Cluster{
+		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(), Policy: policy,
+		Agents: t.allAgents, ExpireOptions: t.expireOptions, Drill: t.drillWork(), LastDrill: t.lastDrill(repo),
+		Observed: func(o health.Observation) { moments.observed(name, o, time.Now()) },
+		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
+			f := takeFlags{held: true, id: run,
+				moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
+			return t.withLog(log).take(ctx, repo.Logging(log), f, &stageLog{log: log})
+		},
+		Rows: func(snaps []catalog.Snapshot) any { return backupRows(name, snaps) },
+	}, nil
 }

@@ -70,15 +70,6 @@ func (a *app) targetIn(cfg *config.Config, name string) (*target, error) {
 	return &target{app: a, cfg: cfg, cluster: cl}, nil
 }
 
-// openStore returns one store, whose requests are repeated after errors that may pass.
-func openStore(ctx context.Context, st *config.Store) (storage.Store, error) {
-	s, err := st.Open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return storage.Retry(s, storage.RetryOptions{}), nil
-}
-
 // waitWhileBusy returns a context in which a busy store is asked again for as long as a scheduled run may take. A
 // person can stop the command earlier.
 func (t *target) waitWhileBusy(ctx context.Context) context.Context {
@@ -101,7 +92,7 @@ func (t *target) repository(ctx context.Context) (*repository.Repository, error)
 			if st == nil { // config check continues with a broken configuration
 				return nil, fmt.Errorf("there is no store %s", name)
 			}
-			if s, err = openStore(ctx, st); err != nil {
+			if s, err = st.OpenRetrying(ctx); err != nil {
 				return nil, err
 			}
 			if t.stores != nil { // a command about all clusters waits only once for an unreachable store

@@ -54,6 +54,15 @@ func (s *Store) Open(ctx context.Context) (storage.Store, error) {
 	return opened, nil
 }
 
+// OpenRetrying is like Open, but the requests of the store are repeated after errors that may pass.
+func (s *Store) OpenRetrying(ctx context.Context) (storage.Store, error) {
+	opened, err := s.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return storage.Retry(opened, storage.RetryOptions{}), nil
+}
+
 // Key returns the key of the store's location, such as stores.main.s3.bucket: the first required key of its kind.
 func (s *Store) Key() string {
 	key := "stores." + s.Name

@@ -1,4 +1,4 @@
-package main
+package serve
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
@@ -32,7 +33,6 @@ const (
 
 // watcher observes one cluster for serve. It applies the rules of check to a series of observations.
 type watcher struct {
-	name         string
 	client       *cluster.Client
 	tracker      *health.Tracker
 	details      health.Details
@@ -42,7 +42,7 @@ type watcher struct {
 	agents       []agents.Configured
 	reports      []service.AgentState // on the agents; nil: unknown
 	reportsAt    time.Time
-	events       *serveEvents
+	accepted     func(health.Observation)
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
@@ -50,21 +50,32 @@ type watcher struct {
 	log      *slog.Logger
 }
 
-// watch returns a watcher of the cluster and the function that closes it.
-func (t *target) watch(repo *repository.Repository, events *serveEvents) (service.Watcher, func(), error) {
-	client, err := t.dial()
+// watch returns a watcher of the cluster and its agents, and the function that closes it.
+func (c clusterWork) watch() (service.Watcher, func(), error) {
+	name := c.Config.Name
+	client, err := c.Check.Connect(nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	configured, _, err := t.agents()
+	log := c.program.Log.With("cluster", name)
+	configured, err := c.Agents()
 	if err != nil {
-		t.log().Warn("the page shows no agents", "cluster", t.cluster.Name, "error", err) // check reports it, too
+		log.Warn("the page shows no agents", "error", err) // check reports it, too
 	}
-	thresholds := t.thresholds()
+	thresholds := c.Check.Thresholds
 	thresholds.Reboot = rebootTime
-	w := &watcher{name: t.cluster.Name, client: client, tracker: health.NewTracker(t.cluster.Name, thresholds),
-		names: t.memberNames(), agents: configured, events: events, repo: repo,
-		log: t.log().With("cluster", t.cluster.Name)}
+	var w service.Watcher = &watcher{client: client, tracker: health.NewTracker(name, thresholds),
+		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log,
+		accepted: func(o health.Observation) {
+			c.events.metrics.Observed(name, o)
+			c.Observed(o)
+		}}
+	if len(c.Config.Agents) > 0 {
+		w = newLeaderWatcher(w, func(ctx context.Context) string {
+			advice, _ := check.AdviseRelease(ctx, c.Repository, name)
+			return advice
+		})
+	}
 	return w, func() { _ = client.Close() }, nil
 }
 
@@ -95,7 +106,7 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 	w.detailsValid = detailsValidFor(found)
 	out := service.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
 		Down:     o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
-		Accepted: func() { w.events.observed(w.name, o) },
+		Accepted: func() { w.accepted(o) },
 	}
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
 		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,
@@ -200,4 +211,16 @@ func serviceProblems(found []health.Finding) (all []problem.Problem) {
 		all = append(all, f.Problem)
 	}
 	return all
+}
+
+// LongestMaintenance limits an announcement, because a forgotten one would hide a dead member.
+const LongestMaintenance = 7 * 24 * time.Hour
+
+// maintenanceEnd returns when the last announced maintenance ends, or zero without an announcement.
+func maintenanceEnd(ctx context.Context, repo *repository.Repository, now time.Time) (time.Time, error) {
+	announced, err := repo.RunsOf(ctx, catalog.MaintenanceRecords, now.Add(-LongestMaintenance))
+	if len(announced) == 0 {
+		return time.Time{}, err
+	}
+	return announced[len(announced)-1].Ended, err
 }

@@ -1,4 +1,4 @@
-package main
+package receivers
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestOneReceiverForEachAddress(t *testing.T) {
 	email := &config.Email{Server: "127.0.0.1:25", Security: "plain", From: "requorum@example.com",
 		To: []string{"a@example.com", "b@example.com"}}
 	cfg.Notify.To = []config.Receiver{{Email: email}, {Slack: &config.SecretURL{URLFile: "/nowhere"}}}
-	first, err := newReceivers(cfg, receiverSet{})
+	first, err := New(cfg, "here", Set{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestOneReceiverForEachAddress(t *testing.T) {
 	other := *email
 	other.To = []string{"b@example.com", "c@example.com"}
 	cfg.Notify.To[0].Email = &other
-	then, err := newReceivers(cfg, first)
+	then, err := New(cfg, "here", first)
 	if err != nil {
 		t.Fatal(err)
 	}

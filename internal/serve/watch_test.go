@@ -1,18 +1,24 @@
-package main
+package serve
 
 import (
+	"context"
 	"fmt"
-	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/check"
+	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // The alert of a certificate or clock ends within about a minute after its cause.
@@ -31,25 +37,27 @@ func TestLooksAgainSoonAfterAnAlert(t *testing.T) {
 
 // While a restore rebuilds the members, no one may start them by hand: check and serve both name the run.
 func TestLostQuorumDuringRestore(t *testing.T) {
-	a := &app{streams: streams{out: io.Discard, err: io.Discard}, tunnels: &tunnels{}}
-	from := sourceFlags{endpoints: []string{fmt.Sprintf("http://127.0.0.1:%d", etcdtest.FreePort(t))},
-		stores: []string{t.TempDir()}, spoolDir: t.TempDir(), tmpfs: true}
-	target, err := a.clusterFromFlags(&from, "dcs")
+	endpoint := fmt.Sprintf("http://127.0.0.1:%d", etcdtest.FreePort(t))
+	repo, err := repository.New(repository.Options{Cluster: "dcs",
+		Stores: []repository.Named{{Name: "main", Store: memory.New(nil)}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	target.cluster.Thresholds.Observations = 1
-	repo, err := target.repository(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	target := check.Target{Name: "dcs", Thresholds: health.Thresholds{Margin: 1, Streak: 1},
+		Repository: func(context.Context) (*repository.Repository, error) { return repo, nil }}
+	target.Connect = func([]string) (*cluster.Client, error) {
+		return cluster.Dial(cluster.Options{Endpoints: []string{endpoint}})
 	}
+	work := clusterWork{program: Options{Log: slog.New(slog.DiscardHandler)}, Cluster: Cluster{
+		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
+		Agents: func() ([]agents.Configured, error) { return nil, nil }}}
 	advice := func() (byCheck, byServe string) {
 		t.Helper()
-		c, err := check.Run(t.Context(), target.checkTarget(), 0)
+		c, err := check.Run(t.Context(), target, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, closeWatcher, err := target.watch(repo, nil)
+		w, closeWatcher, err := work.watch()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package main
+package serve
 
 import (
 	"context"
@@ -7,11 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // leaderlessAfter is how long an agent can be without a leader, or held by a restore, before serve reports that. An
@@ -32,18 +30,6 @@ type leaderState struct {
 	lost     time.Time // when it was first observed without a leader or held; zero: it is fine, or unknown
 	held     bool
 	reported bool
-}
-
-// watchWithLeaders returns the watcher of the cluster and its agents, and the function that closes it.
-func (t *target) watchWithLeaders(repo *repository.Repository, events *serveEvents) (service.Watcher, func(), error) {
-	w, closeWatcher, err := t.watch(repo, events)
-	if err != nil || len(t.cluster.Agents) == 0 {
-		return w, closeWatcher, err
-	}
-	return newLeaderWatcher(w, func(ctx context.Context) string {
-		advice, _ := check.AdviseRelease(ctx, repo, t.cluster.Name)
-		return advice
-	}), closeWatcher, nil
 }
 
 func newLeaderWatcher(w service.Watcher, release func(context.Context) string) *leaderWatcher {

@@ -1,4 +1,5 @@
-package main
+// Package receivers makes the receivers of notifications and the heartbeats that a configuration names.
+package receivers
 
 import (
 	"crypto/tls"
@@ -13,21 +14,22 @@ import (
 	"github.com/requorum/requorum/internal/problem"
 )
 
-// receiverSet has the receivers of notifications in a configuration.
-type receiverSet struct {
+// A Set has the receivers of notifications in a configuration.
+type Set struct {
 	notify.Audience
 	receivers []config.Receiver           // what Targets were made of, in the same order
 	beats     map[string]config.SecretURL // what Heartbeats were made of, by cluster
 }
 
-// newReceivers returns the receiverSet of a configuration. It keeps those that were in the configuration before, so
-// that they remember what they have sent. The error has all problems, as for other keys.
-func newReceivers(cfg *config.Config, before receiverSet) (receiverSet, error) {
-	now := receiverSet{Audience: notify.Audience{Wait: time.Duration(cfg.Notify.Wait),
+// New returns the receivers of a configuration. It keeps those that were in the configuration before, so that they
+// remember what they have sent. host is the name by which this machine greets mail servers. The error is
+// [config.Problems], with all problems.
+func New(cfg *config.Config, host string, before Set) (Set, error) {
+	now := Set{Audience: notify.Audience{Wait: time.Duration(cfg.Notify.Wait),
 		Repeat: time.Duration(cfg.Notify.Repeat)}, beats: map[string]config.SecretURL{}}
 	var problems config.Problems
 	var taken []int
-	for _, one := range receivers(cfg.Notify.To) {
+	for _, one := range perAddress(cfg.Notify.To) {
 		r, key := one.Receiver, one.key
 		old := -1
 		for j, was := range before.receivers {
@@ -43,18 +45,18 @@ func newReceivers(cfg *config.Config, before receiverSet) (receiverSet, error) {
 			now.Targets = append(now.Targets, before.Targets[old])
 			continue
 		}
-		receiver, at, err := newReceiver(r)
+		receiver, at, err := newReceiver(r, host)
 		if err != nil {
 			p := cfg.At(key + "." + at)
 			p.What = err.Error()
 			problems = append(problems, p)
 			continue
 		}
-		now.Targets = append(now.Targets, notify.Target{Name: key, Receiver: receiver, Severity: problem.Severity(r.Severity),
-			Clusters: r.Clusters})
+		now.Targets = append(now.Targets, notify.Target{Name: key, Receiver: receiver,
+			Severity: problem.Severity(r.Severity), Clusters: r.Clusters})
 	}
 	if len(problems) > 0 {
-		return receiverSet{}, problems
+		return Set{}, problems
 	}
 	for _, cl := range cfg.Sorted() {
 		if cl.Heartbeat == nil {
@@ -78,9 +80,9 @@ type configured struct {
 	key string
 }
 
-// receivers returns one receiver for each address of an e-mail. A mail server may refuse one of them: the others get
+// perAddress returns one receiver for each address of an e-mail. A mail server may refuse one of them: the others get
 // each message once, and the refusal is reported and tried again like that of any receiver.
-func receivers(to []config.Receiver) (all []configured) {
+func perAddress(to []config.Receiver) (all []configured) {
 	for i, r := range to {
 		key := fmt.Sprintf("notify.to[%d]", i)
 		if r.Email == nil || len(r.Email.To) < 2 {
@@ -98,7 +100,7 @@ func receivers(to []config.Receiver) (all []configured) {
 }
 
 // newReceiver makes a receiver; at is the key that an error is about.
-func newReceiver(r config.Receiver) (receiver notify.Receiver, at string, err error) {
+func newReceiver(r config.Receiver, host string) (receiver notify.Receiver, at string, err error) {
 	switch {
 	case r.Webhook != nil:
 		receiver, err = notify.NewWebhook(notify.WebhookOptions{URL: r.Webhook.Read, Bearer: r.Webhook.Bearer(),
@@ -116,7 +118,7 @@ func newReceiver(r config.Receiver) (receiver notify.Receiver, at string, err er
 		}
 		receiver, err = notify.NewEmail(notify.EmailOptions{Server: e.Server, Security: notify.Security(e.Security),
 			TLS: secure, From: e.From, To: strings.Join(e.To, ", "),
-			Username: e.Username, Password: e.ReadPassword, Hello: hostname()})
+			Username: e.Username, Password: e.ReadPassword, Hello: host})
 		return receiver, "email", err
 	}
 	return nil, "", fmt.Errorf("a receiver of no known kind")

@@ -1,4 +1,4 @@
-package main
+package serve
 
 import (
 	"testing"
@@ -26,15 +26,15 @@ func TestUpcomingOfARareSchedule(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	of := &target{cluster: &config.Cluster{Name: "dcs", Schedules: config.Schedules{Drill: config.Crons{"0 9 1 3 *"}}}}
+	of := &config.Cluster{Name: "dcs", Schedules: config.Schedules{Drill: config.Crons{"0 9 1 3 *"}}}
 	next := time.Date(2027, 3, 1, 9, 0, 0, 0, time.UTC)
 	record("ok", ran)
-	rows, err := of.upcoming(t.Context(), repo, now, 1)
+	rows, err := Upcoming(t.Context(), of, repo, now, 1)
 	if err != nil || len(rows) != 1 || rows[0].Last == nil || !rows[0].Last.Equal(ran) || !rows[0].Next[0].Equal(next) {
 		t.Errorf("%+v, %v; want the last at %s and the next at %s", rows, err, ran, next)
 	}
 	record("cancelled", now.Add(-time.Hour))
-	if rows, err = of.upcoming(t.Context(), repo, now, 1); err != nil || !rows[0].Next[0].Equal(next) {
+	if rows, err = Upcoming(t.Context(), of, repo, now, 1); err != nil || !rows[0].Next[0].Equal(next) {
 		t.Errorf("after one that was cancelled: %+v, %v; want the next at %s", rows, err, next)
 	}
 }
