@@ -467,6 +467,20 @@ linters:
             - github.com/requorum/requorum/storage$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+        setup:
+          list-mode: strict
+          files: ["${base-path}/internal/setup/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents/patroni$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/config$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/restore/local$
+            - github.com/requorum/requorum/restore/ssh$
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -505,12 +519,12 @@ linters:
         # What holds everywhere but in whole-system tests, in cmd, and in the packages whose subject is the configuration.
         never:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
           deny:
             - {pkg: github.com/requorum/requorum/cmd, desc: nothing imports a command}
             - {pkg: github.com/requorum/requorum/internal/config, desc: take options instead of the configuration}
             - {pkg: github.com/requorum/requorum/internal/service, desc: only internal/serve and cmd import the serve loop}
-            - {pkg: github.com/requorum/requorum/agents/, desc: only internal/config and cmd import kinds of agents; take agents.Agent}
+            - {pkg: github.com/requorum/requorum/agents/, desc: kinds of agents belong to the configuration; take agents.Agent}
             - {pkg: github.com/spf13/cobra, desc: flags belong to cmd}
         never-servers:
           list-mode: lax

@@ -2,17 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
+	"github.com/requorum/requorum/internal/setup"
 )
 
 func newConfigRecoverCommand(a *app) *cobra.Command {
@@ -49,12 +46,15 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if err != nil {
 		return err
 	}
-	m, err := t.newestConfigured(ctx, repo)
+	m, err := setup.NewestConfigured(ctx, repo, func(err error) {
+		a.printNote("warning: %v; the backup before it is read", err)
+	})
 	if err != nil {
 		return t.addOtherClusters(ctx, err)
 	}
 	text, missing, err := config.FromManifest(m.Config)
-	if err == nil && !a.hasBackup(ctx, m, to, text, t) {
+	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
+	if err == nil && (recovered == nil || !setup.HasBackup(ctx, recovered, t.cfg, m.ID, a.log())) {
 		if m.Config, err = t.cfg.AddStores(m.Config, t.cluster.Name); err == nil {
 			a.printNote("warning: none of its stores holds this backup: where it was found is among them as " +
 				"recovered; look through them before the next backup")
@@ -86,69 +86,4 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		a.printNote("next: requorum -c %s config check", to)
 	}
 	return nil
-}
-
-// hasBackup reports whether any store of a configuration has the backup. text is the content of the file. Relative
-// paths can lead to other directories than before, and a store can be gone. It does not ask the stores of found again,
-// where the backup was read.
-func (a *app) hasBackup(ctx context.Context, m catalog.Manifest, file string, text []byte, found *target) bool {
-	cfg, _ := config.Parse(file, text, os.LookupEnv) // config check reports what is wrong with it
-	if cfg == nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, breakerWait)
-	defer cancel()
-	for _, cl := range cfg.Sorted() {
-		for _, name := range cl.Stores {
-			st := cfg.Stores[name]
-			if st == nil {
-				continue
-			}
-			if cl.Path == found.cluster.Path && slices.ContainsFunc(found.cluster.Stores,
-				func(s string) bool { return found.cfg.Stores[s].Same(st) }) {
-				return true
-			}
-			alone := &target{app: a, cfg: cfg, cluster: &config.Cluster{Name: cl.Name, Path: cl.Path,
-				Stores: []string{name}}}
-			repo, err := alone.repository(ctx)
-			if err != nil {
-				continue
-			}
-			if snaps, _ := repo.Snapshots(ctx); slices.ContainsFunc(snaps,
-				func(s catalog.Snapshot) bool { return s.ID == m.ID }) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// newestConfigured returns the newest manifest with a configuration. It skips damaged manifests with a warning.
-func (t *target) newestConfigured(ctx context.Context, repo *repository.Repository) (catalog.Manifest, error) {
-	snaps, err := repo.Snapshots(ctx)
-	if err != nil {
-		return catalog.Manifest{}, err
-	}
-	var damaged error
-	for _, snap := range slices.Backward(snaps) {
-		m, err := repo.Manifest(ctx, snap)
-		switch {
-		case errors.Is(err, repository.ErrVerify):
-			t.printNote("warning: %v; the backup before it is read", err)
-			damaged = errors.Join(damaged, err)
-		case err != nil:
-			return catalog.Manifest{}, err
-		case len(m.Config) > 0:
-			return m, nil
-		}
-	}
-	switch {
-	case damaged != nil:
-		return catalog.Manifest{}, damaged
-	case len(snaps) == 0:
-		return catalog.Manifest{}, fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore,
-			repo.Cluster())
-	}
-	return catalog.Manifest{}, fmt.Errorf("%w: none of %s keeps a configuration", catalog.ErrNothingToRestore,
-		catalog.Count(len(snaps), "backup"))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -10,8 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/restore/ssh"
 )
 
 // initFlags are the flags of init. They replace questions, and what init would find out.
@@ -66,7 +70,7 @@ type initialized struct {
 }
 
 func (a *app) init(ctx context.Context, name string, f initFlags) error {
-	a.configFile = a.newConfigFile()
+	a.configFile = cmp.Or(a.configFile, setup.DefaultFile())
 	keyFile := filepath.Join(filepath.Dir(a.configFile), "requorum.key")
 	if err := refuseExisting(a.configFile, "-c FILE writes another one"); err != nil {
 		return err
@@ -77,7 +81,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	if err := f.completeURLs(); err != nil {
 		return err
 	}
-	found, err := a.inspectCluster(ctx, name, &f.sourceFlags)
+	found, err := a.inspectCluster(ctx, f.configFlags(name))
 	if err != nil {
 		return err
 	}
@@ -85,14 +89,17 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	if err := a.askForInit(ctx, &f); err != nil {
 		return err
 	}
-	cfg, err := f.config(name)
+	if err := f.completeURLs(); err != nil {
+		return err
+	}
+	d := found.Draft(f.configFlags(name), hostname())
+	cfg, err := config.FromFlags(d.Flags)
 	if err != nil {
 		return err
 	}
 	if os.Geteuid() != 0 { // the default is for root
-		f.spoolDir = string(cfg.SpoolDir)
+		d.SpoolDir = string(cfg.SpoolDir)
 	}
-	d := draft{sourceFlags: f.sourceFlags, Name: name, Host: hostname(), found: found, identity: absolute(f.identity)}
 	if f.encrypt {
 		if err := refuseExisting(keyFile, "to use it again, give --recipient with the recipient in its "+
 			"second line"); err != nil {
@@ -105,34 +112,65 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		if err := writeNew(keyFile, identityFile(key)); err != nil {
 			return err
 		}
-		d.recipients, d.identity = []string{key.Recipient}, "requorum.key"
+		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
 	}
-	if err := writeNew(a.configFile, []byte(d.text())); err != nil {
+	if err := writeNew(a.configFile, []byte(d.Text())); err != nil {
 		return err
 	}
 	a.printNote("wrote %s", a.configFile)
 	return a.firstBackup(ctx, d, keyFile)
 }
 
+// configFlags returns the flags as package config takes them.
+func (f *initFlags) configFlags(name string) config.Flags {
+	return config.Flags{Cluster: name, Endpoints: f.endpoints, Stores: f.stores, Path: f.path,
+		TLS: config.TLS{CA: config.File(f.ca), Cert: config.File(f.crt), Key: config.File(f.key),
+			ServerName: f.serverName},
+		Username: f.username, PasswordFile: f.passwordFile, Recipients: f.recipients, IdentityFile: f.identity,
+		SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
+}
+
+// inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
+func (a *app) inspectCluster(ctx context.Context, f config.Flags) (*setup.Cluster, error) {
+	found, err := setup.Inspect(ctx, f, setup.Options{
+		User: username(),
+		Dial: func(cfg *config.Config) (*cluster.Client, error) {
+			t, err := a.targetIn(cfg, f.Cluster)
+			if err != nil {
+				return nil, err
+			}
+			return t.dial()
+		},
+		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
+			err := a.prepareHosts(cfg, nil)
+			return a.ssh, err
+		},
+	})
+	if errors.As(err, new(setup.ChoiceError)) {
+		return nil, usage("%v", err)
+	}
+	return found, err
+}
+
 // firstBackup checks the new configuration, takes a backup with it, and prints what to do next.
-func (a *app) firstBackup(ctx context.Context, d draft, keyFile string) error {
-	result := initialized{File: a.configFile, Cluster: d.Name, Restore: d.found.complete()}
-	if d.identity == "requorum.key" {
+func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) error {
+	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete()}
+	if d.IdentityFile == "requorum.key" {
 		result.KeyFile = keyFile
 		defer a.printNote("Copy %s to a safe place, away from this machine and the backups: without it, nobody can "+
 			"read them.", keyFile)
 	}
-	service := serviceFor(a.configFile)
+	service := setup.ServiceFor(a.configFile)
 	if service != nil {
-		if err := service.createStores(d.stores); err != nil {
+		if err := service.CreateStores(d.Stores); err != nil {
 			return err
 		}
 	}
 	if err := a.checkNewConfig(ctx); err != nil {
-		a.printNote("correct %s, then: %sconfig check && %[2]sbackup %s", a.configFile, a.commandPrefix(), d.Name)
+		a.printNote("correct %s, then: %sconfig check && %[2]sbackup %s", a.configFile, a.commandPrefix(), d.Cluster)
 		return err
 	}
-	t, err := a.target(d.Name)
+	t, err := a.target(d.Cluster)
 	if err != nil {
 		return err
 	}
@@ -171,15 +209,15 @@ func (a *app) commandPrefix() string {
 }
 
 // printNextSteps prints the commands that a person probably wants now. service is nil if no service is installed.
-func (a *app) printNextSteps(ctx context.Context, d draft, service *serviceAccount) {
+func (a *app) printNextSteps(ctx context.Context, d setup.Draft, service *setup.ServiceAccount) {
 	a.printNote("\nNext:")
-	if !d.found.complete() {
+	if !d.Complete() {
 		a.printNote("  complete members in %s: a restore needs them", a.configFile)
 	}
 	command := a.commandPrefix()
 	next := [][2]string{
-		{command + "restore " + d.Name + " --plan", "show what a restore would do"},
-		{command + "drill " + d.Name, "rehearse a restore; schedules.drill in " + a.configFile + " repeats it"},
+		{command + "restore " + d.Cluster + " --plan", "show what a restore would do"},
+		{command + "drill " + d.Cluster, "rehearse a restore; schedules.drill in " + a.configFile + " repeats it"},
 		{command + "serve", "take a backup every hour: run it as a service"},
 	}
 	if service != nil {
@@ -189,8 +227,8 @@ func (a *app) printNextSteps(ctx context.Context, d draft, service *serviceAccou
 		a.printNote("  %-*s  %s", max(len(next[0][0]), len(next[2][0])), n[0], n[1])
 	}
 	if service != nil {
-		for _, problem := range service.problems(ctx, a.configFile, d.stores) {
-			a.printNote("\nwarning: the service runs as user %s: %s", serviceUser, problem)
+		for _, problem := range service.Problems(ctx, a.configFile, d.Stores) {
+			a.printNote("\nwarning: the service runs as user %s: %s", setup.ServiceUser, problem)
 		}
 	}
 	a.printNote("")

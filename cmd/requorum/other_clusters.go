@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -39,36 +39,5 @@ func (t *target) adviseOtherClusters(ctx context.Context) string {
 
 // storedPaths returns the paths of all clusters in the stores of this cluster.
 func (t *target) storedPaths(ctx context.Context) []string {
-	var names []string
-	for _, name := range t.cluster.Stores {
-		if s, err := t.cfg.Stores[name].OpenRetrying(ctx); err == nil {
-			names = append(names, pathsIn(ctx, s)...)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// pathsIn returns the paths of all clusters in a store. It finds them by their lines, which come early in a listing.
-func pathsIn(ctx context.Context, s storage.Store) []string {
-	var names []string
-	after := ""
-	for range 1000 {
-		key := ""
-		for o, err := range s.List(ctx, "", after) {
-			if err == nil {
-				key = o.Key
-			}
-			break
-		}
-		if key == "" {
-			break
-		}
-		after = key
-		if path, _, found := strings.Cut(key, "/lines/"); found {
-			names = append(names, path)
-			after = path + "0" // beyond what else it has: 0 follows /
-		}
-	}
-	return names
+	return setup.StoredPaths(ctx, t.cfg, t.cluster)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -73,7 +74,7 @@ func (t *target) patroniNodes() func(ctx context.Context, machine string) ([]age
 // user or as root. prepare is called before SSH is used.
 func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare func() error) ([]agents.PatroniNode,
 	error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, hostTimeout, fmt.Errorf("no answer for %s", hostTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, setup.HostTimeout, fmt.Errorf("no answer for %s", setup.HostTimeout))
 	defer cancel()
 	hosts := t.hostsOf(machine)
 	if slices.Contains(hosts, restore.HostLocal) {
@@ -117,7 +118,7 @@ func (t *target) hostsOf(machine string) []string {
 		return []string{restore.HostLocal}
 	}
 	at := []string{(&url.URL{Scheme: "http", Host: net.JoinHostPort(machine, "0")}).String()}
-	return slices.Compact([]string{sshHost(username(), at), sshHost("root", at)})
+	return slices.Compact([]string{setup.SSHHost(username(), at), setup.SSHHost("root", at)})
 }
 
 // agentNodes converts nodes for the agents.

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"cmp"
@@ -10,50 +10,60 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore"
 )
 
-// A draft is a configuration that init writes.
-type draft struct {
-	sourceFlags
-	Name, Host string
-	found      *foundCluster
-	identity   string
+// A Draft is a configuration that init writes.
+type Draft struct {
+	config.Flags
+	Host  string // the name of this machine
+	found *Cluster
 }
 
-// text returns the configuration file. It has only keys whose defaults do not fit.
-func (d draft) text() string {
+// Draft returns the configuration with the settings of flags, but with the endpoints and TLS files by which the cluster
+// was reached.
+func (c *Cluster) Draft(f config.Flags, host string) Draft {
+	f.Endpoints, f.TLS, f.IdentityFile = c.reached.Endpoints, c.reached.TLS, absolute(f.IdentityFile)
+	return Draft{Flags: f, Host: host, found: c}
+}
+
+// Complete reports whether the configuration has all that a restore needs to know about the members.
+func (d Draft) Complete() bool { return d.found.complete() }
+
+// Text returns the configuration file. It has only keys whose defaults do not fit.
+func (d Draft) Text() string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
-	line("clusters:\n  %s:", scalar(d.Name))
+	line("clusters:\n  %s:", scalar(d.Cluster))
 	switch {
-	case !d.found.complete():
+	case !d.Complete():
 		line("    endpoints: %s", inlineList(d.allEndpoints()))
 	case !d.reachedAsListed():
-		line("    endpoints: %s", inlineList(d.endpoints))
+		line("    endpoints: %s", inlineList(d.Endpoints))
 	}
-	if tls := inlineMap("ca", absolute(d.ca), "cert", absolute(d.crt), "key", absolute(d.key), "server_name",
-		d.serverName); tls != "{}" {
+	if tls := inlineMap("ca", absolute(d.TLS.CA), "cert", absolute(d.TLS.Cert), "key", absolute(d.TLS.Key),
+		"server_name", d.TLS.ServerName); tls != "{}" {
 		line("    tls: %s", tls)
 	}
-	if d.username != "" {
-		line("    username: %s\n    password_file: %s", scalar(d.username), scalar(absolute(d.passwordFile)))
+	if d.Username != "" {
+		line("    username: %s\n    password_file: %s", scalar(d.Username), scalar(absolute(d.PasswordFile)))
 	}
 	var names []string
-	for i := range d.stores {
+	for i := range d.Stores {
 		names = append(names, storeName(i))
 	}
 	line("    stores: %s", inlineList(names))
-	if d.path != "" {
-		line("    path: %s", scalar(d.path))
+	if d.Path != "" {
+		line("    path: %s", scalar(d.Path))
 	}
-	if len(d.recipients) > 0 {
-		line("    recipients: %s", inlineList(d.recipients))
+	if len(d.Recipients) > 0 {
+		line("    recipients: %s", inlineList(d.Recipients))
 	}
-	if d.identity != "" {
+	if d.IdentityFile != "" {
 		line("    identity_file: %s # without it, nobody can read the backups: keep a copy elsewhere",
-			scalar(d.identity))
+			scalar(d.IdentityFile))
 	}
 	line("    schedules: # in UTC, for requorum serve")
 	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
@@ -71,21 +81,21 @@ func (d draft) text() string {
 		line("      - patroni: {scope: %s%s, rest: %s}", scalar(s.name), namespace, inlineList(s.rest))
 	}
 	line("stores:")
-	for i, s := range d.stores {
+	for i, s := range d.Stores {
 		line("  %s: %s", storeName(i), storeText(s))
 	}
-	if d.spoolDir != "" {
-		line("spool_dir: %s", scalar(absolute(d.spoolDir)))
+	if d.SpoolDir != "" {
+		line("spool_dir: %s", scalar(absolute(d.SpoolDir)))
 	}
-	if d.tmpfs {
+	if d.AllowTmpfsSpool {
 		line("allow_tmpfs_spool: true")
 	}
 	return b.String()
 }
 
 // allEndpoints returns the endpoints that were asked, and those of the other members.
-func (d draft) allEndpoints() []string {
-	all := slices.Clone(d.endpoints)
+func (d Draft) allEndpoints() []string {
+	all := slices.Clone(d.Endpoints)
 	for _, m := range d.found.members {
 		if len(m.ClientURLs) > 0 && !shareElement(m.ClientURLs, all) {
 			all = append(all, m.ClientURLs[0])
@@ -95,8 +105,8 @@ func (d draft) allEndpoints() []string {
 }
 
 // reachedAsListed reports whether the endpoints are client URLs of the members, which are the default.
-func (d draft) reachedAsListed() bool {
-	return !slices.ContainsFunc(d.endpoints, func(e string) bool {
+func (d Draft) reachedAsListed() bool {
+	return !slices.ContainsFunc(d.Endpoints, func(e string) bool {
 		return !slices.ContainsFunc(d.found.members, func(m foundMember) bool {
 			return slices.Contains(m.ClientURLs, e)
 		})
@@ -105,9 +115,9 @@ func (d draft) reachedAsListed() bool {
 
 // writeMembers writes the members. If something about them is unknown, all are a comment, because a restore rebuilds
 // exactly those that are listed.
-func (d draft) writeMembers(line func(string, ...any)) {
+func (d Draft) writeMembers(line func(string, ...any)) {
 	comment := ""
-	if !d.found.complete() {
+	if !d.Complete() {
 		line("    # A restore needs the members. init could not see all of them: replace each ? and remove the " +
 			"# before these lines.")
 		comment = "# "
@@ -125,7 +135,7 @@ func (d draft) writeMembers(line func(string, ...any)) {
 			line("    %s    # %s", comment, oneLine(m.problem))
 		}
 		if m.host != "" || m.flags == nil {
-			line("    %s    host: %s", comment, known(cmp.Or(m.host, sshHost("root", m.PeerURLs))))
+			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.PeerURLs))))
 		}
 		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
 		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
@@ -184,14 +194,12 @@ func storeText(raw string) string {
 	return "{s3: " + text + "}"
 }
 
-func absolute(path string) string {
-	if path == "" {
-		return ""
-	}
-	if abs, err := filepath.Abs(path); err == nil {
+// absolute returns a path that does not depend on the working directory, or "" for an empty one.
+func absolute[P ~string](path P) string {
+	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
 		return abs
 	}
-	return path
+	return string(path)
 }
 
 var (

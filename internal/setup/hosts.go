@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -12,40 +12,37 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
 )
 
-// hostTimeout limits how long init waits for one host.
-const hostTimeout = 30 * time.Second
+// HostTimeout limits the wait for a host that is asked what runs on it.
+const HostTimeout = 30 * time.Second
 
 // inspectHosts finds out by SSH how the members on other machines run. It records for each member what prevented that.
-func (a *app) inspectHosts(ctx context.Context, cfg *config.Config, members []foundMember) error {
-	if err := a.prepareHosts(cfg, nil); err != nil {
-		return err
-	}
+func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []foundMember) error {
 	var wg sync.WaitGroup
 	for i := range members {
 		m := &members[i]
-		if m.flags != nil || sshHost("root", m.PeerURLs) == "" {
+		if m.flags != nil || SSHHost("root", m.PeerURLs) == "" {
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeoutCause(ctx, hostTimeout, fmt.Errorf("no answer for %s", hostTimeout))
+			ctx, cancel := context.WithTimeoutCause(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
 			defer cancel()
-			m.problem = a.inspectHost(ctx, m)
+			m.problem = inspectHost(ctx, hosts, user, m)
 		})
 	}
 	wg.Wait()
 	return ctx.Err()
 }
 
-// inspectHost logs in as the current user or as root, whichever works.
-func (a *app) inspectHost(ctx context.Context, m *foundMember) error {
+// inspectHost logs in as user or as root, whichever works.
+func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMember) error {
 	var failed error
-	for _, user := range slices.Compact([]string{username(), "root"}) {
-		m.host = sshHost(user, m.PeerURLs)
-		host, err := a.ssh.Host(m.host)
+	for _, user := range slices.Compact([]string{user, "root"}) {
+		m.host = SSHHost(user, m.PeerURLs)
+		host, err := hosts.Host(m.host)
 		var line []byte
 		if err == nil {
 			line, err = host.Output(ctx, "servers")
@@ -69,8 +66,8 @@ func (a *app) inspectHost(ctx context.Context, m *foundMember) error {
 	return failed
 }
 
-// sshHost returns the URL by which a user reaches the machine with a peer URL, or "".
-func sshHost(user string, peerURLs []string) string {
+// SSHHost returns the URL by which a user reaches the machine with a peer URL, or "".
+func SSHHost(user string, peerURLs []string) string {
 	u, err := url.Parse(first(peerURLs))
 	if err != nil || u.Hostname() == "" {
 		return ""

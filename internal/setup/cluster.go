@@ -1,4 +1,6 @@
-package main
+// Package setup finds out what a configuration must contain: from a running cluster and its machines for requorum init,
+// and from a store for requorum config recover.
+package setup
 
 import (
 	"cmp"
@@ -15,14 +17,15 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A foundCluster is what init has found out about a cluster.
-type foundCluster struct {
+// A Cluster is what init has found out about a cluster.
+type Cluster struct {
+	reached config.Flags // how it answered
 	members []foundMember
 	patroni []foundScope
-	cfg     *config.Config // by which it was reached
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -46,11 +49,12 @@ type foundScope struct {
 	rest            []string
 }
 
-func (c *foundCluster) complete() bool {
+func (c *Cluster) complete() bool {
 	return !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
 }
 
-func (c *foundCluster) String() string {
+// String describes the cluster for a person, with warnings.
+func (c *Cluster) String() string {
 	var names, here []string
 	for _, m := range c.members {
 		names = append(names, cmp.Or(m.Name, "one that was never started"))
@@ -76,25 +80,44 @@ func (c *foundCluster) String() string {
 	return text
 }
 
-// inspectCluster finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
-// members. It adds to the flags how the cluster is reached.
-func (a *app) inspectCluster(ctx context.Context, name string, f *sourceFlags) (*foundCluster, error) {
+// Options are what [Inspect] needs from the program.
+type Options struct {
+	Dial  func(*config.Config) (*cluster.Client, error) // to the only cluster of a configuration
+	Hosts func(*config.Config) (*ssh.Hosts, error)
+	User  string // tried before root on other machines
+}
+
+// A ChoiceError means that the user must name the cluster, because there is not exactly one on this machine.
+type ChoiceError string
+
+func (e ChoiceError) Error() string { return string(e) }
+
+// Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
+// members. Then it inspects the machines of the other members.
+func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	servers, err := local.Servers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	named := len(f.endpoints) > 0
+	named := len(f.Endpoints) > 0
 	if !named {
 		if len(servers) == 0 {
-			return nil, usage("no etcd runs on this machine: run init on one of its members, as root or as etcd's " +
+			return nil, ChoiceError("no etcd runs on this machine: run init on one of its members, as root or as etcd's " +
 				"user, or give --endpoints")
 		}
-		f.endpoints = clientURLs(servers[0])
+		f.Endpoints = clientURLs(servers[0])
 	}
-	found := &foundCluster{}
-	for _, way := range connectionOptions(*f, servers) {
-		if err = a.askCluster(ctx, name, way, found); err == nil {
-			*f = way
+	var found *Cluster
+	var cfg *config.Config
+	for _, way := range connectionOptions(f, servers) {
+		if len(way.Stores) == 0 {
+			way.Stores = []string{"file:///"} // it is not opened
+		}
+		if cfg, err = config.FromFlags(way); err != nil {
+			continue
+		}
+		found = &Cluster{reached: way}
+		if err = found.ask(ctx, cfg, o); err == nil {
 			break
 		}
 	}
@@ -109,10 +132,15 @@ func (a *app) inspectCluster(ctx context.Context, name string, f *sourceFlags) (
 		return at >= 0
 	})
 	if !named && len(others) > 0 {
-		return nil, usage("several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
-			f.endpoints[0], clientURLs(others[0])[0])
+		return nil, ChoiceError(fmt.Sprintf(
+			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
+			f.Endpoints[0], clientURLs(others[0])[0]))
 	}
-	return found, a.inspectHosts(ctx, found.cfg, found.members)
+	hosts, err := o.Hosts(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return found, inspectHosts(ctx, hosts, o.User, found.members)
 }
 
 func clientURLs(s local.Server) []string {
@@ -135,15 +163,15 @@ func shareElement(a, b []string) bool {
 
 // connectionOptions returns the flags with each way to connect: as they are or, for TLS without files from the user,
 // with those of the server that has one of the endpoints.
-func connectionOptions(f sourceFlags, servers []local.Server) (ways []sourceFlags) {
-	if f.ca == "" && f.crt == "" && strings.HasPrefix(f.endpoints[0], "https:") {
+func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Flags) {
+	if f.TLS.CA == "" && f.TLS.Cert == "" && strings.HasPrefix(f.Endpoints[0], "https:") {
 		for _, s := range servers {
-			if !shareElement(clientURLs(s), f.endpoints) {
+			if !shareElement(clientURLs(s), f.Endpoints) {
 				continue
 			}
-			f.ca = s.Flags.ClientCA
+			f.TLS.CA = config.File(s.Flags.ClientCA)
 			for _, pair := range s.Flags.KeyPairs {
-				f.crt, f.key = pair.Cert, pair.Key
+				f.TLS.Cert, f.TLS.Key = config.File(pair.Cert), config.File(pair.Key)
 				ways = append(ways, f)
 			}
 		}
@@ -154,16 +182,9 @@ func connectionOptions(f sourceFlags, servers []local.Server) (ways []sourceFlag
 	return ways
 }
 
-// askCluster asks for members, and for the keys of Patroni.
-func (a *app) askCluster(ctx context.Context, name string, f sourceFlags, found *foundCluster) error {
-	if len(f.stores) == 0 {
-		f.stores = []string{"file:///"} // it is not opened
-	}
-	t, err := a.clusterFromFlags(&f, name)
-	if err != nil {
-		return err
-	}
-	client, err := t.dial()
+// ask asks for members, and for the keys of Patroni.
+func (c *Cluster) ask(ctx context.Context, cfg *config.Config, o Options) error {
+	client, err := o.Dial(cfg)
 	if err != nil {
 		return err
 	}
@@ -174,16 +195,15 @@ func (a *app) askCluster(ctx context.Context, name string, f sourceFlags, found 
 	}
 	for _, m := range members {
 		if !m.IsLearner {
-			found.members = append(found.members, foundMember{Member: m})
+			c.members = append(c.members, foundMember{Member: m})
 		}
 	}
-	slices.SortFunc(found.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
-	found.cfg = t.cfg
+	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
 	keys, err := client.Get(ctx, patroniNamespace+"/")
 	if err != nil {
 		return err
 	}
-	found.patroni, err = patroniScopes(ctx, keys)
+	c.patroni, err = patroniScopes(ctx, keys)
 	return err
 }
 
@@ -191,7 +211,7 @@ func (a *app) askCluster(ctx context.Context, name string, f sourceFlags, found 
 const patroniNamespace = "/service"
 
 // patroniScopes returns the scopes and Citus groups in which nodes have registered.
-func patroniScopes(ctx context.Context, keys keyList) (scopes []foundScope, err error) {
+func patroniScopes(ctx context.Context, keys cluster.KeyList) (scopes []foundScope, err error) {
 	observed, err := patroni.NewUnconfigured().Observe(ctx, keys)
 	if err != nil {
 		return nil, err

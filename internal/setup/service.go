@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -18,26 +18,23 @@ import (
 // The Debian package creates this directory and this user for the service.
 const (
 	packagedConfig = "/etc/requorum/requorum.yaml"
-	serviceUser    = "requorum"
+	ServiceUser    = "requorum"
 )
 
-// newConfigFile returns the file that init writes: for root, that of an installed service.
-func (a *app) newConfigFile() string {
-	if a.configFile != "" {
-		return a.configFile
-	}
+// DefaultFile returns the file that init writes unless the user names one: for root, that of an installed service.
+func DefaultFile() string {
 	if _, err := os.Stat(filepath.Dir(packagedConfig)); err == nil && os.Geteuid() == 0 {
 		return packagedConfig
 	}
 	return "requorum.yaml"
 }
 
-// A serviceAccount is the user of the installed service.
-type serviceAccount struct{ uid, gid int }
+// A ServiceAccount is the user of the installed service.
+type ServiceAccount struct{ uid, gid int }
 
-// serviceFor returns the account of the service that uses a configuration file, or nil if no service does.
-func serviceFor(configFile string) *serviceAccount {
-	u, err := user.Lookup(serviceUser)
+// ServiceFor returns the account of the service that uses a configuration file, or nil if no service does.
+func ServiceFor(configFile string) *ServiceAccount {
+	u, err := user.Lookup(ServiceUser)
 	if configFile != packagedConfig || err != nil || os.Geteuid() != 0 {
 		return nil
 	}
@@ -46,11 +43,11 @@ func serviceFor(configFile string) *serviceAccount {
 	if uidErr != nil || gidErr != nil {
 		return nil
 	}
-	return &serviceAccount{uid, gid}
+	return &ServiceAccount{uid, gid}
 }
 
-// createStores creates missing directories for backups, so that the service can write there.
-func (s *serviceAccount) createStores(stores []string) error {
+// CreateStores creates missing directories for backups, so that the service can write there.
+func (s *ServiceAccount) CreateStores(stores []string) error {
 	for _, dir := range directories(stores) {
 		err := os.Mkdir(dir, 0o700)
 		if err == nil {
@@ -64,8 +61,8 @@ func (s *serviceAccount) createStores(stores []string) error {
 	return nil
 }
 
-// problems returns what the service could not do with the configuration that root can: read files and write to stores.
-func (s *serviceAccount) problems(ctx context.Context, configFile string, stores []string) (found []string) {
+// Problems returns what the service could not do with the configuration that root can: read files and write to stores.
+func (s *ServiceAccount) Problems(ctx context.Context, configFile string, stores []string) (found []string) {
 	run := func(program string, args ...string) (string, error) {
 		cmd := exec.CommandContext(ctx, program, args...)
 		cmd.Dir = "/"
@@ -80,7 +77,7 @@ func (s *serviceAccount) problems(ctx context.Context, configFile string, stores
 	}
 	for _, dir := range directories(stores) {
 		if _, err := run("test", "-w", dir); err != nil {
-			found = append(found, fmt.Sprintf("it cannot write to %s: chown %s: %[1]s", dir, serviceUser))
+			found = append(found, fmt.Sprintf("it cannot write to %s: chown %s: %[1]s", dir, ServiceUser))
 		}
 	}
 	return found

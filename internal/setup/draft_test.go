@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"os"
@@ -19,13 +19,13 @@ func TestDraftOfOtherMachines(t *testing.T) {
 		return cluster.Member{Name: name, PeerURLs: []string{"https://" + ip + ":2380"},
 			ClientURLs: []string{"https://" + ip + ":2379"}}
 	}
-	d := draft{Name: "dcs", Host: "a", found: &foundCluster{members: []foundMember{
+	d := Draft{Flags: config.Flags{Cluster: "dcs"}, Host: "a", found: &Cluster{members: []foundMember{
 		{Member: member("etcd1", "10.0.0.1"), flags: &restore.Flags{DataDir: "/var/lib/etcd"},
 			service: restore.Service{Systemd: "etcd"}},
 		{Member: member("etcd2", "10.0.0.2")},
 	}, patroni: []foundScope{{name: "main", rest: []string{"http://10.0.1.1:8008"}}}}}
-	d.endpoints = []string{"https://10.0.0.1:2379"}
-	d.stores = []string{"s3://backups/etcd?region=eu-central-1&path_style=true"}
+	d.Endpoints = []string{"https://10.0.0.1:2379"}
+	d.Stores = []string{"s3://backups/etcd?region=eu-central-1&path_style=true"}
 	load := func(text string) *config.Cluster {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "requorum.yaml")
@@ -38,7 +38,7 @@ func TestDraftOfOtherMachines(t *testing.T) {
 		}
 		return cfg.Clusters["dcs"]
 	}
-	text := d.text()
+	text := d.Text()
 	if c := load(text); len(c.Members) != 0 || len(c.Endpoints) != 2 || len(c.Agents) != 1 {
 		t.Errorf("%d members, endpoints %v, %d agents in\n%s", len(c.Members), c.Endpoints, len(c.Agents), text)
 	}
@@ -52,7 +52,7 @@ func TestDraftOfOtherMachines(t *testing.T) {
 
 // A Citus group that init misses is not waited for by a restore.
 func TestDraftOfCitus(t *testing.T) {
-	var keys keyList
+	var keys cluster.KeyList
 	for _, key := range []string{"citus/0/members/a", "citus/1/members/b", "citus/1/members/renamed", "main/members/c"} {
 		keys = append(keys, &mvccpb.KeyValue{Key: []byte("/service/" + key), Lease: 1,
 			Value: []byte(`{"api_url": "http://u:secret@10.0.0.1:8008/patroni", "conn_url": "postgres://10.0.0.1/db"}`)})
@@ -61,9 +61,9 @@ func TestDraftOfCitus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := draft{Name: "dcs", found: &foundCluster{members: []foundMember{{}}, patroni: scopes}}
-	d.endpoints, d.stores = []string{"http://10.0.0.1:2379"}, []string{"file:///backups"}
-	text := d.text()
+	d := Draft{Flags: config.Flags{Cluster: "dcs"}, found: &Cluster{members: []foundMember{{}}, patroni: scopes}}
+	d.Endpoints, d.Stores = []string{"http://10.0.0.1:2379"}, []string{"file:///backups"}
+	text := d.Text()
 	for _, want := range []string{"scope: '0', namespace: /service/citus", "scope: '1', namespace: /service/citus",
 		"scope: main"} {
 		if want = "{" + want + ", rest: [http://10.0.0.1:8008]}"; !strings.Contains(text, want) {
