@@ -481,6 +481,20 @@ linters:
             - github.com/requorum/requorum/storage$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+        configcheck:
+          list-mode: strict
+          files: ["${base-path}/internal/configcheck/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/backup$
+            - github.com/requorum/requorum/internal/check$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/config$
+            - github.com/requorum/requorum/internal/identity$
+            - github.com/requorum/requorum/internal/receivers$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/restore/ssh$
+            - github.com/requorum/requorum/storage$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -519,7 +533,7 @@ linters:
         # What holds everywhere but in whole-system tests, in cmd, and in the packages whose subject is the configuration.
         never:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/configcheck/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
           deny:
             - {pkg: github.com/requorum/requorum/cmd, desc: nothing imports a command}
             - {pkg: github.com/requorum/requorum/internal/config, desc: take options instead of the configuration}

@@ -14,7 +14,7 @@ func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error)
 	var all []agents.Configured
 	var errs []error
 	deadlines := make(map[string]time.Duration)
-	dial := t.agentDialer()
+	dial := t.cluster.AgentDialer(t.sshTunnel())
 	for _, c := range t.cluster.Agents {
 		settings := c.Settings()
 		if settings == nil {

@@ -25,28 +25,6 @@ func (t *target) configured() identity.Configuration {
 	return c
 }
 
-// probeClusters finds endpoints and members of two clusters. A cluster that has moved is only a warning, since the
-// configuration may be right.
-func (t *target) probeClusters(ctx context.Context) (problems []config.Problem) {
-	if len(t.cluster.Endpoints) == 0 {
-		return nil
-	}
-	repo, err := t.repository(ctx)
-	if err != nil {
-		return nil // probeStore reports it
-	}
-	for _, f := range t.configured().CompareRunning(ctx, repo) {
-		if f.Kind == identity.MixedUp {
-			p := t.cfg.At("clusters." + t.cluster.Name + ".endpoints")
-			p.What, p.Advice = f.What, f.Advice(t.cluster.Name)
-			problems = append(problems, p)
-		} else {
-			t.printNote("warning: cluster %s: %s; %s", t.cluster.Name, f.What, f.Advice(t.cluster.Name))
-		}
-	}
-	return problems
-}
-
 // otherCluster returns a function that finds out whether the configured cluster may be another one than that of the
 // newest backup. The function returns the reason with advice, or "".
 func (t *target) otherCluster(repo *repository.Repository) func(ctx context.Context) string {

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"context"
-	"net"
-	"net/url"
 	"slices"
 	"sync"
 
@@ -74,9 +71,6 @@ func (a *app) sshOptions(cfg *config.Config) ssh.Options {
 	return o
 }
 
-// A dialer connects to host:port.
-type dialer func(ctx context.Context, addr string) (net.Conn, error)
-
 // tunnels has one SSH tunnel for each configuration. Through it, requorum connects to members that are behind jump
 // hosts. All connections of a tunnel share its logins.
 type tunnels struct {
@@ -106,52 +100,6 @@ func (ts *tunnels) close() {
 		t.Close()
 	}
 	ts.of = nil
-}
-
-// etcdDialer returns the dialer for etcd. It connects directly or, if a member is behind jump hosts, from the member's
-// own machine.
-func (t *target) etcdDialer() dialer {
-	through := t.sshTunnel()
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		for _, m := range t.cluster.Members {
-			if u, err := url.Parse(string(m.ClientURL)); err == nil && !m.Host.Local() && u.Host == addr {
-				return through.Dial(ctx, addr, string(m.Host))
-			}
-		}
-		return through.Dial(ctx, addr)
-	}
-}
-
-// agentDialer returns the dialer for agents if members are behind jump hosts, or else nil. It connects from the machine
-// that the agent shares with a member, or from the machine of any member.
-func (t *target) agentDialer() dialer {
-	through := t.sshTunnel()
-	var hosts []string
-	shared := map[string][]string{} // by the names of machines
-	for _, m := range t.cluster.Members {
-		host := string(m.Host)
-		if m.Host.Local() || !through.Leads(host) {
-			continue
-		}
-		if !slices.Contains(hosts, host) {
-			hosts = append(hosts, host)
-		}
-		for _, raw := range []string{string(m.ClientURL), string(m.PeerURL), host} {
-			if u, err := url.Parse(raw); err == nil && !slices.Contains(shared[u.Hostname()], host) {
-				shared[u.Hostname()] = append(shared[u.Hostname()], host)
-			}
-		}
-	}
-	if len(hosts) == 0 {
-		return nil
-	}
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		name, _, err := net.SplitHostPort(addr)
-		if own := shared[name]; err == nil && len(own) > 0 {
-			return through.Dial(ctx, addr, own...)
-		}
-		return through.Dial(ctx, addr, hosts...)
-	}
 }
 
 // disconnectHosts ends the SSH connections. The hosts then remove the program that requorum copied there.

@@ -37,7 +37,7 @@ func TestHostSettings(t *testing.T) {
 			t.Errorf("member %d is on %s, not on %s", i, h, want)
 		}
 	}
-	target.agentDialer() // which uses the same settings
+	cluster.AgentDialer(target.sshTunnel()) // which uses the same settings
 	if runs, err := filepath.Glob(filepath.Join(dir, "run.*")); err != nil || len(runs) != 3 {
 		t.Errorf("ssh ran %d times for three hosts: %v", len(runs), err)
 	}

@@ -1,4 +1,4 @@
-package main
+package configcheck
 
 import (
 	"context"
@@ -12,11 +12,11 @@ import (
 )
 
 // probeHosts logs in to every machine that members live on, and inspects the members there.
-func (t *target) probeHosts(ctx context.Context) (problems []config.Problem) {
+func (c clusterProbe) probeHosts(ctx context.Context) (problems []config.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, check.HostPatience)
 	defer cancel()
 	members := map[config.Host][]int{}
-	for i, m := range t.cluster.Members {
+	for i, m := range c.settings.Members {
 		if m.Host != "" {
 			members[m.Host] = append(members[m.Host], i)
 		}
@@ -25,7 +25,7 @@ func (t *target) probeHosts(ctx context.Context) (problems []config.Problem) {
 	var hosts sync.WaitGroup
 	for _, on := range members {
 		hosts.Go(func() {
-			found := t.probeHost(ctx, on)
+			found := c.probeHost(ctx, on)
 			mu.Lock()
 			defer mu.Unlock()
 			problems = append(problems, found...)
@@ -36,31 +36,26 @@ func (t *target) probeHosts(ctx context.Context) (problems []config.Problem) {
 }
 
 // probeHost asks the machine of some members whether a restore could work there. members are their indexes.
-func (t *target) probeHost(ctx context.Context, members []int) (problems []config.Problem) {
-	at := func(member int, key string) config.Problem {
-		return t.cfg.At(fmt.Sprintf("clusters.%s.members[%d].%s", t.cluster.Name, member, key))
-	}
-	h, err := t.host(t.cluster.Members[members[0]], nil)
+func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []config.Problem) {
+	h, err := c.Host(c.settings.Members[members[0]])
 	if remote, ok := h.(*ssh.Host); ok && err == nil {
 		err = remote.Check(ctx)
 	}
 	if err != nil {
-		p := at(members[0], "host")
-		p.What = err.Error()
-		return []config.Problem{p}
+		return []config.Problem{c.problem(fmt.Sprintf(".members[%d].host", members[0]), err.Error(), "")}
 	}
 	for _, i := range members {
-		m := t.cluster.Members[i].Restored()
+		m := c.settings.Members[i].Restored()
 		s, err := h.Inspect(ctx, restore.InspectRequest{Member: m, Deep: true})
 		if err != nil {
-			t.printNote("warning: cluster %s: data_dir was not checked: %v", t.cluster.Name, err)
+			c.warn("cluster %s: data_dir was not checked: %v", c.Name, err)
 			continue
 		}
-		p := at(i, "data_dir")
-		switch p.What, p.Advice = wrongDataDir(m, s); {
+		what, advice := wrongDataDir(m, s)
+		switch p := c.problem(fmt.Sprintf(".members[%d].data_dir", i), what, advice); {
 		case p.What == "":
 		case s.Stopped(): // it may have lost its disk
-			t.printNote("warning: %v", p)
+			c.warn("%v", p)
 		default:
 			problems = append(problems, p)
 		}

@@ -1,0 +1,57 @@
+package config
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"slices"
+
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// A Dialer connects to host:port.
+type Dialer func(ctx context.Context, addr string) (net.Conn, error)
+
+// EtcdDialer returns the dialer for etcd. It connects directly or, if a member is behind jump hosts, from the member's
+// own machine.
+func (c *Cluster) EtcdDialer(through *ssh.Tunnel) Dialer {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		for _, m := range c.Members {
+			if u, err := url.Parse(string(m.ClientURL)); err == nil && !m.Host.Local() && u.Host == addr {
+				return through.Dial(ctx, addr, string(m.Host))
+			}
+		}
+		return through.Dial(ctx, addr)
+	}
+}
+
+// AgentDialer returns the dialer for agents if members are behind jump hosts, or else nil. It connects from the machine
+// that the agent shares with a member, or from the machine of any member.
+func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
+	var hosts []string
+	shared := map[string][]string{} // by the names of machines
+	for _, m := range c.Members {
+		host := string(m.Host)
+		if m.Host.Local() || !through.Leads(host) {
+			continue
+		}
+		if !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+		for _, raw := range []string{string(m.ClientURL), string(m.PeerURL), host} {
+			if u, err := url.Parse(raw); err == nil && !slices.Contains(shared[u.Hostname()], host) {
+				shared[u.Hostname()] = append(shared[u.Hostname()], host)
+			}
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		name, _, err := net.SplitHostPort(addr)
+		if own := shared[name]; err == nil && len(own) > 0 {
+			return through.Dial(ctx, addr, own...)
+		}
+		return through.Dial(ctx, addr, hosts...)
+	}
+}

@@ -1,0 +1,67 @@
+package configcheck
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/storage"
+)
+
+// probeSpool returns a problem if databases cannot pass through the spool directory. It removes what it creates.
+func probeSpool(cfg *config.Config) []config.Problem {
+	dir := string(cfg.SpoolDir)
+	var missing []string
+	for d := dir; ; d = filepath.Dir(d) {
+		if _, err := os.Stat(d); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		missing = append(missing, d)
+	}
+	f, err := backup.Spool{Dir: dir, AllowMemory: cfg.AllowTmpfsSpool}.Create(0)
+	if err == nil {
+		err = f.Close()
+	}
+	for _, d := range missing {
+		_ = os.Remove(d)
+	}
+	if err == nil {
+		return nil
+	}
+	p := cfg.At("spool_dir")
+	p.What = err.Error()
+	return []config.Problem{p}
+}
+
+// probeStore returns a problem if a store cannot be listed or written to.
+func probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []config.Problem {
+	problem := func(err error) []config.Problem {
+		p := cfg.At(st.Key())
+		p.What = err.Error()
+		var e *storage.Error
+		if errors.As(err, &e) {
+			plain := *e
+			plain.Advice = ""
+			p.What, p.Advice = plain.Error(), e.Advice
+		}
+		return []config.Problem{p}
+	}
+	s, err := st.OpenRetrying(ctx)
+	if err != nil {
+		return problem(err)
+	}
+	for _, err := range s.List(ctx, "lines/", "") {
+		if err != nil {
+			return problem(err)
+		}
+		break
+	}
+	if err := storage.Probe(ctx, s); err != nil {
+		return problem(err)
+	}
+	return nil
+}
