@@ -97,6 +97,8 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/identity$
             - go.etcd.io/etcd/api
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/progress$
         restore:
           list-mode: strict
           files: ["${base-path}/restore/*.go", "!$test"]
@@ -116,6 +118,10 @@ linters:
             - github.com/requorum/requorum/internal/setting$
             - github.com/requorum/requorum/internal/trimmed$
             - go.etcd.io/etcd/api
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/disk$
+            - github.com/requorum/requorum/internal/loopback$
+            - github.com/requorum/requorum/internal/progress$
         restore-hosts:
           list-mode: strict
           files: ["${base-path}/restore/*/**", "!$test"]
@@ -130,6 +136,8 @@ linters:
             - go.yaml.in/yaml
             - golang.org/x/crypto/ssh
             - github.com/klauspost/compress/zstd
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/disk$
         storage:
           list-mode: strict
           files: ["${base-path}/storage/*.go", "!$test"]
@@ -228,6 +236,8 @@ linters:
             - github.com/requorum/requorum/restore$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/claim$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/progress$
         drills-etcd:
           list-mode: strict
           files: ["${base-path}/drills/etcd/**", "!$test"]
@@ -261,6 +271,7 @@ linters:
             - go.etcd.io/etcd/api
             - go.etcd.io/etcd/client/v3
             - go.uber.org/zap
+            - github.com/requorum/requorum/internal/clock$
         config:
           list-mode: strict
           files: ["${base-path}/internal/config/**", "!$test"]
@@ -278,6 +289,8 @@ linters:
             - filippo.io/age
             - go.yaml.in/yaml
             - github.com/goccy/go-yaml
+            - github.com/requorum/requorum/internal/disk$
+            - github.com/requorum/requorum/internal/loopback$
         setting:
           list-mode: strict
           files: ["${base-path}/internal/setting/**", "!$test"]
@@ -349,6 +362,7 @@ linters:
             - go.etcd.io/etcd/api
             - google.golang.org/grpc
             - go.uber.org/zap
+            - github.com/requorum/requorum/internal/clock$
         health:
           list-mode: strict
           files: ["${base-path}/internal/health/**", "!$test"]
@@ -386,6 +400,7 @@ linters:
             - go.etcd.io/etcd
             - go.uber.org/zap
             - github.com/requorum/requorum/internal/child$
+            - github.com/requorum/requorum/internal/clock$
         trial:
           list-mode: strict
           files: ["${base-path}/internal/trial/**", "!$test"]
@@ -431,6 +446,7 @@ linters:
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
             - go.etcd.io/etcd/api
+            - github.com/requorum/requorum/internal/clock$
         receivers:
           list-mode: strict
           files: ["${base-path}/internal/receivers/**", "!$test"]
@@ -495,6 +511,17 @@ linters:
             - github.com/requorum/requorum/restore$
             - github.com/requorum/requorum/restore/ssh$
             - github.com/requorum/requorum/storage$
+        clock:
+          list-mode: strict
+          files: ["${base-path}/internal/clock/**", "!$test"]
+          allow:
+            - $gostd
+        disk:
+          list-mode: strict
+          files: ["${base-path}/internal/disk/**", "!$test"]
+          allow:
+            - $gostd
+            - golang.org/x/sys/unix
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -507,6 +534,8 @@ linters:
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/schedules$
             - github.com/requorum/requorum/internal/problem$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/loopback$
         notify:
           list-mode: strict
           files: ["${base-path}/internal/notify/**", "!$test"]
@@ -517,6 +546,7 @@ linters:
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/internal/problem$
+            - github.com/requorum/requorum/internal/clock$
         metrics:
           list-mode: strict
           files: ["${base-path}/internal/metrics/**", "!$test"]

@@ -66,7 +66,7 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	}
 	// A member may be a few entries behind another one. Only the highest revision of all members decides about the
 	// line. Otherwise, a backup of the slower member would look like one of a rebuilt cluster.
-	r.seen = &catalog.Seen{ClusterID: hexID(usable[0].ClusterID), Time: r.Now().UTC()}
+	r.seen = &catalog.Seen{ClusterID: cluster.HexID(usable[0].ClusterID), Time: r.Now().UTC()}
 	for _, m := range usable {
 		r.seen.Revision, r.seen.RaftTerm = max(r.seen.Revision, m.Revision), max(r.seen.RaftTerm, m.RaftTerm)
 	}
@@ -84,5 +84,3 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	}
 	return s, nil
 }
-
-func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }

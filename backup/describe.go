@@ -72,15 +72,15 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 	report dbfile.Report) catalog.Manifest {
 	manifest := catalog.Manifest{
 		Revision: report.Revision, Source: catalog.SourceLive, Version: r.Version, Host: r.Host,
-		ClusterID: hexID(m.ClusterID), RaftTerm: r.seen.RaftTerm, Config: r.Config,
+		ClusterID: cluster.HexID(m.ClusterID), RaftTerm: r.seen.RaftTerm, Config: r.Config,
 		Member: &catalog.Origin{
-			Name: m.Name, ID: hexID(m.MemberID), Endpoint: m.Endpoint, ServerVersion: m.Version,
+			Name: m.Name, ID: cluster.HexID(m.MemberID), Endpoint: m.Endpoint, ServerVersion: m.Version,
 			StorageVersion: storageVersion,
 		},
 	}
 	for _, member := range source.members {
 		manifest.Members = append(manifest.Members, catalog.Member{
-			ID: hexID(member.ID), Name: member.Name, PeerURLs: member.PeerURLs, ClientURLs: member.ClientURLs,
+			ID: cluster.HexID(member.ID), Name: member.Name, PeerURLs: member.PeerURLs, ClientURLs: member.ClientURLs,
 			Learner: member.IsLearner,
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -39,16 +40,9 @@ type Progress interface {
 	Done(stage, detail string)
 }
 
-// noProgress is the Progress of a caller without one.
-type noProgress struct{}
-
-func (noProgress) Start(string, int64)   {}
-func (noProgress) Advance(string, int64) {}
-func (noProgress) Done(string, string)   {}
-
 func progressOrNone(p Progress) Progress {
 	if p == nil {
-		return noProgress{}
+		return progress.Discard{}
 	}
 	return p
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
@@ -88,10 +89,8 @@ func hashAt(ctx context.Context, client *cluster.Client, endpoint string, revisi
 		if !errors.Is(err, cluster.ErrFutureRevision) || time.Now().After(deadline) {
 			return hash, err
 		}
-		select {
-		case <-ctx.Done():
-			return hash, context.Cause(ctx)
-		case <-time.After(proveEvery):
+		if err := clock.Sleep(ctx, proveEvery); err != nil {
+			return hash, err
 		}
 	}
 }

@@ -300,7 +300,7 @@ func membersOfFile(listed []catalog.Member, file []dbfile.ListedMember) []catalo
 	listed = slices.Clone(listed)
 	for i, m := range listed {
 		for _, f := range file {
-			if hexID(f.ID) != m.ID {
+			if cluster.HexID(f.ID) != m.ID {
 				continue
 			}
 			if f.Name != "" && m.Name != "" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -112,7 +113,7 @@ func (c *Common) complete() {
 		c.Now = time.Now
 	}
 	if c.Progress == nil {
-		c.Progress = noProgress{}
+		c.Progress = progress.Discard{}
 	}
 	if c.Advise == nil {
 		c.Advise = func(error) string { return "" }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -234,7 +235,7 @@ func (c *Common) record(r *Report) catalog.Run {
 
 // seconds formats a duration for a person, without line breaks.
 func seconds(s float64) string {
-	switch d := time.Duration(s * float64(time.Second)); {
+	switch d := clock.Seconds(s); {
 	case d < time.Second:
 		return fmt.Sprintf("%d\u202fms", d.Round(time.Millisecond).Milliseconds())
 	case d < 2*time.Minute:
@@ -243,13 +244,5 @@ func seconds(s float64) string {
 		return catalog.Age(d)
 	}
 }
-
-// noProgress discards the progress.
-type noProgress struct{}
-
-func (noProgress) Start(string, int64)   {}
-func (noProgress) Advance(string, int64) {}
-func (noProgress) Done(string, string)   {}
-func (noProgress) Say(string, ...any)    {}
 
 var _ restore.Repository = readOnlyRepository{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -91,7 +92,7 @@ func (v view) Summary() string {
 	}
 	lost := "when the drill began"
 	if v.ReactionSeconds > 0 {
-		lost = "at " + formatTime(v.Started.Add(-time.Duration(v.ReactionSeconds*float64(time.Second))))
+		lost = "at " + formatTime(v.Started.Add(-clock.Seconds(v.ReactionSeconds)))
 	}
 	return s + fmt.Sprintf(" was rebuilt as %d members %s, and proven after %s. Had the cluster been lost %s, the "+
 		"writes of the last %s would have been lost.", len(v.Report.Members), where, seconds(v.RTOSeconds), lost,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -346,10 +347,8 @@ func (p *probe) failover(ctx context.Context, now func() time.Time) (evidence st
 				try:      "look at the members' logs: leases that do not end mean a leader that does not lead",
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return "", 0, context.Cause(ctx)
-		case <-time.After(probePoll):
+		if err := clock.Sleep(ctx, probePoll); err != nil {
+			return "", 0, err
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/claim"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -164,10 +165,8 @@ func removeSandbox(ctx context.Context, dir string) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("remove the sandbox: %w", err)
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -55,7 +56,7 @@ func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation
 	d := &Discards{Detail: "how much was written since the cluster was opened is unknown: none of its members answers"}
 	endpoint, last := "", int64(0)
 	for _, s := range o.statuses {
-		if s.Err == nil && of.Prepared != nil && hexID(s.ClusterID) == of.Prepared.ClusterID && s.Revision > last {
+		if s.Err == nil && of.Prepared != nil && cluster.HexID(s.ClusterID) == of.Prepared.ClusterID && s.Revision > last {
 			endpoint, last = s.Endpoint, s.Revision
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -30,7 +31,7 @@ func (r *restoration) fetchDatabase(ctx context.Context, run string, src *databa
 	fail := func(err error) (*preparedFile, dbfile.Report, error) {
 		return nil, dbfile.Report{}, errors.Join(err, f.Close(), r.removeSpool(run), lock.Close())
 	}
-	if free, err := freeBytes(r.SpoolDir); err == nil && src.size > 0 && free < 2*src.size+(64<<20) {
+	if free, err := disk.Free(r.SpoolDir); err == nil && src.size > 0 && free < 2*src.size+(64<<20) {
 		// One is started on, to predict.
 		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
 			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.size)))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
@@ -132,7 +133,7 @@ func (r *restoration) evidence(ctx context.Context, o *observation) identity.Evi
 // listedIn returns the members that a database lists.
 func listedIn(report dbfile.Report) (members []identity.Member) {
 	for _, m := range report.Members {
-		members = append(members, identity.Member{ID: hexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
+		members = append(members, identity.Member{ID: cluster.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	return members
 }

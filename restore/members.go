@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/setting"
 )
 
@@ -96,7 +97,7 @@ func checkDirs(s setting.Section, key, otherKey string, m, other Member) {
 	dirs := func(m Member) []named { return []named{{".data_dir", m.DataDir}, {".wal_dir", m.WALDir}} }
 	for _, a := range dirs(m) {
 		for _, b := range dirs(other) {
-			if a.dir != "" && b.dir != "" && (isInside(a.dir, b.dir) || isInside(b.dir, a.dir)) {
+			if a.dir != "" && b.dir != "" && (disk.IsInside(a.dir, b.dir) || disk.IsInside(b.dir, a.dir)) {
 				s.Add(key+a.name, setting.Quote(a.dir)+" and "+otherKey+b.name+
 					" on the same host are the same or one inside the other", "give each member its own")
 				break
@@ -104,9 +105,6 @@ func checkDirs(s setting.Section, key, otherKey string, m, other Member) {
 		}
 	}
 }
-
-// isInside reports whether a path is dir or is in it.
-func isInside(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
 func (m Member) check(s setting.Section, key string) {
 	if strings.ContainsFunc(m.Name, func(r rune) bool {
@@ -121,10 +119,10 @@ func (m Member) check(s setting.Section, key string) {
 	}
 	switch {
 	case m.WALDir == "" || m.DataDir == "":
-	case isInside(m.WALDir, m.DataDir):
+	case disk.IsInside(m.WALDir, m.DataDir):
 		s.Add(key+".wal_dir", "it is inside data_dir",
 			"a restore needs etcd's --wal-dir outside of its --data-dir; remove the key if etcd has none")
-	case isInside(m.DataDir, m.WALDir):
+	case disk.IsInside(m.DataDir, m.WALDir):
 		s.Add(key+".wal_dir", "data_dir is inside it", "name the directory that etcd has as --wal-dir")
 	}
 }

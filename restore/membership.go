@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -124,7 +125,7 @@ func (r *restoration) askListed(ctx context.Context, members []ListedMember, o *
 		answers[m.Name] = v
 		for _, u := range m.ClientURLs {
 			// else another etcd may have that port on this machine
-			if !onLoopback(u) || onLoopback(r.Members[0].ClientURL) {
+			if !loopback.URL(u) || loopback.URL(r.Members[0].ClientURL) {
 				urls = append(urls, u)
 			}
 		}
@@ -151,16 +152,6 @@ func (r *restoration) askListed(ctx context.Context, members []ListedMember, o *
 		answers[v.name] = v
 	}
 	return answers
-}
-
-// onLoopback reports whether a URL leads to the machine that uses it.
-func onLoopback(raw string) bool {
-	u, err := url.Parse(raw)
-	if err != nil {
-		return false
-	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // checkFenced returns an error for a --fenced that names no member of the old or the configured cluster.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 )
 
@@ -55,10 +56,8 @@ func (r *restoration) probeMembers(ctx context.Context, run string, deep bool) (
 		if len(o.healthy) > 0 || !mayElect(r.configuredVoters(o)) || time.Since(begun) > o.patience() {
 			return o, nil
 		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(electionPoll):
+		if err := clock.Sleep(ctx, electionPoll); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -152,7 +153,7 @@ func (o *Options) complete() error {
 		o.Etcdctl = "etcdctl"
 	}
 	if o.Progress == nil {
-		o.Progress = noProgress{}
+		o.Progress = progress.Discard{}
 	}
 	var errs []error
 	if o.Cluster == "" || o.SpoolDir == "" || o.Command == "" || o.Connect == nil || o.Predict == nil ||
@@ -177,10 +178,3 @@ func (o *Options) complete() error {
 	}
 	return errors.Join(errs...)
 }
-
-type noProgress struct{}
-
-func (noProgress) Start(string, int64)   {}
-func (noProgress) Advance(string, int64) {}
-func (noProgress) Done(string, string)   {}
-func (noProgress) Say(string, ...any)    {}

@@ -7,11 +7,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
@@ -169,10 +169,11 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 		return nil, fmt.Errorf("prepare the database: %w", err)
 	}
 	p.trimmed = nil
-	result := &Prepared{Revision: done.OpenedRevision, ClusterID: hexID(done.ClusterID), MemberIDs: map[string]string{},
-		Keys: done.Keys}
+	result := &Prepared{Revision: done.OpenedRevision, ClusterID: cluster.HexID(done.ClusterID),
+		MemberIDs: map[string]string{},
+		Keys:      done.Keys}
 	for name, id := range done.MemberIDs {
-		result.MemberIDs[name] = hexID(id)
+		result.MemberIDs[name] = cluster.HexID(id)
 	}
 	for id := range p.index.Leases() {
 		if !slices.Contains(o.DropLeases, id) {
@@ -191,8 +192,6 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 func discardUnsynced(path string, err error) error {
 	return errors.Join(fmt.Errorf("write the prepared database to disk: %w", err), os.Remove(path))
 }
-
-func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }
 
 func copyFile(ctx context.Context, dst *os.File, path string, progress func(int64)) error {
 	f, err := os.Open(path)
@@ -220,12 +219,4 @@ func (r reader) Read(p []byte) (int, error) {
 		r.progress(int64(n))
 	}
 	return n, err
-}
-
-func freeBytes(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, err
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
 }

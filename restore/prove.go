@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -47,10 +48,8 @@ func (x *execution) retryProof(ctx context.Context, proof func() error) error {
 			return err
 		}
 		x.Log.Warn("prove the new cluster again", "error", err)
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(provePoll):
+		if err := clock.Sleep(ctx, provePoll); err != nil {
+			return err
 		}
 	}
 }
@@ -94,7 +93,7 @@ func (x *execution) checkAlarms(statuses []cluster.MemberStatus) error {
 	full := false
 	for _, s := range statuses {
 		for _, a := range s.Alarms {
-			who := hexID(a.MemberID)
+			who := cluster.HexID(a.MemberID)
 			for name, id := range x.plan.Prepared.MemberIDs {
 				if id == who {
 					who = name
@@ -230,11 +229,11 @@ func (x *execution) checkIdentities(targets []Placed, statuses []cluster.MemberS
 			waiting = fmt.Errorf("%s: %w", name, s.Err)
 			continue
 		}
-		if id := hexID(s.ClusterID); id != want.ClusterID {
+		if id := cluster.HexID(s.ClusterID); id != want.ClusterID {
 			return nil, fmt.Errorf("%s belongs to cluster %s, not to the new cluster %s: what answers at %s is "+
 				"not what was started", name, id, want.ClusterID, s.Endpoint)
 		}
-		if id := hexID(s.MemberID); id != want.MemberIDs[name] {
+		if id := cluster.HexID(s.MemberID); id != want.MemberIDs[name] {
 			return nil, fmt.Errorf("%s has member id %s, not %s: its URL leads to another member", name, id,
 				want.MemberIDs[name])
 		}

@@ -127,7 +127,7 @@ func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error
 	if err != nil {
 		return plan, err
 	}
-	plan.Replace.ClusterID = hexID(clusterID)
+	plan.Replace.ClusterID = cluster.HexID(clusterID)
 	checks, refusals := r.checkReplacement(&plan, o, members)
 	refusals = append(refusals,
 		r.refuseForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members))...)
@@ -178,7 +178,7 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 	for _, m := range members {
 		switch {
 		case target.is(m):
-			rep.OldID = hexID(m.ID)
+			rep.OldID = cluster.HexID(m.ID)
 			if o.serves(m.ID) && r.ReplaceHealthy != target.Name {
 				refusals = append(refusals, agents.Refusal{
 					What: fmt.Sprintf("member %s is healthy: it serves reads with a quorum", target.Name),
@@ -237,7 +237,7 @@ func labelOf(m cluster.Member) string {
 	if m.Name != "" {
 		return m.Name
 	}
-	return hexID(m.ID)
+	return cluster.HexID(m.ID)
 }
 
 // connectOthers connects to all members except the replaced one.
@@ -268,9 +268,9 @@ func (x *execution) changeMembership(ctx context.Context, f func(ctx context.Con
 	defer deadline.Stop()
 	for {
 		id, members, err := c.CurrentMembers(ctx)
-		if err == nil && hexID(id) != x.plan.Replace.ClusterID {
+		if err == nil && cluster.HexID(id) != x.plan.Replace.ClusterID {
 			return fmt.Errorf("the members that answer are of cluster %s, the plan is of %s: somebody rebuilt "+
-				"the cluster meanwhile", hexID(id), x.plan.Replace.ClusterID)
+				"the cluster meanwhile", cluster.HexID(id), x.plan.Replace.ClusterID)
 		}
 		if err == nil {
 			err = f(ctx, c, members)
@@ -311,7 +311,7 @@ func (x *execution) removeMember(ctx context.Context) (string, error) {
 	}
 	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
 		for _, m := range members {
-			if hexID(m.ID) == rep.OldID {
+			if cluster.HexID(m.ID) == rep.OldID {
 				return c.RemoveMember(ctx, m.ID)
 			}
 		}
@@ -332,8 +332,8 @@ func (x *execution) isRemoved(ctx context.Context) bool {
 	}
 	defer func() { _ = c.Close() }() // only reads
 	id, members, err := c.CurrentMembers(ctx)
-	return err == nil && hexID(id) == x.plan.Replace.ClusterID &&
-		!slices.ContainsFunc(members, func(m cluster.Member) bool { return hexID(m.ID) == x.plan.Replace.OldID })
+	return err == nil && cluster.HexID(id) == x.plan.Replace.ClusterID &&
+		!slices.ContainsFunc(members, func(m cluster.Member) bool { return cluster.HexID(m.ID) == x.plan.Replace.OldID })
 }
 
 // addLearner adds the new member. If an earlier attempt has added it, addLearner finds it by its peer URL.
@@ -342,7 +342,7 @@ func (x *execution) addLearner(ctx context.Context) (string, error) {
 	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
 		for _, m := range members {
 			if slices.Contains(m.PeerURLs, target.PeerURL) {
-				rep.NewID = hexID(m.ID)
+				rep.NewID = cluster.HexID(m.ID)
 				return nil
 			}
 		}
@@ -361,7 +361,7 @@ func (x *execution) addLearner(ctx context.Context) (string, error) {
 		}
 		id, err := c.AddLearner(ctx, []string{target.PeerURL})
 		if err == nil {
-			rep.NewID = hexID(id)
+			rep.NewID = cluster.HexID(id)
 		}
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 )
 
@@ -40,10 +41,8 @@ func (x *execution) promote(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("%s got no further for %s: %w; look at the log of its etcd", rep.Member,
 				x.HealthDeadline, errors.Join(waiting, silent))
 		}
-		select {
-		case <-ctx.Done():
-			return "", context.Cause(ctx)
-		case <-time.After(membershipPoll):
+		if err := clock.Sleep(ctx, membershipPoll); err != nil {
+			return "", err
 		}
 	}
 }
@@ -55,7 +54,7 @@ func (x *execution) giveVote(ctx context.Context, c *cluster.Client) (waiting, e
 	if err != nil {
 		return err, nil
 	}
-	i := slices.IndexFunc(members, func(m cluster.Member) bool { return hexID(m.ID) == rep.NewID })
+	i := slices.IndexFunc(members, func(m cluster.Member) bool { return cluster.HexID(m.ID) == rep.NewID })
 	switch {
 	case i < 0:
 		return nil, fmt.Errorf("somebody removed the new member %s (%s) from the cluster", rep.Member, rep.NewID)

@@ -98,16 +98,16 @@ func (x *execution) findReplaced(ctx context.Context) (own cluster.MemberStatus,
 		switch {
 		case s.Endpoint == target.ClientURL:
 			own = s
-		case s.Err == nil && hexID(s.ClusterID) == rep.ClusterID && s.Leader != 0:
+		case s.Err == nil && cluster.HexID(s.ClusterID) == rep.ClusterID && s.Leader != 0:
 			peers = append(peers, s)
 		}
 	}
 	switch {
 	case own.Err != nil:
 		err = fmt.Errorf("%s: %w", rep.Member, own.Err)
-	case hexID(own.MemberID) != rep.NewID || hexID(own.ClusterID) != rep.ClusterID:
-		err = fmt.Errorf("%s runs as member %s of cluster %s, not as %s of %s", rep.Member, hexID(own.MemberID),
-			hexID(own.ClusterID), rep.NewID, rep.ClusterID)
+	case cluster.HexID(own.MemberID) != rep.NewID || cluster.HexID(own.ClusterID) != rep.ClusterID:
+		err = fmt.Errorf("%s runs as member %s of cluster %s, not as %s of %s", rep.Member, cluster.HexID(own.MemberID),
+			cluster.HexID(own.ClusterID), rep.NewID, rep.ClusterID)
 	case own.Leader == 0 || own.IsLearner || len(peers) == 0:
 		err = fmt.Errorf("%s has no leader or no vote yet", rep.Member)
 	}

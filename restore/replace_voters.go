@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 )
 
@@ -54,7 +55,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 			continue
 		}
 		silent = append(silent, labelOf(m))
-		remove = append(remove, "member remove "+hexID(m.ID))
+		remove = append(remove, "member remove "+cluster.HexID(m.ID))
 		if i := slices.IndexFunc(r.Members, func(known Placed) bool { return known.is(m) }); i >= 0 {
 			replace = append(replace, r.commandLine("replace-member", r.Members[i].Name))
 		}
@@ -85,10 +86,8 @@ func (x *execution) awaitAddition(ctx context.Context) error {
 		if err == nil || time.Since(begun) > membershipWait {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(membershipPoll):
+		if err := clock.Sleep(ctx, membershipPoll); err != nil {
+			return err
 		}
 	}
 }
@@ -108,7 +107,7 @@ func (x *execution) checkAddition(ctx context.Context) error {
 	}
 	target := x.targets()[0].Member
 	for _, m := range members {
-		if slices.Contains(m.PeerURLs, target.PeerURL) && hexID(m.ID) != x.plan.Replace.OldID {
+		if slices.Contains(m.PeerURLs, target.PeerURL) && cluster.HexID(m.ID) != x.plan.Replace.OldID {
 			return nil
 		}
 	}

@@ -56,7 +56,7 @@ func (r *restoration) survivors(ctx context.Context, statuses []cluster.MemberSt
 			if one.running && st.Err == nil && st.Endpoint == one.ClientURL {
 				one.status, one.revision, one.log.DBIndex = &st, st.Revision, st.RaftAppliedIndex
 				if one.log.Problem != "" {
-					one.log.Term, one.log.Index, one.log.ClusterID = st.RaftTerm, st.RaftIndex, hexID(st.ClusterID)
+					one.log.Term, one.log.Index, one.log.ClusterID = st.RaftTerm, st.RaftIndex, cluster.HexID(st.ClusterID)
 				}
 			}
 		}

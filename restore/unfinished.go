@@ -162,7 +162,7 @@ func (p *Plan) lostDir(states map[string]State) string {
 // servesIn reports whether the run's new cluster serves.
 func (p *Plan) servesIn(o *observation) bool {
 	return p.Prepared != nil && slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
-		return s.Err == nil && hexID(s.ClusterID) == p.Prepared.ClusterID && slices.Contains(o.healthy, s.Endpoint)
+		return s.Err == nil && cluster.HexID(s.ClusterID) == p.Prepared.ClusterID && slices.Contains(o.healthy, s.Endpoint)
 	})
 }
 

@@ -1,6 +1,10 @@
 package restore
 
-import "time"
+import (
+	"time"
+
+	"github.com/requorum/requorum/internal/clock"
+)
 
 // writable returns how long after etcd was healthy the last of the agents' primaries accepted writes. known is false if
 // there is none, if an agent of the same kind does not know, or if an earlier attempt had opened the cluster: then
@@ -17,7 +21,7 @@ func (x *execution) writable() (after time.Duration, known bool) {
 	for _, v := range x.verdicts {
 		if v.WritableSeconds != nil {
 			withPrimary[kinds[v.Name]] = true
-			after = max(after, time.Duration(*v.WritableSeconds*float64(time.Second)))
+			after = max(after, clock.Seconds(*v.WritableSeconds))
 		}
 	}
 	for _, v := range x.verdicts {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/check"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
@@ -129,8 +130,7 @@ func (a *app) showCheck(c *check.Result) {
 		last = "last backup not known"
 	}
 	if c.LastBackup != nil {
-		last = fmt.Sprintf("last backup %s old", ageOf(time.Now(),
-			time.Now().Add(-time.Duration(c.LastBackup.AgeSeconds*float64(time.Second)))))
+		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	fmt.Fprintf(a.out, "%s: %s: %s, %s, %s\n", word, c.Cluster, members, last,

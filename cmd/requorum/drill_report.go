@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -64,7 +65,7 @@ func (w drillWriter) steps() {
 
 // losses writes what the measured RPO and RTO do not include.
 func (w drillWriter) losses() {
-	age := func(seconds float64) string { return catalog.Age(time.Duration(seconds * float64(time.Second))) }
+	age := func(seconds float64) string { return catalog.Age(clock.Seconds(seconds)) }
 	if w.LossSeconds > 0 {
 		w.line("  loss      at most %s: the longest time between two backups of the last days", age(w.LossSeconds))
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -55,7 +56,7 @@ func (t *target) drillWork() service.Work {
 				"error", err)
 		}
 		seconds := func(s float64) time.Duration {
-			return time.Duration(s * float64(time.Second)).Round(100 * time.Millisecond)
+			return clock.Seconds(s).Round(100 * time.Millisecond)
 		}
 		return service.Report{News: fmt.Sprintf(
 			"drill %s proved that backup %s of %s restores: RTO %s, RPO %s; its report is %s (requorum drills %s)",
@@ -81,7 +82,7 @@ func (t *target) lastDrill(repo *repository.Repository) func(context.Context) (*
 		if last == nil {
 			return nil, err
 		}
-		seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-		return &service.LastDrill{Time: last.Started, RPO: seconds(last.RPOSeconds), RTO: seconds(last.RTOSeconds)}, nil
+		return &service.LastDrill{Time: last.Started, RPO: clock.Seconds(last.RPOSeconds),
+			RTO: clock.Seconds(last.RTOSeconds)}, nil
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/serve"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
@@ -111,7 +112,7 @@ func (a *app) showDrills(all []clusterDrills) error {
 				outcome = "objective missed"
 			}
 			rows = append(rows, []string{of.Cluster, d.ID, string(d.Kind), d.Started.Format(time.RFC3339), rto, trend,
-				catalog.Age(time.Duration(d.RPOSeconds * float64(time.Second))),
+				catalog.Age(clock.Seconds(d.RPOSeconds)),
 				catalog.Size(d.Bytes), fmt.Sprint(d.Keys), outcome})
 		}
 	}

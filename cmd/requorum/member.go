@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/member"
 )
 
@@ -50,10 +51,8 @@ func cancelAfter(ctx context.Context, pid int, cancel context.CancelFunc) {
 			cancel()
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, 500*time.Millisecond) != nil {
 			return
-		case <-time.After(500 * time.Millisecond):
 		}
 	}
 }

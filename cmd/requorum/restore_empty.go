@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
@@ -114,7 +115,7 @@ func (t *target) hostsOf(machine string) []string {
 			}
 		}
 	}
-	if ip := net.ParseIP(machine); machine == "localhost" || ip != nil && ip.IsLoopback() {
+	if loopback.Host(machine) {
 		return []string{restore.HostLocal}
 	}
 	at := []string{(&url.URL{Scheme: "http", Host: net.JoinHostPort(machine, "0")}).String()}

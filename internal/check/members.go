@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/loopback"
@@ -90,10 +91,8 @@ func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Obs
 			o.Rename(t.MemberNames)
 			return o, err
 		}
-		select {
-		case <-ctx.Done():
-			return o, context.Cause(ctx)
-		case <-time.After(time.Second):
+		if err := clock.Sleep(ctx, time.Second); err != nil {
+			return o, err
 		}
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -100,3 +101,6 @@ func (c *Client) Promote(ctx context.Context, id uint64) error {
 		return err
 	})
 }
+
+// HexID returns the id of a member or a cluster as manifests and reports have it: 16 hexadecimal digits.
+func HexID(id uint64) string { return fmt.Sprintf("%016x", id) }

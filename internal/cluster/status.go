@@ -10,6 +10,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/requorum/requorum/internal/clock"
 )
 
 // Names of operations in error messages.
@@ -104,10 +106,8 @@ func (c *Client) Status(ctx context.Context) ([]MemberStatus, error) {
 			if out[i].Lag == 0 || try == lagRetries {
 				return
 			}
-			select {
-			case <-ctx.Done():
+			if clock.Sleep(ctx, lagWait) != nil {
 				return
-			case <-time.After(lagWait):
 			}
 			if again := c.status(ctx, e); again.Err == nil {
 				out[i] = again

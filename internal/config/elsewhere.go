@@ -5,7 +5,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // Elsewhere returns the cluster that a restore of the cluster of builds under another name. If the name is not
@@ -33,7 +34,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 		return nil, fmt.Errorf("--as %s: no such cluster is configured: give its members with --members FILE", name)
 	}
 	for _, other := range c.Clusters {
-		if isInside(other.Path, name) || isInside(name, other.Path) {
+		if disk.IsInside(other.Path, name) || disk.IsInside(name, other.Path) {
 			return nil, fmt.Errorf("--as %s: its backups would be in that path of the stores, where those of cluster "+
 				"%s are (%s): choose another name", name, other.Name, other.Path)
 		}
@@ -49,9 +50,6 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 	}
 	return &to, nil
 }
-
-// isInside reports whether a path in a store is dir or below it.
-func isInside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
 // loadMembers reads a file with members. A non-nil error is [Problems].
 func loadMembers(file string, lookup func(string) (string, bool)) ([]Member, error) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/schedules"
 )
@@ -19,8 +20,7 @@ func Loopback(listen string) (bool, error) {
 		return false, fmt.Errorf("%s is no address to listen on: write HOST:PORT, such as 127.0.0.1:9379",
 			quote(listen))
 	}
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback(), nil
+	return loopback.Host(host), nil
 }
 
 // Guard returns an error if other machines can reach a listen address, unless TLS and a token are configured.

@@ -10,6 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/clock"
 )
 
 // The keys of the demo's agents, laid out as Patroni lays out a scope.
@@ -52,10 +54,8 @@ func (a *agent) run(ctx context.Context) error {
 			a.free = time.Time{} // another agent may have led in the meantime
 		}
 		cancel()
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, agentPause) != nil {
 			return nil
-		case <-time.After(agentPause):
 		}
 	}
 }
@@ -138,10 +138,7 @@ func (l *application) run(ctx context.Context) error {
 		resp, err := l.client.Put(put, w.key, w.value)
 		cancel()
 		if err != nil { // etcd is unreachable, or the demo ends
-			select {
-			case <-ctx.Done():
-			case <-time.After(agentPause):
-			}
+			_ = clock.Sleep(ctx, agentPause) // the loop ends with ctx
 			continue
 		}
 		w.revision = resp.Header.Revision

@@ -19,6 +19,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -330,10 +331,8 @@ func (d *demo) until(ctx context.Context, what string, f func(context.Context) (
 		if err != nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(context.Cause(ctx), last)
-		case <-time.After(50 * time.Millisecond):
+		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return errors.Join(err, last)
 		}
 	}
 }

@@ -166,5 +166,3 @@ func (j *judgement) certificate(whose, subject string, ends time.Time) {
 	j.add(severity, Certificate, subject, fmt.Sprintf("%s %s on %s", whose, word,
 		ends.UTC().Format(time.RFC3339)), "renew it")
 }
-
-func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }

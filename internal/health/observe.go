@@ -223,7 +223,7 @@ func newMember(s cluster.MemberStatus, health cluster.MemberHealth, list []clust
 		Proves: proves(s, health),
 	}
 	if m.Answered {
-		m.ID = hexID(s.MemberID)
+		m.ID = cluster.HexID(s.MemberID)
 	} else if i := slices.IndexFunc(list, func(l cluster.Member) bool {
 		return slices.Contains(l.ClientURLs, s.Endpoint)
 	}); i >= 0 {
@@ -248,12 +248,12 @@ func (m *Member) addDetails(p cluster.Peek) {
 
 // addStatus adds what a member that answered reports of the cluster.
 func (o *Observation) addStatus(s cluster.MemberStatus) {
-	if id := hexID(s.ClusterID); !slices.Contains(o.ClusterIDs, id) {
+	if id := cluster.HexID(s.ClusterID); !slices.Contains(o.ClusterIDs, id) {
 		o.ClusterIDs = append(o.ClusterIDs, id)
 	}
 	o.Revision = max(o.Revision, s.Revision)
 	if s.RaftTerm >= o.RaftTerm && s.Leader != 0 {
-		o.LeaderID = hexID(s.Leader)
+		o.LeaderID = cluster.HexID(s.Leader)
 	}
 	o.RaftTerm = max(o.RaftTerm, s.RaftTerm)
 }
@@ -263,7 +263,7 @@ func (o *Observation) addAlarms(alarms []cluster.Alarm) {
 	for _, a := range alarms {
 		alarm := Alarm{Type: a.Type}
 		if a.MemberID != 0 {
-			alarm.Member = o.label(hexID(a.MemberID))
+			alarm.Member = o.label(cluster.HexID(a.MemberID))
 		}
 		if !slices.Contains(o.Alarms, alarm) {
 			o.Alarms = append(o.Alarms, alarm)

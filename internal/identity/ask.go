@@ -2,7 +2,6 @@ package identity
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -53,9 +52,9 @@ func Ask(ctx context.Context, where string, c *cluster.Client) (found []Cluster)
 
 // Live returns a cluster as its members describe it.
 func Live(where string, clusterID uint64, members []cluster.Member) Cluster {
-	c := Cluster{Where: where, ID: hexID(clusterID)}
+	c := Cluster{Where: where, ID: knownID(clusterID)}
 	for _, m := range members {
-		c.Members = append(c.Members, Member{ID: hexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
+		c.Members = append(c.Members, Member{ID: knownID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	return c
 }
@@ -119,10 +118,10 @@ func Lookup(ctx context.Context) Resolver {
 	}
 }
 
-// hexID returns an id in the form of manifests; "" for 0, which a proxy may report.
-func hexID(id uint64) string {
+// knownID returns an id in the form of manifests; "" for 0, which a proxy may report.
+func knownID(id uint64) string {
 	if id == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%016x", id)
+	return cluster.HexID(id)
 }

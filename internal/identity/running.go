@@ -2,7 +2,6 @@ package identity
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/internal/cluster"
@@ -40,7 +39,7 @@ func (c Configuration) RunningID(ctx context.Context) string {
 	if i < 0 {
 		return ""
 	}
-	return fmt.Sprintf("%016x", statuses[i].ClusterID)
+	return cluster.HexID(statuses[i].ClusterID)
 }
 
 // Advice returns what to try after a finding of [Configuration.CompareRunning] about the cluster with this name.

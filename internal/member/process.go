@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/child"
+	"github.com/requorum/requorum/internal/clock"
 )
 
 // The child process reads commands as JSON from file descriptor 3. It writes one answer to each, in order, as JSON to
@@ -67,10 +68,8 @@ func startWithRetries(ctx context.Context, o Options, revision *int64) (*Process
 		if err == nil || attempt == attempts || !isTemporary(err, o) {
 			return p, served, err
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, 100*time.Millisecond) != nil {
 			return nil, nil, err
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

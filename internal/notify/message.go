@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/clock"
 )
 
 // A Message contains the changes for one receiver. A webhook gets it as JSON, and a template gets its fields.
@@ -108,7 +110,7 @@ func (m *Message) write(problems, recovered []cause) string {
 		}
 	}
 	for _, c := range recovered {
-		c.write(&b, "RECOVERED after "+time.Duration(c.Seconds*float64(time.Second)).Round(time.Second).String())
+		c.write(&b, "RECOVERED after "+clock.Seconds(c.Seconds).Round(time.Second).String())
 	}
 	for _, n := range m.News {
 		fmt.Fprintf(&b, "OK: %s: %s\n", subject(n.Cluster), n.What)

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/problem"
 )
 
@@ -371,7 +372,7 @@ func (b *heartbeatCaller) run(ctx context.Context) {
 			return
 		case <-b.due:
 		}
-		pause := func(d time.Duration) bool { return sleep(ctx, d) }
+		pause := func(d time.Duration) bool { return clock.Sleep(ctx, d) == nil }
 		b.n.deliver(ctx, b.Name, b.Receiver, Message{Time: time.Now()}, pause)
 	}
 }
@@ -461,16 +462,4 @@ func send(ctx context.Context, r Receiver, m Message) error {
 		return &Error{What: "no answer within " + sendTimeout.String()}
 	}
 	return err
-}
-
-// sleep waits for d. It returns false if ctx ended before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/problem"
 )
 
@@ -44,7 +45,7 @@ func (t *sender) run(ctx context.Context) {
 			continue
 		}
 		wait, _ := t.n.patience()
-		if !sleep(ctx, wait) { // for more problems
+		if clock.Sleep(ctx, wait) != nil { // for more problems
 			t.sendRemaining(ctx)
 			return
 		}

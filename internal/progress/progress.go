@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -249,7 +250,7 @@ func (s *stage) counts(elapsed time.Duration) string {
 	rate := float64(s.bytes) / elapsed.Seconds()
 	text += fmt.Sprintf(", %s/s", catalog.Size(int64(rate)))
 	if rest := s.total - s.bytes; rest > 0 {
-		left := time.Duration(float64(rest) / rate * float64(time.Second))
+		left := clock.Seconds(float64(rest) / rate)
 		text += fmt.Sprintf(", %s left", left.Round(time.Second))
 	}
 	return text

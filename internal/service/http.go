@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/loopback"
 )
 
 // API serves the service over HTTP.
@@ -275,8 +277,7 @@ func loopbackName(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
-	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return loopback.Host(strings.Trim(host, "[]"))
 }
 
 // reportState responds with 200 unless check returns an error.

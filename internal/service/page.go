@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -60,7 +61,7 @@ func render(text string, now time.Time, data any) ([]byte, error) {
 		"size":  catalog.Size,
 		"when":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
 		"count": func(n int, what string) string { return catalog.Count(n, what) },
-		"took":  func(seconds float64) string { return brief(time.Duration(seconds * float64(time.Second))) },
+		"took":  func(seconds float64) string { return brief(clock.Seconds(seconds)) },
 	}).Parse(styleText + text)
 	if err != nil {
 		return nil, err

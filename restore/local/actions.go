@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/restore"
 )
@@ -107,10 +108,8 @@ func (p *memberDirs) stop(ctx context.Context) error {
 				return err
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: stop: %w", p.member.Name, context.Cause(ctx))
-		case <-time.After(stopPoll):
+		if err := clock.Sleep(ctx, stopPoll); err != nil {
+			return fmt.Errorf("%s: stop: %w", p.member.Name, err)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -219,7 +218,7 @@ func readMembers(db string) (listed []restore.ListedMember) {
 	}
 	for _, m := range members {
 		if !m.Learner {
-			listed = append(listed, restore.ListedMember{ID: fmt.Sprintf("%016x", m.ID), Name: m.Name,
+			listed = append(listed, restore.ListedMember{ID: cluster.HexID(m.ID), Name: m.Name,
 				PeerURLs:   m.PeerURLs,
 				ClientURLs: m.ClientURLs})
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -26,10 +27,8 @@ func (p *memberDirs) copyIdle(ctx context.Context, f *os.File, w io.Writer) erro
 		if time.Since(begun) > idleTimeout {
 			return p.awaitIdle(f)
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(idleTime / 5):
+		if err := clock.Sleep(ctx, idleTime/5); err != nil {
+			return err
 		}
 	}
 	if err == nil {

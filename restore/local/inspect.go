@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -148,7 +149,7 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	add := func(check, format string, args ...any) { problems = append(problems, problem(check, format, args...)) }
 	beside := filepath.Dir(p.unitDir())
 	var err error
-	if s.FreeBytes, err = freeBytes(beside); err != nil {
+	if s.FreeBytes, err = disk.Free(beside); err != nil {
 		add("disk space", "%v", err)
 	}
 	var st unix.Stat_t
@@ -159,7 +160,7 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	if p.apart {
 		beside := filepath.Dir(p.wal)
 		dirs = append(dirs, beside)
-		if s.WALFree, err = freeBytes(beside); err != nil {
+		if s.WALFree, err = disk.Free(beside); err != nil {
 			add("disk space", "%v", err)
 		}
 		if mount, err := isMountPoint(p.wal); err == nil && mount {
@@ -198,13 +199,4 @@ func (p *memberDirs) otherPrograms() (names []string) {
 		}
 	}
 	return names[:min(3, len(names))]
-}
-
-// freeBytes returns how many bytes a process without privileges can write to the file system of dir.
-func freeBytes(dir string) (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("free space of %s: %w", dir, err)
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
 }

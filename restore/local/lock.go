@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/restore"
 )
@@ -52,10 +53,8 @@ func (p *memberDirs) withGuard(ctx context.Context, f func() error) error {
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
 			return fmt.Errorf("%s: guard %s: %w", p.member.Name, p.state, err)
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("%s: guard %s: %w", p.member.Name, p.state, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

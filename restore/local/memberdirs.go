@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -44,8 +45,8 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	if p.inner, err = p.keepsDataDir(); err != nil {
 		return nil, fmt.Errorf("%s: data_dir %s: %w", m.Name, m.DataDir, err)
 	}
-	p.apart = !isInside(p.wal, p.unitDir())
-	if isInside(p.data, p.wal) {
+	p.apart = !disk.IsInside(p.wal, p.unitDir())
+	if disk.IsInside(p.data, p.wal) {
 		return nil, fmt.Errorf("%s: data_dir %s is inside wal_dir %s: give them places of their own", m.Name, m.DataDir,
 			m.WALDir)
 	}
@@ -77,7 +78,7 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 		return nil, nil // the checks report what is wrong with it
 	}
 	for _, e := range entries {
-		if e.Name() != "member" && !isInside(p.wal, filepath.Join(p.data, e.Name())) {
+		if e.Name() != "member" && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
 			others = append(others, e)
 		}
 	}
@@ -179,11 +180,6 @@ func resolveLinks(path string) (string, error) {
 		return "", fmt.Errorf("its parent directory: %w", err)
 	}
 	return filepath.Join(parent, filepath.Base(path)), nil
-}
-
-// isInside reports whether path is dir or is in it.
-func isInside(path, dir string) bool {
-	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
 // writeFile replaces a file durably and atomically.

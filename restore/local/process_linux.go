@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -155,7 +156,7 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 			return false
 		}
 		target = strings.TrimSuffix(target, " (deleted)")
-		found := slices.ContainsFunc(dirs, func(d string) bool { return isInside(target, d) })
+		found := slices.ContainsFunc(dirs, func(d string) bool { return disk.IsInside(target, d) })
 		if !found && db != nil && filepath.Base(target) == "db" {
 			info, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
 			found = err == nil && os.SameFile(info, db)

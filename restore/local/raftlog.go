@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/restore"
 )
@@ -54,7 +55,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, s *restore.State) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case logErr == nil:
-		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = fmt.Sprintf("%016x", log.ClusterID), log.Term, log.Index,
+		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
 			log.Commit, log.Damage
 	default:
 		l.Problem = logErr.Error()

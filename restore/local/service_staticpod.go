@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/restore"
 )
@@ -287,10 +288,8 @@ func (s staticPod) awaitEnd(ctx context.Context, kubelet, patience time.Duration
 				continue
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(podPoll):
+		if err := clock.Sleep(ctx, podPoll); err != nil {
+			return err
 		}
 	}
 }
@@ -423,10 +422,8 @@ func (s staticPod) awaitAPIServer(ctx context.Context, server pod) error {
 		if ports, err := listening(ctx, nil, url); err != nil || len(ports) > 0 {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(podPoll):
+		if err := clock.Sleep(ctx, podPoll); err != nil {
+			return err
 		}
 	}
 	return nil

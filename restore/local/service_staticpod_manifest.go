@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // pod is the part of a static pod's manifest, in YAML or JSON, that matters here.
@@ -168,7 +170,7 @@ func (c container) settings() (set map[string]string, complete bool) {
 func (p pod) hostPath(c *container, path string) string {
 	best, found := "", ""
 	for _, m := range c.VolumeMounts {
-		if !isInside(path, filepath.Clean(m.MountPath)) || len(m.MountPath) < len(best) {
+		if !disk.IsInside(path, filepath.Clean(m.MountPath)) || len(m.MountPath) < len(best) {
 			continue
 		}
 		for _, v := range p.Spec.Volumes {

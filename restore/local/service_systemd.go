@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/restore"
 )
@@ -237,10 +238,8 @@ func (s systemd) stop(ctx context.Context) error {
 		if time.Since(begun) > cancelTimeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if clock.Sleep(ctx, startPoll) != nil {
 			return err
-		case <-time.After(startPoll):
 		}
 	}
 }
@@ -279,10 +278,8 @@ func (s systemd) start(ctx context.Context) error {
 		case took > s.timeout():
 			return s.startError(ctx, fmt.Sprintf("after %s it is still %s (%s)", s.timeout(), state, p.get("SubState")))
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: start: %w", s.member.Name, context.Cause(ctx))
-		case <-time.After(startPoll):
+		if err := clock.Sleep(ctx, startPoll); err != nil {
+			return fmt.Errorf("%s: start: %w", s.member.Name, err)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -353,10 +354,8 @@ func (h *Host) withLink(ctx context.Context, retry bool, f func(ctx context.Cont
 			return h.withHost(err)
 		}
 		h.hosts.opt.Log.Debug("connect again", "host", h.url, "after", err)
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(retryPoll):
+		if err := clock.Sleep(ctx, retryPoll); err != nil {
+			return err
 		}
 	}
 }
