@@ -291,6 +291,9 @@ linters:
             - github.com/goccy/go-yaml
             - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/loopback$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/health$
+            - github.com/requorum/requorum/internal/identity$
         setting:
           list-mode: strict
           files: ["${base-path}/internal/setting/**", "!$test"]

@@ -11,7 +11,6 @@ import (
 
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -78,8 +77,9 @@ func (a *app) check(ctx context.Context, args []string, wait time.Duration) erro
 
 // checkTarget returns the cluster for package check.
 func (t *target) checkTarget() check.Target {
-	c := check.Target{Name: t.cluster.Name, Thresholds: t.thresholds(), Objectives: t.objectives(),
-		MemberNames: t.memberNames(), Configuration: t.configured(), Repository: t.repository}
+	c := check.Target{Name: t.cluster.Name, Thresholds: t.cluster.HealthThresholds(),
+		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
+		Configuration: t.configured(), Repository: t.repository}
 	if t.configFile != "" {
 		c.Command = t.command()
 	}
@@ -90,37 +90,6 @@ func (t *target) checkTarget() check.Target {
 		c.Agents = t.allAgents
 	}
 	return c
-}
-
-// memberNames returns the names of the configured members by their client URLs.
-func (t *target) memberNames() map[string]string {
-	names := map[string]string{}
-	for _, m := range t.cluster.Members {
-		names[string(m.ClientURL)] = m.Name
-	}
-	return names
-}
-
-// thresholds returns the configured thresholds.
-func (t *target) thresholds() health.Thresholds {
-	h := t.cluster.Thresholds
-	return health.Thresholds{
-		Margin: h.QuorumMargin, DatabaseWarning: h.DatabaseWarning.Share(),
-		DatabaseCritical: h.DatabaseCritical.Share(),
-		Quota:            int64(h.Quota),
-		Fragmentation:    h.Fragmentation.Share(), Lag: h.Lag, ClockSkew: time.Duration(h.ClockSkew),
-		CertificateWarning:  time.Duration(h.CertificateWarning),
-		CertificateCritical: time.Duration(h.CertificateCritical),
-		LeaderChanges:       h.LeaderChanges, Streak: h.Observations,
-	}
-}
-
-// objectives returns the configured objectives for stored backups.
-func (t *target) objectives() health.Objectives {
-	return health.Objectives{
-		RPO: time.Duration(t.cluster.Objectives.RPO), DrillAge: time.Duration(t.cluster.Objectives.DrillAge),
-		VerificationAge: time.Duration(t.cluster.Thresholds.VerificationAge),
-	}
 }
 
 func (a *app) showCheck(c *check.Result) {

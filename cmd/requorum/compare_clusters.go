@@ -2,28 +2,10 @@ package main
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/storage/repository"
 )
-
-// configured returns the members in the configuration, to compare them with the cluster that was reached.
-func (t *target) configured() identity.Configuration {
-	c := identity.Configuration{Connect: t.dialTo}
-	here := slices.ContainsFunc(t.cluster.Endpoints, func(e config.URL) bool { return loopback.URL(string(e)) })
-	for _, m := range t.cluster.Members {
-		c.Members = append(c.Members, identity.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)}})
-		// On this machine another etcd may have the port of a member that is elsewhere.
-		if here || !loopback.URL(string(m.ClientURL)) {
-			c.ClientURLs = append(c.ClientURLs, string(m.ClientURL))
-		}
-	}
-	return c
-}
 
 // otherCluster returns a function that finds out whether the configured cluster may be another one than that of the
 // newest backup. The function returns the reason with advice, or "".

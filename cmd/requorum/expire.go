@@ -125,7 +125,7 @@ func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
 	}
 	o := t.expireOptions(repo)
 	o.Log, o.AcceptUnusual = a.log(), f.acceptUnusual
-	policy, configured := t.policy()
+	policy, configured := t.cluster.Policy()
 	if !configured {
 		a.printNote("cluster %s has no retention: every backup is kept", t.cluster.Name)
 	}

@@ -116,9 +116,8 @@ func (t *target) served(ctx context.Context, moments *momentLog) (serve.Cluster,
 	if err != nil {
 		return serve.Cluster{}, err
 	}
-	policy, _ := t.policy()
 	return serve.Cluster{
-		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(), Policy: policy,
+		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(),
 		Agents: t.allAgents, ExpireOptions: t.expireOptions, Drill: t.drillWork(), LastDrill: t.lastDrill(repo),
 		Observed: func(o health.Observation) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {

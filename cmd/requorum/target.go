@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -168,20 +169,23 @@ func (t *target) connection(c config.Connection) (cluster.Options, error) {
 	return o, nil
 }
 
+// configured returns the members in the configuration, to compare them with the cluster that was reached.
+func (t *target) configured() identity.Configuration { return t.cluster.Identity(t.dialTo) }
+
+// agents returns the agents of the cluster, and their deadlines by their names.
+func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error) {
+	return t.cluster.NewAgents(t.cluster.AgentDialer(t.sshTunnel()))
+}
+
+// allAgents is like agents, without the deadlines.
+func (t *target) allAgents() ([]agents.Configured, error) {
+	all, _, err := t.agents()
+	return all, err
+}
+
 // selection returns the keys without a lease that the agents read.
 func selection(configured []agents.Configured) dbfile.Select {
 	return dbfile.Select(agents.Selection(configured))
-}
-
-// policy returns the retention. ok is false if none is configured, so that all backups are kept.
-func (t *target) policy() (p catalog.Policy, ok bool) {
-	r := t.cluster.Retention
-	if r == nil {
-		return catalog.Policy{}, false
-	}
-	return catalog.Policy{Last: r.Last, Within: time.Duration(r.Within), Hourly: r.Hourly, Daily: r.Daily,
-		Weekly:  r.Weekly,
-		Monthly: r.Monthly, Yearly: r.Yearly, Minimum: r.Minimum, OldLines: time.Duration(r.OldLines)}, true
 }
 
 // agentFacts returns how a backup records the agents. It warns of leased keys about which a restore would ask.

@@ -32,7 +32,6 @@ type Cluster struct {
 	Check      check.Target // also for watching
 	Repository *repository.Repository
 	Spool      backup.Spool
-	Policy     catalog.Policy // of Config.Retention
 
 	// Agents returns the configured agents, and those for programs that are not configured.
 	Agents func() ([]agents.Configured, error)

@@ -41,7 +41,7 @@ func (c clusterWork) jobs() (map[service.Kind]service.Job, error) {
 	if !when[service.Drill].IsZero() {
 		jobs[service.Drill] = service.Job{Schedule: when[service.Drill], Record: drills.RecordKind, Work: c.Drill}
 	}
-	retained := c.Config.Retention != nil
+	_, retained := c.Config.Policy()
 	if retained || !when[service.Expire].IsZero() {
 		job := service.Job{Schedule: when[service.Expire], Record: "expire", Work: c.expire}
 		if retained {
@@ -71,7 +71,8 @@ func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string)
 func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (service.Report, error) {
 	o := c.ExpireOptions(c.Repository.Logging(log))
 	o.ID, o.Log = run, log
-	result, err := backup.Expire(ctx, c.Policy, false, o)
+	policy, _ := c.Config.Policy()
+	result, err := backup.Expire(ctx, policy, false, o)
 	if errors.Is(err, backup.ErrUnusual) {
 		err = fmt.Errorf("%w; if that is right: requorum expire %s --accept-unusual", err, c.Config.Name)
 	}
@@ -99,7 +100,8 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 
 // copy makes the copies that stores lack.
 func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (service.Report, error) {
-	copied, err := backup.MakeUp(ctx, c.Policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
+	policy, _ := c.Config.Policy()
+	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
 	if copied > 0 {
 		log.Info("copies that stores lacked are made", "copies", copied)
 	}
