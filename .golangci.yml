@@ -525,6 +525,17 @@ linters:
           allow:
             - $gostd
             - golang.org/x/sys/unix
+        expiry:
+          list-mode: strict
+          files: ["${base-path}/internal/expiry/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/backup$
+        outline:
+          list-mode: strict
+          files: ["${base-path}/internal/outline/**", "!$test"]
+          allow:
+            - $gostd
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/setup"
 )
 
@@ -67,7 +68,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if to == "-" {
 		_, err = a.out.Write(text)
 	} else {
-		err = writeNew(to, text)
+		err = owner.WriteNew(to, text)
 	}
 	if err != nil {
 		return err

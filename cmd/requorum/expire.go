@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/expiry"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -52,68 +52,6 @@ newest record of each kind and outcome, and for all since the newest backup. Rec
 	return cmd
 }
 
-// expired is the verdict about one backup in one store.
-type expired struct {
-	Store    string    `json:"store"`
-	ID       string    `json:"id"`
-	Line     string    `json:"line"`
-	Revision int64     `json:"revision"`
-	Time     time.Time `json:"time"`
-	Keep     bool      `json:"keep"`
-	Reasons  []string  `json:"reasons"`
-	Deleted  bool      `json:"deleted"`
-	Locked   bool      `json:"locked"`
-	Error    string    `json:"error,omitempty"`
-	DeleteAt time.Time `json:"delete_at,omitzero"` // marked: the moment from which on it is deleted
-}
-
-// sweptFile is a file that an interrupted run left.
-type sweptFile struct {
-	Store      string  `json:"store"`
-	Key        string  `json:"key"`
-	Bytes      int64   `json:"bytes"`
-	AgeSeconds float64 `json:"age_seconds"`
-	Error      string  `json:"error,omitempty"`
-}
-
-// spentRecords describes the old records of one kind in one store.
-type spentRecords struct {
-	Store   string    `json:"store"`
-	Kind    string    `json:"kind"`
-	Count   int       `json:"count"`
-	Removed int       `json:"removed"`
-	Oldest  time.Time `json:"oldest"`
-	Newest  time.Time `json:"newest"`
-	Error   string    `json:"error,omitempty"`
-}
-
-// byKind counts records by store and kind.
-func byKind(all []backup.Records) []spentRecords {
-	rows := []spentRecords{}
-	for _, in := range all {
-		of := map[string]*spentRecords{}
-		for _, r := range in.Runs {
-			row := of[r.Kind]
-			if row == nil {
-				row = &spentRecords{Store: in.Store, Kind: r.Kind, Oldest: r.Started}
-				of[r.Kind] = row
-				if in.Err != nil {
-					row.Error = in.Err.Error()
-				}
-			}
-			row.Count++
-			row.Newest = r.Started
-		}
-		for _, r := range in.Removed {
-			of[r.Kind].Removed++
-		}
-		for _, kind := range slices.Sorted(maps.Keys(of)) {
-			rows = append(rows, *of[kind])
-		}
-	}
-	return rows
-}
-
 func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
 	t, err := a.target(name)
 	if err != nil {
@@ -139,7 +77,7 @@ func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
 	if errors.Is(err, backup.ErrUnusual) {
 		return t.refuseUnusual(err)
 	}
-	report := newExpiryReport(result, f.dryRun)
+	report := expiry.NewReport(result, f.dryRun)
 	if a.json() {
 		return a.printResult(report, err)
 	}
@@ -149,42 +87,12 @@ func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
 	return err
 }
 
-// expiryReport is the JSON contract of expire.
-type expiryReport struct {
-	DryRun  bool           `json:"dry_run"`
-	Backups []expired      `json:"backups"`
-	Swept   []sweptFile    `json:"swept"`
-	Records []spentRecords `json:"records"`
-	Unusual []string       `json:"unusual,omitempty"` // what looks like a mistake
-}
-
-func newExpiryReport(result backup.Expiry, dryRun bool) expiryReport {
-	report := expiryReport{dryRun, []expired{}, []sweptFile{}, byKind(result.Records), result.Unusual}
-	for _, v := range result.Verdicts {
-		s := v.Snapshot
-		report.Backups = append(report.Backups, expired{v.Store, s.ID, s.Line, s.Revision, s.Time, v.Keep, v.Reasons,
-			v.Deleted, v.Locked, errorText(v.Err), v.DeleteAt})
-	}
-	for _, l := range result.Swept {
-		report.Swept = append(report.Swept, sweptFile{l.Store, l.Key, l.Bytes, l.Age.Seconds(), errorText(l.Err)})
-	}
-	return report
-}
-
-// errorText returns the text of an error, or "".
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
-}
-
 // showExpiry prints a table with the verdict about each backup, and then everything else as notes.
-func (t *target) showExpiry(report expiryReport) error {
+func (t *target) showExpiry(report expiry.Report) error {
 	var rows [][]string
 	marked := map[string]bool{}
 	for _, b := range report.Backups {
-		verdict, why := b.verdict(), b.Reasons
+		verdict, why := describeVerdict(b), b.Reasons
 		if verdict == verdictMarked {
 			marked[b.ID] = true
 			why = append(slices.Clone(why), "deleted from "+b.DeleteAt.Format(time.RFC3339)+" on")
@@ -211,15 +119,15 @@ func (t *target) showExpiry(report expiryReport) error {
 		t.printNote("%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
 	}
 	for _, r := range report.Records {
-		t.printNote("%s", r.describe(report.DryRun))
+		t.printNote("%s", describeRecords(r, report.DryRun))
 	}
 	return nil
 }
 
 const verdictMarked = "marked"
 
-// verdict returns the verdict about a backup as the table shows it.
-func (e expired) verdict() string {
+// describeVerdict returns the verdict about a backup as the table shows it.
+func describeVerdict(e expiry.Backup) string {
 	switch {
 	case e.Deleted:
 		return "deleted"
@@ -235,8 +143,8 @@ func (e expired) verdict() string {
 	return "keep"
 }
 
-// describe returns which records were removed, or would be.
-func (r spentRecords) describe(dryRun bool) string {
+// describeRecords returns which records were removed, or would be.
+func describeRecords(r expiry.Records, dryRun bool) string {
 	where := fmt.Sprintf("of kind %s in %s, from %s to %s", r.Kind, r.Store, r.Oldest.Format(time.DateOnly),
 		r.Newest.Format(time.DateOnly))
 	switch {
@@ -281,16 +189,11 @@ func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o b
 	if len(plan.Unusual) > 0 && !f.acceptUnusual {
 		return t.refuseUnusual(&backup.UnusualError{Findings: plan.Unusual})
 	}
-	leaving := map[string]bool{}
-	for _, v := range plan.Verdicts {
-		if !v.Keep {
-			leaving[v.Snapshot.ID] = true
-		}
-	}
-	if len(leaving) == 0 {
+	leaving := expiry.NewReport(plan, true).Leaving()
+	if leaving == 0 {
 		return nil
 	}
-	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(len(leaving), "backup"),
+	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(leaving, "backup"),
 		t.cluster.Name)
 	if !isTerminal(t.in) {
 		return usage("%s and must be confirmed: there is no terminal to ask on, so give --yes; --dry-run "+

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/ssh"
@@ -109,12 +110,12 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		if err != nil {
 			return err
 		}
-		if err := writeNew(keyFile, identityFile(key)); err != nil {
+		if err := owner.WriteNew(keyFile, identityFile(key)); err != nil {
 			return err
 		}
 		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
 	}
-	if err := writeNew(a.configFile, []byte(d.Text())); err != nil {
+	if err := owner.WriteNew(a.configFile, []byte(d.Text())); err != nil {
 		return err
 	}
 	a.printNote("wrote %s", a.configFile)

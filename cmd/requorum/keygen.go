@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/seal"
 )
 
@@ -36,7 +37,7 @@ in FILE, the public half, which auditors check them with, in FILE.pub, both as o
 			if err != nil {
 				return err
 			}
-			if err := writeNew(to, identityFile(key)); err != nil {
+			if err := owner.WriteNew(to, identityFile(key)); err != nil {
 				return err
 			}
 			if a.json() {
@@ -74,10 +75,10 @@ func (a *app) signingKey(to string) error {
 	if err != nil {
 		return err
 	}
-	if err := writeNew(to, private); err != nil {
+	if err := owner.WriteNew(to, private); err != nil {
 		return err
 	}
-	if err := writeNew(to+".pub", public); err != nil {
+	if err := owner.WriteNew(to+".pub", public); err != nil {
 		return errors.Join(err, os.Remove(to))
 	}
 	if a.json() {

@@ -10,6 +10,8 @@ import (
 	"text/tabwriter"
 
 	"golang.org/x/term"
+
+	"github.com/requorum/requorum/internal/outline"
 )
 
 // printNote writes a line for people.
@@ -90,6 +92,9 @@ func (a *app) table(header []string, rows [][]string) error {
 	}
 	return nil
 }
+
+// printable returns text from etcd without characters that would change the terminal.
+func printable(s string) string { return outline.Printable(s) }
 
 func isTerminal(w any) bool {
 	f, ok := w.(*os.File)

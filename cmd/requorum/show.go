@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/outline"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -166,7 +167,7 @@ func (a *app) showFacts(f catalog.Facts) {
 			continue
 		}
 		fmt.Fprintf(a.out, "%-14s %s\n", "agent", agent.Name)
-		printOutline(a.out, strings.Repeat(" ", 17), agent.Data)
+		outline.Print(a.out, strings.Repeat(" ", 17), agent.Data)
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package outline
 
 import (
 	"strings"
@@ -24,7 +24,7 @@ func TestOutline(t *testing.T) {
 		"no JSON": {"{\"a\":\x1b", "  {\"a\":·\n"},
 	} {
 		var b strings.Builder
-		printOutline(&b, "  ", []byte(test.data))
+		Print(&b, "  ", []byte(test.data))
 		if b.String() != test.want {
 			t.Errorf("%s:\n%s--- want\n%s", name, b.String(), test.want)
 		}

@@ -1,17 +1,15 @@
-package main
+package owner
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-
-	"github.com/requorum/requorum/internal/owner"
 )
 
-// writeNew writes a file that must not exist yet. Only its owner can read it, and in the configuration directory of a
+// WriteNew writes a file that must not exist yet. Only its owner can read it, and in the configuration directory of a
 // service, the service too.
-func writeNew(path string, text []byte) error {
+func WriteNew(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("writing %s: it exists and is not overwritten; name another file with -f", path)
@@ -20,7 +18,7 @@ func writeNew(path string, text []byte) error {
 		return err
 	}
 	_, err = f.Write(text)
-	if err := errors.Join(err, owner.ShareWithGroup(f), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(err, ShareWithGroup(f), f.Sync(), f.Close()); err != nil {
 		_ = os.Remove(path)
 		return fmt.Errorf("writing %s: %w", path, err)
 	}

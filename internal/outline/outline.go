@@ -1,4 +1,5 @@
-package main
+// Package outline writes data from etcd for a person, so that it cannot harm a terminal.
+package outline
 
 import (
 	"bytes"
@@ -9,9 +10,9 @@ import (
 	"unicode"
 )
 
-// printOutline writes JSON for a person: one line for each key of an object, and one for each object of a list. It is
+// Print writes JSON for a person: one line for each key of an object, and one for each object of a list. It is
 // for data of agents, whose structure only they know. Text that is not JSON is written unchanged.
-func printOutline(w io.Writer, indent string, data []byte) {
+func Print(w io.Writer, indent string, data []byte) {
 	if object, ok := objectOf(data); ok {
 		for _, f := range object {
 			writeField(w, indent, f.name, f.value)
@@ -32,7 +33,7 @@ func printOutline(w io.Writer, indent string, data []byte) {
 			continue
 		}
 		fmt.Fprintf(w, "%s-\n", indent)
-		printOutline(w, indent+"  ", item)
+		Print(w, indent+"  ", item)
 	}
 }
 
@@ -42,15 +43,15 @@ func writeField(w io.Writer, indent, name string, value []byte) {
 	_, isObject := objectOf(value)
 	switch {
 	case json.Unmarshal(value, &list) == nil && len(list) > 0 && bytes.HasPrefix(bytes.TrimSpace(list[0]), []byte("{")):
-		fmt.Fprintf(w, "%s%s:\n", indent, printable(name))
+		fmt.Fprintf(w, "%s%s:\n", indent, Printable(name))
 		for _, item := range list {
 			fmt.Fprintf(w, "%s  %s\n", indent, inlineJSON(item))
 		}
 	case isObject:
-		fmt.Fprintf(w, "%s%s:\n", indent, printable(name))
-		printOutline(w, indent+"  ", value)
+		fmt.Fprintf(w, "%s%s:\n", indent, Printable(name))
+		Print(w, indent+"  ", value)
 	default:
-		fmt.Fprintf(w, "%s%s: %s\n", indent, printable(name), inlineJSON(value))
+		fmt.Fprintf(w, "%s%s: %s\n", indent, Printable(name), inlineJSON(value))
 	}
 }
 
@@ -59,7 +60,7 @@ func inlineJSON(data []byte) string {
 	if object, ok := objectOf(data); ok {
 		var parts []string
 		for _, f := range object {
-			parts = append(parts, printable(f.name)+" "+inlineJSON(f.value))
+			parts = append(parts, Printable(f.name)+" "+inlineJSON(f.value))
 		}
 		return strings.Join(parts, ", ")
 	}
@@ -79,9 +80,9 @@ func inlineJSON(data []byte) string {
 		if text == "" {
 			return `""`
 		}
-		return printable(text)
+		return Printable(text)
 	}
-	return printable(string(data))
+	return Printable(string(data))
 }
 
 type jsonField struct {
@@ -111,9 +112,9 @@ func objectOf(data []byte) ([]jsonField, bool) {
 	return all, true
 }
 
-// printable replaces characters that would move the cursor or change the terminal, because anyone can write them into
+// Printable replaces characters that would move the cursor or change the terminal, because anyone can write them into
 // etcd.
-func printable(s string) string {
+func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
