@@ -122,15 +122,6 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	return a.firstBackup(ctx, d, keyFile)
 }
 
-// configFlags returns the flags as package config takes them.
-func (f *initFlags) configFlags(name string) config.Flags {
-	return config.Flags{Cluster: name, Endpoints: f.endpoints, Stores: f.stores, Path: f.path,
-		TLS: config.TLS{CA: config.File(f.ca), Cert: config.File(f.crt), Key: config.File(f.key),
-			ServerName: f.serverName},
-		Username: f.username, PasswordFile: f.passwordFile, Recipients: f.recipients, IdentityFile: f.identity,
-		SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
-}
-
 // inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
 func (a *app) inspectCluster(ctx context.Context, f config.Flags) (*setup.Cluster, error) {
 	found, err := setup.Inspect(ctx, f, setup.Options{

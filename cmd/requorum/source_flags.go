@@ -146,12 +146,16 @@ func (f *sourceFlags) config(name string) (*config.Config, error) {
 	if err := f.completeURLs(); err != nil {
 		return nil, err
 	}
-	return config.FromFlags(config.Flags{Cluster: name, Endpoints: f.endpoints, Stores: f.stores, Path: f.path,
+	return config.FromFlags(f.configFlags(name))
+}
+
+// configFlags returns the flags as package config takes them.
+func (f *sourceFlags) configFlags(name string) config.Flags {
+	return config.Flags{Cluster: name, Endpoints: f.endpoints, Stores: f.stores, Path: f.path,
 		TLS: config.TLS{CA: config.File(f.ca), Cert: config.File(f.crt), Key: config.File(f.key),
 			ServerName: f.serverName},
-		Username:     f.username,
-		PasswordFile: f.passwordFile, Recipients: f.recipients, IdentityFile: f.identity, SpoolDir: f.spoolDir,
-		AllowTmpfsSpool: f.tmpfs})
+		Username: f.username, PasswordFile: f.passwordFile, Recipients: f.recipients, IdentityFile: f.identity,
+		SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
 }
 
 // suggestFlags adds the flags that can replace a configuration to the error that there is no file.
