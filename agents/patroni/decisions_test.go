@@ -97,9 +97,6 @@ func TestIsAnAgentKnown(t *testing.T) {
 		{"a leader key alone", settings().Put(dir+"leader", "db1", 1), unknown},
 		{"all registrations have ended", settings(), no},
 	} {
-		if got := readScope(dir, test.kv.Keys(dir)).inUse(); got != test.want {
-			t.Errorf("%s: in use %q, want %q", test.name, got, test.want)
-		}
 		own := newScopeAgent(t, Options{})
 		for who, refused := range map[agents.Agent]bool{NewUnconfigured(): test.want != no, NewUnconfigured(own): false,
 			own: false} {
@@ -126,3 +123,12 @@ func TestFailoverDuringTheProof(t *testing.T) {
 		}
 	}
 }
+
+// A decision is an expected answer. A missing answer is neither yes nor no.
+type decision string
+
+const (
+	unknown decision = ""
+	yes     decision = "yes"
+	no      decision = "no"
+)

@@ -6,9 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
+	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -26,40 +25,21 @@ type disk struct {
 func (a *Scope) readDisks(
 	ctx context.Context, read func(ctx context.Context, machine string) ([]agents.PatroniNode, error),
 ) []disk {
-	disks := make([]disk, len(a.rest))
-	var wait sync.WaitGroup
-	for i, e := range a.rest {
-		wait.Go(func() {
-			name, port := e.split()
-			nodes, err := read(ctx, name)
-			at := slices.IndexFunc(nodes, func(n agents.PatroniNode) bool {
-				_, own, _ := net.SplitHostPort(n.REST)
-				return own == port && dirOf(cmp.Or(n.Namespace, defaultNamespace), n.Scope) == a.dir
-			})
-			switch {
-			case err != nil:
-				disks[i] = disk{endpoint: e, err: err}
-			case at < 0:
-				disks[i] = disk{endpoint: e, err: errors.New("no Patroni of this scope runs there")}
-			default:
-				disks[i] = disk{endpoint: e, node: nodes[at]}
+	return askAll(a.rest, func(e *endpoint) disk {
+		u := url.URL{Host: e.host}
+		port := cmp.Or(u.Port(), "80")
+		if u.Port() == "" && strings.HasPrefix(e.base, "https:") {
+			port = "443"
+		}
+		nodes, err := read(ctx, u.Hostname())
+		for _, n := range nodes {
+			_, own, _ := net.SplitHostPort(n.REST)
+			if err == nil && own == port && dirOf(cmp.Or(n.Namespace, defaultNamespace), n.Scope) == a.dir {
+				return disk{endpoint: e, node: n}
 			}
-		})
-	}
-	wait.Wait()
-	return disks
-}
-
-// split returns the name or address of the agent's machine, and the port.
-func (e *endpoint) split() (machine, port string) {
-	if machine, port, err := net.SplitHostPort(e.host); err == nil {
-		return machine, port
-	}
-	port = "80"
-	if strings.HasPrefix(e.base, "https:") {
-		port = "443"
-	}
-	return strings.Trim(e.host, "[]"), port
+		}
+		return disk{endpoint: e, err: cmp.Or(err, errors.New("no Patroni of this scope runs there"))}
+	})
 }
 
 // newestSettings returns the settings that changed last, because a node that was down has older ones. note names the

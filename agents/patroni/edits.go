@@ -41,7 +41,7 @@ func (t *scopeEdits) sorted() []agents.Edit {
 	return slices.SortedFunc(slices.Values(t.edits), func(a, b agents.Edit) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// removeGhosts decides about all keys except config, status and sync.
+// removeGhosts decides about all keys except config, initialize, status and sync.
 func (t *scopeEdits) removeGhosts() {
 	for rel, k := range t.keys {
 		switch rel {
@@ -53,12 +53,6 @@ func (t *scopeEdits) removeGhosts() {
 		case "failsafe":
 			t.remove(rel, "Patroni never promotes a node that is missing there, and others may have joined "+
 				"since; the next primary writes it anew")
-		case "initialize":
-			if id := t.systemID(); id != "" {
-				t.keep(rel, "system identifier %s; an agent with another one would refuse to run", id)
-			} else {
-				t.keep(rel, "it holds no system identifier: the scope was being initialized then")
-			}
 		case "history":
 			t.keep(rel, "timelines up to %d; the next primary writes it anew", t.timeline())
 		case "optime/leader":
@@ -101,7 +95,7 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 		config = newer
 	case !h.Unused:
 		config, whose = with(protectSlots(config), "pause", nil), whose+", with ignore_slots"
-		if known.paused() == yes {
+		if known.isPaused() {
 			config = with(config, "pause", []byte("true"))
 		}
 	}
@@ -114,11 +108,32 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")
+	if known.Complete && !slices.ContainsFunc(known.Agents, known.isReplaced) {
+		t.keepInitialize()
+	} else {
+		t.write("initialize", []byte(fence+t.systemID()), "no primary that runs takes the leader key before "+
+			"requorum has seen that no other node has replaced it")
+	}
 }
 
-// keepSettings keeps config and status of a scope whose nodes are not asked. If the backup was taken during a hold, it
-// removes the hold.
+// keepInitialize keeps the key initialize, without the fence of an earlier restore.
+func (t *scopeEdits) keepInitialize() {
+	switch id := t.systemID(); {
+	case t.isFenced() && id == "":
+		t.remove("initialize", "the hold of an earlier restore")
+	case t.isFenced():
+		t.write("initialize", []byte(id), "the system identifier, without the hold of an earlier restore")
+	case id != "":
+		t.keep("initialize", "system identifier %s; an agent with another one would refuse to run", id)
+	case t.keys["initialize"] != nil:
+		t.keep("initialize", "it holds no system identifier: the scope was being initialized then")
+	}
+}
+
+// keepSettings keeps config, initialize and status of a scope whose nodes are not asked. If the backup was taken during
+// a hold, it removes the hold.
 func (t *scopeEdits) keepSettings() {
+	t.keepInitialize()
 	config := withoutHold(t.value("config"))
 	_, held := holdOf(t.value("config"))
 	switch {
@@ -155,23 +170,6 @@ func (t *scopeEdits) refuseForeign(known baseline) {
 		"this may be the backup of another cluster. After a major upgrade of PostgreSQL it is right: with the flag, "+
 			"initialize gets the identifier that all nodes report",
 		"--accept-unverified "+t.name())
-}
-
-// refuseSplit refuses a scope in which a primary still runs although another node has replaced it. The hold is no
-// fence against a running primary: it takes the leader key, and the other nodes are rewound to follow it.
-func (t *scopeEdits) refuseSplit(known baseline) {
-	for _, old := range known.Agents {
-		i := slices.IndexFunc(known.Agents, func(n nodeState) bool { return n.Position.Timeline > old.Position.Timeline })
-		if old.isPrimary() && old.Position.isKnown() && i >= 0 && !t.isAccepted() {
-			t.refuse(fmt.Sprintf("%s runs as a primary on timeline %d, but %s is on timeline %d", old.label(),
-				old.Position.Timeline, known.Agents[i].label(), known.Agents[i].Position.Timeline),
-				"it was replaced and has not noticed, so both may have rows that the other lacks. It would lead again, "+
-					"and the rows of the later timeline would be deleted. Stop Patroni and PostgreSQL on "+old.label()+
-					", copy its data directory, start its Patroni, and try again. Keep the copy, whatever the restore "+
-					"reports: the rows that only this node has are then only there",
-				"--accept-unverified "+t.name())
-		}
-	}
 }
 
 // isAccepted reports whether --accept-unverified names the scope, by its directory or by its last part.

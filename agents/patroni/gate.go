@@ -33,16 +33,6 @@ func (p position) String() string {
 	return fmt.Sprintf("timeline %d, LSN %s", p.Timeline, formatLSN(p.LSN))
 }
 
-// decision is the answer to a question about a scope. Its zero value is unknown: a missing answer is neither yes nor
-// no.
-type decision string
-
-const (
-	unknown decision = ""
-	yes     decision = "yes"
-	no      decision = "no"
-)
-
 // promotion is a known promotion.
 type promotion struct {
 	Timeline int64  `json:"timeline,omitempty"` // the one that it began, 0 for unknown
@@ -98,17 +88,14 @@ type baseline struct {
 	TTL       time.Duration     `json:"ttl,omitempty"`
 }
 
-// paused returns whether the scope was paused when the agents were asked.
-func (b baseline) paused() decision {
-	if len(b.Agents) == 0 || slices.ContainsFunc(b.Agents, func(a nodeState) bool {
-		return a.Paused != b.Agents[0].Paused
-	}) {
-		return unknown
-	}
-	if b.Agents[0].Paused {
-		return yes
-	}
-	return no
+// isPaused reports whether the scope was paused when the agents were asked.
+func (b baseline) isPaused() bool {
+	return len(b.Agents) > 0 && !slices.ContainsFunc(b.Agents, func(a nodeState) bool { return !a.Paused })
+}
+
+// isReplaced reports whether a node takes itself for the primary although another one is on a later timeline.
+func (b baseline) isReplaced(a nodeState) bool {
+	return (a.Led != "" || a.isPrimary()) && a.Position.Timeline > 0 && a.Position.Timeline < b.Furthest.Timeline
 }
 
 // node returns the last answer from a URL, or the zero value.
@@ -122,7 +109,7 @@ func (b baseline) node(url string) nodeState {
 // primary returns the node that is proven to be the last primary. ok is false if there is none.
 func (b baseline) primary() (last nodeState, ok bool) {
 	for _, a := range b.Agents {
-		if a.Led != "" && (!ok || last.Position.less(a.Position)) {
+		if a.Led != "" && !b.isReplaced(a) && (!ok || last.Position.less(a.Position)) {
 			last, ok = a, true
 		}
 	}
@@ -166,14 +153,8 @@ type answer struct {
 
 // askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
 func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
-	said := make([]scopeInfo, len(a.rest))
-	var wait sync.WaitGroup
-	for i, e := range a.rest {
-		wait.Go(func() { said[i] = a.client.scopeInfo(ctx, e) })
-	}
-	wait.Wait()
 	all := scopeInfo{members: map[string]string{}}
-	for _, t := range said {
+	for _, t := range askAll(a.rest, func(e *endpoint) scopeInfo { return a.client.scopeInfo(ctx, e) }) {
 		if t.then.Timeline > all.then.Timeline {
 			all.then, all.leads = t.then, t.leads
 		}
@@ -185,25 +166,19 @@ func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 
 // ask asks all agents at once for their status.
 func (a *Scope) ask(ctx context.Context) []answer {
-	answers := make([]answer, len(a.rest))
-	var wait sync.WaitGroup
-	for i, e := range a.rest {
-		wait.Go(func() {
-			patience := a.client.patience
-			if slices.Contains(a.hurried, e.base) {
-				patience = a.client.tryPatience / 2
-			}
-			ctx, cancel := context.WithTimeout(ctx, patience)
-			defer cancel()
-			s, err := a.client.status(ctx, e)
-			if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
-				err = fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
-			}
-			answers[i] = answer{endpoint: e, status: s, err: err}
-		})
-	}
-	wait.Wait()
-	return answers
+	return askAll(a.rest, func(e *endpoint) answer {
+		patience := a.client.patience
+		if slices.Contains(a.hurried, e.base) {
+			patience = a.client.tryPatience / 2
+		}
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		s, err := a.client.status(ctx, e)
+		if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
+			err = fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
+		}
+		return answer{endpoint: e, status: s, err: err}
+	})
 }
 
 // hasName reports whether agents of this scope report this name. The agents of a Citus group report the name of the
@@ -253,7 +228,7 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.remembers, TTL: s.config.ttl(),
 		Keyless: s.config == nil,
-		Unused:  s.inUse() == no && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
+		Unused:  !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
 	}

@@ -3,6 +3,7 @@ package patroni
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,6 +20,9 @@ const (
 	unreachable = 1 << 62
 	// noNode is the leader in the key sync while PostgreSQL may start, and no node may be promoted.
 	noNode = "(nobody: requorum waits until PostgreSQL runs on every node)"
+	// fence precedes the system identifier in the key initialize. In a pause, a running primary then cannot take the
+	// leader key. Patroni does not take such a value for another cluster's identifier, so it does not end.
+	fence = "held by requorum: "
 )
 
 // A hold is the value of holdSetting. It contains all that another process needs to end the hold.
@@ -35,7 +39,7 @@ type hold struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Primaries are the URLs of the nodes that had the data directory of a primary. A start may hide that.
 	Primaries []string `json:"primaries,omitempty"`
-	// Split describes two nodes that were primaries side by side, or is "". The rows of one of them get lost.
+	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split string `json:"split,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
@@ -52,6 +56,12 @@ func holdOf(config []byte) (h hold, held bool) {
 func (h hold) mark(config []byte) []byte {
 	value, _ := json.Marshal(h) // Mode is part of a valid config
 	return with(config, holdSetting, value)
+}
+
+func (h *hold) addPrimary(url string) {
+	if !slices.Contains(h.Primaries, url) {
+		h.Primaries = append(h.Primaries, url)
+	}
 }
 
 // withoutHold returns the value of a config key as it is after its hold, if it has one.
@@ -90,6 +100,31 @@ func (s *scope) ownOptime() uint64 {
 	return lsn
 }
 
+// isFenced reports whether initialize keeps a running primary from taking the leader key.
+func (s *scope) isFenced() bool { return bytes.HasPrefix(s.value("initialize"), []byte(fence)) }
+
+// ownInitialize returns the value of initialize without the fence, or nil if it has no other.
+func (s *scope) ownInitialize() []byte {
+	if id := bytes.TrimPrefix(s.value("initialize"), []byte(fence)); len(id) > 0 {
+		return id
+	}
+	return nil
+}
+
+// historyUpTo returns the value of history with this timeline as the latest. Patroni 4 gives the leader key to no
+// primary on an earlier one. The next primary corrects the entry.
+func (s *scope) historyUpTo(timeline int64) []byte {
+	history, _ := parseHistory(s.value("history"))
+	if timeline == 0 || timeline == max(1, lastPromotion(history).Timeline) {
+		return s.value("history")
+	}
+	var rows []json.RawMessage
+	_ = json.Unmarshal(s.value("history"), &rows) // without a history, there are none
+	rows = rows[:len(slices.DeleteFunc(history, func(c change) bool { return c.Timeline >= timeline-1 }))]
+	value, _ := json.Marshal(append(rows, fmt.Appendf(nil, `[%d,%d,"held by requorum"]`, timeline-1, unreachable)))
+	return value
+}
+
 // admit returns the changes after which PostgreSQL starts on every node, and only the named node can be promoted. It
 // replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name.
 func (s *scope) admit(h hold, name string, at position) []agents.Change {
@@ -101,10 +136,8 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 	sync, _ := json.Marshal(map[string]any{"leader": name, "sync_standby": nil}) // strings always marshal
 	keys := map[string][]byte{
 		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
+		"initialize": s.ownInitialize(), "history": s.historyUpTo(at.Timeline),
 		"failsafe": nil, // Patroni promotes no node that is missing there
-	}
-	if history, _ := parseHistory(s.value("history")); at.Timeline > 0 && at.Timeline < lastPromotion(history).Timeline {
-		keys["history"] = nil // with check_timeline, it would exclude the node
 	}
 	changes := s.changesTo(keys)
 	if len(changes) == 0 {
@@ -115,7 +148,7 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 
 // endHold returns the changes that give the scope back to Patroni. lsn replaces the unreachable position.
 func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
-	keys := map[string][]byte{"config": withoutHold(h.mark(s.value("config")))}
+	keys := map[string][]byte{"config": withoutHold(h.mark(s.value("config"))), "initialize": s.ownInitialize()}
 	if at, _ := optime(s.value("status")); at == unreachable {
 		keys["status"] = s.statusAt(lsn)
 	}
@@ -125,6 +158,11 @@ func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
 		keys["sync"] = nil
 	}
 	return s.changesTo(keys)
+}
+
+// remember returns the change that stores a hold in config, if it differs. Such a change also wakes every Patroni.
+func (s *scope) remember(h hold) []agents.Change {
+	return s.changesTo(map[string][]byte{"config": h.mark(s.value("config"))})
 }
 
 // changesTo returns the changes after which the keys have these values. A nil value removes a key.

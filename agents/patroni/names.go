@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -37,7 +38,7 @@ func nameAgents(ctx context.Context, answers []answer, registered map[string]str
 	} {
 		left = slices.DeleteFunc(left, func(w answer) bool {
 			for _, member := range slices.Sorted(maps.Keys(registered)) {
-				if !taken[member] && same(hostOf(registered[member]), w.host) {
+				if _, host, _ := strings.Cut(registered[member], "://"); !taken[member] && same(host, w.host) {
 					name(w, member)
 					return true
 				}
@@ -60,15 +61,6 @@ func unmatched(answers []answer, names, registered map[string]string) []string {
 		is[name] = true
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(registered)), func(name string) bool { return is[name] })
-}
-
-// hostOf returns host:port of a base URL.
-func hostOf(base string) string {
-	u, err := url.Parse(base)
-	if err != nil {
-		return ""
-	}
-	return u.Host
 }
 
 // sameAddress reports whether two host:port name one place.

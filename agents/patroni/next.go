@@ -15,7 +15,7 @@ func (p *proof) next(v agents.Verdict) string {
 	}
 	if v.Verdict == agents.DataLossSuspected {
 		return "`patronictl pause`, before more is rewound, and keep the data directory of the node that was " +
-			"further: the rows are in its WAL"
+			"further, or your copy of it: it has the rows"
 	}
 	s := p.now.scope
 	var silent []string

@@ -7,7 +7,13 @@ import (
 )
 
 // Selected names the keys without a lease by which scopes are recognised.
-func Selected() agents.Select { return selected() }
+func Selected() agents.Select {
+	s := agents.Select{Infixes: []string{"/members/"}}
+	for _, name := range plainKeys() {
+		s.Suffixes = append(s.Suffixes, "/"+name)
+	}
+	return s
+}
 
 // ScopesOf returns the directories of all scopes in a key space, such as "/service/main/".
 func ScopesOf(kv agents.Reader) []string {

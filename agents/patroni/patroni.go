@@ -165,8 +165,7 @@ func (a *Scope) Observe(_ context.Context, kv agents.Reader) (json.RawMessage, e
 }
 
 // Edits returns the changes of the scope's keys. If the nodes were asked, the scope opens held, with the settings that
-// [Scope.Seed] has found. It refuses a foreign system identifier, a replaced primary that still runs, and a scope
-// without settings.
+// [Scope.Seed] has found. It refuses a foreign system identifier, and a scope without settings.
 func (a *Scope) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, error) {
 	if err := checkOptions(opt); err != nil {
 		return nil, err
@@ -201,6 +200,5 @@ func (a *Scope) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, erro
 			"--patroni-config "+t.name()+"=FILE or --accept-unverified "+t.name())
 	}
 	t.refuseForeign(known)
-	t.refuseSplit(known)
 	return t.sorted(), agents.JoinRefusals(t.refusals)
 }

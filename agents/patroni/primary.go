@@ -46,7 +46,7 @@ type contender struct {
 	nodeState
 	label    string
 	err      error    // why it does not answer, or nil
-	atGate   position // zero if unknown
+	lastSeen position // zero if unknown
 	evidence evidence
 	leads    bool // it runs a primary and has the leader key
 }
@@ -72,8 +72,8 @@ func (c contender) String() string {
 	if c.evidence == proven {
 		text += ", the last primary"
 	}
-	if c.atGate.isKnown() {
-		text += " (last seen at " + c.atGate.String() + ")"
+	if c.lastSeen.isKnown() {
+		text += " (last seen at " + c.lastSeen.String() + ")"
 	}
 	switch {
 	case c.err != nil:
@@ -117,8 +117,8 @@ func choose(nodes []contender, then promotion) (c choice) {
 	}
 	c.proven = most == proven
 	for _, n := range nodes {
-		mayBeAhead := top.less(n.atGate) || n.evidence == proven && (n.atGate.Timeline == 0 ||
-			n.atGate.Timeline >= top.Timeline)
+		mayBeAhead := top.less(n.lastSeen) || n.evidence == proven && (n.lastSeen.Timeline == 0 ||
+			n.lastSeen.Timeline >= top.Timeline)
 		if !n.tells() && (mayBeAhead || !c.proven && !n.isEmpty()) ||
 			n.tells() && n.Position.Timeline == 0 && top.Timeline > 0 && (!c.proven || n.evidence == proven) {
 			c.missing = append(c.missing, n)
@@ -142,6 +142,33 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
 	return c
+}
+
+// findSplit describes a primary that runs although another node has replaced it. split is "" if there is none. old is
+// the label of this primary, and lost reports that no node of the other side answers.
+func findSplit(nodes []contender, then promotion) (old, split string, lost bool) {
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b contender) int {
+		return cmp.Or(cmp.Compare(a.lastSeen.Timeline, b.lastSeen.Timeline), cmp.Compare(a.evidence, b.evidence))
+	})
+	i := slices.IndexFunc(nodes, contender.isPrimary)
+	if i < 0 {
+		return "", "", false
+	}
+	primary, lost := nodes[i], true
+	if then.isUnaccounted(primary.Position, nodes) {
+		split = fmt.Sprintf("%s was promoted to timeline %d", cmp.Or(then.Leader, "another node"), then.Timeline)
+	}
+	for _, n := range nodes[i+1:] {
+		if n.isPrimary() || n.lastSeen.Timeline > primary.Position.Timeline && primary.Position.Timeline > 0 {
+			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
+		}
+	}
+	if split == "" {
+		return "", "", false
+	}
+	return primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s", primary.label,
+		primary.Position.Timeline, split), lost
 }
 
 // isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a

@@ -252,12 +252,16 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Verdict, v.OK = agents.Reconnected, p.isIdle()
 		// A node that was ahead of the leader may never converge, because its history differs. So the loss is reported
 		// as soon as a node leads.
-		loss, led := p.lossSoFar()
-		if led && loss.verdict == agents.DataLossSuspected {
+		led := slices.ContainsFunc(p.results, func(r result) bool { return r.name == oneLeader && r.ok })
+		if !led || p.done.Revision == 0 {
+			break
+		}
+		loss := p.loss(p.now)
+		if loss.verdict == agents.DataLossSuspected {
 			v.Verdict, v.OK = loss.verdict, false
 		}
 		// an idle scope may have lost data too
-		if led && loss.verdict != agents.NoLoss && (v.OK || loss.verdict == agents.DataLossSuspected) {
+		if loss.verdict != agents.NoLoss && (v.OK || loss.verdict == agents.DataLossSuspected) {
 			v.Checks = append(v.Checks, agents.Check{Name: agents.CheckBaseline, Detail: loss.detail})
 		}
 	case converged:
@@ -274,19 +278,6 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, c)
 	}
 	return v
-}
-
-// lossSoFar returns the loss of a scope that has a leader and has not converged.
-func (p *proof) lossSoFar() (loss lossVerdict, led bool) {
-	if p.done.Revision == 0 {
-		return lossVerdict{}, false
-	}
-	for _, r := range p.results {
-		if r.name == oneLeader && r.ok {
-			return p.loss(p.now), true
-		}
-	}
-	return lossVerdict{}, false
 }
 
 // isIdle reports whether only WAL is missing for convergence: the leader has written none, so no replica could show
@@ -333,6 +324,9 @@ func (p *proof) describeFork(name string) lossVerdict {
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
 	want := p.release.furthest
+	if p.release.split != "" {
+		return lossOf(agents.DataLossSuspected, "%s", p.release.split)
+	}
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no agent told its position at the gate: loss is unknown")
 	}

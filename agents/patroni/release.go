@@ -26,6 +26,7 @@ type release struct {
 	wait time.Duration // registerTime
 
 	evidence map[string]evidence // by URL, what nodes have shown for a while only
+	lastSeen map[string]position // by URL, the furthest
 	failed   map[string]bool     // by URL, the nodes whose PostgreSQL could not start
 
 	wasHeld  bool
@@ -33,13 +34,15 @@ type release struct {
 	waits    string   // what the hold waits for, or ""
 	primary  string   // the node that led when the hold ended, or ""
 	givenUp  string   // why the primary may lack rows, or ""
+	split    string   // see hold.Split
 	furthest position // of all nodes, before one was promoted
 }
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
-		evidence: map[string]evidence{}, failed: map[string]bool{}}
+		evidence: map[string]evidence{}, lastSeen: map[string]position{}, failed: map[string]bool{}}
 	for _, n := range base.Agents {
+		r.lastSeen[n.URL] = n.Position
 		if n.Led != "" {
 			r.evidence[n.URL] = proven
 		}
@@ -51,7 +54,7 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 func (r *release) advance(ctx context.Context, s *sample) {
 	h, held := holdOf(s.scope.value("config"))
 	if !held && !r.ended {
-		h, held = s.scope.unmarkedHold(!r.base.Holds && r.done.Written[r.dir+"config"] && r.base.paused() != yes)
+		h, held = s.scope.unmarkedHold(!r.base.Holds && r.done.Written[r.dir+"config"] && !r.base.isPaused())
 	}
 	if !held {
 		r.ended, r.waits = true, ""
@@ -87,11 +90,21 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	if changes, waits = s.identify(accepted); waits != "" {
 		return changes, waits
 	}
-	if s.scope.keys["leader"] != nil {
-		return r.end(s, h, nodes, accepted)
+	// A primary that requorum cannot ask must not be demoted either.
+	registered, led := r.contenders(s, h, true), s.scope.keys["leader"] != nil
+	if old, split, lost := findSplit(registered, r.base.Then); split != "" {
+		if h.Split = cmp.Or(h.Split, split); !accepted || !lost && !led {
+			return s.scope.remember(h), fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and "+
+				"then PostgreSQL on %s, copy its data directory, and start its Patroni again. Or, to keep %[2]s and "+
+				"give up the rows of the others, stop Patroni on them and add --accept-unverified %s", split, old,
+				s.scope.name())
+		}
 	}
-	if i := slices.IndexFunc(nodes, contender.isPrimary); i >= 0 {
-		return nil, "waits for " + nodes[i].label + ", which is still the primary, to take the leader key"
+	if led {
+		return r.end(s, h, nodes)
+	}
+	if i := slices.IndexFunc(registered, contender.isPrimary); i >= 0 {
+		return r.unfence(s, h, registered[i], nodes, accepted)
 	}
 	if s.scope.config.isStandby() && answering {
 		return r.endStandby(s, h, nodes, accepted)
@@ -100,6 +113,30 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 		return nil, r.describePause()
 	}
 	return r.admit(s, h, nodes, accepted)
+}
+
+// unfence lets a primary that runs take the leader key. The other nodes then follow it, and lose the rows that it
+// lacks. So unless the gate has proven it, they must show that they have not replaced it.
+func (r *release) unfence(
+	s *sample, h hold, primary contender, nodes []contender, accepted bool,
+) ([]agents.Change, string) {
+	for _, n := range nodes {
+		switch {
+		case !s.scope.isFenced(), r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
+		case s.at.Sub(r.done.HealthyAt) < r.wait:
+			return nil, "waits a moment for the position of " + n.label
+		case n.err == nil && !accepted:
+			return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Stop Patroni and then "+
+				"PostgreSQL on %[1]s, and start its Patroni again: the most advanced node is promoted. Or keep it "+
+				"with --accept-unverified %[3]s", primary.label, n, s.scope.name())
+		case n.err == nil:
+			h.GivenUp = "it may have been replaced by " + n.String()
+		}
+	}
+	h.addPrimary(primary.URL)
+	lift := s.scope.changesTo(map[string][]byte{"initialize": s.scope.ownInitialize()})
+	return append(s.scope.remember(h), lift...), "waits for " + primary.label + ", which runs as the primary, to " +
+		"take the leader key"
 }
 
 // describePause returns what to do about a scope that the operator has paused, and that has no primary.
@@ -114,13 +151,12 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	if c.best != nil {
 		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
 	}
-	var remember []agents.Change
 	for _, n := range nodes {
-		if n.evidence >= primaryData && !slices.Contains(h.Primaries, n.URL) {
-			h.Primaries = append(h.Primaries, n.URL)
-			remember = []agents.Change{s.scope.change("config", h.mark(s.scope.value("config")))}
+		if n.evidence >= primaryData {
+			h.addPrimary(n.URL)
 		}
 	}
+	remember := s.scope.remember(h)
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return r.mayCome(n, waited, s.scope.config.ttl()) }
 	switch {
@@ -152,7 +188,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		return remember, waits
 	}
 	h.GivenUp = ""
-	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
+	return s.scope.admit(h, noNode, position{max(r.furthest.Timeline, r.base.Then.Timeline), unreachable}), waits
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
@@ -161,8 +197,8 @@ func (r *release) mayCome(n contender, waited, ttl time.Duration) bool {
 	return n.err == nil && !n.tells() && !n.isEmpty() && !r.failed[n.URL] && (n.evidence >= primaryData || waited < ttl)
 }
 
-// end ends the hold when the node with the leader key is a primary, and no other node can have newer rows.
-func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+// end ends the hold when the node with the leader key is a primary.
+func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	i := slices.IndexFunc(nodes, func(n contender) bool { return n.leads })
 	if i < 0 {
 		return nil, fmt.Sprintf("waits for %s, which has the leader key, to answer as the primary. If requorum "+
@@ -172,40 +208,17 @@ func (r *release) end(s *sample, h hold, nodes []contender, accepted bool) ([]ag
 	if leader.err != nil {
 		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
 	}
-	if rival := r.rival(leader, nodes); rival != "" {
-		h.Split = cmp.Or(h.Split, fmt.Sprintf("%s ran as a primary, and %s was a primary too, or on a later timeline",
-			leader.label, rival))
-		if !accepted {
-			return s.scope.changesTo(map[string][]byte{"config": h.mark(s.scope.value("config"))}), fmt.Sprintf(
-				"%s. Stop PostgreSQL on the node whose rows you give up, then copy its data directory. "+
-					"--accept-unverified %s keeps %s, and gives up the rows of the others", h.Split, s.scope.name(),
-				leader.label)
-		}
-	}
 	for _, n := range nodes {
 		// After the pause, the primary drops the replication slots of nodes that are not registered.
 		if h.Pauses && n.err == nil && s.scope.members[n.Name] == nil && s.at.Sub(r.done.HealthyAt) < r.wait {
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	r.primary, r.givenUp = leader.label, cmp.Or(h.GivenUp, h.Split)
+	r.primary, r.givenUp, r.split = leader.label, cmp.Or(h.Split, h.GivenUp), h.Split
 	if !r.furthest.isKnown() {
 		r.furthest = leader.Position
 	}
 	return s.scope.endHold(h, leader.Position.LSN), leader.label + " is the primary"
-}
-
-// rival returns a node that may have replaced the leader, or "".
-func (r *release) rival(leader contender, nodes []contender) string {
-	for _, n := range nodes {
-		if !n.leads && (n.isPrimary() || max(n.Position.Timeline, n.atGate.Timeline) > leader.Position.Timeline) {
-			return n.label
-		}
-	}
-	if r.base.Then.isUnaccounted(leader.Position, nodes) {
-		return cmp.Or(r.base.Then.Leader, "another node")
-	}
-	return ""
 }
 
 // endStandby ends the hold of a standby cluster. Its rows come from a primary elsewhere, so any node may lead it.
@@ -224,12 +237,11 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool
 func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
 	names, leader := s.byURL(), string(s.scope.value("leader"))
 	for _, w := range s.answers {
-		gate := r.base.node(w.base)
-		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(s, w), err: w.err, atGate: gate.Position}
+		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(s, w), err: w.err}
 		if w.err == nil {
 			n.nodeState = w.nodeState(cmp.Or(names[w.base], r.base.Names[w.base]))
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
-			r.notice(w, h, gate)
+			r.notice(w, h)
 			if w.endsOwnWAL() {
 				n.evidence = ownWAL
 			}
@@ -240,7 +252,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		if slices.Contains(h.Primaries, w.base) {
 			n.evidence = primaryData
 		}
-		n.evidence = max(n.evidence, r.evidence[w.base])
+		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
 		nodes = append(nodes, n)
 	}
 	if !accepted {
@@ -254,7 +266,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
 			Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
 			Position: position{Timeline: m.Timeline, LSN: uint64(m.XlogLocation)}}}
-		n.leads = name == leader && n.isPrimary()
+		n.leads, n.lastSeen = name == leader && n.isPrimary(), n.Position
 		nodes = append(nodes, n)
 	}
 	return nodes
@@ -266,9 +278,12 @@ func (r *release) hasAnswered(m member) bool {
 	return known
 }
 
-// notice remembers what an answer shows that later ones do not show. gate is the node's answer before etcd opened.
-func (r *release) notice(w answer, h hold, gate nodeState) {
-	seen := noEvidence
+// notice remembers what an answer shows that later ones do not show.
+func (r *release) notice(w answer, h hold) {
+	if at := w.nodeState("").Position; at.isKnown() && r.lastSeen[w.base].less(at) {
+		r.lastSeen[w.base] = at
+	}
+	gate, seen := r.base.node(w.base), noEvidence
 	switch {
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
 	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
@@ -296,7 +311,8 @@ func (s *sample) identify(accepted bool) (changes []agents.Change, waits string)
 			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.name())
 	}
 	id := slices.Collect(maps.Keys(ids))[0]
-	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),
+	value := strings.TrimSuffix(string(s.scope.value("initialize")), string(s.scope.ownInitialize())) + id
+	return s.scope.changesTo(map[string][]byte{"initialize": []byte(value), "history": nil}),
 		"writes the system identifier " + id
 }
 

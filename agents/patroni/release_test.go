@@ -137,6 +137,8 @@ func (w *world) state() string {
 	s := w.scope()
 	sync, _ := parseSync(s.value("sync"))
 	switch at, _ := optime(s.value("status")); {
+	case s.isFenced() && !s.config.isPaused() && at != unreachable:
+		return "fenced without a pause"
 	case !s.isHeld() && at != unreachable:
 		return "open"
 	case s.config.isPaused() && at == unreachable:
@@ -200,7 +202,7 @@ func TestReleasesTheLastPrimary(t *testing.T) {
 // Temporary synchronous mode would make commits wait for a replica that may hang.
 func TestRunningPrimaryIsLeftAlone(t *testing.T) {
 	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000), downAs("replica", "stopped"))
-	w.expect(60, "paused", "still the primary")
+	w.expect(60, "paused", "runs as the primary")
 	w.lead("db2", 4, dynamic)
 }
 
@@ -277,20 +279,71 @@ func TestGivesThePrimaryUp(t *testing.T) {
 	}
 }
 
-func TestSecondPrimaryKeepsTheHold(t *testing.T) {
-	w := newWorld(t, agents.Options{}, nil, primaryAt(4, 0x5000))
-	w.nodes["db1"] = primaryAt(3, 0x4000)
-	w.etcd.Put(dir+"leader", "db1", 0)
-	w.expect(60, "paused", "db2 was a primary too")
-	w.nodes["db1"] = replicaAt(3, 0x4000)
-	w.again() // the next process knows that rows were given up
-	if w.lead("db2", 4, dynamic); !strings.Contains(w.r.givenUp, "db1 ran as a primary") {
-		t.Errorf("given up: %q", w.r.givenUp)
+// isFenced reports whether a primary that runs is kept from the leader key.
+func (w *world) isFenced() bool { return w.scope().isFenced() && w.scope().config.isPaused() }
+
+// A primary that was replaced and still runs gets no leader key, whenever it is seen, and with any flag.
+func TestReplacedPrimaryIsFenced(t *testing.T) {
+	for _, atGate := range []*status{nil, primaryAt(3, 0x9000)} {
+		w := newWorld(t, agents.Options{}, atGate, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
+		w.nodes["db1"] = primaryAt(3, 0x9000)
+		w.expect(60, "paused", "on timeline 3, but db2 was on timeline 4", "PostgreSQL on db1")
+		w.again("main")
+		if w.expect(60, "paused", "PostgreSQL on db1"); !w.isFenced() {
+			t.Fatal("db1 can take the leader key")
+		}
+		w.nodes["db1"] = downAs("demoted", "stopped")
+		w.again() // the next process knows that rows were given up
+		w.expect(1, "db2")
+		history, _ := parseHistory(w.scope().value("history"))
+		if got := lastPromotion(history).Timeline; got != 4 {
+			t.Errorf("history ends with timeline %d, so db1 could take the leader key after the pause", got)
+		}
+		if w.lead("db2", 5, dynamic); !strings.Contains(w.r.split, "db1 was found running") {
+			t.Errorf("split: %q", w.r.split)
+		}
+	}
+}
+
+// The flag keeps a replaced primary if the nodes of the later timeline are lost.
+func TestReplacedPrimaryIsKept(t *testing.T) {
+	for why, w := range map[string]*world{
+		"db1 was promoted to timeline 3": newWorld(t, agents.Options{}, nil, primaryAt(2, 0x4000)),
+		"db1) was on timeline 4":         newWorld(t, agents.Options{}, replicaAt(4, 0x5000), primaryAt(3, 0x4000)),
+	} {
+		w.nodes["db1"] = nil
+		if w.expect(60, "paused", why); !w.isFenced() {
+			t.Fatal("db2 can take the leader key")
+		}
+		w.again("main")
+		if w.pass(11); w.isFenced() {
+			t.Fatalf("the flag has no effect: %s", w.r.waits)
+		}
+		if w.lead("db2", w.nodes["db2"].Timeline, dynamic); w.r.split == "" {
+			t.Error("the loss is not reported")
+		}
+	}
+}
+
+func TestFenceIsLiftedForTheLastPrimary(t *testing.T) {
+	if newWorld(t, agents.Options{}, primaryAt(3, 0x5000), replicaAt(3, 0x4000)).isFenced() {
+		t.Error("a primary is fenced although every node has answered")
+	}
+	w := newWorld(t, agents.Options{}, primaryAt(3, 0x5000), nil)
+	if w.pass(1); w.isFenced() {
+		t.Error("a missing replica delays the primary")
 	}
 
-	w = newWorld(t, agents.Options{}, nil, primaryAt(2, 0x4000)) // the backup knows its successor
-	w.etcd.Put(dir+"leader", "db2", 0)
-	w.expect(60, "paused", "db1 was a primary too, or on a later timeline")
+	w = newWorld(t, agents.Options{}, nil, nil) // the gate has not seen it
+	w.nodes["db1"], w.nodes["db2"] = primaryAt(3, 0x5000), downAs("replica", "stopped")
+	if w.expect(60, "paused", "may have been replaced by db2"); !w.isFenced() {
+		t.Error("db2 would be rewound before its position is known")
+	}
+	w.nodes["db2"] = replicaAt(3, 0x4000)
+	if w.pass(1); w.isFenced() {
+		t.Error(w.r.waits)
+	}
+	w.lead("db1", 3, dynamic)
 }
 
 // The settings of the nodes, and the operator's pause, are there after the hold.
@@ -441,16 +494,4 @@ func TestHoldRemembersThePrimary(t *testing.T) {
 	w.nodes["db1"], w.nodes["db2"] = replicaAt(4, 0x4000), replicaAt(4, 0x5000)
 	w.expect(11, "db2")
 	w.lead("db2", 5, dynamic)
-}
-
-// A primary that runs takes the leader key in spite of the hold, so one that was replaced must be stopped first.
-func TestReplacedPrimaryIsRefused(t *testing.T) {
-	base := baselineOf(t, nil, baseline{Agents: []nodeState{
-		{Name: "db1", Role: "primary", State: "running", Position: position{Timeline: 3, LSN: 0x9000}},
-		{Name: "db2", Role: "replica", State: "running", Position: position{Timeline: 4, LSN: 0x5000}}}})
-	backup := running(agentstest.NewBackup(), dir, 1)
-	_, err := newScopeAgent(t, Options{}).Edits(backup, agents.Options{Baseline: &base})
-	if err == nil || !strings.Contains(err.Error(), "Stop Patroni and PostgreSQL on db1") {
-		t.Errorf("got %v", err)
-	}
 }

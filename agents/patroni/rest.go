@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -39,6 +40,17 @@ func parseEndpoint(raw string) (*endpoint, error) {
 		return nil, fmt.Errorf("%q: give the base URL alone, without %q", raw, u.RequestURI())
 	}
 	return &endpoint{base: u.Scheme + "://" + u.Host, host: u.Host}, nil
+}
+
+// askAll asks all agents at once, and returns their answers in the same order.
+func askAll[T any](rest []*endpoint, ask func(*endpoint) T) []T {
+	answers := make([]T, len(rest))
+	var wait sync.WaitGroup
+	for i, e := range rest {
+		wait.Go(func() { answers[i] = ask(e) })
+	}
+	wait.Wait()
+	return answers
 }
 
 // client asks agents. It never writes, and follows no redirect.
@@ -212,7 +224,10 @@ func (c *client) tryGet(ctx context.Context, e *endpoint, path string) (body []b
 	ctx, cancel := context.WithTimeout(ctx, c.tryPatience)
 	defer cancel()
 	code, body, err := c.get(ctx, e, path)
-	return body, err == nil && code == http.StatusOK
+	if err != nil || code != http.StatusOK {
+		return nil, false
+	}
+	return body, true
 }
 
 // isOK asks one of the health checks that answer only with a status code.

@@ -18,15 +18,6 @@ func plainKeys() []string {
 		"optime/leader"}
 }
 
-// selected returns the keys without a lease that identify a scope.
-func selected() agents.Select {
-	s := agents.Select{Infixes: []string{"/members/"}}
-	for _, name := range plainKeys() {
-		s.Suffixes = append(s.Suffixes, "/"+name)
-	}
-	return s
-}
-
 // scope are the keys of one Patroni cluster.
 type scope struct {
 	dir     string // with a slash at its end: "/service/main/"
@@ -94,7 +85,7 @@ func (s *scope) value(rel string) []byte {
 
 // systemID returns the identifier in the key initialize, or "".
 func (s *scope) systemID() string {
-	id, _ := parseSystemID(s.value("initialize"))
+	id, _ := parseSystemID(s.ownInitialize())
 	return id
 }
 

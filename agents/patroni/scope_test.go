@@ -102,7 +102,7 @@ func TestRecognise(t *testing.T) {
 // What a backup's index keeps by selected must be all that recognise and the
 // edits read.
 func TestSelectedCoversEveryKey(t *testing.T) {
-	sel := selected()
+	sel := Selected()
 	kept := func(key string) bool {
 		for _, s := range sel.Suffixes {
 			if strings.HasSuffix(key, s) {

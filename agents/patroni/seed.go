@@ -47,24 +47,40 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 				"committed rows are lost",
 			"rest: [URL of each node] in the configuration of the agent")
 	}
-	found := a.findSeed(ctx, config, opt)
+	var answers []answer
+	var disks []disk
+	var wait sync.WaitGroup
+	wait.Go(func() { answers = a.ask(ctx) })
+	if config == nil {
+		config = a.remembered(ctx)
+	}
+	wait.Wait()
+	if config == nil && opt.PatroniNodes != nil {
+		disks = a.readDisks(ctx, opt.PatroniNodes)
+		config, seed.Note = newestSettings(disks)
+	}
+	ids := nodesByID{}
+	ids.addAnswers(answers)
+	for _, d := range disks {
+		ids.add(d.node.SystemID, d.base)
+	}
 	if err = ctx.Err(); err != nil {
 		return seed, err
 	}
-	if found.config == nil {
+	if config == nil {
 		return seed, refuse(
-			"no node has reported its settings, which Patroni remembers for one ttl without etcd"+found.unread,
+			"no node has reported its settings, which Patroni remembers for one ttl without etcd"+problems(disks),
 			"with incomplete settings every node would change how it runs; each has them in "+
 				"patroni.dynamic.json in its PostgreSQL data directory",
 			"--patroni-config "+name+"=FILE, with that file")
 	}
-	if len(found.ids) > 1 {
-		return seed, refuse("its nodes belong to different PostgreSQL clusters: "+found.ids.String(),
+	if len(ids) > 1 {
+		return seed, refuse("its nodes belong to different PostgreSQL clusters: "+ids.String(),
 			"a node whose system identifier differs from the scope's stops PostgreSQL",
 			"correct rest in the configuration")
 	}
-	seed.Keys, seed.Note = map[string][]byte{a.dir + "config": found.config}, found.note
-	for id := range found.ids {
+	seed.Keys = map[string][]byte{a.dir + "config": config}
+	for id := range ids {
 		seed.Keys[a.dir+"initialize"] = []byte(id)
 	}
 	return seed, nil
@@ -115,38 +131,6 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	return seed, ctx.Err()
 }
 
-// foundSeed is what the nodes of a scope and their disks contain for a new, empty etcd.
-type foundSeed struct {
-	config []byte    // the settings, or nil
-	note   string    // where the settings come from, or ""
-	ids    nodesByID // more than one if the nodes belong to different PostgreSQL clusters
-	unread string    // why the disks have no settings, for the end of a sentence, or ""
-}
-
-// findSeed asks the nodes for their system identifier and, if config is nil, for the settings. It reads the disks only
-// if no node reports its settings.
-func (a *Scope) findSeed(ctx context.Context, config []byte, opt agents.Options) foundSeed {
-	found := foundSeed{config: config, ids: nodesByID{}}
-	var answers []answer
-	var wait sync.WaitGroup
-	wait.Go(func() { answers = a.ask(ctx) })
-	if config == nil {
-		found.config = a.remembered(ctx)
-	}
-	wait.Wait()
-	found.ids.addAnswers(answers)
-	if found.config != nil || opt.PatroniNodes == nil {
-		return found
-	}
-	disks := a.readDisks(ctx, opt.PatroniNodes)
-	found.config, found.note = newestSettings(disks)
-	found.unread = problems(disks)
-	for _, d := range disks {
-		found.ids.add(d.node.SystemID, d.base)
-	}
-	return found
-}
-
 // givenConfig returns the settings that the operator gives for the scope, or nil.
 func givenConfig(opt agents.Options, name string) ([]byte, error) {
 	for _, scope := range slices.Sorted(maps.Keys(opt.PatroniConfig)) {
@@ -165,21 +149,15 @@ func givenConfig(opt agents.Options, name string) ([]byte, error) {
 
 // remembered returns the settings that the nodes remember, or nil.
 func (a *Scope) remembered(ctx context.Context) []byte {
-	told := make([][]byte, len(a.rest))
-	var wait sync.WaitGroup
-	for i, e := range a.rest {
-		wait.Go(func() {
-			if body, ok := a.client.tryGet(ctx, e, "/config"); ok && len(parseConfig(body)) > 0 {
-				told[i] = body
-			}
-		})
+	for _, config := range askAll(a.rest, func(e *endpoint) []byte {
+		body, _ := a.client.tryGet(ctx, e, "/config")
+		return body
+	}) {
+		if len(parseConfig(config)) > 0 {
+			return config
+		}
 	}
-	wait.Wait()
-	i := slices.IndexFunc(told, func(body []byte) bool { return body != nil })
-	if i < 0 {
-		return nil
-	}
-	return told[i]
+	return nil
 }
 
 // nodesByID are nodes by their PostgreSQL's system identifier.

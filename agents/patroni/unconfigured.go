@@ -37,7 +37,7 @@ func NewUnconfigured(configured ...*Scope) *Unconfigured {
 }
 
 // Select implements [agents.Selector].
-func (u *Unconfigured) Select() agents.Select { return selected() }
+func (u *Unconfigured) Select() agents.Select { return Selected() }
 
 func (u *Unconfigured) scopes(kv agents.Reader) []*scope {
 	return slices.DeleteFunc(findScopes(kv), func(s *scope) bool {
@@ -88,7 +88,7 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 			t.refuse("it cannot be opened paused, because the backup has no settings of it",
 				"opened unpaused, a node that lags behind may elect itself, and committed rows are lost",
 				"--accept-unverified "+s.name())
-		case s.inUse() != no && !opt.OpenPaused && !opt.Elsewhere:
+		case s.isInUse() && !opt.OpenPaused && !opt.Elsewhere:
 			unasked = append(unasked, s)
 		}
 		edits = append(edits, t.sorted()...)
@@ -138,7 +138,7 @@ func (t *scopeEdits) decideSync() {
 		t.remove("sync", "synchronous mode is off; it named %s", names)
 	case t.opt.PatroniSync == agents.PatroniSyncRemove:
 		t.remove("sync", "--patroni-sync remove: any node may be promoted; it named %s", names)
-	case t.opt.PatroniSync == agents.PatroniSyncKeep || t.inUse() == no:
+	case t.opt.PatroniSync == agents.PatroniSyncKeep || !t.isInUse():
 		t.keep("sync", "only %s may be promoted", names)
 	default:
 		what := fmt.Sprintf("synchronous mode is on, and sync names %s as of the backup", names)
@@ -151,22 +151,13 @@ func (t *scopeEdits) decideSync() {
 	}
 }
 
-// inUse reports whether the scope is in use: yes if a member was registered when the backup was taken, unknown if it
-// only had a leader, and no if all registrations had ended.
-func (s *scope) inUse() decision {
-	switch {
-	case len(s.members) > 0:
-		return yes
-	case s.keys["leader"] != nil:
-		return unknown
-	}
-	return no
-}
+// isInUse reports whether a member or a leader was registered when the backup was taken.
+func (s *scope) isInUse() bool { return len(s.members) > 0 || s.keys["leader"] != nil }
 
 // configuration returns the entry that configures the scope.
 func (s *scope) configuration() string {
 	namespace, name := path.Split(s.name())
-	if namespace = path.Clean(namespace); namespace == "/service" {
+	if namespace = path.Clean(namespace); namespace == defaultNamespace {
 		return fmt.Sprintf("{scope: %s}", name)
 	}
 	return fmt.Sprintf("{scope: %s, namespace: %s}", name, namespace)

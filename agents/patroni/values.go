@@ -84,54 +84,28 @@ func (c config) seconds(name string, otherwise float64) time.Duration {
 	return time.Duration(s * float64(time.Second))
 }
 
-// withSetting returns the config with one setting changed, or removed if to is nil. All other settings keep their
-// values and their order.
-func withSetting(value []byte, setting string, to []byte) ([]byte, error) {
-	d := json.NewDecoder(bytes.NewReader(value))
-	if open, err := d.Token(); err != nil || open != json.Delim('{') {
-		return nil, fmt.Errorf("set %s in the config key: it holds no JSON object", setting)
+// with returns a config with one setting changed, or removed if to is nil. All other settings keep their values and
+// their order. A value that is no JSON object stays as it is.
+func with(value []byte, setting string, to []byte) []byte {
+	if parseConfig(value) == nil {
+		return value
 	}
-	var out bytes.Buffer
-	out.WriteByte('{')
-	add := func(name string, value []byte) {
-		if out.Len() > 1 {
-			out.WriteString(", ")
-		}
+	var settings []string
+	add := func(name json.Token, value []byte) {
 		quoted, _ := json.Marshal(name) // a string always marshals
-		out.Write(quoted)
-		out.WriteString(": ")
-		out.Write(value)
+		settings = append(settings, fmt.Sprintf("%s: %s", quoted, value))
 	}
-	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return nil, fmt.Errorf("set %s in the config key: %w", setting, err)
-		}
+	d := json.NewDecoder(bytes.NewReader(value))
+	for _, _ = d.Token(); d.More(); { // parseConfig has found no error
 		var v json.RawMessage
-		if err := d.Decode(&v); err != nil {
-			return nil, fmt.Errorf("set %s in the config key: setting %v: %w", setting, name, err)
+		if name, _ := d.Token(); d.Decode(&v) == nil && name != setting {
+			add(name, v)
 		}
-		if name != setting {
-			add(name.(string), v)
-		}
-	}
-	if _, err := d.Token(); err != nil {
-		return nil, fmt.Errorf("set %s in the config key: %w", setting, err)
 	}
 	if to != nil {
 		add(setting, to)
 	}
-	out.WriteByte('}')
-	return out.Bytes(), nil
-}
-
-// with is withSetting for a config that is known to be valid.
-func with(config []byte, name string, value []byte) []byte {
-	changed, err := withSetting(config, name, value)
-	if err != nil {
-		return config
-	}
-	return changed
+	return []byte("{" + strings.Join(settings, ", ") + "}")
 }
 
 // tags are the tags of a node, which limit what it may do.

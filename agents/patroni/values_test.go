@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 )
 
-func paused(config []byte) ([]byte, error) { return withSetting(config, "pause", []byte("true")) }
+func paused(config []byte) []byte { return with(config, "pause", []byte("true")) }
 
 func TestWithPause(t *testing.T) {
 	tests := []struct{ in, want string }{
@@ -23,13 +23,12 @@ func TestWithPause(t *testing.T) {
 			`{"n": 1.50, "big": 12345678901234567890, "s": "\u00e9<>&", "nested": {"b":1,"a":[1, 2]}, "pause": true}`},
 	}
 	for _, test := range tests {
-		got, err := paused([]byte(test.in))
-		if err != nil || string(got) != test.want {
-			t.Errorf("%s: got %s, %v; want %s", test.in, got, err, test.want)
+		if got := paused([]byte(test.in)); string(got) != test.want {
+			t.Errorf("%s: got %s, want %s", test.in, got, test.want)
 		}
 	}
 	for _, in := range []string{"", "null", "[]", `"pause"`, `{"ttl":`, `{"ttl":30`, `{"ttl" 30}`} {
-		if got, err := paused([]byte(in)); err == nil {
+		if got := paused([]byte(in)); string(got) != in {
 			t.Errorf("%q became %s: agents would lose their settings", in, got)
 		}
 	}
@@ -40,13 +39,10 @@ func FuzzWithPause(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		out, err := paused(value)
-		if err != nil {
-			return
-		}
+		out := paused(value)
 		var before, after map[string]any
-		if json.Unmarshal(value, &before) != nil {
-			return // trailing bytes: json.Decoder stops at the object's end
+		if json.Unmarshal(value, &before) != nil || before == nil {
+			return
 		}
 		if err := json.Unmarshal(out, &after); err != nil {
 			t.Fatalf("%q became %q: %v", value, out, err)

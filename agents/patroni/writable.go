@@ -1,18 +1,6 @@
 package patroni
 
-// writable answers whether a primary accepts writes. Patroni runs one of a standby cluster as a replica.
-func (s *sample) writable() decision {
-	answer := no
-	for _, w := range s.answers {
-		switch {
-		case w.err != nil || w.lock.err != nil:
-			answer = unknown
-		case w.lock.holds && w.isPrimary() && s.acknowledges():
-			return yes
-		}
-	}
-	return answer
-}
+import "slices"
 
 // acknowledges reports whether a commit on the primary can end. In strict synchronous mode it waits for a standby.
 func (s *sample) acknowledges() bool {
@@ -25,13 +13,11 @@ func (s *sample) acknowledges() bool {
 
 // noteWritable remembers since when the primary accepts writes. A sample without an answer changes nothing.
 func (p *proof) noteWritable(s *sample) {
-	switch s.writable() {
-	case no:
+	writes := func(w answer) bool { return w.lock.holds && w.isPrimary() && s.acknowledges() }
+	silent := func(w answer) bool { return w.err != nil || w.lock.err != nil }
+	if writable := slices.ContainsFunc(s.answers, writes); writable && p.writable == nil {
+		p.writable = new(max(0, s.at.Sub(p.done.HealthyAt).Seconds()))
+	} else if !writable && !slices.ContainsFunc(s.answers, silent) {
 		p.writable = nil
-	case yes:
-		if p.writable == nil {
-			seconds := max(0, s.at.Sub(p.done.HealthyAt).Seconds())
-			p.writable = &seconds
-		}
 	}
 }

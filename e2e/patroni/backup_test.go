@@ -25,7 +25,14 @@ func TestRollback(t *testing.T) {
 	l.restore(agents.NoLoss)
 	l.switchover("b")
 	l.writer.more(100)
-	result := l.requorum("-o", "json", "rollback", "dcs", "--yes", "--discard-writes").Exits(t, command.ExitOK)
+	l.block(stopped)
+	begun := l.begin("-o", "json", "rollback", "dcs", "--yes", "--discard-writes")
+	l.reach(stopped)
+	b := l.node("b")
+	b.restartPatroni() // it does not answer again without etcd
+	l.until("Patroni of b to end", func() bool { return !listening(b.rest) })
+	l.unblock(stopped)
+	result := begun.Wait(t).Exits(t, command.ExitOK)
 	if v := reported(t, result).verdict(t); v.Verdict != agents.NoLoss {
 		t.Errorf("verdict %s", v.Verdict)
 	}

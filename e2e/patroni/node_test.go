@@ -102,9 +102,12 @@ func (n *node) start() {
 	if n.program.Running() {
 		return // PostgreSQL goes down when its pid file is removed
 	}
-	// A machine that lost its power has a pid file, and no process of that number.
-	if err := os.Remove(filepath.Join(n.dataDir(), "postmaster.pid")); err != nil && !os.IsNotExist(err) {
-		n.lab.t.Fatal(err)
+	// A machine that lost its power has lock files, and no PostgreSQL with the process number in them.
+	for _, lock := range []string{filepath.Join(n.dataDir(), "postmaster.pid"),
+		filepath.Join(n.dir, fmt.Sprintf(".s.PGSQL.%d.lock", n.pg))} {
+		if err := os.RemoveAll(lock); err != nil {
+			n.lab.t.Fatal(err)
+		}
 	}
 	n.program.Start(n.lab.t, "unshare", "--pid", "--fork", "--mount-proc", "--kill-child=KILL", "sh", "-c",
 		"while :; do "+strings.Join(asPostgres(n.lab.patroni, n.configFile()), " ")+" & wait $!; sleep 1; done")

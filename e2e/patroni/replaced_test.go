@@ -1,0 +1,86 @@
+package patroni
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// replacedPrimary is a scope whose etcd is lost. The Patroni of a hangs, so b has replaced it, and the PostgreSQL of a
+// still runs as a primary. Only b has the row 0.
+func replacedPrimary(t *testing.T) (l *lab, a, b *node) {
+	t.Helper()
+	l = newLab(t, labOptions{twoNodes: true})
+	l.writer.more(50)
+	l.backup()
+	l.writer.stop()
+	l.streaming("a")
+	a, b = l.node("a"), l.node("b")
+	a.signal(syscall.SIGSTOP, isPatroni)
+	l.until("b to be promoted", b.leads)
+	b.mustSQL("INSERT INTO acked VALUES (0)")
+	a.mustSQL("INSERT INTO acked VALUES (-1)")
+	l.lose()
+	l.demoted("b")
+	return l, a, b
+}
+
+// The replaced primary returns while the scope is paused and requorum does not run. It does not get the leader key, and
+// no node is rewound before the operator has stopped it.
+func TestReplacedPrimaryInThePause(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l, a, b := replacedPrimary(t)
+	l.block(starting)
+	begun := l.begin("restore", "dcs", "--yes")
+	l.reach(starting)
+	begun.Kill(t)
+	l.unblock(starting)
+	l.etcd.Start(t)
+	a.killPatroni()
+	l.pausedEverywhere(true)
+	if within(3*loopWait*time.Second, func() bool { return l.get("leader") != "" }) {
+		t.Fatalf("%s has taken the leader key", l.get("leader"))
+	}
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "8s").Exits(t, command.ExitAgents, "PostgreSQL on a,")
+	if a.lacks([]int64{-1}) > 0 {
+		t.Error("a was rewound")
+	}
+	a.kill()
+	result := l.requorum("-o", "json", "restore", "dcs", "--yes").Exits(t, command.ExitAgents)
+	if v := reported(t, result).verdict(t); v.Verdict != agents.DataLossSuspected {
+		t.Errorf("verdict %s, although only a has one row", v.Verdict)
+	}
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}
+
+// The replaced primary returns after the pause, while the PostgreSQL of its successor cannot start.
+func TestReplacedPrimaryAfterThePause(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l, a, b := replacedPrimary(t)
+	if r, _ := b.ask("/patroni"); strings.HasPrefix(r.Patroni.Version, "3.") {
+		t.Skip("Patroni 3.0.2 does not compare the timeline of a running primary")
+	}
+	l.block(starting)
+	begun := l.begin("restore", "dcs", "--yes")
+	l.reach(starting)
+	repair := b.obstruct()
+	b.killPostgres()
+	l.unblock(starting)
+	l.serving()
+	l.until("the pause to end", func() bool { return l.get("sync") != "" })
+	a.killPatroni()
+	l.demoted("a")
+	repair()
+	begun.Wait(t)
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}
