@@ -18,6 +18,13 @@ import (
 func TestRollback(t *testing.T) {
 	inLab(t)
 	t.Parallel()
+	for name, serves := range map[string]bool{"etcd serves": true, "Patroni is restarted after the plan": false} {
+		t.Run(name, func(t *testing.T) { rollBack(t, serves) })
+	}
+}
+
+func rollBack(t *testing.T, serves bool) {
+	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
 	l.backup()
@@ -25,13 +32,17 @@ func TestRollback(t *testing.T) {
 	l.restore(agents.NoLoss)
 	l.switchover("b")
 	l.writer.more(100)
-	l.block(stopped)
+	if !serves {
+		l.etcd.Kill(t)
+	}
+	l.block(planned)
 	begun := l.begin("-o", "json", "rollback", "dcs", "--yes", "--discard-writes")
-	l.reach(stopped)
-	b := l.node("b")
-	b.restartPatroni() // it does not answer again without etcd
-	l.until("Patroni of b to end", func() bool { return !listening(b.rest) })
-	l.unblock(stopped)
+	l.reach(planned)
+	if b := l.node("b"); !serves {
+		b.restartPatroni() // it does not answer again without etcd
+		l.until("Patroni of b to end", func() bool { return !listening(b.rest) })
+	}
+	l.unblock(planned)
 	result := begun.Wait(t).Exits(t, command.ExitOK)
 	if v := reported(t, result).verdict(t); v.Verdict != agents.NoLoss {
 		t.Errorf("verdict %s", v.Verdict)
