@@ -87,6 +87,8 @@ linters:
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/backup$
+            - github.com/requorum/requorum/internal/state$
+            - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/seal$
             - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/writeback$
@@ -116,6 +118,7 @@ linters:
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/claim$
             - github.com/requorum/requorum/internal/setting$
+            - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/internal/trimmed$
             - go.etcd.io/etcd/api
             - github.com/requorum/requorum/internal/clock$
@@ -238,6 +241,7 @@ linters:
             - github.com/requorum/requorum/internal/claim$
             - github.com/requorum/requorum/internal/clock$
             - github.com/requorum/requorum/internal/progress$
+            - github.com/requorum/requorum/internal/state$
         drills-etcd:
           list-mode: strict
           files: ["${base-path}/drills/etcd/**", "!$test"]
@@ -376,6 +380,20 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/internal/problem$
+        state:
+          list-mode: strict
+          files: ["${base-path}/internal/state/**", "!$test"]
+          allow:
+            - $gostd
+            - golang.org/x/sync
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/trimmed$
+            - github.com/requorum/requorum/internal/unnamed$
+            - github.com/requorum/requorum/internal/writeback$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
         history:
           list-mode: strict
           files: ["${base-path}/internal/history/**", "!$test"]
@@ -383,9 +401,27 @@ linters:
             - $gostd
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/dbfile$
-            - github.com/requorum/requorum/storage/catalog$
-            - github.com/requorum/requorum/storage/repository$
+            - github.com/requorum/requorum/internal/state$
             - go.etcd.io/etcd/api
+        putback:
+          list-mode: strict
+          files: ["${base-path}/internal/putback/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/agents/kubernetes$
+            - github.com/requorum/requorum/agents/patroni$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/history$
+            - github.com/requorum/requorum/internal/state$
+            - go.etcd.io/etcd/api
+        unnamed:
+          list-mode: strict
+          files: ["${base-path}/internal/unnamed/**", "!$test"]
+          allow:
+            - $gostd
+            - golang.org/x/sys
         identity:
           list-mode: strict
           files: ["${base-path}/internal/identity/**", "!$test"]

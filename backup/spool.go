@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/unnamed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -44,7 +45,7 @@ func (s Spool) Create(size int64) (f *os.File, err error) {
 	if err := s.Ready(size); err != nil {
 		return nil, err
 	}
-	if f, err := openTemp(filepath.Join(s.Dir, "db")); err == nil {
+	if f, err := unnamed.OpenTemp(filepath.Join(s.Dir, "db")); err == nil {
 		return f, nil
 	}
 	// On other file systems, the file has a name for an instant. The new directory protects it then, even if other

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/unnamed"
 )
 
 func TestSpoolFileHasNoName(t *testing.T) {
@@ -38,7 +40,7 @@ func TestSpoolFileHasNoName(t *testing.T) {
 // TestSpoolFileNeverHasAName fails if a process that is killed inside Create could leave something behind.
 func TestSpoolFileNeverHasAName(t *testing.T) {
 	dir, past := t.TempDir(), time.Unix(1e9, 0)
-	probe, err := openTemp(filepath.Join(dir, "probe"))
+	probe, err := unnamed.OpenTemp(filepath.Join(dir, "probe"))
 	if err != nil {
 		t.Skipf("this file system has no files without a name: %v", err)
 	}

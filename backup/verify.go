@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -218,27 +219,33 @@ func (r *verifyRun) verifyContents(ctx context.Context, store string, part catal
 		return err
 	}
 	defer file.Close()
-	r.Progress.Start(StageFetch, m.Data.Bytes)
-	fetched, err := fetch(ctx, r.Repository, part, m, file, func(n int64) { r.Progress.Advance(StageFetch, n) })
-	r.Progress.Done(StageFetch, store)
+	var fetched bool
+	db, err := state.Open(ctx, state.Stored(r.Repository, part, m).Whole(), file,
+		state.OpenOptions{Progress: r.Progress, Fetched: func() { fetched = true }})
 	opened := "decompressed"
 	if m.Sealed() {
 		opened = "decrypted and decompressed"
 	}
 	detail := fmt.Sprintf("%s, %s to %s, sha256 of both as in the manifest",
 		catalog.Size(m.Data.StoredBytes), opened, catalog.Size(m.Data.Bytes))
-	if r.addCheck("stored bytes in "+store, detail, err) != nil {
-		return err
+	if !fetched {
+		return r.addCheck("stored bytes in "+store, "", err)
 	}
-	facts, err := r.Repository.Facts(ctx, part, m)
+	_ = r.addCheck("stored bytes in "+store, detail, nil)
+	facts, factsErr := r.Repository.Facts(ctx, part, m)
 	detail = catalog.Count(len(facts.Leased), "leased prefix") + ", " + catalog.Count(len(facts.Agents), "agent")
-	if r.addCheck("facts in "+store, detail, err) != nil {
-		return err
+	if r.addCheck("facts in "+store, detail, factsErr) != nil {
+		return factsErr
 	}
-	report, err := fetched.check(ctx, r.Progress)
-	if r.addCheck("database", fmt.Sprintf("sha256 trailer, structure, %d rows", report.Rows), err) != nil {
-		return err
+	var report dbfile.Report
+	if mismatch, ok := errors.AsType[*state.MismatchError](err); ok { // all differences are listed below
+		report = mismatch.Report
+	} else if err != nil {
+		return r.addCheck("database", "", err)
+	} else {
+		report = db.Whole
 	}
+	_ = r.addCheck("database", fmt.Sprintf("sha256 trailer, structure, %d rows", report.Rows), nil)
 	checks := compareManifest(m, report)
 	r.result.Checks = append(r.result.Checks, checks...)
 	if err := differences(checks); err != nil {

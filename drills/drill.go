@@ -8,11 +8,11 @@ import (
 	"io"
 	"log/slog"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -130,6 +130,7 @@ type drill struct {
 	report   Report
 	snap     catalog.Snapshot
 	manifest catalog.Manifest
+	at       string // names the chosen point for the restore
 	box      *sandbox
 	probes   []*probe
 	plan     restore.Plan
@@ -178,56 +179,42 @@ func Run(ctx context.Context, o Options) (Report, error) {
 // chooseBackup chooses what is restored, and begins the report with it.
 func (d *drill) chooseBackup(ctx context.Context) error {
 	return d.runStep("source", func() ([]string, error) {
-		snaps, listErr := d.Repository.Snapshots(ctx)
-		lines, lineErr := d.Repository.Lines(ctx)
-		storeErr := errors.Join(listErr, lineErr)
-		at := d.At
+		f, at := state.Load(ctx, d.Repository, d.Now()), d.At
 		if at == "" && !d.LostAt.IsZero() { // later backups did not exist yet
 			at = d.LostAt.Format(time.RFC3339)
-			snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.After(d.LostAt) })
+			f.Snaps = slices.DeleteFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.Time.After(d.LostAt) })
 		}
-		choice, err := catalog.Choose(lines, snaps, cmp.Or(at, "latest"), d.Now(),
-			func(s catalog.Snapshot) (catalog.Manifest, error) { return d.Repository.Manifest(ctx, s) })
+		point, err := f.Resolve(ctx, state.Request{At: at, Stored: true, Whole: d.At == ""})
 		if err != nil {
-			return nil, errors.Join(err, storeErr)
-		}
-		if err := d.setSource(ctx, choice); err != nil {
 			return nil, err
 		}
-		d.setLoss(ctx, choice)
+		d.setSource(point)
+		d.setLoss(ctx, point)
 		d.nameMembers()
 		evidence := []string{d.report.Source.describe()}
-		if choice.Note != "" {
-			evidence = append(evidence, choice.Note)
+		if point.Note != "" {
+			evidence = append(evidence, point.Note)
 		}
-		if storeErr != nil {
-			evidence = append(evidence, "not every store answered: "+storeErr.Error())
+		if f.Unlisted != nil {
+			evidence = append(evidence, "not every store answered: "+f.Unlisted.Error())
 		}
 		return evidence, nil
 	})
 }
 
-// setSource reads the manifest of the chosen backup and adds both to the report.
-func (d *drill) setSource(ctx context.Context, choice catalog.Choice) error {
-	snap := choice.Backup
-	m, err := d.Repository.Manifest(ctx, snap)
-	if err != nil {
-		return fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
-	}
-	d.snap, d.manifest = snap, m
+// setSource adds the chosen point to the report.
+func (d *drill) setSource(point state.Point) {
+	snap, m := point.Backup, *point.Manifest
+	d.snap, d.manifest, d.at = snap, m, point.Ref()
 	s := newSource(m)
-	s.ID, s.Line, s.Revision, s.Time, s.Stores = snap.ID, snap.Line, choice.Revision, snap.Time, snap.Stores
-	s.Verified, s.Asked, s.Note = snap.VerifiedAt, d.At, choice.Note
+	s.ID, s.Line, s.Revision, s.Time, s.Stores = snap.ID, snap.Line, point.Revision, snap.Time, snap.Stores
+	s.Verified, s.Asked, s.Note = snap.VerifiedAt, d.At, point.Note
 	d.report.Source, d.report.Backup = s, &m.HashKV
-	return nil
 }
 
-// setLoss adds to the report how much a restore of the choice would lose.
-func (d *drill) setLoss(ctx context.Context, choice catalog.Choice) {
-	restored, lost := choice.Backup.Time, d.report.Started
-	if choice.Past != nil && !choice.Past.Time.IsZero() {
-		restored = choice.Past.Time
-	}
+// setLoss adds to the report how much a restore of the point would lose.
+func (d *drill) setLoss(ctx context.Context, point state.Point) {
+	restored, lost := cmp.Or(point.Time, point.Backup.Time), d.report.Started
 	d.report.RPOBasis = "the age of the backup when the drill began: what would be lost had the cluster " +
 		"been lost at that moment"
 	if !d.LostAt.IsZero() {
@@ -362,10 +349,7 @@ func (d *drill) restoreBackup(ctx context.Context) error {
 // ask.
 func (d *drill) tryRestore(ctx context.Context, answered bool) (restore.Report, error) {
 	o := d.Restore
-	o.Cluster, o.At, o.From = d.Cluster, d.snap.ID, "store"
-	if d.isPast() {
-		o.At = strconv.FormatInt(d.report.Source.Revision, 10)
-	}
+	o.Cluster, o.At, o.From = d.Cluster, d.at, "store"
 	o.Members = d.box.restoreMembers(d.Host, d.Serve)
 	for _, m := range d.manifest.Members { // the old members cannot reach the sandbox
 		o.Fenced = append(o.Fenced, m.Name)

@@ -32,13 +32,6 @@ func TestRestoreBeforeMistake(t *testing.T) {
 	etcdtest.Delete(t, client, "/", clientv3.WithPrefix())
 	etcdtest.Put(t, client, "/new", "x")
 
-	// Without a newer backup, the last state before the mistake is that of the only backup.
-	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/data/late").
-		Exits(t, command.ExitNothing, "there is no key /data/late")
-	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/data/00000001").
-		Exits(t, command.ExitOK, "/data/00000001 was deleted after the newest backup", "first run: requorum backup dcs",
-			fmt.Sprintf("%s, revision %d of", earlier.ID, earlier.Revision))
-
 	until(t, "the end of the lease", func() bool { return len(etcdtest.Leases(t, client)) == 0 })
 	newest := s.backup()
 	s.run("restore", "dcs", "--yes", "--before", "/app/config", "--at", "5").

@@ -31,7 +31,7 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 	if len(held) == 0 {
 		return nil
 	}
-	plan.Format = heldFormat
+	plan.Format = max(plan.Format, heldFormat)
 	if plan.Source.Kind == FromEmpty { // it consists of these keys
 		return nil
 	}

@@ -23,6 +23,6 @@ func ChecksumOf(ctx context.Context, path string) (sum string, size int64, err e
 	}
 	defer f.Close()
 	h := NewChecksum()
-	size, err = io.CopyBuffer(h, reader{ctx, f, nil}, make([]byte, 256<<10))
+	size, err = io.CopyBuffer(h, reader{ctx, f}, make([]byte, 256<<10))
 	return hex.EncodeToString(h.Sum(nil)), size, err
 }

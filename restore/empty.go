@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -59,9 +60,8 @@ func (r *restoration) chooseEmpty(ctx context.Context, history *storedHistory, o
 
 // emptySource returns the source of a database that has only the keys of s.
 func emptySource(s Source) *databaseSource {
-	return &databaseSource{Source: s, fetch: func(_ context.Context, dst *os.File, _ func(int64)) error {
-		return dbfile.New(dst.Name(), s.Keys)
-	}}
+	write := func(_ context.Context, dst *os.File, _ func(int64)) error { return dbfile.New(dst.Name(), s.Keys) }
+	return &databaseSource{Source: s, from: &state.Source{Kind: s.Kind, ID: s.ID, Write: write}}
 }
 
 // describe returns what is restored, for the text of a plan.

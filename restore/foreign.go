@@ -15,7 +15,9 @@ import (
 )
 
 // listsMembers reports whether the manifest lists the members of the source's cluster. If not, only the database does.
-func (s *databaseSource) listsMembers() bool { return s.manifest != nil && len(s.manifest.Members) > 0 }
+func (s *databaseSource) listsMembers() bool {
+	return s.from.Manifest != nil && len(s.from.Manifest.Members) > 0
+}
 
 // refuseForeign refuses to replace this cluster's data by another cluster's. It compares the members of the source's
 // cluster with the configured ones. If they share no address, it compares them with those on the members' disks and in
@@ -29,7 +31,7 @@ func (r *restoration) refuseForeign(
 	}
 	c := identity.Cluster{Where: "in file " + src.ID, Members: members}
 	if src.Kind == "store" {
-		c.Where, c.ID = "in backup "+src.ID, src.manifest.ClusterID
+		c.Where, c.ID = "in backup "+src.ID, src.from.ClusterID
 	}
 	f := r.findForeign(ctx, history, o, c, src.Line)
 	if f == nil {

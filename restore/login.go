@@ -10,7 +10,7 @@ import (
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
 // needs one.
 func (r *restoration) checkStoredLogin(src *databaseSource) []Check {
-	if src.manifest == nil || !src.manifest.AuthEnabled || r.Credentials.Username != "" ||
+	if src.from.Manifest == nil || !src.from.Manifest.AuthEnabled || r.Credentials.Username != "" ||
 		r.Credentials.CommonName != "" {
 		return nil
 	}

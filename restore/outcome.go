@@ -251,7 +251,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	switch {
 	case p.Source.Gap != "":
 		basis += "; " + p.Source.Gap
-	case p.Source.Kind == "survivor":
+	case p.Source.Kind == "survivor" && !p.Source.Past:
 		until, basis = p.Source.Time, "the freshest member's own raft log, restored to its last entry"
 		for _, c := range p.Source.Candidates {
 			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&

@@ -1,14 +1,17 @@
 package restore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -16,23 +19,110 @@ import (
 // restore the whole backup when it resumes the run. With this format, it refuses.
 const pastFormat = PlanFormat + 1
 
+// pointFormat is the format of a plan for a past revision that earlier programs would prepare wrongly: its source is no
+// backup, or it gives keys a new lease.
+const pointFormat = heldFormat + 1
+
 // BeforeKey begins an [Options.At] that names a key. It means the state before the last change of this key.
 const BeforeKey = "before:"
 
-// resolveKey returns at in a form that [catalog.Find] reads.
-func (r *restoration) resolveKey(ctx context.Context, at string) (string, error) {
-	key, ok := strings.CutPrefix(at, BeforeKey)
-	if !ok {
-		return at, nil
+// newFinder returns a finder of the backups in a store, or in all stores if store is empty.
+func (r *restoration) newFinder(history *storedHistory, store string) *state.Finder {
+	var backups Backups = r.backupRepository()
+	if drill, ok := backups.(interface{ FetchesFrom() Backups }); ok {
+		backups = drill.FetchesFrom()
 	}
-	revision, err := r.RevisionBefore(ctx, key)
-	return strconv.FormatInt(revision, 10), err
+	return &state.Finder{Backups: backups, Lines: history.lines, Snaps: history.backupsIn(store), Now: r.asked}
 }
 
-// rewind changes the source from the whole backup to the past state. It returns what a person must know about the users
-// and roles.
-func (r *restoration) rewind(ctx context.Context, src *databaseSource, p *catalog.Past) (access string) {
-	src.Past, src.Revision, src.Time = true, p.Revision, p.Time
+// resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that
+// counts. Otherwise store limits the backups, and can be empty. The caller calls closeProbe.
+func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *observation, store string,
+	only *databaseSource) (*databaseSource, error) {
+	request := state.Request{At: r.At, Stored: r.From != "", Replaces: true}
+	if key, ok := strings.CutPrefix(r.At, BeforeKey); ok {
+		request.At, request.Before = "", key
+	}
+	f, src := r.newFinder(history, store), only
+	f.Create, f.Progress, f.Say, r.probe.finder = r.createProbe, searchStages{r.Options.Progress}, r.Progress.Say, f
+	if only != nil {
+		request.From = only.from
+	}
+	f.Live = func(ctx context.Context) (_ *state.Source, err error) {
+		if src, err = r.liveSource(ctx, history, o); err != nil {
+			return nil, err
+		}
+		return src.from, nil
+	}
+	p, err := f.Resolve(ctx, request)
+	if errors.Is(err, ErrNothingToRestore) && only == nil {
+		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
+	}
+	if err != nil {
+		return nil, errors.Join(err, history.err)
+	}
+	if !p.Exact() {
+		r.Progress.Say("the state is the last known one before %s: %s", r.At, p)
+	}
+	if p.Kind == state.KindStore {
+		src = storedSource(p.Source)
+		src.Candidates = listCandidates(history.lines, f.Snaps, p.Backup)
+		if src.Note = noteUnencrypted(f.Snaps, p.Backup); p.Backup.Failed() {
+			src.Note = state.JoinNotes("its last verification failed", src.Note)
+		}
+	}
+	if p.Past {
+		src.Past, src.Revision, src.Time, src.Line = true, p.Revision, p.Time, p.Line
+		p.Note = state.JoinNotes(p.Note, r.describeAccess(ctx, p))
+	}
+	src.Note = state.JoinNotes(p.Note, src.Note)
+	return src, nil
+}
+
+// searchStages shows the search for a point as one stage, so that it does not count as the fetch of the restore.
+type searchStages struct{ Progress }
+
+const searchStage = "search"
+
+func (q searchStages) Start(_ string, total int64) { q.Progress.Start(searchStage, total) }
+func (q searchStages) Advance(_ string, n int64)   { q.Progress.Advance(searchStage, n) }
+
+func (q searchStages) Done(stage, detail string) {
+	if stage == state.StageCheck {
+		q.Progress.Done(searchStage, detail)
+	}
+}
+
+// liveSource returns what has the changes after the newest backup: the cluster if it serves, else the best disk.
+func (r *restoration) liveSource(ctx context.Context, history *storedHistory, o *observation) (*databaseSource, error) {
+	connect := func() (*cluster.Client, error) { return r.Connect(o.healthy) }
+	switch {
+	case r.Elsewhere != nil:
+		connect = r.Elsewhere.Connect
+	case len(o.healthy) == 0:
+		found, unreadable, err := r.survivors(ctx, o.statuses, "")
+		if err != nil || len(found) == 0 {
+			return nil, cmp.Or(err, errors.New(state.JoinNotes("the cluster does not serve, and no member has data",
+				describeUnreadable(unreadable))))
+		}
+		src := r.survivorSource(history, found[0], found)
+		src.addNote(describeUnreadable(unreadable))
+		return src, nil
+	}
+	from, err := state.Running(ctx, connect)
+	if err != nil {
+		return nil, err
+	}
+	m := from.Member
+	return &databaseSource{from: from, serverVersion: m.Version,
+		Source: Source{Kind: from.Kind, ID: from.ID, Where: m.Endpoint, Term: m.RaftTerm, Index: m.RaftAppliedIndex}}, nil
+}
+
+// describeAccess returns what a person must know about the users and roles of a past state.
+func (r *restoration) describeAccess(ctx context.Context, p state.Point) string {
+	if p.Manifest == nil {
+		return "users and roles, if any, are the latest ones, because etcd has no history of them"
+	}
 	if p.Earlier != nil {
 		if m, err := r.backupRepository().Manifest(ctx, *p.Earlier); err == nil {
 			if m.AuthHash == p.Manifest.AuthHash {
@@ -48,15 +138,34 @@ func (r *restoration) rewind(ctx context.Context, src *databaseSource, p *catalo
 	return ""
 }
 
-// joinNotes joins the notes that are not empty.
-func joinNotes(notes ...string) string {
-	var all []string
-	for _, n := range notes {
-		if n != "" {
-			all = append(all, n)
-		}
+// reloadSource returns the source of a plan with the point that the plan has stored. It chooses nothing.
+func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databaseSource, err error) {
+	switch s := plan.Source; s.Kind {
+	case "file":
+		src, err = fileSource(s.ID)
+	case FromEmpty:
+		src = emptySource(s)
+	case "store":
+		src, err = r.reloadBackup(ctx, s.ID, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
+	default:
+		src, err = r.reloadSurvivor(ctx, plan)
 	}
-	return strings.Join(all, "; ")
+	if err == nil {
+		src.Source = plan.Source
+	}
+	return src, err
+}
+
+func (r *restoration) reloadBackup(ctx context.Context, id, store string) (*databaseSource, error) {
+	history, err := r.loadStores(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: id})
+	if err != nil {
+		return nil, errors.Join(err, history.err)
+	}
+	return storedSource(p.Source), nil
 }
 
 // pastKeys are the keys of a past state. If the lease of a key has ended since, its owner has ended. The lease counts
@@ -84,6 +193,18 @@ func (p *Plan) noteEndedLeases(index *dbfile.Index) {
 	if p.Source.Past && ended > 0 && !slices.Contains(p.Notes, note) {
 		p.Notes = append(p.Notes, note)
 	}
+}
+
+// endedLeases returns the leases that have ended since a past state, and whose keys stay.
+func (p *Plan) endedLeases(index *dbfile.Index, d agents.Decision) []int64 {
+	if !p.Source.Past {
+		return nil
+	}
+	edited := map[string]bool{}
+	for _, e := range d.Edits {
+		edited[e.Key] = true
+	}
+	return index.EndedLeases(edited)
 }
 
 // readerOf returns the keys of the plan's source for the agents.

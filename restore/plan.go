@@ -10,7 +10,7 @@ import (
 )
 
 // PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans
-// for past revisions have pastFormat, and plans that hold agents have heldFormat.
+// for past revisions have pastFormat or pointFormat, and plans that hold agents have at least heldFormat.
 const PlanFormat = 1
 
 // PlanKind is the kind of a plan.
@@ -100,13 +100,14 @@ type Answers struct {
 
 // A Source is where the database comes from.
 type Source struct {
-	// Store, file, empty, survivor: a member's own data, or before: the dirs that an earlier run kept.
+	// Store, file, empty, survivor: a member's own data, before: the dirs that an earlier run kept, or cluster: the
+	// history of the running cluster.
 	Kind     string `json:"kind"`
-	ID       string `json:"id"`    // of the backup; the member's name with survivor; of the run with before
+	ID       string `json:"id"`    // of the backup; the member's name with survivor and cluster; of the run with before
 	Where    string `json:"where"` // for a person: the stores, or the path
 	Line     string `json:"line,omitempty"`
 	Revision int64  `json:"revision"`
-	// Past means that only the state at Revision is restored, which is in the history of the backup. Time is then the
+	// Past means that only the state at Revision is restored, which is in the history of the source. Time is then the
 	// last known time before later changes, or zero.
 	Past  bool      `json:"past,omitempty"`
 	Time  time.Time `json:"time"`

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -114,7 +115,14 @@ func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (P
 	p, err := r.planOn(ctx, &plan, func(history *storedHistory, o *observation) (*databaseSource, error) {
 		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && quorumOf(r.configuredVoters(o)) != QuorumNo
 		history.markOwnLines(o.states)
-		src, err := r.chooseSource(ctx, history, o)
+		var src *databaseSource
+		var err error
+		if r.keepsPoint(outdated) {
+			plan.Request.At, plan.Request.From = outdated.plan.Request.At, outdated.plan.Request.From
+			src, err = r.reloadPoint(ctx, outdated)
+		} else {
+			src, err = r.chooseSource(ctx, history, o)
+		}
 		if src != nil && src.Kind == FromEmpty {
 			plan.Notes = append(plan.Notes, r.openNote(src))
 		}
@@ -139,15 +147,18 @@ func (r *restoration) planOn(ctx context.Context, plan *Plan, choose chooser) (*
 		return nil, err
 	}
 	begun := r.Now()
+	defer r.closeProbe()
 	g, err := r.planSource(ctx, plan, choose)
 	if err != nil {
 		return nil, err
 	}
-	p, report, err := r.fetchDatabase(ctx, plan.Run, g.src)
+	p, db, err := r.openInSpool(ctx, plan.Run, g.src)
 	if err != nil {
 		return nil, errors.Join(err, obstacles(plan.Checks, g.open))
 	}
-	if err := r.planDatabase(ctx, plan, g, p, report); err != nil {
+	r.closeProbe()
+	plan.addFileFacts(g.src, db)
+	if err := r.planDatabase(ctx, plan, g, p, db.State); err != nil {
 		p.close()
 		return nil, err
 	}
@@ -199,7 +210,7 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 	plan.Checks = append(plan.Checks, r.checkVersion(plan, o, src))
 	plan.Checks = append(plan.Checks, r.checkStoredLogin(src)...)
 	if src.listsMembers() {
-		refusals = append(refusals, r.refuseForeign(ctx, history, o, src, identity.Stored(*src.manifest).Members)...)
+		refusals = append(refusals, r.refuseForeign(ctx, history, o, src, identity.Stored(*src.from.Manifest).Members)...)
 	}
 	g := &groundwork{history: history, o: o, src: src, open: slices.Concat(refusals, alive)}
 	rehearsal := r.rehearses && len(o.healthy) > 0 && obstacles(plan.Checks, refusals) == nil
@@ -217,6 +228,9 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 		p.Source = src.Source
 		if src.Past {
 			p.Format = pastFormat
+		}
+		if src.Past && src.Kind != "store" {
+			p.Format = pointFormat
 		}
 	}
 	p.LastServed = refineLastServed(history.lastServed(source), o, now)
@@ -239,7 +253,6 @@ func (r *restoration) checkVersion(plan *Plan, o *observation, src *databaseSour
 // planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
 func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
 	report dbfile.Report) (err error) {
-	r.addFileFacts(plan, g.src, report)
 	// The agents are asked only now, because the backup may contain their addresses.
 	if err := r.planAgents(ctx, plan, report.Index); err != nil {
 		return err
@@ -256,6 +269,9 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	}
 	if err := obstacles(plan.Checks, append(refusals, d.Refusals...)); err != nil {
 		return err
+	}
+	if len(plan.endedLeases(report.Index, d)) > 0 {
+		plan.Format = pointFormat
 	}
 	if err := r.editDatabase(ctx, plan, p, report, d); err != nil {
 		return err
@@ -287,16 +303,16 @@ func (r *restoration) checkAskable(plan Plan) error {
 }
 
 // addFileFacts adds to the plan what only the database file contains.
-func (r *restoration) addFileFacts(plan *Plan, src *databaseSource, report dbfile.Report) {
-	plan.Source = src.Source // fetching may have added to it
-	plan.Source.Revision = report.Revision
+func (p *Plan) addFileFacts(src *databaseSource, db *state.Database) {
+	p.Source = src.Source // fetching may have added to it
+	p.Source.Revision = db.State.Revision
 	for _, c := range src.Candidates {
-		if c.Kind == "survivor" && c.Revision > plan.Highest {
-			plan.Highest, plan.HighestFrom = c.Revision, "what "+c.ID+" holds"
+		if c.Kind == "survivor" && c.Revision > p.Highest {
+			p.Highest, p.HighestFrom = c.Revision, "what "+c.ID+" holds"
 		}
 	}
-	if report.Revision > plan.Highest {
-		plan.Highest, plan.HighestFrom = report.Revision, "the database itself"
+	if db.Whole.Revision > p.Highest {
+		p.Highest, p.HighestFrom = db.Whole.Revision, "the database itself"
 	}
 }
 

@@ -131,6 +131,9 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 		TargetVersion: plan.TargetVersion,
 		Token:         plan.Token, Index: p.index, Past: plan.Source.Past, Trimmed: p.trimmed,
 		Advance: func(n int64) { r.Progress.Advance("edit", n) }}
+	if plan.Format >= pointFormat { // an earlier run must get the same bytes again
+		o.ShortLeases = plan.endedLeases(p.index, d)
+	}
 	for _, e := range d.Edits {
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})
 	}
@@ -180,6 +183,7 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 			result.Leases = append(result.Leases, id)
 		}
 	}
+	result.Leases = append(result.Leases, o.ShortLeases...)
 	r.predict(ctx, p, result.Revision)
 	if result.Checksum, result.Size, err = ChecksumOf(ctx, p.path); err != nil {
 		return nil, fmt.Errorf("read the prepared database: %w", err)
@@ -193,30 +197,15 @@ func discardUnsynced(path string, err error) error {
 	return errors.Join(fmt.Errorf("write the prepared database to disk: %w", err), os.Remove(path))
 }
 
-func copyFile(ctx context.Context, dst *os.File, path string, progress func(int64)) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = io.Copy(dst, reader{ctx, f, progress})
-	return err
-}
-
-// reader ends with its context and reports how much it has read.
+// reader ends with its context.
 type reader struct {
-	ctx      context.Context
-	r        io.Reader
-	progress func(int64)
+	ctx context.Context
+	r   io.Reader
 }
 
 func (r reader) Read(p []byte) (int, error) {
 	if err := context.Cause(r.ctx); err != nil {
 		return 0, err
 	}
-	n, err := r.r.Read(p)
-	if r.progress != nil && n > 0 {
-		r.progress(int64(n))
-	}
-	return n, err
+	return r.r.Read(p)
 }

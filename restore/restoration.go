@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -26,9 +27,16 @@ type restoration struct {
 	without []string // members that the run does not touch
 	answers Answers
 	later   *agents.Options // of this call, if it resumes a run
+
+	asked time.Time // when the call began; a relative moment counts from here
+	probe probe
 }
 
-func (r *Restorer) begin() *restoration { return newRestoration(&r.Options) }
+func (r *Restorer) begin() *restoration {
+	call := newRestoration(&r.Options)
+	call.asked = r.Now()
+	return call
+}
 
 func newRestoration(o *Options) *restoration {
 	a := o.AgentOptions
@@ -63,7 +71,7 @@ func (r *restoration) adopt(plan Plan) error {
 
 // fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
 func (r *restoration) fit(plan Plan) (without []string, err error) {
-	if plan.Format > heldFormat {
+	if plan.Format > pointFormat {
 		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
 			plan.Run, plan.Format)
 	}

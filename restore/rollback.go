@@ -283,7 +283,7 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
 	src := r.oldDirSource(of, found[0], found)
-	src.fetch = func(ctx context.Context, dst *os.File, progress func(int64)) error {
+	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		var passed []error
 		for _, s := range found {
 			one := r.oldDirSource(of, s, found)
@@ -292,7 +292,7 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 				_, err = dst.Seek(0, io.SeekStart)
 			}
 			if err == nil {
-				err = one.fetch(ctx, dst, progress)
+				err = one.from.Write(ctx, dst, progress)
 			}
 			if err == nil {
 				src.Source = one.Source
@@ -314,7 +314,7 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 // oldDirSource returns the old data dir of one member as a source.
 func (r *restoration) oldDirSource(of Plan, s survivor, all []survivor) *databaseSource {
 	src := r.recoveredSource(s, all, "before")
-	src.ID, src.Where, src.serverVersion = of.Run, s.Name, of.TargetVersion
+	src.ID, src.from.ID, src.Where, src.serverVersion = of.Run, of.Run, s.Name, of.TargetVersion
 	src.Time = of.Started
 	if stop := of.step(StepStop); stop != nil && !stop.Begun.IsZero() {
 		src.Time = stop.Begun

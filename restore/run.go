@@ -106,8 +106,11 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 // resume continues an unfinished run.
 func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time) (Report, error) {
 	plan := last.Plan
-	if plan.Kind != PlanRestore || plan.Abandoned || !r.asksFor(plan) {
+	if plan.Kind != PlanRestore || plan.Abandoned {
 		return Report{}, r.unfinishedError(last)
+	}
+	if other := r.findDifference(plan); other != "" {
+		return Report{}, fmt.Errorf("%s, but %w", other, r.unfinishedError(last))
 	}
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
@@ -385,15 +388,16 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		}
 		_ = lock.Close() // nothing was written to it
 	}
-	src, err := x.reloadSource(ctx)
+	src, err := x.reloadSource(ctx, x.plan)
 	if err != nil {
 		return err
 	}
-	p, report, err := x.fetchDatabase(ctx, x.plan.Run, src)
+	p, db, err := x.openInSpool(ctx, x.plan.Run, src)
 	if err != nil {
 		return err
 	}
 	x.prepared = p
+	report := db.State
 	if x.plan.Gate == nil {
 		if err := x.planAgents(ctx, x.plan, report.Index); err != nil {
 			return err
@@ -416,26 +420,4 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// reloadSource returns the source of a resumed run.
-func (x *execution) reloadSource(ctx context.Context) (*databaseSource, error) {
-	switch s := x.plan.Source; s.Kind {
-	case "file":
-		return fileSource(s.ID)
-	case FromEmpty:
-		return emptySource(s), nil
-	case "survivor", "before":
-		return x.reloadSurvivor(ctx)
-	}
-	history, err := x.loadStores(ctx)
-	if err != nil {
-		return nil, err
-	}
-	src, err := x.chooseStored(ctx, history, x.plan.Source.ID, strings.TrimPrefix(strings.TrimPrefix(x.plan.Request.From,
-		"store"), ":"))
-	if err == nil && x.plan.Source.Past {
-		src.Past, src.Revision = true, x.plan.Source.Revision
-	}
-	return src, err
 }

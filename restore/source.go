@@ -1,11 +1,9 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,69 +11,50 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // A databaseSource is a chosen source, whose database is not fetched yet.
 type databaseSource struct {
 	Source
+	from          *state.Source
 	serverVersion string   // of the servers it was taken from, empty if unknown
-	trailer       bool     // the file must end with etcd's checksum
-	size          int64    // of the database in bytes, as far as known
 	members       []string // voting members of the cluster it was taken from, if known
 	undone        []string // with a rollback: members of the cluster that it undoes
-	// fetch writes the checked database to dst.
-	fetch func(ctx context.Context, dst *os.File, progress func(int64)) error
-	// stream, if set, is used instead of fetch: see [repository.Repository.FetchTo].
-	stream func(ctx context.Context, open func() io.Writer, progress func(int64)) error
-	// manifest describes what the database must contain. It is nil if there is none.
-	manifest *catalog.Manifest
 	// rival is the newest backup, if a survivor is preferred to it.
 	rival *catalog.Manifest
-}
-
-// compareManifest returns an error if the database differs from the source's manifest. A manifest can name the intact
-// bytes of another database.
-func (s *databaseSource) compareManifest(r dbfile.Report) error {
-	if s.manifest == nil {
-		return nil
-	}
-	for _, c := range r.CompareManifest(*s.manifest) {
-		if !c.OK() {
-			return fmt.Errorf("%w: backup %s differs from its manifest: %s: %s, but the manifest has %s; "+
-				"choose another backup with --at", repository.ErrVerify, s.ID, c.Name, c.Found, c.Want)
-		}
-	}
-	return nil
 }
 
 // recent is the age up to which a backup of another line is a real alternative.
 const recent = 7 * 24 * time.Hour
 
-// chooseSource returns the source that --from names, else the freshest of backups and survivors. The error may contain
-// [Refusal]s, for a choice that only the operator can make.
-func (r *restoration) chooseSource(ctx context.Context, history *storedHistory, o *observation) (*databaseSource,
-	error) {
+// chooseSource returns the source that --from, --at and --before name, else the freshest of backups and survivors. The
+// error may contain [Refusal]s, for a choice that only the operator can make.
+func (r *restoration) chooseSource(ctx context.Context, history *storedHistory, o *observation) (src *databaseSource,
+	err error) {
 	kind, name, _ := strings.Cut(r.From, ":")
-	switch kind {
-	case "":
+	switch {
+	case kind == "":
 		src, err := r.chooseFreshest(ctx, history, o)
 		return src, r.suggestEmpty(ctx, history, o, err)
-	case FromEmpty:
+	case kind == FromEmpty:
 		return r.chooseEmpty(ctx, history, o)
-	case "store":
-		return r.chooseStored(ctx, history, r.At, name)
-	case "survivor":
-		if r.Elsewhere != nil {
-			return r.chooseOldSurvivor(ctx, history, name)
-		}
-		return r.chooseSurvivor(ctx, history, o, name)
-	case "file":
-		return fileSource(name)
+	case kind == "store":
+		return r.chooseStored(ctx, history, o, name)
+	case kind == "survivor" && r.Elsewhere != nil:
+		src, err = r.chooseOldSurvivor(ctx, history, name)
+	case kind == "survivor":
+		src, err = r.chooseSurvivor(ctx, history, o, name)
+	case kind == "file":
+		src, err = fileSource(name)
+	default:
+		err = fmt.Errorf("--from %s: expected store, store:NAME, survivor:MEMBER or file:PATH", r.From)
 	}
-	return nil, fmt.Errorf("--from %s: expected store, store:NAME, survivor:MEMBER or file:PATH", r.From)
+	if err != nil {
+		return nil, err
+	}
+	return r.resolve(ctx, history, o, "", src)
 }
 
 // fileSource returns an etcd snapshot in a file as a source.
@@ -87,65 +66,22 @@ func fileSource(path string) (*databaseSource, error) {
 	return &databaseSource{
 		Source: Source{Kind: "file", ID: path, Where: path, Time: info.ModTime().UTC(),
 			Note: "its time is when the file was written"},
-		size: info.Size(),
-		fetch: func(ctx context.Context, dst *os.File, progress func(int64)) error {
-			return copyFile(ctx, dst, path, progress)
-		},
+		from: state.File(path, info.Size()),
 	}, nil
 }
 
-// chooseStored returns the stored backup that at names, as --at does, or else the latest, and asks about the latter.
-// store limits the choice to one store; it can be empty.
-func (r *restoration) chooseStored(ctx context.Context, history *storedHistory, at, store string) (*databaseSource,
-	error) {
-	src, ask, err := r.findStored(ctx, history, at, store)
-	if err == nil {
-		err = ask()
+// chooseStored returns the state that --at or --before names, or else the latest backup, and asks about the latter.
+// store limits the backups to one store; it can be empty.
+func (r *restoration) chooseStored(ctx context.Context, history *storedHistory, o *observation, store string) (
+	*databaseSource, error) {
+	src, err := r.resolve(ctx, history, o, store, nil)
+	if err == nil && r.At == "" {
+		err = r.refuseChoice(ctx, history, history.backupsIn(store), src.from.Backup, *src.from.Manifest)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return src, nil
-}
-
-// findStored is chooseStored without questions: ask returns the [Refusal]s.
-func (r *restoration) findStored(
-	ctx context.Context, history *storedHistory, at, store string,
-) (src *databaseSource, ask func() error, err error) {
-	snaps := history.backupsIn(store)
-	if at, err = r.resolveKey(ctx, at); err != nil {
-		return nil, nil, err
-	}
-	choice, err := catalog.Choose(history.lines, snaps, cmp.Or(at, "latest"), r.Now(),
-		func(s catalog.Snapshot) (catalog.Manifest, error) { return r.backupRepository().Manifest(ctx, s) })
-	if err != nil {
-		if errors.Is(err, ErrNothingToRestore) {
-			err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
-		}
-		return nil, nil, errors.Join(err, history.err)
-	}
-	snap := choice.Backup
-	m, err := r.backupRepository().Manifest(ctx, snap)
-	if err != nil {
-		return nil, nil, fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
-	}
-	src = r.storedSource(snap, m)
-	src.Candidates = listCandidates(history.lines, snaps, snap)
-	failed := ""
-	if snap.Failed() {
-		failed = "its last verification failed"
-	}
-	access := ""
-	if choice.Past != nil {
-		access = r.rewind(ctx, src, choice.Past)
-	}
-	src.Note = joinNotes(choice.Note, access, failed, noteUnencrypted(snaps, snap))
-	return src, func() error {
-		if at != "" {
-			return nil
-		}
-		return r.refuseChoice(ctx, history, snaps, snap, m)
-	}, nil
 }
 
 // backupsIn returns the backups in a store, or all of them if store is empty.
@@ -163,22 +99,10 @@ func (h *storedHistory) backupsIn(store string) []catalog.Snapshot {
 }
 
 // storedSource returns a stored backup as a source.
-func (r *restoration) storedSource(snap catalog.Snapshot, m catalog.Manifest) *databaseSource {
-	src := &databaseSource{
-		Source: Source{Kind: "store", ID: snap.ID, Where: strings.Join(snap.Stores, ", "), Line: snap.Line,
-			Revision: snap.Revision, Time: snap.Time},
-		size:     m.Data.Bytes,
-		manifest: &m,
-		trailer:  m.Source != catalog.SourceImport,
-		fetch: func(ctx context.Context, dst *os.File, progress func(int64)) error {
-			return r.backupRepository().Fetch(ctx, snap, m, dst, progress)
-		},
-	}
-	if repo, ok := ownRepository(r.backupRepository()); ok {
-		src.stream = func(ctx context.Context, open func() io.Writer, progress func(int64)) error {
-			return repo.FetchTo(ctx, snap, m, open, progress)
-		}
-	}
+func storedSource(from *state.Source) *databaseSource {
+	snap, m := from.Backup, from.Manifest
+	src := &databaseSource{from: from, Source: Source{Kind: "store", ID: snap.ID, Where: strings.Join(snap.Stores, ", "),
+		Line: snap.Line, Revision: snap.Revision, Time: snap.Time}}
 	if m.Member != nil {
 		src.serverVersion = m.Member.ServerVersion
 	}
@@ -251,7 +175,7 @@ func listCandidates(lines []catalog.Line, snaps []catalog.Snapshot, chosen catal
 			c.Why = "its last verification failed"
 		case s.Line != current.Line:
 			c.Why = "not of the current line"
-		case s.Revision < chosen.Revision, s.Revision == chosen.Revision && s.Time.Before(chosen.Time):
+		case s.Revision < chosen.Revision, s.Revision == chosen.Revision && !s.Time.After(chosen.Time):
 			c.Why = "older"
 		default:
 			c.Why = "newer than what was asked for"

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,9 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/claim"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // spoolFile returns the path of a run's file in the spool. The one of kind "lock" is claimed while a process works on
@@ -71,6 +76,71 @@ func (r *restoration) lockSpool(run string) (*os.File, error) {
 		return nil, fmt.Errorf("lock the run's files in the spool: %w", err)
 	}
 	return f, nil
+}
+
+// openInSpool opens the point of a source in the run's file in the spool.
+func (r *restoration) openInSpool(ctx context.Context, run string, src *databaseSource) (*preparedFile, *state.Database,
+	error) {
+	lock, err := r.lockSpool(run)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := os.OpenFile(r.spoolFile(run, "db"), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("make a file in the spool: %w", err), lock.Close())
+	}
+	fail := func(err error) (*preparedFile, *state.Database, error) {
+		return nil, nil, errors.Join(err, f.Close(), r.removeSpool(run), lock.Close())
+	}
+	if free, err := disk.Free(r.SpoolDir); err == nil && src.from.Size > 0 && free < 2*src.from.Size+(64<<20) {
+		// One is started on, to predict.
+		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
+			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
+	}
+	db, err := state.Open(ctx, state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
+		state.OpenOptions{Progress: r.Progress, Select: dbfile.Select(agents.Selection(r.Agents)), Trim: true})
+	if err != nil {
+		return fail(err)
+	}
+	if err := f.Close(); err != nil {
+		return fail(fmt.Errorf("close the database in the spool: %w", err))
+	}
+	return &preparedFile{path: f.Name(), trimmed: db.Layout, index: db.State.Index, lock: lock}, db, nil
+}
+
+// createProbe returns a file without a name, for a database in which a point is searched. The lock keeps a sweep from
+// the directory in which the database of a disk is recovered, and lets it remove this directory after a crash.
+func (r *restoration) createProbe(int64) (*os.File, error) {
+	if r.probe.lock == nil {
+		run := catalog.NewID(catalog.KindRun)
+		lock, err := r.lockSpool(run)
+		if err != nil {
+			return nil, err
+		}
+		r.probe.run, r.probe.lock = run, lock
+	}
+	f, err := os.OpenFile(r.spoolFile(r.probe.run, "db"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("make a file in the spool: %w", err)
+	}
+	return f, os.Remove(f.Name())
+}
+
+// A probe has the databases in which the point of a restore was searched.
+type probe struct {
+	finder *state.Finder
+	run    string // names the files in the spool
+	lock   *os.File
+}
+
+// closeProbe frees what [restoration.resolve] has opened.
+func (r *restoration) closeProbe() {
+	if r.probe.lock != nil {
+		r.probe.finder.Close()
+		_ = r.removeSpool(r.probe.run) // the next sweep removes what is left
+		_ = r.probe.lock.Close()       // nothing was written to it
+	}
+	r.probe = probe{}
 }
 
 // planningPattern matches the files that notePlanning makes.

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,11 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -111,20 +110,20 @@ func survivorTable(found []survivor) string {
 	return b.String()
 }
 
-// chooseFreshest compares the stored backups with the members' own data. Only backups count while the cluster serves,
-// and if a time or a revision was asked for.
+// chooseFreshest compares the stored backups with the members' own data. Only backups count while the cluster serves.
+// If a state was asked for, it is resolved instead.
 func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory, o *observation) (*databaseSource,
 	error) {
 	if r.At != "" || len(o.healthy) > 0 || r.Replay == nil || r.Elsewhere != nil {
-		return r.chooseStored(ctx, history, r.At, "")
+		return r.chooseStored(ctx, history, o, "")
 	}
-	stored, ask, storedErr := r.findStored(ctx, history, "", "")
+	stored, storedErr := r.resolve(ctx, history, o, "", nil)
 	if cause := context.Cause(ctx); cause != nil {
 		return nil, cause
 	}
 	refused := error(nil)
 	if stored != nil {
-		refused = ask()
+		refused = r.refuseChoice(ctx, history, history.snaps, stored.from.Backup, *stored.from.Manifest)
 	}
 	all, unreadable, err := r.survivors(ctx, o.statuses, "")
 	if err != nil {
@@ -160,12 +159,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 }
 
 // addNote adds to what a person reads about the source. note may be empty.
-func (s *databaseSource) addNote(note string) {
-	if s.Note != "" && note != "" {
-		s.Note += "; "
-	}
-	s.Note += note
-}
+func (s *databaseSource) addNote(note string) { s.Note = state.JoinNotes(s.Note, note) }
 
 // describeUnreadable returns that members could not be compared, or "".
 func describeUnreadable(errs []error) string {
@@ -185,7 +179,7 @@ func (s *databaseSource) addRival(stored *databaseSource, err error) {
 		return
 	}
 	s.serverVersion = cmp.Or(s.serverVersion, stored.serverVersion)
-	s.rival = stored.manifest
+	s.rival = stored.from.Manifest
 	for _, c := range stored.Candidates {
 		if c.Chosen {
 			c.Chosen, c.Why = false, "older than the survivor"
@@ -267,7 +261,7 @@ func (r *restoration) survivorSource(history *storedHistory, s survivor, all []s
 	src.ID, src.Where = s.Name, s.Host+" "+s.DataDir
 	for _, l := range history.lines {
 		if l.Source != catalog.LineImport && l.ClusterID == s.log.ClusterID {
-			src.Line = l.Line
+			src.Line, src.from.Line = l.Line, l.Line
 		}
 	}
 	return src
@@ -278,10 +272,10 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 	src := &databaseSource{Source: Source{Kind: kind, Revision: s.revision, Time: s.log.Written, Term: s.log.Term,
 		Index: s.log.Index,
 		Note:  fmt.Sprintf("the data of %s, raft term %d, index %d", s.Name, s.log.Term, s.log.Index)},
-		size:          s.log.DBBytes,
+		from:          &state.Source{Kind: kind, ID: s.Name, ClusterID: s.log.ClusterID, Last: s.revision, Size: s.log.DBBytes},
 		serverVersion: s.log.Version}
 	if s.status != nil {
-		src.serverVersion, src.size = s.status.Version, s.status.DBSize
+		src.serverVersion, src.from.Size = s.status.Version, s.status.DBSize
 	}
 	if s.log.Damage != "" {
 		src.Note += "; its log is damaged (" + s.log.Damage + "), and what came after is lost"
@@ -315,7 +309,7 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 		src.Gap = fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
 			"acknowledged without them is lost", whole, members)
 	}
-	src.fetch = func(ctx context.Context, dst *os.File, progress func(int64)) error {
+	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, err := r.recoverCopy(ctx, s, dst, progress)
 		if err != nil {
 			return fmt.Errorf("%w; for another source give %s", err, strings.Join(others, " or "))
@@ -377,7 +371,7 @@ func (r *restoration) recoverCopy(ctx context.Context, s survivor, dst *os.File,
 		_, err = dst.Seek(0, io.SeekStart)
 	}
 	if err == nil {
-		err = copyFile(ctx, dst, path, nil)
+		err = state.File(path, 0).Write(ctx, dst, func(int64) {})
 	}
 	if err != nil {
 		return "", fmt.Errorf("copy the recovered database: %w", err)
@@ -395,21 +389,12 @@ func (r *restoration) fetchDB(ctx context.Context, s survivor, dst *os.File, pro
 		return s.On.Fetch(ctx, FetchRequest{Member: s.Member, Before: s.from, Running: s.running},
 			progressWriter{dst, progress})
 	}
-	c, err := r.Connect([]string{s.ClientURL})
-	if err != nil {
-		return fmt.Errorf("connect to %s: %w", s.Name, err)
-	}
-	defer func() { _ = c.Close() }() // only reads and confirmed writes
-	stream, err := c.Snapshot(ctx, s.ClientURL, time.Minute)
-	if err != nil {
+	connect := func() (*cluster.Client, error) { return r.Connect([]string{s.ClientURL}) }
+	if err := state.WriteSnapshot(ctx, connect, s.ClientURL, dst, progress); err != nil {
 		return fmt.Errorf("the database of %s, which runs without a quorum: %w; stop its etcd and call this again: a "+
 			"stopped member's data dir is read", s.Name, err)
 	}
-	buffered := bufio.NewWriterSize(progressWriter{dst, progress}, 256<<10)
-	if _, err = io.Copy(buffered, stream); err == nil {
-		err = buffered.Flush()
-	}
-	return errors.Join(err, stream.Close())
+	return nil
 }
 
 // stageLog builds a data dir from the database in db and the later entries of the survivor's log.
@@ -463,7 +448,7 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 // writes that the prepared database lacks. All members must be stopped.
 func (x *execution) refuseOvertaken(ctx context.Context) error {
 	p := x.plan.Source
-	if p.Kind != "survivor" || x.plan.reverts() {
+	if p.Kind != "survivor" || p.Past || x.plan.reverts() { // a past state gives up all later writes
 		return nil
 	}
 	holder, run, err := x.survivorCluster(x.plan.Run)
@@ -495,15 +480,15 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone
 // one kept.
-func (x *execution) reloadSurvivor(ctx context.Context) (*databaseSource, error) {
-	p := x.plan.Source
-	holder, name, run := x.restoration, p.ID, x.plan.Run
+func (r *restoration) reloadSurvivor(ctx context.Context, plan *Plan) (*databaseSource, error) {
+	p := plan.Source
+	holder, name, run := r, p.ID, plan.Run
 	var statuses []cluster.MemberStatus
 	if p.Kind == "before" {
 		name, run = p.Where, p.ID
 	} else {
 		var err error
-		if holder, run, err = x.survivorCluster(run); err != nil {
+		if holder, run, err = r.survivorCluster(run); err != nil {
 			return nil, err
 		}
 		c, err := holder.Connect(clientURLs(holder.targets()))
@@ -521,9 +506,7 @@ func (x *execution) reloadSurvivor(ctx context.Context) (*databaseSource, error)
 	}
 	for _, s := range found {
 		if s.Name == name && s.log.compare(RaftLog{Term: p.Term, Index: p.Index}) >= 0 {
-			src := holder.recoveredSource(s, found, p.Kind)
-			src.ID, src.Where, src.Line, src.Time = p.ID, p.Where, p.Line, p.Time
-			return src, nil
+			return holder.recoveredSource(s, found, p.Kind), nil
 		}
 	}
 	return nil, errors.Join(fmt.Errorf("%s no longer holds what was to be restored, raft term %d, index %d; "+

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/state"
 )
 
 // An outdatedRun is an unfinished run that a restore does not resume, but replaces by a new plan.
@@ -50,7 +51,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 // what to do instead. The error is a [Refusal] if a person has to decide.
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
-	if plan.Format > heldFormat || plan.Abandoned {
+	if plan.Format > pointFormat || plan.Abandoned {
 		return nil, nil
 	}
 	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
@@ -107,18 +108,60 @@ func (r *restoration) findObstacle(plan Plan, states map[string]State) string {
 	if _, err := r.fit(plan); err != nil {
 		return "the members are configured otherwise now"
 	}
-	if plan.Kind == PlanRestore && !r.asksFor(plan) {
-		return anotherSource
+	if plan.Kind == PlanRestore && (!r.asksFor(plan) || plan.step(StepProve).Done.IsZero()) {
+		return r.findDifference(plan) // after the proof, another version of etcd is only rejected
 	}
 	return ""
 }
 
-const anotherSource = "another source is asked for"
+// findDifference returns what this call asks for that a plan does not do, or "".
+func (r *restoration) findDifference(plan Plan) string {
+	switch {
+	case !r.asksFor(plan):
+		return "another source is asked for"
+	case r.changesVersion(plan):
+		return fmt.Sprintf("etcd %s is asked for instead of %s", r.TargetVersion, plan.TargetVersion)
+	}
+	return ""
+}
+
+// changesVersion reports whether this call asks for servers that need another database than those of a plan.
+func (r *restoration) changesVersion(plan Plan) bool {
+	return r.TargetVersion != "" && minor(r.TargetVersion) != minor(plan.TargetVersion)
+}
 
 // asksFor reports whether this call asks for the source of a plan.
 func (r *restoration) asksFor(plan Plan) bool {
-	return (r.At == "" || r.At == plan.Request.At || r.namesSource(plan)) &&
+	return (r.At == "" || state.Repeats(r.At, plan.Request.At, plan.Started) || r.namesSource(plan)) &&
 		(r.From == "" || r.From == plan.Request.From)
+}
+
+// keepsPoint reports whether the plan that replaces an outdated run restores the same state. u can be nil. A moment
+// such as "5m ago" and the last change of a key would be later ones now, perhaps after the mistake. Another version of
+// etcd is no reason for another state, once it was named or installed.
+func (r *restoration) keepsPoint(u *outdatedRun) bool {
+	if u == nil || u.plan.Kind != PlanRestore || !r.asksFor(u.plan) {
+		return false
+	}
+	asked := u.plan.Request
+	return r.At != "" && asked.moves(u.plan.Started) && !r.namesSource(u.plan) ||
+		r.changesVersion(u.plan) && (u.opened || asked.At+asked.From != "")
+}
+
+// moves reports whether the same request means another state later.
+func (q Request) moves(asked time.Time) bool {
+	return strings.HasPrefix(q.At, BeforeKey) || state.IsRelative(q.At, asked)
+}
+
+// reloadPoint returns the source of an outdated run, for the plan that replaces it.
+func (r *restoration) reloadPoint(ctx context.Context, u *outdatedRun) (*databaseSource, error) {
+	s := &u.plan.Source
+	if u.opened && r.Elsewhere == nil && (s.Kind == "survivor" || s.Kind == state.KindCluster) {
+		old := u.plan // its members have other data by now
+		old.Source.Kind, old.Source.ID, old.Source.Where = "before", old.Run, s.ID
+		return r.reloadSource(ctx, &old)
+	}
+	return r.reloadSource(ctx, &u.plan)
 }
 
 // namesSource reports whether --at is the ID of the backup that the plan restores as a whole.
@@ -168,12 +211,12 @@ func (p *Plan) servesIn(o *observation) bool {
 
 // interimEvents are what happened after a run was planned, as long as its new cluster was not started.
 type interimEvents struct {
-	exchanged bool // some members have their new dirs
-	other     bool // this call asks for another source
-	named     bool // this call names the plan's backup by its id
-	chosen    bool // a person had chosen the source, or to replace a healthy cluster, and does not repeat that now
-	replaces  bool // --replace-healthy: what the cluster wrote may be lost
-	serves    bool // the old cluster has a quorum, or may have one
+	exchanged bool   // some members have their new dirs
+	other     string // what this call asks for that the plan does not do
+	named     bool   // this call names the plan's backup by its id
+	chosen    bool   // a person had chosen the source, or to replace a healthy cluster, and does not repeat that now
+	replaces  bool   // --replace-healthy: what the cluster wrote may be lost
+	serves    bool   // the old cluster has a quorum, or may have one
 	backup    string
 	written   []string // members whose raft logs were written to
 }
@@ -182,10 +225,10 @@ type interimEvents struct {
 // is reported.
 func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]State) (interimEvents, error) {
 	c := interimEvents{
-		other: !r.asksFor(plan),
+		other: r.findDifference(plan),
 		named: r.namesSource(plan),
 		chosen: r.At == "" && plan.Request.At != "" || r.From == "" && plan.Request.From != "" ||
-			plan.Request.ReplaceHealthy,
+			plan.Request.ReplaceHealthy || plan.Request.moves(plan.Started),
 		replaces: r.ReplaceHealthy == r.Cluster,
 		written:  plan.writtenSince(states),
 	}
@@ -219,9 +262,9 @@ const (
 func (c interimEvents) decide() resumption {
 	outdated := c.backup != "" || len(c.written) > 0
 	switch {
-	case c.other && !c.exchanged:
+	case c.other != "" && !c.exchanged:
 		return planAnew
-	case c.other: // this is refused: the old data dirs must be put back first
+	case c.other != "": // this is refused: the old data dirs must be put back first
 		return resumeRun
 	case c.replaces && c.serves && c.backup != "" && !c.exchanged && !c.chosen && !c.named:
 		return planAnew
@@ -239,8 +282,8 @@ func (c interimEvents) decide() resumption {
 
 // reason returns why the run is planned anew.
 func (c interimEvents) reason() string {
-	if c.other {
-		return anotherSource
+	if c.other != "" {
+		return c.other
 	}
 	return "the cluster has served since, as shown by " + c.evidence()
 }

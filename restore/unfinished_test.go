@@ -15,9 +15,9 @@ func TestMeantime(t *testing.T) {
 	}{
 		"nothing happened":                     {interimEvents{}, resumeRun},
 		"nothing happened, some are exchanged": {interimEvents{exchanged: true}, resumeRun},
-		"another source":                       {interimEvents{other: true}, planAnew},
+		"another source":                       {interimEvents{other: "another source"}, planAnew},
 		// Which is refused.
-		"another source, some are exchanged":         {interimEvents{other: true, exchanged: true}, resumeRun},
+		"another source, some are exchanged":         {interimEvents{other: "another source", exchanged: true}, resumeRun},
 		"a newer backup":                             {interimEvents{backup: "b1"}, planAnew},
 		"newer data on a disk":                       {interimEvents{written: wrote}, planAnew},
 		"newer data, some are exchanged":             {interimEvents{written: wrote, exchanged: true}, askPerson},

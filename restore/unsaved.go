@@ -78,7 +78,7 @@ func (r *restoration) findUnsaved(ctx context.Context, of Plan) (u unsavedWrites
 // cluster whose raft log is at least as long.
 func (p *Plan) contains(s survivor, all []survivor) bool {
 	i := slices.IndexFunc(all, func(o survivor) bool { return o.Name == p.Source.ID })
-	return p.Source.Kind == "survivor" && i >= 0 && all[i].log.ClusterID == s.log.ClusterID &&
+	return p.Source.Kind == "survivor" && !p.Source.Past && i >= 0 && all[i].log.ClusterID == s.log.ClusterID &&
 		s.log.compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) <= 0
 }
 

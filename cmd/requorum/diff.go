@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/state"
 )
 
 func newDiffCommand(a *app) *cobra.Command {
@@ -43,26 +43,26 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name, prefix string, r
 	if err != nil {
 		return err
 	}
-	p, err := t.openPast(ctx)
+	f, err := t.finder(ctx)
 	if err != nil {
 		return err
 	}
-	defer p.close()
+	defer f.Close()
 	keys := dbfile.WithPrefix(prefix)
-	points := make([]history.Point, len(refs))
+	points := make([]state.Point, len(refs))
 	for i, ref := range refs {
-		if points[i], err = p.find(ctx, ref); err != nil {
+		if points[i], err = t.resolve(ctx, f, state.Request{At: ref}); err != nil {
 			return err
 		}
 	}
 	if len(points) == 1 {
-		return p.diffRunning(ctx, points[0], keys)
+		return t.diffRunning(ctx, f, points[0], keys)
 	}
-	history.Share(&points[0], &points[1])
+	state.Share(&points[0], &points[1])
 	var states [2]dbfile.State
 	for i, point := range points {
 		states[i].Revision = point.Revision
-		if states[i].File, err = p.database(ctx, point.Backup, point.Manifest); err != nil {
+		if states[i].File, err = f.Open(ctx, point.Source); err != nil {
 			return err
 		}
 	}
@@ -71,39 +71,29 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name, prefix string, r
 }
 
 // diffRunning prints the differences from a point to the running cluster.
-func (p *past) diffRunning(ctx context.Context, point history.Point, keys dbfile.KeyRange) error {
-	client, err := p.dial()
+func (t *target) diffRunning(ctx context.Context, f *state.Finder, point state.Point, keys dbfile.KeyRange) error {
+	client, err := t.dial()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	revision, after, err := runningKeys(ctx, client, keys)
+	revision, after, err := history.Current(ctx, client, keys)
 	if err != nil {
 		return err
 	}
-	before, err := p.keys(ctx, point, keys)
+	before, err := history.Keys(ctx, f, point, keys)
 	if err != nil {
 		return err
 	}
-	head := map[string]any{"from": p.noteSide("from", point), "to": map[string]any{"revision": revision}}
-	p.printNote("to:   revision %d, of the running cluster", revision)
-	return p.showDifferences(head, history.Compare(before, after))
+	head := map[string]any{"from": t.noteSide("from", point), "to": map[string]any{"revision": revision}}
+	t.printNote("to:   revision %d, of the running cluster", revision)
+	return t.showDifferences(head, history.Compare(before, after))
 }
 
 // noteSide prints which point one side of the comparison is, and returns the same for JSON.
-func (a *app) noteSide(side string, point history.Point) map[string]any {
-	a.printNote("%-5s %s", side+":", describe(point))
-	return map[string]any{"revision": point.Revision, "backup": point.Backup.ID}
-}
-
-// runningKeys returns the keys of the running cluster, and their revision.
-func runningKeys(ctx context.Context, client *cluster.Client, keys dbfile.KeyRange) (
-	int64, iter.Seq2[history.Key, error], error) {
-	revision, kvs, err := client.Scan(ctx, keys.From, keys.To)
-	if err != nil {
-		return 0, nil, err
-	}
-	return revision, history.Running(kvs), nil
+func (a *app) noteSide(side string, point state.Point) map[string]any {
+	a.printNote("%-5s %s", side+":", point)
+	return pointJSON(point)
 }
 
 // nameOf returns what happened to a key between two states.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -67,8 +68,7 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 	case f.confirm != "" && !f.live:
 		return usage("--confirm belongs to --live")
 	}
-	var err error
-	if f.at, err = a.backupRef(f.at); err != nil {
+	if _, err := state.ParseRef(f.at, now()); err != nil {
 		return err
 	}
 	lostAt, err := a.parseLoss(f.lostAt)
@@ -112,7 +112,7 @@ func (a *app) parseLoss(text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	at, err := parseTime(text, now())
+	at, err := state.ParseTime(text, now())
 	switch {
 	case err != nil:
 		return at, usage("--lost-at: %v", err)

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"iter"
 	"strings"
 	"unicode"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 type getFlags struct {
@@ -61,40 +64,92 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if err != nil {
 		return err
 	}
-	p, err := t.openPast(ctx)
+	finder, err := t.finder(ctx)
 	if err != nil {
 		return err
 	}
-	defer p.close()
-	point, gap, err := p.findOrGap(ctx, f.at)
-	if err != nil {
-		return err
-	}
+	defer finder.Close()
 	selected := dbfile.OneKey(key)
 	if f.prefix {
 		selected = dbfile.WithPrefix(key)
 	}
-	if gap != nil {
-		return p.getInGap(ctx, f, gap, selected)
+	point, err := t.resolve(ctx, finder, state.Request{At: f.at})
+	if errors.Is(err, catalog.ErrNothingToRestore) {
+		if done, gapErr := a.getInGap(ctx, f, finder, nil, selected); done {
+			return gapErr
+		}
 	}
-	keys, err := p.keys(ctx, point, selected)
 	if err != nil {
 		return err
 	}
-	a.printNote("%s", describe(point))
+	if done, err := a.getInGap(ctx, f, finder, &point, selected); done {
+		return err
+	}
+	a.printNote("%s", point)
+	keys, err := history.Keys(ctx, finder, point, selected)
+	if err != nil {
+		return err
+	}
 	if a.json() {
 		return a.getJSON(f, getHead(point), keys)
 	}
-	count, err := a.printKeys(f, keys)
-	if err == nil && count == 0 {
-		return p.explainMissing(ctx, point, key, selected)
+	if count, err := a.printKeys(f, keys); err != nil || count > 0 {
+		return err
+	}
+	last, err := finder.LastChangeOf(ctx, point, selected)
+	if last.Deleted {
+		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", printable(last.Key),
+			last.ModRevision, last.ModRevision-1)
+	} else if err == nil {
+		a.printNote("there is no key %s", printable(key))
 	}
 	return err
 }
 
+// getInGap prints the keys at a revision that was compacted before the next backup, and notes which are not exact.
+// point is the last state before it, or nil. done is false if no later backup adds anything to this state.
+func (a *app) getInGap(ctx context.Context, f getFlags, finder *state.Finder, point *state.Point,
+	selected dbfile.KeyRange) (done bool, err error) {
+	revision, next, err := finder.After(ctx, f.at, point)
+	if revision == 0 {
+		return err != nil, err
+	}
+	a.printNote("revision %d is compacted: keys that did not change until revision %d are exact, from backup %s; "+
+		"keys that are in no backup are missing", revision, next.Revision, next.ID)
+	later, err := history.Keys(ctx, finder, next, selected)
+	var earlier iter.Seq2[history.Key, error] = func(func(history.Key, error) bool) {}
+	if err == nil && point != nil {
+		earlier, err = history.Keys(ctx, finder, *point, selected)
+	}
+	if err != nil {
+		return true, err
+	}
+	unknown := func(key string) { a.printNote("%s existed, but no backup has its value", printable(key)) }
+	keys := func(yield func(history.Key, error) bool) {
+		for k, err := range history.Between(revision, earlier, later, unknown) {
+			if k.Uncertain && !a.json() {
+				a.printNote("%s is uncertain: this is its value at revision %d, from backup %s", printable(k.Key),
+					point.Revision, point.ID)
+			}
+			if !yield(k, err) {
+				return
+			}
+		}
+	}
+	if a.json() {
+		head := getHead(next)
+		head["revision"], head["compacted"], head["exact"] = revision, true, false
+		return true, a.getJSON(f, head, keys)
+	}
+	_, err = a.printKeys(f, keys)
+	return true, err
+}
+
 // getHead returns the fields that precede the keys in JSON.
-func getHead(point history.Point) map[string]any {
-	return map[string]any{"revision": point.Revision, "backup": point.Backup.ID, "backup_time": point.Backup.Time}
+func getHead(point state.Point) map[string]any {
+	head := pointJSON(point)
+	head["backup_time"] = point.Backup.Time
+	return head
 }
 
 func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Key, error]) error {
@@ -162,20 +217,4 @@ func printableLines(s string) string {
 		}
 		return '·'
 	}, s)
-}
-
-// explainMissing reports when a key was deleted, if the backup still knows.
-func (p *past) explainMissing(ctx context.Context, point history.Point, name string, keys dbfile.KeyRange) error {
-	last, err := p.lastChange(ctx, point, keys)
-	if err != nil {
-		return err
-	}
-	if last.Deleted {
-		p.printNote("%s was deleted at revision %d; to see it before that, add --at %d", printable(last.Key),
-			last.ModRevision,
-			last.ModRevision-1)
-		return nil
-	}
-	p.printNote("there is no key %s", printable(name))
-	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/state"
 )
 
 type changesFlags struct {
@@ -45,9 +47,10 @@ func newLogCommand(a *app) *cobra.Command {
 	var f changesFlags
 	cmd := &cobra.Command{
 		Use:   "log CLUSTER [KEY]",
-		Short: "All changes of keys in order, from the backups",
+		Short: "All changes of keys in order, from the backups and the running cluster",
 		Long: `Prints every put and every deletion since the last compaction before the newest backup. With --since,
-earlier backups are read too. etcd stores no times: a change happened between the two times that are shown.
+earlier backups are read too. Later changes come from a snapshot of the running cluster.
+etcd stores no times: a change happened between the two times that are shown.
 --since and --until also print what may have happened just before or after a moment.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -67,7 +70,7 @@ earlier backups are read too. etcd stores no times: a change happened between th
 	flags.Var(&f.prefix, "prefix", "all keys that begin with KEY")
 	flags.Lookup("prefix").NoOptDefVal = "true"
 	flags.StringVar(&f.since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
-	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default the newest backup)")
+	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
 	flags.BoolVar(&f.values, "values", false, "also print values")
 	f.from.addStores(cmd)
 	f.from.addIdentity(cmd)
@@ -103,12 +106,12 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 	if err != nil {
 		return err
 	}
-	p, err := t.openPast(ctx)
+	finder, err := t.finder(ctx)
 	if err != nil {
 		return err
 	}
-	defer p.close()
-	parts, err := p.findParts(ctx, f)
+	defer finder.Close()
+	parts, err := t.findParts(ctx, finder, f)
 	if err != nil {
 		return err
 	}
@@ -117,13 +120,15 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		if part.IsGap() {
 			gaps = append(gaps, map[string]int64{"first": part.First, "last": part.Last})
 		} else {
-			t.printNote("revisions %d to %d, from backup %s of %s", part.First, part.Last, part.Backup.ID,
-				part.Backup.Time.Format(time.RFC3339))
+			t.printNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
 		}
+	}
+	if f.since == "" && finder.HasEarlier(parts) {
+		t.printNote("earlier backups have earlier changes: requorum %s --since 1", quoteArgs(a.args))
 	}
 	if a.json() {
 		return a.streamJSON(map[string]any{"gaps": gaps}, "changes", func(add func(any) error) error {
-			return p.eachChange(ctx, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
+			return eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
 		})
 	}
 	for _, part := range parts {
@@ -139,39 +144,44 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 	}
 	w := bufio.NewWriter(a.out)
 	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
-	if err := p.eachChange(ctx, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
+	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
 		return err
 	}
 	return w.Flush()
 }
 
 // findParts returns the parts of the history between --since and --until.
-func (p *past) findParts(ctx context.Context, f changesFlags) ([]history.Part, error) {
+func (t *target) findParts(ctx context.Context, finder *state.Finder, f changesFlags) ([]state.Part, error) {
 	var first, last int64
-	for _, bound := range []struct {
-		ref  string
-		find func(context.Context, string) (int64, error)
-		to   *int64
-	}{{f.since, p.backups.FirstChange, &first}, {f.until, p.backups.LastChange, &last}} {
-		if bound.ref == "" {
-			continue
-		}
-		ref, err := p.backupRef(bound.ref)
-		if err != nil {
-			return nil, err
-		}
-		if *bound.to, err = bound.find(ctx, ref); err != nil {
-			return nil, err
-		}
+	var err error
+	if f.since != "" {
+		first, err = finder.FirstChange(ctx, f.since)
+	}
+	if f.until != "" && err == nil {
+		last, err = finder.LastChange(ctx, f.until)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if last > 0 && first > last {
 		return nil, usage("--since %s is after --until %s", f.since, f.until)
 	}
-	parts, err := p.backups.Parts(ctx, first, last)
-	if err != nil {
-		return nil, p.addOtherClusters(ctx, err)
+	parts, err := finder.Parts(ctx, first, last)
+	return parts, t.addOtherClusters(ctx, err)
+}
+
+// plainArg matches arguments that need no quotes in a shell.
+var plainArg = regexp.MustCompile(`^[\w/.,:=@+-]+$`)
+
+// quoteArgs returns arguments as a person types them into a shell.
+func quoteArgs(args []string) string {
+	words := slices.Clone(args)
+	for i, w := range words {
+		if !plainArg.MatchString(w) {
+			words[i] = "'" + strings.ReplaceAll(printable(w), "'", `'\''`) + "'"
+		}
 	}
-	return parts, nil
+	return strings.Join(words, " ")
 }
 
 const changeColumns = "%-10v  %-20s  %-20s  %-6s  %8v  %s\n"
@@ -184,25 +194,17 @@ type keyChange struct {
 }
 
 // eachChange calls do for every change of the keys, with its value if values is true.
-func (p *past) eachChange(ctx context.Context, parts []history.Part, keys dbfile.KeyRange, values bool,
+func eachChange(ctx context.Context, f *state.Finder, parts []state.Part, keys dbfile.KeyRange, values bool,
 	do func(keyChange) error) error {
 	for _, part := range parts {
-		if part.IsGap() {
-			continue
-		}
-		db, err := p.database(ctx, part.Backup, part.Manifest)
-		if err != nil {
-			return err
-		}
-		o := dbfile.HistoryOptions{Keys: keys}
-		for v, err := range dbfile.ReadHistory(ctx, db, part.First, part.Last, o) {
+		for k, err := range history.Changes(ctx, f, part, keys) {
 			if err != nil {
 				return err
 			}
-			c := keyChange{Version: v}
-			c.after, c.before = part.Written(v.ModRevision)
-			if values && !v.Deleted {
-				if c.value, err = v.ReadValue(db); err != nil {
+			c := keyChange{Version: k.Version}
+			c.after, c.before = part.Written(k.ModRevision)
+			if values && !k.Deleted {
+				if c.value, err = k.Value(); err != nil {
 					return err
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -25,7 +26,7 @@ as long as the cluster serves without that member; a lost quorum is reported all
 stored beside the backups, where every replica of serve reads it. A new announcement replaces the one before.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			lasts, err := parseDuration(length)
+			lasts, err := state.ParseDuration(length)
 			switch {
 			case end && cmd.Flags().Changed("for"):
 				return usage("--for and --end exclude each other")

@@ -3,13 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
+	"math"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/internal/trial"
 )
 
@@ -36,25 +38,25 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 	if err != nil {
 		return err
 	}
-	p, err := t.openPast(ctx)
+	finder, point, err := t.findPoint(ctx, state.Request{At: at})
 	if err != nil {
 		return err
 	}
-	defer p.close()
-	point, err := p.find(ctx, at)
+	defer finder.Close()
+	db, err := finder.Open(ctx, point.Source)
 	if err != nil {
 		return err
 	}
-	a.printNote("%s", describe(point))
 	dir, remove, err := trial.NewDir(string(t.cfg.SpoolDir))
 	if err != nil {
 		return err
 	}
 	defer remove()
 	data := filepath.Join(dir, "data")
-	if err := p.stage(ctx, point, data); err != nil {
+	if err := dbfile.StagePast(ctx, data, io.NewSectionReader(db, 0, math.MaxInt64), point.Revision); err != nil {
 		return err
 	}
+	finder.Close()
 	socket, err := filepath.Abs(filepath.Join(dir, "etcd.sock"))
 	if err != nil {
 		return err
@@ -68,9 +70,9 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 	}
 	defer server.Kill()
 	if a.json() {
-		err = a.printJSON(map[string]any{
-			"revision": point.Revision, "backup": point.Backup.ID, "endpoint": server.Endpoint(),
-		})
+		out := pointJSON(point)
+		out["endpoint"] = server.Endpoint()
+		err = a.printJSON(out)
 	} else {
 		_, err = fmt.Fprintf(a.out, "etcdctl --endpoints %s get --prefix \"\" --keys-only\n", server.Endpoint())
 	}
@@ -88,18 +90,3 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 
 // maxSocketPath is the limit of all systems, without the zero byte at the end.
 const maxSocketPath = 103
-
-// stage builds a data dir with the state at a point.
-func (p *past) stage(ctx context.Context, point history.Point, dataDir string) error {
-	db, err := p.database(ctx, point.Backup, point.Manifest)
-	if err != nil {
-		return err
-	}
-	if _, err := dbfile.CheckInChild(ctx, db, dbfile.CheckOptions{TrailerRequired: true}); err != nil {
-		return err
-	}
-	if _, err := db.Seek(0, 0); err != nil {
-		return err
-	}
-	return dbfile.StagePast(ctx, dataDir, db, point.Revision)
-}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -60,13 +61,12 @@ none of these. Interrupted at any point, the same command continues, and "requor
 // --as.
 func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (*target, *restore.Restorer, error) {
 	a.resumes = true
-	var err error
-	if f.at, err = a.backupRef(f.at); err != nil {
+	if _, err := state.ParseRef(f.at, now()); err != nil { // before any host or store is asked
 		return nil, nil, err
 	}
 	if f.before != "" {
-		if f.at != "" || f.from != "" && f.from != "store" {
-			return nil, nil, usage("--before finds the state in the backups: without --at and --from")
+		if f.at != "" {
+			return nil, nil, usage("--before finds the revision itself: without --at")
 		}
 		f.at = restore.BeforeKey + f.before
 	}
@@ -74,7 +74,6 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 	if err != nil {
 		return nil, nil, err
 	}
-	f.revisionBefore = t.revisionBefore
 	if t, err = t.elsewhere(ctx, &f); err != nil {
 		return nil, nil, err
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"regexp"
 	"slices"
 	"strings"
@@ -37,8 +36,6 @@ type restoreFlags struct {
 	as, members string // the new cluster's name and the file with its members
 
 	elsewhere *restore.Elsewhere
-
-	revisionBefore func(ctx context.Context, key string) (int64, error) // in the backups that are restored
 }
 
 // add adds the flags that both commands have.

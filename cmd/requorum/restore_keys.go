@@ -12,7 +12,8 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/putback"
+	"github.com/requorum/requorum/internal/state"
 )
 
 type restoreKeysFlags struct {
@@ -28,9 +29,10 @@ func newRestoreKeysCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore-keys CLUSTER",
 		Short: "Put deleted keys back into the running cluster",
-		Long: `Compares keys in a backup with the running cluster, shows what it would write, asks, and writes. It
+		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as it is.
-After an interruption, the same command continues. Keys with a lease and Patroni's own keys always stay as they are.`,
+After an interruption, the same command continues. Keys with a lease and Patroni's own keys always stay as they are.
+So does a key that may have changed between the last known state and the one of --at (exit code 3).`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreKeys(cmd.Context(), f, args[0]) },
 	}
@@ -84,27 +86,40 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return err
 	}
 	defer client.Close()
-	p, err := t.openPast(ctx)
+	finder, point, err := t.findPoint(ctx, state.Request{At: f.at})
 	if err != nil {
 		return err
 	}
-	defer p.close()
-	point, err := p.find(ctx, f.at)
+	defer finder.Close()
+	r := putback.Request{Point: point, Ranges: f.ranges(), Overwrite: f.overwrite, Exact: f.exact}
+	for _, agent := range t.cluster.Agents {
+		if agent.Kind() == "patroni" {
+			r.Scopes = append(r.Scopes, agent.Name()+"/")
+		}
+	}
+	steps, err := putback.Plan(ctx, finder, client, r)
 	if err != nil {
 		return err
 	}
-	a.printNote("%s", describe(point))
-	steps, err := p.planKeys(ctx, client, point, f)
-	if err != nil {
-		return err
-	}
-	writes := slices.DeleteFunc(slices.Clone(steps), func(s history.Step) bool { return s.Skip != "" })
+	writes := slices.DeleteFunc(slices.Clone(steps), func(s putback.Step) bool { return s.Skip != "" })
 	if err := t.confirmSteps(ctx, f, steps, len(writes)); err != nil {
 		return err
 	}
 	var results map[string]string
 	if len(writes) > 0 && !f.dryRun {
-		results, err = a.writeSteps(ctx, client, point, writes)
+		at := point.Ref()
+		if !point.Exact() { // the point itself would also select the keys that are left alone
+			ref, _ := state.ParseRef(f.at, finder.Now) // it was resolved
+			at = ref.String()
+		}
+		results, err = a.writeSteps(ctx, client, at, writes)
+	}
+	if slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain }) {
+		a.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
+			"for the earlier state, give --at %s", t.cluster.Name, point.Ref())
+		if err == nil && !f.dryRun {
+			err = codeError{exitPartly}
+		}
 	}
 	if a.json() {
 		return errors.Join(err, a.stepsJSON(point, steps, results))
@@ -113,7 +128,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 }
 
 // confirmSteps shows the steps. If keys will be written, it asks, and returns an error unless the answer is yes.
-func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []history.Step, writes int) error {
+func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []putback.Step, writes int) error {
 	asks := writes > 0 && !f.dryRun && !f.yes
 	if !t.json() || asks {
 		out := t.out
@@ -139,26 +154,26 @@ func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []h
 }
 
 // writeSteps writes keys into the cluster. It returns "written" or "conflict" for each key that it has tried.
-func (a *app) writeSteps(ctx context.Context, client *cluster.Client, point history.Point, steps []history.Step) (
+func (a *app) writeSteps(ctx context.Context, client *cluster.Client, at string, steps []putback.Step) (
 	map[string]string, error) {
 	results, conflicts := make(map[string]string), 0
-	err := history.Write(ctx, client, slices.Values(steps),
-		func(s history.Step) { results[s.Key()] = "written" },
-		func(s history.Step) {
+	err := putback.Write(ctx, client, slices.Values(steps),
+		func(s putback.Step) { results[s.Key()] = "written" },
+		func(s putback.Step) {
 			results[s.Key()] = "conflict"
 			conflicts++
 			a.printNote("%s was changed meanwhile, and stays as it is", printable(s.Key()))
 		})
 	a.printNote("%d of %d keys written", len(results)-conflicts, len(steps))
 	if err != nil {
-		a.printNote("to continue, repeat the command with --at %d", point.Revision)
+		a.printNote("to continue, repeat the command with --at %s", at)
 	} else if conflicts > 0 {
 		err = codeError{exitPartly}
 	}
 	return results, err
 }
 
-func showSteps(out io.Writer, steps []history.Step) error {
+func showSteps(out io.Writer, steps []putback.Step) error {
 	w := bufio.NewWriter(out)
 	for _, s := range steps {
 		action, why := s.Action(), ""
@@ -170,9 +185,8 @@ func showSteps(out io.Writer, steps []history.Step) error {
 	return w.Flush()
 }
 
-func (a *app) stepsJSON(point history.Point, steps []history.Step, done map[string]string) error {
-	head := map[string]any{"revision": point.Revision, "backup": point.Backup.ID}
-	return a.streamJSON(head, "keys", func(add func(any) error) error {
+func (a *app) stepsJSON(point state.Point, steps []putback.Step, done map[string]string) error {
+	return a.streamJSON(pointJSON(point), "keys", func(add func(any) error) error {
 		for _, s := range steps {
 			out := struct {
 				Action    string `json:"action"` // create, overwrite, delete or leave

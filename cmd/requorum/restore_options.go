@@ -48,7 +48,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 	o := restore.Options{
 		Cluster: t.cluster.Name, Members: members, Repository: repo, Owner: runOwner(), Elsewhere: f.elsewhere,
 
-		At: f.at, From: f.from, RevisionBefore: f.revisionBefore, Without: f.without, Fenced: f.fenced,
+		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced,
 		ReplaceHealthy: f.replaceHealthy, OtherCluster: f.otherCluster, DiscardWrites: f.discardWrites,
 		DiscardBackups: f.discardBackups, Resume: f.resume, TakeOver: f.takeOver,
 		TargetVersion: cmp.Or(f.targetVersion, string(t.cluster.TargetVersion)),
@@ -97,16 +97,6 @@ func longest(deadlines map[string]time.Duration) (limit time.Duration) {
 		limit = max(limit, d)
 	}
 	return limit
-}
-
-// revisionBefore returns the revision before the last change of a key.
-func (t *target) revisionBefore(ctx context.Context, key string) (int64, error) {
-	p, err := t.openPast(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer p.close()
-	return p.revisionBefore(ctx, key)
 }
 
 // runOwner identifies this process as the owner of a restore.

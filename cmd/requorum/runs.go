@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -39,7 +40,7 @@ func newRunsCommand(a *app) *cobra.Command {
 }
 
 func (a *app) runs(ctx context.Context, args []string, since string, last int) error {
-	from, err := parseTime(since, now())
+	from, err := state.ParseTime(since, now())
 	if err != nil {
 		return usage("--since: %v", err)
 	}

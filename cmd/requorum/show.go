@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -16,11 +17,17 @@ import (
 // repository.
 func (t *target) findBackup(ctx context.Context, by func(context.Context, string, time.Time) (catalog.Snapshot, string,
 	error), ref string) (catalog.Snapshot, error) {
-	ref, err := t.backupRef(ref)
+	parsed, err := state.ParseRef(ref, now())
 	if err != nil {
 		return catalog.Snapshot{}, err
 	}
-	snap, note, err := by(ctx, ref, now())
+	if parsed.Name != "" && parsed.Revision > 0 {
+		return catalog.Snapshot{}, usage("%s: name a whole backup here", ref)
+	}
+	if _, unclear := catalog.ParseMoment(ref, now()); unclear != nil && !parsed.Moment.IsZero() {
+		t.printNote("%s is %s", ref, parsed.Moment.Format(time.RFC3339))
+	}
+	snap, note, err := by(ctx, parsed.String(), now())
 	if err == nil && note != "" {
 		t.printNote("%s", note)
 	}

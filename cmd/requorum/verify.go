@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -87,28 +88,25 @@ type toVerify struct {
 // chooseToVerify returns the backups that the arguments and flags name.
 func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository, args []string,
 	f verifyFlags) (c toVerify, err error) {
-	var one catalog.Snapshot
-	switch {
-	case f.all:
+	if f.all {
 		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) == 0 {
 			return c, c.listErr
 		}
 		return c, nil
-	case f.at != "":
-		one, c.past, err = t.findPast(ctx, f.at)
-	default:
-		ref := "latest"
-		if len(args) == 2 {
-			ref = args[1]
-		}
-		one, err = t.findBackup(ctx, repo.FindAny, ref)
 	}
+	r := state.Request{At: f.at, Stored: true, Whole: f.at == "", Damaged: true}
+	if len(args) == 2 {
+		r.At = args[1]
+	}
+	finder, point, err := t.findPoint(ctx, r)
 	if err != nil {
 		return c, err
 	}
-	c.backups = []catalog.Snapshot{one}
+	finder.Close()
+	one := point.Backup
+	c.backups, c.past = []catalog.Snapshot{one}, point.Revision
 	if len(one.Stores) < len(repo.Stores()) { // the others do not have it, or do not answer
-		_, c.listErr = repo.Snapshots(ctx)
+		c.listErr = finder.Unlisted
 	}
 	return c, nil
 }
@@ -166,20 +164,6 @@ func (t *target) deepCheck(past int64) func(context.Context, *os.File, catalog.M
 		}
 		return t.serveBackup(ctx, db, m)
 	}
-}
-
-// findPast returns the revision that at names, and a backup that contains it.
-func (t *target) findPast(ctx context.Context, at string) (catalog.Snapshot, int64, error) {
-	p, err := t.openPast(ctx)
-	if err != nil {
-		return catalog.Snapshot{}, 0, err
-	}
-	defer p.close()
-	point, err := p.find(ctx, at)
-	if err == nil {
-		t.printNote("%s", describe(point))
-	}
-	return point.Backup, point.Revision, err
 }
 
 // servePast compares what an etcd on the database serves at a past revision with what the database contains.

@@ -72,6 +72,18 @@ func (x *Index) Leases() iter.Seq2[int64, int64] {
 	}
 }
 
+// EndedLeases returns the IDs of the leases that keys have but the file does not, in ascending order. The keys in
+// except do not count.
+func (x *Index) EndedLeases(except map[string]bool) (ids []int64) {
+	for _, kv := range x.keys {
+		if _, exists := x.leases[kv.Lease]; kv.Lease != 0 && !exists && !except[string(kv.Key)] {
+			ids = append(ids, kv.Lease)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 // get returns the live key, or nil. If known is false, the key can exist nevertheless: it is neither leased nor
 // selected.
 func (x *Index) get(key string) (kv *mvccpb.KeyValue, known bool) {

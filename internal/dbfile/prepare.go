@@ -13,12 +13,11 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
-
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/requorum/requorum/internal/trimmed"
 )
@@ -49,6 +48,10 @@ type PrepareOptions struct {
 	// DropLeases are the IDs of the leases to remove. If no edit changes a key of such a lease, the key stays, in a new
 	// version without a lease. The same happens to keys whose lease is missing in the file.
 	DropLeases []int64
+
+	// ShortLeases are the IDs of leases that the file lacks, in ascending order. They are added with the shortest TTL, so
+	// their keys expire unless their owners renew them.
+	ShortLeases []int64
 
 	// TargetRevision is the new revision of the file. The history before it is removed. It must be above the revision
 	// of the edits, which is the revision of the file plus 1.
@@ -144,6 +147,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 			result.clearAlarms,
 			changes.write,
 			func(tx *bolt.Tx) error { return result.dropLeases(tx, o.DropLeases) },
+			func(tx *bolt.Tx) error { return addShortLeases(tx, o.ShortLeases) },
 			func(tx *bolt.Tx) error { return markCompacted(tx, o.TargetRevision) },
 			func(tx *bolt.Tx) error { return result.setMarks(tx, storage) },
 			func(tx *bolt.Tx) error { return writeMembership(tx, cluster, result.OpenedRevision) },
@@ -255,6 +259,9 @@ func (o PrepareOptions) losesLease(x *Index, kv *mvccpb.KeyValue) bool {
 		return false
 	}
 	_, granted := x.leases[kv.Lease]
+	if _, short := slices.BinarySearch(o.ShortLeases, kv.Lease); short {
+		return false
+	}
 	return !granted || slices.Contains(o.DropLeases, kv.Lease)
 }
 

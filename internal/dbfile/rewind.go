@@ -7,11 +7,10 @@ import (
 	"os"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
-
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 )
 
 // Rewind writes the database in from to the empty file to, as it was at a past revision. past is the report of
@@ -36,7 +35,7 @@ func Rewind(ctx context.Context, from, to *os.File, past Report) (err error) {
 		}
 		return os.NewFile(uintptr(fd), to.Name()), nil
 	}
-	addLeases := func(tx *bolt.Tx) error { return addEndedLeases(tx, past.Index) }
+	addLeases := func(tx *bolt.Tx) error { return addShortLeases(tx, past.Index.EndedLeases(nil)) }
 	return buildDB(ctx, from, to.Name(), options, PrepareOptions{}, rowsUpTo(past.Revision), addLeases)
 }
 
@@ -48,21 +47,18 @@ func rowsUpTo(revision int64) func(k, v []byte) (bool, error) {
 	}
 }
 
-// addEndedLeases adds the leases that keys have but the file does not. A server raises their TTL to its minimum.
-func addEndedLeases(tx *bolt.Tx, index *Index) error {
-	leases, err := tx.CreateBucketIfNotExists(schema.Lease.Name())
-	if err != nil {
-		return err
-	}
-	for kv := range index.Keys("") {
-		if _, exists := index.Lease(kv.Lease); exists || kv.Lease == 0 {
-			continue
-		}
-		v, err := proto.Marshal(&leasepb.Lease{ID: kv.Lease, TTL: 1})
+// addShortLeases adds leases with a TTL that a server raises to its minimum.
+func addShortLeases(tx *bolt.Tx, ids []int64) error {
+	for _, id := range ids {
+		leases, err := tx.CreateBucketIfNotExists(schema.Lease.Name())
 		if err != nil {
 			return err
 		}
-		if err := leases.Put(binary.BigEndian.AppendUint64(nil, uint64(kv.Lease)), v); err != nil {
+		v, err := proto.Marshal(&leasepb.Lease{ID: id, TTL: 1})
+		if err != nil {
+			return err
+		}
+		if err := leases.Put(binary.BigEndian.AppendUint64(nil, uint64(id)), v); err != nil {
 			return err
 		}
 	}

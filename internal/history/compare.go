@@ -10,16 +10,18 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 )
 
 // Key is a key in one state of a cluster.
 type Key struct {
 	dbfile.Version
-	// Uncertain means that the key is from an earlier state, and may have been changed or deleted since. See [Gap.Keys].
+	// Uncertain means that the key is from an earlier state, and may have been changed or deleted since. See [Between].
 	Uncertain bool
 
-	file  io.ReaderAt // contains the value, if the key is from a backup
+	file  io.ReaderAt // contains the value, if the key is from a database file
 	value []byte      // otherwise
 }
 
@@ -31,8 +33,32 @@ func (k Key) Value() ([]byte, error) {
 	return k.ReadValue(k.file)
 }
 
-// InBackup returns keys that were read from the database file of a backup.
-func InBackup(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq2[Key, error] {
+// Keys returns the keys of a range at a point, in key order. An error is yielded last.
+func Keys(ctx context.Context, f *state.Finder, p state.Point, keys dbfile.KeyRange) (iter.Seq2[Key, error], error) {
+	file, err := f.Open(ctx, p.Source)
+	if err != nil {
+		return nil, err
+	}
+	return inFile(dbfile.ReadState(ctx, file, p.Revision, dbfile.HistoryOptions{Keys: keys}), file), nil
+}
+
+// Changes yields the puts and deletions of a range of keys in a part of the history, the oldest first. A gap has no
+// changes. An error is yielded last.
+func Changes(ctx context.Context, f *state.Finder, p state.Part, keys dbfile.KeyRange) iter.Seq2[Key, error] {
+	return func(yield func(Key, error) bool) {
+		if p.IsGap() {
+			return
+		}
+		file, err := f.Open(ctx, p.Source)
+		if err != nil {
+			yield(Key{}, err)
+			return
+		}
+		inFile(dbfile.ReadHistory(ctx, file, p.First, p.Last, dbfile.HistoryOptions{Keys: keys}), file)(yield)
+	}
+}
+
+func inFile(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
 		for v, err := range versions {
 			if !yield(Key{Version: v, file: f}, err) {
@@ -40,6 +66,12 @@ func InBackup(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq
 			}
 		}
 	}
+}
+
+// Current returns the keys of a range that the running cluster has now, and their revision.
+func Current(ctx context.Context, client *cluster.Client, keys dbfile.KeyRange) (int64, iter.Seq2[Key, error], error) {
+	revision, kvs, err := client.Scan(ctx, keys.From, keys.To)
+	return revision, Running(kvs), err
 }
 
 // Running returns keys that were read from the running cluster.

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// state returns the keys of a cluster in key order.
-func state(values map[string]string) iter.Seq2[Key, error] {
+// keysOf returns the keys of a cluster in key order.
+func keysOf(values map[string]string) iter.Seq2[Key, error] {
 	return Running(func(yield func(*mvccpb.KeyValue, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			if !yield(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(values[key])}, nil) {
@@ -34,7 +34,7 @@ func TestCompare(t *testing.T) {
 	for range 500 {
 		before, after := random(), random()
 		got := maps.Clone(before)
-		for d, err := range Compare(state(before), state(after)) {
+		for d, err := range Compare(keysOf(before), keysOf(after)) {
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,9 +1,10 @@
-package history
+package putback
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/history"
 )
 
 // fakeCluster has revisions like etcd. before is called before every transaction.
@@ -86,7 +88,7 @@ func TestWrite(t *testing.T) {
 		running := map[string]*mvccpb.KeyValue{}
 		maps.Copy(running, c.keys)
 		delete(running, "/l")
-		after := Running(func(yield func(*mvccpb.KeyValue, error) bool) {
+		after := history.Running(func(yield func(*mvccpb.KeyValue, error) bool) {
 			for _, key := range slices.Sorted(maps.Keys(running)) {
 				if !yield(running[key], nil) {
 					return
@@ -94,7 +96,7 @@ func TestWrite(t *testing.T) {
 			}
 		})
 		var steps []Step
-		for d, err := range Compare(state(past), after) {
+		for d, err := range history.Compare(keysOf(past), after) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,14 +129,14 @@ func TestWrite(t *testing.T) {
 
 // TestDecide shows which keys are written.
 func TestDecide(t *testing.T) {
-	key := func(lease int64) *Key {
-		k := new(Key)
+	key := func(lease int64) *history.Key {
+		k := new(history.Key)
 		k.Lease = lease
 		return k
 	}
 	for _, c := range []struct {
 		name          string
-		before, after *Key
+		before, after *history.Key
 		rules         Rules
 		write         bool
 	}{
@@ -149,8 +151,20 @@ func TestDecide(t *testing.T) {
 		{"newer, is leased", nil, key(1), Rules{Exact: true}, false},
 	} {
 		c.rules.Protected = func(string, bool) string { return "" }
-		if s := c.rules.Decide(Difference{c.before, c.after}); (s.Skip == "") != c.write {
+		if s := c.rules.Decide(history.Difference{Before: c.before, After: c.after}); (s.Skip == "") != c.write {
 			t.Errorf("%s: skip is %q, want a write: %v", c.name, s.Skip, c.write)
 		}
 	}
 }
+
+func keysOf(values map[string]string) iter.Seq2[history.Key, error] {
+	return history.Running(func(yield func(*mvccpb.KeyValue, error) bool) {
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			if !yield(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(values[key])}, nil) {
+				return
+			}
+		}
+	})
+}
+
+// TestCompare applies the differences between random states to the first one, and expects the second one.

@@ -1,4 +1,4 @@
-package backup
+package unnamed
 
 import (
 	"errors"
@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openTemp creates a file without a name in the directory of path. The system removes it if this process ends before
+// OpenTemp creates a file without a name in the directory of path. The system removes it if this process ends before
 // linkTemp. If the file system does not support this, the error is errors.ErrUnsupported.
-func openTemp(path string) (*os.File, error) {
+func OpenTemp(path string) (*os.File, error) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil { // linkTemp needs it
 		return nil, errors.ErrUnsupported
 	}
@@ -23,7 +23,7 @@ func openTemp(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// linkTemp gives a file of openTemp the name path. If the name is taken, the error is fs.ErrExist.
+// linkTemp gives a file of OpenTemp the name path. If the name is taken, the error is fs.ErrExist.
 func linkTemp(f *os.File) error {
 	self := fmt.Sprintf("/proc/self/fd/%d", f.Fd())
 	if err := unix.Linkat(unix.AT_FDCWD, self, unix.AT_FDCWD, f.Name(), unix.AT_SYMLINK_FOLLOW); err != nil {

@@ -1,4 +1,4 @@
-package restore
+package state
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
@@ -46,9 +47,11 @@ func TestFetchAfterAWrongCopy(t *testing.T) {
 	}
 	defer f.Close()
 	var written int64
-	fetch := func(r Repository) (*trimmed.Layout, error) {
-		src := newRestoration(&Options{Repository: r}).storedSource(snap, m)
-		return src.writeTo(t.Context(), f, func(n int64) { written += n })
+	fetch := func(r Fetcher) (*trimmed.Layout, error) {
+		db := &Database{File: f}
+		count := onFetch{progress.Discard{}, func(n int64) { written += n }}
+		_, err := Stored(r, snap, m).fetch(t.Context(), db, OpenOptions{Trim: true, Progress: count})
+		return db.Layout, err
 	}
 	if _, err := fetch(open(stores[0])); !errors.Is(err, repository.ErrVerify) {
 		t.Errorf("the wrong copy alone: %v", err)

@@ -1,12 +1,12 @@
 //go:build !linux
 
-package backup
+package unnamed
 
 import (
 	"errors"
 	"os"
 )
 
-func openTemp(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+func OpenTemp(string) (*os.File, error) { return nil, errors.ErrUnsupported }
 
 func linkTemp(*os.File) error { return errors.ErrUnsupported }

@@ -1,4 +1,5 @@
-package history
+// Package putback writes keys of a past state back into the running cluster.
+package putback
 
 import (
 	"bytes"
@@ -9,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/history"
 )
 
 // Rules decide which differences are written back into the running cluster.
@@ -18,12 +20,15 @@ type Rules struct {
 
 	// Protected returns why a key must not be written, or "". overwrite reports whether Overwrite was chosen.
 	Protected func(key string, overwrite bool) string
+	// Uncertain, if set, reports whether a key may have had another value in the state that was asked for.
+	Uncertain func(key string) bool
 }
 
 // Step is the decision for one key.
 type Step struct {
-	Difference        // from the past state to the running cluster
-	Skip       string // why the key stays as it is; empty if it is written
+	history.Difference        // from the past state to the running cluster
+	Skip               string // why the key stays as it is; empty if it is written
+	Uncertain          bool   // the only reason is [Rules.Uncertain]
 }
 
 // Action returns what the step does if it is not skipped: create, overwrite or delete.
@@ -39,7 +44,7 @@ func (s Step) Action() string {
 
 // Decide applies the rules to a difference. Keys with a lease always stay as they are: a program renews them, or has
 // ended.
-func (r Rules) Decide(d Difference) Step {
+func (r Rules) Decide(d history.Difference) Step {
 	s := Step{Difference: d, Skip: r.Protected(d.Key(), r.Overwrite || r.Exact)}
 	switch {
 	case d.Before != nil && d.Before.Lease != 0, d.After != nil && d.After.Lease != 0:
@@ -49,6 +54,9 @@ func (r Rules) Decide(d Difference) Step {
 		s.Skip = "newer: --exact deletes it"
 	case d.Before != nil && !r.Exact && !r.Overwrite:
 		s.Skip = "changed: --overwrite resets it"
+	}
+	if s.Uncertain = s.Skip == "" && r.Uncertain != nil && r.Uncertain(d.Key()); s.Uncertain {
+		s.Skip = "may have changed between the state that was found and the one asked for"
 	}
 	return s
 }

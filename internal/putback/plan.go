@@ -1,10 +1,8 @@
-package main
+package putback
 
 import (
 	"context"
-	"iter"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -14,19 +12,27 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/state"
 )
 
-// planKeys compares the past state with the running cluster, and decides for each key that differs.
-func (p *past) planKeys(ctx context.Context, client *cluster.Client, point history.Point, f restoreKeysFlags) (
-	[]history.Step, error) {
+// A Request selects the keys to put back.
+type Request struct {
+	Point            state.Point
+	Ranges           []dbfile.KeyRange // may overlap
+	Overwrite, Exact bool              // see [Rules]
+	Scopes           []string          // the directories of the configured Patroni scopes, each with its last slash
+}
+
+// Plan compares the past state with the running cluster, and decides for each key that differs. The error is an
+// [agents.Refusal] if an object of Kubernetes would be written.
+func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) ([]Step, error) {
 	var differences []history.Difference
-	ranges := f.ranges()
-	for i, keys := range ranges {
-		before, err := p.keys(ctx, point, keys)
+	for i, keys := range r.Ranges {
+		before, err := history.Keys(ctx, f, r.Point, keys)
 		if err != nil {
 			return nil, err
 		}
-		_, after, err := runningKeys(ctx, client, keys)
+		_, after, err := history.Current(ctx, client, keys)
 		if err != nil {
 			return nil, err
 		}
@@ -34,18 +40,23 @@ func (p *past) planKeys(ctx context.Context, client *cluster.Client, point histo
 			if err != nil {
 				return nil, err
 			}
-			known := slices.ContainsFunc(ranges[:i], func(r dbfile.KeyRange) bool { return r.Contains(d.Key()) })
+			known := slices.ContainsFunc(r.Ranges[:i], func(o dbfile.KeyRange) bool { return o.Contains(d.Key()) })
 			if !known {
 				differences = append(differences, d)
 			}
 		}
 	}
-	owner, err := p.patroniKeys(ctx, client, point, differences)
+	owner, err := patroniKeys(ctx, f, client, r, differences)
 	if err != nil {
 		return nil, err
 	}
-	rules := history.Rules{Overwrite: f.overwrite, Exact: f.exact, Protected: owner}
-	var steps []history.Step
+	rules := Rules{Overwrite: r.Overwrite, Exact: r.Exact, Protected: owner}
+	if !r.Point.Exact() && len(differences) > 0 {
+		if rules.Uncertain, err = findUncertain(ctx, f, r); err != nil {
+			return nil, err
+		}
+	}
+	var steps []Step
 	for _, d := range differences {
 		s := rules.Decide(d)
 		if s.Skip == "" {
@@ -56,6 +67,32 @@ func (p *past) planKeys(ctx context.Context, client *cluster.Client, point histo
 		steps = append(steps, s)
 	}
 	return steps, nil
+}
+
+// findUncertain returns a function that reports whether a key may have changed between the point and the state that
+// was asked for. This is true of every key unless all revisions in between can be read.
+func findUncertain(ctx context.Context, f *state.Finder, r Request) (func(key string) bool, error) {
+	all := func(string) bool { return true }
+	if r.Point.Until <= r.Point.Revision {
+		return all, nil
+	}
+	parts, err := f.Parts(ctx, r.Point.Revision+1, r.Point.Until)
+	if err != nil || len(parts) == 0 || parts[len(parts)-1].Last != r.Point.Until ||
+		slices.ContainsFunc(parts, func(p state.Part) bool { return p.IsGap() || p.Source.Line != r.Point.Line }) {
+		return all, err
+	}
+	changed := map[string]bool{}
+	for _, part := range parts {
+		for _, keys := range r.Ranges {
+			for k, err := range history.Changes(ctx, f, part, keys) {
+				if err != nil {
+					return nil, err
+				}
+				changed[k.Key] = true
+			}
+		}
+	}
+	return func(key string) bool { return changed[key] }, nil
 }
 
 // refuseKubernetes returns a refusal if a key has an object of Kubernetes.
@@ -70,7 +107,7 @@ func refuseKubernetes(d history.Difference) error {
 		}
 		if kubernetes.IsObject(value) {
 			return agents.Refusal{
-				What: printable(k.Key) + " is an object of Kubernetes",
+				What: state.ShowKey(k.Key) + " is an object of Kubernetes",
 				Risk: "controllers do not see what is written behind the API server, and act on old objects",
 				Flag: "no flag allows this: create the object again with kubectl, or choose other keys",
 			}
@@ -81,7 +118,7 @@ func refuseKubernetes(d history.Difference) error {
 
 // patroniKeys returns a function that returns why a key must not be written because of Patroni. It recognises scopes in
 // the past state and in the running cluster.
-func (p *past) patroniKeys(ctx context.Context, client *cluster.Client, point history.Point,
+func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r Request,
 	differences []history.Difference) (func(key string, overwrite bool) string, error) {
 	candidates := make(map[string]bool)
 	for _, d := range differences {
@@ -90,13 +127,11 @@ func (p *past) patroniKeys(ctx context.Context, client *cluster.Client, point hi
 		}
 	}
 	scopes := make(map[string]bool)
-	for _, agent := range p.cluster.Agents {
-		if agent.Kind() == "patroni" {
-			scopes[agent.Name()+"/"] = true
-		}
+	for _, dir := range r.Scopes {
+		scopes[dir] = true
 	}
 	if len(candidates) > 0 {
-		past, err := p.scopeKeys(ctx, point, candidates)
+		past, err := scopeKeys(ctx, f, r.Point, candidates)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +145,7 @@ func (p *past) patroniKeys(ctx context.Context, client *cluster.Client, point hi
 				running = append(running, found...)
 			}
 		}
-		for _, keys := range []keyList{past, running} {
+		for _, keys := range []cluster.KeyList{past, running} {
 			for _, dir := range patroni.ScopesOf(keys) {
 				scopes[dir] = true
 			}
@@ -131,12 +166,12 @@ func (p *past) patroniKeys(ctx context.Context, client *cluster.Client, point hi
 }
 
 // scopeKeys returns the keys at a point that can belong to one of the scopes.
-func (p *past) scopeKeys(ctx context.Context, point history.Point, scopes map[string]bool) (keyList, error) {
-	all, err := p.keys(ctx, point, dbfile.KeyRange{})
+func scopeKeys(ctx context.Context, f *state.Finder, point state.Point, scopes map[string]bool) (cluster.KeyList, error) {
+	all, err := history.Keys(ctx, f, point, dbfile.KeyRange{})
 	if err != nil {
 		return nil, err
 	}
-	var found keyList
+	var found cluster.KeyList
 	for k, err := range all {
 		if err != nil {
 			return nil, err
@@ -152,19 +187,3 @@ func (p *past) scopeKeys(ctx context.Context, point history.Point, scopes map[st
 	}
 	return found, nil
 }
-
-// keyList implements [agents.Reader] for the recognition of scopes.
-type keyList []*mvccpb.KeyValue
-
-func (l keyList) Keys(prefix string) iter.Seq[*mvccpb.KeyValue] {
-	return func(yield func(*mvccpb.KeyValue) bool) {
-		for _, kv := range l {
-			if strings.HasPrefix(string(kv.Key), prefix) && !yield(kv) {
-				return
-			}
-		}
-	}
-}
-
-func (keyList) Lease(int64) (int64, bool) { return 0, false }
-func (keyList) Revision() int64           { return 0 }

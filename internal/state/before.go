@@ -1,0 +1,172 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// before returns the state before the last change of a key, in the history that this change belongs to.
+func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
+	c, err := f.findChange(ctx, r)
+	if err != nil {
+		return Point{}, err
+	}
+	f.say("%s", c.text)
+	var p Point
+	if r.From == nil {
+		p, err = f.inLine(ctx, f.ancestor(c.in.Line, c.before), c.before)
+	}
+	if r.From != nil || (err != nil || !p.Exact()) && !r.Stored && c.in.contains(c.before) {
+		p, err = f.within(ctx, c.in, Ref{Revision: c.before})
+	}
+	if err != nil {
+		return p, fmt.Errorf("the state before the last change of %s: %w", ShowKey(r.Before), err)
+	}
+	if !p.Exact() {
+		c.doubt = JoinNotes(c.doubt, fmt.Sprintf("no backup contains revision %d", c.before))
+	}
+	if c.doubt == "" {
+		return p, nil
+	}
+	if p.Until = 0; !r.Replaces {
+		p.Note = JoinNotes(c.doubt, p.Note)
+		return p, nil
+	}
+	refusal := agents.Refusal{
+		What: fmt.Sprintf("the state before the last change of %s is not known: %s", ShowKey(r.Before), c.doubt),
+		Risk: "an earlier state lacks what was written after it, perhaps the key itself",
+		Flag: fmt.Sprintf("instead of --before, --at %s for revision %d", p.Ref(), p.Revision),
+	}
+	if c.in.Kind == KindStore && p.Revision < c.in.Last {
+		refusal.Flag += fmt.Sprintf(", or --at %s if the mistake came after this backup", c.in.ID)
+	}
+	return Point{}, refusal
+}
+
+// A change is the last known change of a key.
+type change struct {
+	in     *Source
+	before int64  // the last revision that is known to be before the change
+	text   string // for a person
+	doubt  string // why there can be a later change, or a later revision before it
+}
+
+// findChange searches the live source and the newest backup, or the only source of the request.
+func (f *Finder) findChange(ctx context.Context, r Request) (c change, err error) {
+	sources := []*Source{r.From}
+	if r.From == nil {
+		if sources, c.doubt, err = f.newestSources(ctx); err != nil {
+			return c, err
+		}
+	}
+	key := ShowKey(r.Before)
+	for i, s := range sources {
+		v, err := f.lastVersion(ctx, s, r.Before)
+		if err != nil {
+			return c, err
+		}
+		if v.ModRevision == 0 {
+			continue
+		}
+		c.in, c.before = s, v.ModRevision-1
+		c.text = fmt.Sprintf("%s was changed at revision %d", key, v.ModRevision)
+		if i > 0 && sources[0].compacted > s.Last {
+			c.doubt = fmt.Sprintf("revisions %d to %d are compacted, and in no backup", s.Last+1, sources[0].compacted)
+		}
+		if v.Deleted {
+			c.text = fmt.Sprintf("%s was deleted at revision %d", key, v.ModRevision)
+		} else if i > 0 { // the key is missing in the live source
+			c.before, c.text = s.Last, key+" was deleted after the newest backup"
+		}
+		return c, nil
+	}
+	oldest := sources[len(sources)-1]
+	return c, fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, JoinNotes(fmt.Sprintf("there is no key %s in %s, nor "+
+		"a change of it since revision %d", key, oldest, max(1, oldest.compacted)), c.doubt,
+		"requorum log with --since searches earlier backups, for a revision to name with --at"))
+}
+
+// newestSources returns the live source if it has more than the newest backup, and this backup. doubt is why later
+// changes are unknown, or empty.
+func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt string, err error) {
+	stored, err := f.choose(ctx, f.Lines, f.Snaps, Ref{Name: latest})
+	if errors.Is(err, catalog.ErrNothingToRestore) {
+		stored.Source = &Source{}
+	} else if err != nil {
+		return nil, "", err
+	}
+	live, liveErr := f.liveAfter(ctx, stored.Source)
+	switch {
+	case errors.Is(liveErr, errOtherHistory):
+		return nil, "", agents.Refusal{
+			What: liveErr.Error(),
+			Risk: "the same key and revision can mean another state in each history",
+			Flag: "name the source with --from, or a state with --at instead of --before",
+		}
+	case liveErr != nil && err != nil:
+		return nil, "", fmt.Errorf("%w; %v", err, liveErr) //nolint:errorlint // the exit code is that of err
+	case liveErr != nil:
+		return []*Source{stored.Source}, unknownSince(stored.Backup, liveErr), nil
+	case err != nil || stored.Line != live.Line:
+		return []*Source{live}, "", nil
+	case live.Last == stored.Revision:
+		return []*Source{stored.Source}, "", nil
+	}
+	return []*Source{live, stored.Source}, "", nil
+}
+
+// lastVersion returns the last change of a key that a source knows, or a zero Version. A key that exists has the
+// revision of its last change, even if that is compacted.
+func (f *Finder) lastVersion(ctx context.Context, s *Source, key string) (dbfile.Version, error) {
+	file, err := f.Open(ctx, s)
+	if err != nil {
+		return dbfile.Version{}, err
+	}
+	for v, err := range dbfile.ReadState(ctx, file, s.Last, dbfile.HistoryOptions{Keys: dbfile.OneKey(key)}) {
+		return v, err
+	}
+	return f.LastChangeOf(ctx, s.Whole(), dbfile.OneKey(key))
+}
+
+// LastChangeOf returns the last change of some keys up to a point, or a zero Version if its source has no such change.
+func (f *Finder) LastChangeOf(ctx context.Context, p Point, keys dbfile.KeyRange) (last dbfile.Version, err error) {
+	file, err := f.Open(ctx, p.Source)
+	first := max(1, p.compacted+1)
+	if err != nil || first > p.Revision {
+		return last, err
+	}
+	for v, err := range dbfile.ReadHistory(ctx, file, first, p.Revision, dbfile.HistoryOptions{Keys: keys}) {
+		if err != nil {
+			return last, err
+		}
+		last = v
+	}
+	return last, nil
+}
+
+// ancestor returns the line in which the keys of a line had a revision. Only a restore takes keys from another line.
+func (f *Finder) ancestor(line string, revision int64) string {
+	for range f.Lines {
+		i := slices.IndexFunc(f.Lines, func(l catalog.Line) bool { return l.Line == line })
+		if i < 0 || f.Lines[i].Run == "" || f.Lines[i].Parent == "" || f.Lines[i].FirstRevision <= revision {
+			break
+		}
+		line = f.Lines[i].Parent
+	}
+	return line
+}
+
+// ShowKey returns a key in quotes if it has characters that a terminal cannot show.
+func ShowKey(key string) string {
+	if !strconv.CanBackquote(key) {
+		return strconv.Quote(key)
+	}
+	return key
+}

@@ -1,0 +1,212 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Backups are the stored backups of a cluster. *repository.Repository implements it.
+type Backups interface {
+	// Snapshots and Lines return what the stores have that answer. The others make an error beside the result.
+	Snapshots(ctx context.Context) ([]catalog.Snapshot, error)
+	Lines(ctx context.Context) ([]catalog.Line, error)
+	Manifest(ctx context.Context, snap catalog.Snapshot) (catalog.Manifest, error)
+	Fetcher
+}
+
+// A Finder finds the states of one cluster, for one command. It reads each source at most once. Its methods must not be
+// called at the same time. The caller closes it.
+type Finder struct {
+	Backups  Backups
+	Lines    []catalog.Line
+	Snaps    []catalog.Snapshot
+	Unlisted error     // why there may be more lines and backups
+	Now      time.Time // when the person asked
+
+	// Live returns the source that has what happened after the newest backup: the running cluster, or a member's disk.
+	// If it is nil, no database is needed to resolve a request without Before and From.
+	Live func(ctx context.Context) (*Source, error)
+	// Create returns an empty file without a name for a database. Progress is needed with it.
+	Create   func(size int64) (*os.File, error)
+	Progress Progress
+	// Say, if set, reports to a person what was found on the way.
+	Say func(format string, args ...any)
+
+	stored  map[string]*Source // by the ID of the backup
+	live    *Source
+	liveErr error
+	open    []*Source
+}
+
+// Load returns a Finder for the backups that the stores list. A store that does not answer leaves the others usable.
+func Load(ctx context.Context, backups Backups, now time.Time) *Finder {
+	snaps, listErr := backups.Snapshots(ctx)
+	lines, lineErr := backups.Lines(ctx)
+	return &Finder{Backups: backups, Lines: lines, Snaps: snaps, Unlisted: errors.Join(listErr, lineErr), Now: now}
+}
+
+// Open returns the checked file of a source, which has all of its points. The file stays open until Close.
+func (f *Finder) Open(ctx context.Context, s *Source) (*os.File, error) {
+	if s.opened == nil {
+		file, err := f.Create(s.Size)
+		if err != nil {
+			return nil, err
+		}
+		db, err := Open(ctx, s.Whole(), file, OpenOptions{Progress: f.Progress})
+		if err != nil {
+			return nil, errors.Join(err, file.Close())
+		}
+		s.opened, s.Last, s.compacted = db, db.Whole.Revision, db.Whole.CompactRevision
+		f.open = append(f.open, s)
+	}
+	return s.opened.File, nil
+}
+
+// Close frees the files of all sources. They are read again if they are opened afterwards.
+func (f *Finder) Close() {
+	for _, s := range f.open {
+		_ = s.opened.Close() // it was only read, and has no name
+		s.opened = nil
+	}
+	f.open = nil
+}
+
+func (f *Finder) say(format string, args ...any) {
+	if f.Say != nil {
+		f.Say(format, args...)
+	}
+}
+
+// parse is [ParseRef], and reports how it understood a moment that can be read in several ways.
+func (f *Finder) parse(text string) (Ref, error) {
+	ref, err := ParseRef(text, f.Now)
+	if _, unclear := catalog.ParseMoment(text, f.Now); unclear != nil && !ref.Moment.IsZero() {
+		f.say("%s is %s", text, ref.Moment.Format(time.RFC3339))
+	}
+	return ref, err
+}
+
+// backup returns a backup as a source.
+func (f *Finder) backup(ctx context.Context, snap catalog.Snapshot) (*Source, error) {
+	if f.stored[snap.ID] == nil {
+		snap = f.listed(snap)
+		m, err := f.Backups.Manifest(ctx, snap)
+		if err != nil {
+			return nil, fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
+		}
+		if f.stored == nil {
+			f.stored = map[string]*Source{}
+		}
+		f.stored[snap.ID] = Stored(f.Backups, snap, m)
+	}
+	return f.stored[snap.ID], nil
+}
+
+// listed returns a backup as the stores list it.
+func (f *Finder) listed(snap catalog.Snapshot) catalog.Snapshot {
+	return f.Snaps[slices.IndexFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.ID == snap.ID })]
+}
+
+// manifests returns the function with which the catalog reads manifests.
+func (f *Finder) manifests(ctx context.Context) func(catalog.Snapshot) (catalog.Manifest, error) {
+	return func(snap catalog.Snapshot) (catalog.Manifest, error) {
+		s, err := f.backup(ctx, snap)
+		if err != nil {
+			return catalog.Manifest{}, errors.Unwrap(err) // the catalog names the backup
+		}
+		return *s.Manifest, nil
+	}
+}
+
+// timelines returns the lines that have good backups, the current one first.
+func (f *Finder) timelines() []catalog.Timeline {
+	return slices.DeleteFunc(catalog.Timelines(f.Lines, f.Snaps), func(t catalog.Timeline) bool { return len(t) == 0 })
+}
+
+// timeline returns the good backups of a line.
+func (f *Finder) timeline(line string) catalog.Timeline {
+	return catalog.NewTimeline([]catalog.Line{{Line: line}}, f.Snaps)
+}
+
+// errOtherHistory means that the live source does not continue the current line.
+var errOtherHistory = errors.New("another history than the newest backups")
+
+// liveFrom returns the live source, if it continues the current line. It is open if it has reached the revision.
+func (f *Finder) liveFrom(ctx context.Context, revision int64) (*Source, error) {
+	if f.live == nil && f.liveErr == nil {
+		f.live, f.liveErr = f.findLive(ctx)
+	}
+	if f.liveErr == nil && f.live.Last >= revision {
+		_, f.liveErr = f.Open(ctx, f.live)
+	}
+	return f.live, f.liveErr
+}
+
+func (f *Finder) findLive(ctx context.Context) (*Source, error) {
+	if f.Live == nil {
+		return nil, errors.New("only backups are read")
+	}
+	s, err := f.Live(ctx)
+	if err == nil && s.Kind != KindCluster { // only the database of a disk has its revision
+		_, err = f.Open(ctx, s)
+	}
+	line, known := catalog.Current(f.Lines)
+	if err != nil || !known {
+		return s, err
+	}
+	reached := line.FirstRevision
+	if t := f.timeline(line.Line); len(t) > 0 {
+		reached = newest(t)
+	}
+	if s.ClusterID != line.ClusterID || s.Last < reached {
+		return nil, fmt.Errorf("%s has %w: cluster id %s at revision %d, after %s at revision %d", s, errOtherHistory,
+			s.ClusterID, s.Last, line.ClusterID, reached)
+	}
+	s.Line = line.Line
+	return s, nil
+}
+
+// liveAfter is liveFrom for a caller that uses the live source together with the newest backup. A cluster that was
+// rebuilt by hand can have the same ID and a higher revision, so liveAfter compares the keys that both must have.
+func (f *Finder) liveAfter(ctx context.Context, stored *Source) (*Source, error) {
+	live, err := f.liveFrom(ctx, stored.Last+1)
+	if err != nil || stored.ID == "" || live.Line != stored.Line || live.Last == stored.Last {
+		return live, err
+	}
+	file, err := f.Open(ctx, stored)
+	if err != nil {
+		return nil, err
+	}
+	later := dbfile.State{File: live.opened.File, Revision: max(live.compacted, stored.Last)}
+	var own dbfile.Version // of the live source; the backup's version of the same key must follow
+	for v, err := range dbfile.ReadUnshared(ctx, later, dbfile.State{File: file, Revision: stored.Last},
+		dbfile.HistoryOptions{}) {
+		if err != nil {
+			return nil, err
+		}
+		if own.Key != "" && (v.Key != own.Key || v.CreateRevision != own.CreateRevision || own.ModRevision <= stored.Last) {
+			break
+		}
+		if own = (dbfile.Version{}); !v.InOther && v.CreateRevision <= stored.Last {
+			own = v
+		}
+	}
+	if own.Key != "" {
+		return nil, fmt.Errorf("%s has %w: its key %s of revision %d is not in backup %s", live, errOtherHistory,
+			ShowKey(own.Key), own.CreateRevision, stored.ID)
+	}
+	return live, nil
+}
+
+// unknownSince returns where an answer ends, because the live source cannot be read.
+func unknownSince(snap catalog.Snapshot, why error) string {
+	return fmt.Sprintf("changes since backup %s of %s, revision %d, are unknown: %v", snap.ID,
+		snap.Time.Format(time.RFC3339), snap.Revision, why)
+}

@@ -1,0 +1,255 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A Request is what a person asked for. The zero value is the newest backup.
+type Request struct {
+	At     string  // see [ParseRef]
+	Before string  // a key: the state before its last change
+	From   *Source // the only source that counts, or nil
+
+	Stored bool // the point must be in a backup
+	Whole  bool // the point must be a backup as it was taken
+	// Damaged, with Whole, includes backups that failed their verification. The manifest is not read, because the caller
+	// reports on it, so the point cannot be opened.
+	Damaged bool
+	// Replaces means that the point will replace the data of a cluster. A doubt about Before is a refusal then.
+	Replaces bool
+}
+
+// Resolve returns the point that a request names. If no source contains this state, the point is the last known state
+// before it, and not exact.
+//
+// A request that contradicts itself, a future moment and a revision that the cluster never had are a
+// [catalog.ErrReference]. If there is no state, the error is [catalog.ErrNothingToRestore].
+func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
+	ref, err := f.parse(r.At)
+	switch {
+	case err != nil:
+		return p, err
+	case r.Before != "" && r.At != "":
+		return p, badRef("--before finds the revision itself: without --at")
+	case ref.Moment.After(f.Now.Add(clockSkew)):
+		return p, badRef("%s is in the future", ref.Moment.Format(time.RFC3339))
+	case r.Before != "":
+		p, err = f.before(ctx, r)
+	case r.From != nil:
+		return f.within(ctx, r.From, ref)
+	case r.Whole:
+		p, err = f.whole(ctx, r, ref)
+	case !ref.Moment.IsZero():
+		p, err = f.atMoment(ctx, ref.Moment)
+	case ref.Name == "":
+		p, err = f.atRevision(ctx, r, ref.Revision)
+	default:
+		p, err = f.named(ctx, ref)
+	}
+	if errors.Is(err, catalog.ErrNothingToRestore) {
+		err = errors.Join(err, f.Unlisted)
+	}
+	return p, cmp.Or(context.Cause(ctx), err)
+}
+
+// choose returns the point that the catalog finds for ref among some backups.
+func (f *Finder) choose(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, ref Ref) (Point, error) {
+	c, err := catalog.Choose(lines, snaps, ref.String(), f.Now, f.manifests(ctx))
+	if err != nil {
+		return Point{}, err
+	}
+	s, err := f.backup(ctx, c.Backup)
+	if err != nil {
+		return Point{}, err
+	}
+	p := s.At(c.Revision)
+	if p.Note = c.Note; c.Past != nil && c.Past.Earlier != nil {
+		p.Earlier = new(f.listed(*c.Past.Earlier))
+	}
+	if c.Past != nil {
+		p.Time = c.Past.Time
+	}
+	return p, nil
+}
+
+// inLine returns the state of one line at a revision, or the last backup of this line before it.
+func (f *Finder) inLine(ctx context.Context, line string, revision int64) (Point, error) {
+	p, err := f.choose(ctx, []catalog.Line{{Line: line}}, f.Snaps, Ref{Revision: revision})
+	if current, _ := catalog.Current(f.Lines); line != current.Line {
+		p.Note = JoinNotes(p.Note, fmt.Sprintf("it is of line %s, before the current line", line))
+	}
+	p.Until = revision
+	return p, err
+}
+
+// whole returns the backup that ref names.
+func (f *Finder) whole(ctx context.Context, r Request, ref Ref) (Point, error) {
+	if ref.Name != "" && ref.Revision > 0 {
+		return Point{}, badRef("%s: name a whole backup here, or give --at", r.At)
+	}
+	find := catalog.Find
+	if r.Damaged {
+		find = catalog.FindAny
+	}
+	snap, note, err := find(f.Lines, f.Snaps, ref.String(), f.Now)
+	if err != nil {
+		return Point{}, err
+	}
+	s := &Source{Kind: KindStore, ID: snap.ID, Line: snap.Line, Last: snap.Revision, Backup: snap}
+	if !r.Damaged {
+		if s, err = f.backup(ctx, snap); err != nil {
+			return Point{}, err
+		}
+	}
+	p := s.Whole()
+	p.Note = note
+	return p, f.refuseRemote(ref.Revision, snap.Revision)
+}
+
+// named returns the backup with an ID, or a revision in its history.
+func (f *Finder) named(ctx context.Context, ref Ref) (Point, error) {
+	p, err := f.choose(ctx, f.Lines, f.Snaps, ref)
+	if err != nil || ref.Revision == 0 {
+		return p, err
+	}
+	return f.within(ctx, p.Source, Ref{Revision: ref.Revision})
+}
+
+// within returns a state of one source.
+func (f *Finder) within(ctx context.Context, s *Source, ref Ref) (Point, error) {
+	switch {
+	case ref == Ref{Name: latest}:
+		return s.Whole(), nil
+	case ref.Name != "" || !ref.Moment.IsZero():
+		return Point{}, badRef("%s has neither times nor backups: beside it, --at takes a revision", s)
+	case s.Kind != KindStore:
+		if _, err := f.Open(ctx, s); err != nil {
+			return Point{}, err
+		}
+	}
+	if !s.contains(ref.Revision) {
+		return Point{}, fmt.Errorf("%w: %s has the revisions from %d to %d, not %d", catalog.ErrNothingToRestore, s,
+			max(1, s.compacted), s.Last, ref.Revision)
+	}
+	p := s.At(ref.Revision)
+	if !p.Past {
+		return p, nil
+	}
+	p.Note = fmt.Sprintf("exactly revision %d, from a history that goes to revision %d", p.Revision, s.Last)
+	if t := f.timeline(s.Line); len(t) > 0 && t[0].Revision <= p.Revision {
+		p.Earlier = &t[t.FirstWith(p.Revision+1)-1]
+		p.Time = p.Earlier.Time
+	}
+	return p, nil
+}
+
+// atMoment returns the last state that is known to be from before a moment.
+func (f *Finder) atMoment(ctx context.Context, at time.Time) (Point, error) {
+	// The time of a backup is rounded down, so a backup of the same second can have later changes.
+	snaps := slices.Clone(f.Snaps)
+	var first *catalog.Snapshot
+	for i, s := range f.Snaps {
+		if s.Time.Equal(at.Truncate(time.Second)) {
+			snaps[i].Time = s.Time.Add(time.Second)
+			if !s.Failed() && (first == nil || s.Revision < first.Revision) {
+				first = &snaps[i]
+			}
+		}
+	}
+	p, err := f.choose(ctx, f.Lines, snaps, Ref{Moment: at})
+	if first != nil && errors.Is(err, catalog.ErrNothingToRestore) {
+		first.Time = first.Time.Add(-time.Second)
+		p, err = f.choose(ctx, f.Lines, snaps, Ref{Moment: at})
+		p.Until, p.Note = 0, "taken in the same second as the moment asked for, and there is no earlier backup"
+		return p, err
+	}
+	if err != nil {
+		return p, err
+	}
+	if first != nil {
+		p.Note = JoinNotes(p.Note, fmt.Sprintf("backup %s of the same second can have later changes", first.ID))
+	}
+	p.Until = f.highestAt(ctx, f.timeline(p.Line), at)
+	return p, nil
+}
+
+// atRevision returns the state at a revision, or the last backup before it.
+func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Point, error) {
+	current, _ := catalog.Current(f.Lines)
+	line := f.lineOf(revision)
+	p, err := f.inLine(ctx, line, revision)
+	if t := f.timeline(line); line == current.Line && !r.Stored && (len(t) == 0 || revision > newest(t)) {
+		live, liveErr := f.liveFrom(ctx, revision)
+		switch {
+		case liveErr != nil && len(t) > 0:
+			p.Note = JoinNotes(p.Note, unknownSince(t[len(t)-1], liveErr))
+		case liveErr != nil:
+		case live.contains(revision):
+			return f.within(ctx, live, Ref{Revision: revision})
+		case revision > live.Last && live.Kind == KindCluster:
+			return p, f.neverHad(revision, fmt.Sprintf("the running cluster is at revision %d", live.Last))
+		case revision > live.Last && (err != nil || live.Last > p.Revision): // other members may have had more
+			p, err = f.within(ctx, live, Ref{Revision: live.Last})
+			p.Until, p.Note = revision, fmt.Sprintf("it is %d revisions before the one asked for", revision-live.Last)
+		}
+	}
+	if errors.Is(err, catalog.ErrNothingToRestore) { // a cluster that was rebuilt by hand counts from 1 again
+		p, err = f.choose(ctx, f.Lines, f.Snaps, Ref{Revision: revision})
+		p.Until = 0
+	}
+	if err != nil {
+		return p, err
+	}
+	return p, f.refuseRemote(revision, p.Revision)
+}
+
+// lineOf returns the newest line that can have had a revision. A restore opens its line above all earlier revisions.
+func (f *Finder) lineOf(revision int64) string {
+	lines := slices.Clone(f.Lines)
+	for {
+		l, ok := catalog.Current(lines)
+		if !ok || l.Run == "" || l.FirstRevision <= revision {
+			return l.Line
+		}
+		lines = slices.DeleteFunc(lines, func(o catalog.Line) bool { return o.Line == l.Line })
+	}
+}
+
+// Numbers of revisions after the last known one. Only a very busy cluster writes many between two backups, and a
+// restore relies on no cluster writing tooMany.
+const (
+	many    = 10_000_000
+	tooMany = 1_000_000_000
+)
+
+// refuseRemote returns an error if a revision is too far after the last state before it to be meant as a revision.
+func (f *Finder) refuseRemote(revision, found int64) error {
+	if _, isTime := f.asTime(revision); revision-found > tooMany || isTime && revision-found > many {
+		return f.neverHad(revision, fmt.Sprintf("the last known revision before it is %d", found))
+	}
+	return nil
+}
+
+func (f *Finder) neverHad(revision int64, why string) error {
+	if at, ok := f.asTime(revision); ok {
+		why += "; if the number is a Unix time, write " + at.UTC().Format(time.RFC3339)
+	}
+	return badRef("the cluster never had revision %d: %s", revision, why)
+}
+
+// asTime returns a number as a Unix time of recent years, in seconds or milliseconds.
+func (f *Finder) asTime(n int64) (time.Time, bool) {
+	for _, at := range []time.Time{time.Unix(n, 0), time.UnixMilli(n)} {
+		if at.After(f.Now.AddDate(-10, 0, 0)) && at.Before(f.Now.AddDate(1, 0, 0)) {
+			return at, true
+		}
+	}
+	return time.Time{}, false
+}
