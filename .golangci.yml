@@ -247,6 +247,8 @@ linters:
           files: ["${base-path}/drills/etcd/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/progress$
+            - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/drills$
             - github.com/requorum/requorum/restore$
             - github.com/requorum/requorum/restore/local$

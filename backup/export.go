@@ -20,9 +20,9 @@ type ExportOptions struct {
 	Revision int64
 }
 
-// Export writes the database of a backup to path, as an unencrypted etcd snapshot for etcdutl, after the checks of a
-// full verification. The file appears when it is complete and synced, with mode 0600. Export never replaces a file: if
-// path exists, the error is fs.ErrExist.
+// Export writes the database of a backup to path, as an unencrypted etcd snapshot for etcdutl, after its check
+// and its comparison with the manifest. The file appears when it is complete and synced, with mode 0600. Export never
+// replaces a file: if path exists, the error is fs.ErrExist.
 func Export(ctx context.Context, snap catalog.Snapshot, path string, o ExportOptions) error {
 	m, err := o.Repository.Manifest(ctx, snap)
 	if err == nil {

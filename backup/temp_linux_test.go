@@ -24,14 +24,16 @@ func TestExportHasNoNameBeforeItIsWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	last := ""
 	progress := &stages{onStart: func(stage string) {
+		last = stage
 		if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 			t.Errorf("at the stage %q there are %v, %v", stage, entries, err)
 		}
 	}}
 	err = backup.Export(t.Context(), snaps[0], filepath.Join(dir, "snapshot.db"),
 		backup.ExportOptions{Repository: s.repo, Progress: progress})
-	if err == nil || !progress.has(backup.StageCheck) { // complete by then, but not a database
+	if err == nil || last != backup.StageCheck { // complete by then, but not a database
 		t.Errorf("%v after the stages %v", err, progress.done)
 	}
 }

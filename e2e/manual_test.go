@@ -115,6 +115,9 @@ func TestStart(t *testing.T) {
 		`\n50\n`,
 		`etcd3: removed `,
 	)
+	if strings.Contains(shown, "newer than what was asked for") {
+		t.Errorf("a backup is newer than what was asked for, but nothing was asked for:\n%s", shown)
+	}
 	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
 		t.Errorf("it left %v, %v", left, err)
 	}

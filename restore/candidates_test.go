@@ -16,12 +16,13 @@ func TestCandidatesAtOneRevision(t *testing.T) {
 			Time:   at.Add(time.Duration(minute) * time.Minute),
 			Stores: []string{"main"}}
 	}
-	snaps := []catalog.Snapshot{snap("b1", 22, 0), snap("b2", 23, 1), snap("b3", 23, 2), snap("b4", 23, 3)}
+	snaps := []catalog.Snapshot{snap("b1", 22, 0), snap("b2", 23, 1), snap("b3", 23, 2), snap("b4", 23, 3),
+		snap("same second", 23, 2)}
 	why := map[string]string{}
 	for _, c := range listCandidates([]catalog.Line{{Line: "l1", Time: at}}, snaps, snaps[2]) {
 		why[c.ID] = c.Why
 	}
-	for id, want := range map[string]string{"b1": "older", "b2": "older", "b3": "chosen",
+	for id, want := range map[string]string{"b1": "older", "b2": "older", "b3": "chosen", "same second": "older",
 		"b4": "newer than what was asked for"} {
 		if why[id] != want {
 			t.Errorf("%s is %q, want %q", id, why[id], want)

@@ -95,20 +95,24 @@ func (q searchStages) Done(stage, detail string) {
 
 // liveSource returns what has the changes after the newest backup: the cluster if it serves, else the best disk.
 func (r *restoration) liveSource(ctx context.Context, history *storedHistory, o *observation) (*databaseSource, error) {
-	connect := func() (*cluster.Client, error) { return r.Connect(o.healthy) }
-	switch {
-	case r.Elsewhere != nil:
-		connect = r.Elsewhere.Connect
-	case len(o.healthy) == 0:
-		found, unreadable, err := r.survivors(ctx, o.statuses, "")
-		if err != nil || len(found) == 0 {
-			return nil, cmp.Or(err, errors.New(state.JoinNotes("the cluster does not serve, and no member has data",
-				describeUnreadable(unreadable))))
-		}
-		src := r.survivorSource(history, found[0], found)
-		src.addNote(describeUnreadable(unreadable))
-		return src, nil
+	if r.Elsewhere != nil {
+		return runningSource(ctx, r.Elsewhere.Connect)
 	}
+	if len(o.healthy) > 0 {
+		return runningSource(ctx, func() (*cluster.Client, error) { return r.Connect(o.healthy) })
+	}
+	found, unreadable, err := r.survivors(ctx, o.statuses, "")
+	if err != nil || len(found) == 0 {
+		return nil, cmp.Or(err, errors.New(state.JoinNotes("the cluster does not serve, and no member has data",
+			describeUnreadable(unreadable))))
+	}
+	src := r.survivorSource(history, found[0], found)
+	src.addNote(describeUnreadable(unreadable))
+	return src, nil
+}
+
+// runningSource returns a cluster that serves as a source.
+func runningSource(ctx context.Context, connect func() (*cluster.Client, error)) (*databaseSource, error) {
 	from, err := state.Running(ctx, connect)
 	if err != nil {
 		return nil, err
@@ -147,6 +151,15 @@ func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databa
 		src = emptySource(s)
 	case "store":
 		src, err = r.reloadBackup(ctx, s.ID, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
+	case state.KindCluster:
+		if r.Elsewhere != nil { // the run has not stopped that cluster
+			src, err = runningSource(ctx, r.Elsewhere.Connect)
+			if err == nil && src.Index < s.Index {
+				err = fmt.Errorf("cluster %s has another history than when run %s was planned", r.Elsewhere.Cluster, plan.Run)
+			}
+			break
+		}
+		fallthrough
 	default:
 		src, err = r.reloadSurvivor(ctx, plan)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -28,7 +30,8 @@ func (s *sandbox) serveUntouched(
 		return nil, err
 	}
 	defer f.Close()
-	if err := repo.Fetch(ctx, snap, m, f, func(int64) {}); err != nil {
+	_, err = state.Open(ctx, state.Stored(repo, snap, m).Whole(), f, state.OpenOptions{Progress: progress.Discard{}})
+	if err != nil {
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil { // the open file stays readable

@@ -91,6 +91,9 @@ func ParseRef(text string, now time.Time) (Ref, error) {
 	if err != nil {
 		return Ref{}, badRef("revision %s: too large", parts[3])
 	}
+	if revision == 0 && parts[2] != "" {
+		return Ref{}, badRef("%s: the first revision is 1", text)
+	}
 	return Ref{Name: parts[2], Revision: revision}, nil
 }
 
