@@ -615,7 +615,7 @@ linters:
         # What holds everywhere but in whole-system tests, in cmd, and in the packages whose subject is the configuration.
         never:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/configcheck/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/configcheck/**", "!${base-path}/internal/putback/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
           deny:
             - {pkg: github.com/requorum/requorum/cmd, desc: nothing imports a command}
             - {pkg: github.com/requorum/requorum/internal/config, desc: take options instead of the configuration}

@@ -75,7 +75,8 @@ func TestBeforeFindsDeletionOnDisk(t *testing.T) {
 
 // The running cluster has the mistake and the state before it. The run is killed, and loses its prepared database.
 func TestBeforeFindsDeletionInCluster(t *testing.T) {
-	s := newSingleSite(t)
+	t.Parallel()
+	s := newSite(t, siteOptions{})
 	s.put(1, 5)
 	s.backup()
 	s.put(6, 9)
@@ -101,6 +102,23 @@ func TestBeforeFindsDeletionInCluster(t *testing.T) {
 	}
 	etcdtest.MustEqual(t, want, s.rows())
 	s.settled()
+}
+
+// A copy of the state before a mistake is built beside the cluster, which alone has this state.
+func TestBeforeElsewhere(t *testing.T) {
+	s := newSingleSite(t)
+	s.backup()
+	s.put(1, 5)
+	want := s.rows()
+	etcdtest.Delete(t, s.Client(t), "/app/", prefix)
+	far := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Name: "far-", NotStarted: true})
+	m := far.Members[0]
+	c := m.Commands(t)
+	s.file("far.yaml", fmt.Sprintf("members:\n- {name: %s, peer_url: %q, client_url: %q, data_dir: %s, service: "+
+		"{start: %s, stop: %s, status: %s, inhibit: %s, allow: %s}}\n",
+		m.Name, m.PeerURL, m.ClientURL, m.DataDir, c.Start, c.Stop, c.Status, c.Inhibit, c.Allow))
+	s.restore("--as", "far", "--members", "far.yaml", "--before", "/app/03")
+	etcdtest.MustEqual(t, want, etcdtest.Rows(t, far.Client(t)))
 }
 
 func TestRestoreKeysAfterNewestBackup(t *testing.T) {
@@ -263,6 +281,21 @@ func TestLogReadsTheCluster(t *testing.T) {
 	s.Kill(t)
 	s.replace("dial_timeout: 30s", "dial_timeout: 1s")
 	s.run("log", "dcs", "/app/", "--prefix").Exits(t, command.ExitOK, "changes since backup "+stored.ID, "are unknown")
+}
+
+// A compaction after the newest backup is a gap, and no other history.
+func TestLogAfterCompaction(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	stored := s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/01")
+	compacted := s.put(4, 7)
+	etcdtest.Compact(t, s.Client(t), compacted)
+	s.put(8, 8)
+	s.run("log", "dcs").Exits(t, command.ExitOK, "/app/08",
+		fmt.Sprintf("revisions %d to %d are in no backup", stored.Revision+1, compacted))
+	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/app/01").
+		Exits(t, command.ExitRefused, "was deleted after the newest backup", "--at "+stored.ID)
 }
 
 func TestLogNamesEarlierBackups(t *testing.T) {

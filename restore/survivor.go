@@ -272,7 +272,8 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 	src := &databaseSource{Source: Source{Kind: kind, Revision: s.revision, Time: s.log.Written, Term: s.log.Term,
 		Index: s.log.Index,
 		Note:  fmt.Sprintf("the data of %s, raft term %d, index %d", s.Name, s.log.Term, s.log.Index)},
-		from:          &state.Source{Kind: kind, ID: s.Name, ClusterID: s.log.ClusterID, Last: s.revision, Size: s.log.DBBytes},
+		from: &state.Source{Kind: kind, ID: s.Name, ClusterID: s.log.ClusterID,
+			Last: s.revision, Size: s.log.DBBytes},
 		serverVersion: s.log.Version}
 	if s.status != nil {
 		src.serverVersion, src.from.Size = s.status.Version, s.status.DBSize

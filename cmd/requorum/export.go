@@ -25,8 +25,8 @@ func newExportCommand(a *app) *cobra.Command {
 		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist. It
 holds every secret that the cluster holds. A plain restore of it brings ghosts back: see docs/format.md.
 
-With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster contains it,
-otherwise the last backup before. Users, roles and leases are the latest ones, because etcd has no history of them.
+With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster
+contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no history of them.
 --before KEY finds the revision before a mistake: the last one before KEY was changed or deleted.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/state"
 )
 
 func newKeepCommand(a *app) *cobra.Command {
@@ -43,7 +44,7 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	if err != nil {
 		return err
 	}
-	snap, err := t.findBackup(ctx, repo.FindAny, ref)
+	snap, err := t.findBackup(ctx, repo, state.Request{At: ref, Damaged: true})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // finder lists the backups, for a command that reads states. The caller closes the result.
@@ -15,6 +16,10 @@ func (t *target) finder(ctx context.Context) (*state.Finder, error) {
 	if err != nil {
 		return nil, err
 	}
+	return t.finderIn(ctx, repo)
+}
+
+func (t *target) finderIn(ctx context.Context, repo *repository.Repository) (*state.Finder, error) {
 	f := state.Load(ctx, repo, now())
 	if f.Unlisted != nil && len(f.Snaps) == 0 {
 		return nil, f.Unlisted
@@ -40,8 +45,8 @@ func (b barsOnly) Done(string, string) { b.Close() }
 // resolve returns the point that a person asked for.
 func (t *target) resolve(ctx context.Context, f *state.Finder, r state.Request) (state.Point, error) {
 	point, err := f.Resolve(ctx, r)
-	if errors.Is(err, catalog.ErrNothingToRestore) {
-		err = notInBackups{t.addOtherClusters(ctx, err)}
+	if err = t.addOtherClusters(ctx, err); errors.Is(err, catalog.ErrNothingToRestore) && !r.Whole {
+		err = notInBackups{err}
 	}
 	return point, err
 }
@@ -63,6 +68,24 @@ func (t *target) findPoint(ctx context.Context, r state.Request) (*state.Finder,
 		t.printNote("%s", point.Note)
 	}
 	return f, point, nil
+}
+
+// findBackup returns the whole backup that a request names, and prints how it was chosen.
+func (t *target) findBackup(ctx context.Context, repo *repository.Repository, r state.Request) (catalog.Snapshot,
+	error) {
+	f, err := t.finderIn(ctx, repo)
+	if err != nil {
+		return catalog.Snapshot{}, err
+	}
+	r.Whole = true
+	point, err := t.resolve(ctx, f, r)
+	if err != nil {
+		return catalog.Snapshot{}, err
+	}
+	if point.Note != "" {
+		t.printNote("%s", point.Note)
+	}
+	return point.Backup, nil
 }
 
 // notInBackups is the error of a command that reads backups and restores nothing.

@@ -13,27 +13,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// findBackup returns the backup that ref names, and prints how it was chosen. by is the method Find or FindAny of a
-// repository.
-func (t *target) findBackup(ctx context.Context, by func(context.Context, string, time.Time) (catalog.Snapshot, string,
-	error), ref string) (catalog.Snapshot, error) {
-	parsed, err := state.ParseRef(ref, now())
-	if err != nil {
-		return catalog.Snapshot{}, err
-	}
-	if parsed.Name != "" && parsed.Revision > 0 {
-		return catalog.Snapshot{}, usage("%s: name a whole backup here", ref)
-	}
-	if _, unclear := catalog.ParseMoment(ref, now()); unclear != nil && !parsed.Moment.IsZero() {
-		t.printNote("%s is %s", ref, parsed.Moment.Format(time.RFC3339))
-	}
-	snap, note, err := by(ctx, parsed.String(), now())
-	if err == nil && note != "" {
-		t.printNote("%s", note)
-	}
-	return snap, t.addOtherClusters(ctx, err)
-}
-
 func newShowCommand(a *app) *cobra.Command {
 	var from sourceFlags
 	cmd := &cobra.Command{
@@ -65,7 +44,7 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 	if err != nil {
 		return err
 	}
-	snap, err := t.findBackup(ctx, repo.Find, ref)
+	snap, err := t.findBackup(ctx, repo, state.Request{At: ref})
 	if err != nil {
 		return err
 	}

@@ -166,7 +166,8 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 }
 
 // scopeKeys returns the keys at a point that can belong to one of the scopes.
-func scopeKeys(ctx context.Context, f *state.Finder, point state.Point, scopes map[string]bool) (cluster.KeyList, error) {
+func scopeKeys(ctx context.Context, f *state.Finder, point state.Point, scopes map[string]bool) (
+	cluster.KeyList, error) {
 	all, err := history.Keys(ctx, f, point, dbfile.KeyRange{})
 	if err != nil {
 		return nil, err
