@@ -418,6 +418,12 @@ linters:
             - github.com/requorum/requorum/internal/history$
             - github.com/requorum/requorum/internal/state$
             - go.etcd.io/etcd/api
+        saved:
+          list-mode: strict
+          files: ["${base-path}/internal/saved/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/backup$
         unnamed:
           list-mode: strict
           files: ["${base-path}/internal/unnamed/**", "!$test"]

@@ -22,6 +22,8 @@ const StageRead = "read"
 // checked as in [Take]. The backup has the time of the file and a line of its own: no backup continues this line, and a
 // restore uses it only by name.
 //
+// With [TakeOptions.Saved], no file is opened, and path is the reason for saving.
+//
 // Import ignores the options Client, Prove, Idle, RefuseHeld and Run. It returns results and errors as Take does.
 func Import(ctx context.Context, path string, o TakeOptions) (Result, error) {
 	r := newBackupRun(o, "import")
@@ -54,11 +56,15 @@ type importedFile struct {
 // spoolImport copies the file into the spool and checks the copy: the file itself must not be changed, and may change
 // at any time. The caller closes the copy.
 func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFile, err error) {
-	source, err := os.Open(path)
+	source := r.Saved.File
+	if source != nil {
+		_, err = source.Seek(0, io.SeekStart)
+	} else if source, err = os.Open(path); err == nil {
+		defer source.Close()
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer source.Close()
 	info, err := source.Stat()
 	if err != nil {
 		return nil, err
@@ -77,7 +83,7 @@ func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFi
 		}
 	}()
 	in := &importedFile{file: file, modified: info.ModTime()}
-	if in.modified.After(r.started) {
+	if in.modified.After(r.started) || r.Saved.File != nil {
 		in.modified = r.started
 	}
 	content, err := seal.Unpack(source)
@@ -105,6 +111,8 @@ func (r *backupRun) importFile(ctx context.Context, path string) (Result, error)
 		if err := dbfile.AddTrailer(file, in.report); err != nil {
 			return Result{}, err
 		}
+	}
+	if !in.report.Trailer && r.Saved.File == nil {
 		r.warn("%s has no sha256 trailer, so it is a member's own file: changes that were only in its WAL are missing",
 			filepath.Base(path))
 	}
@@ -123,9 +131,12 @@ func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFi
 		FirstRevision: in.report.Revision, RaftTerm: in.report.RaftTerm,
 		Reason: "import of " + filepath.Base(path), Source: catalog.LineImport,
 	}
+	if r.Saved.File != nil {
+		line.Reason, line.SavedUntil = path, r.Saved.Until.UTC().Truncate(time.Second)
+	}
 	manifest := catalog.Manifest{
 		Revision: in.report.Revision, Source: catalog.SourceImport, Version: r.Version, Host: r.Host,
-		RaftTerm: in.report.RaftTerm, Config: r.Config,
+		RaftTerm: in.report.RaftTerm, Config: r.Config, Partial: r.Saved.Partial,
 	}
 	describeFile(&manifest, in.report)
 	if !in.report.Trailer {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -50,6 +51,13 @@ type TakeOptions struct {
 	RefuseHeld bool
 	// Run is the id of the restore that this backup belongs to. Its own hold is ignored.
 	Run string
+
+	// Saved makes Import store this open file as a saved import: see internal/saved. Take ignores it.
+	Saved struct {
+		File    *os.File
+		Until   time.Time
+		Partial bool // see [catalog.Manifest.Partial]
+	}
 
 	// Command calls this program with the cluster's configuration, such as "requorum -c FILE". Messages that name a
 	// command begin with it. If it is empty, they name no command.

@@ -87,7 +87,7 @@ func roundDuration(d time.Duration) string {
 	return catalog.Age(d.Round(time.Hour))
 }
 
-// backupCount contains the numbers of backups in one store, without those that a person protects.
+// backupCount contains the numbers of backups in one store, without protected ones and saved imports.
 type backupCount struct {
 	all     int
 	failed  int // their verification
@@ -97,7 +97,7 @@ type backupCount struct {
 
 func countBackups(verdicts []Verdict, store string, marks catalog.Marks) (c backupCount) {
 	for _, v := range verdicts {
-		if v.Store != store || marks.Protected(v.Snapshot.ID) {
+		if v.Store != store || marks.Protected(v.Snapshot.ID) || !v.Snapshot.SavedUntil.IsZero() {
 			continue
 		}
 		c.all++
@@ -132,7 +132,7 @@ func isRoutine(ctx context.Context, repo *repository.Repository, verdicts []Verd
 	for _, v := range verdicts {
 		id := v.Snapshot.ID
 		if v.Store == store && !marks.Protected(id) && marks.Deletion(store, id).IsZero() &&
-			!v.Snapshot.Time.After(last) {
+			!v.Snapshot.Time.After(last) && v.Snapshot.SavedUntil.IsZero() {
 			left++
 		}
 	}

@@ -65,6 +65,9 @@ type listed struct {
 	Protected bool `json:"protected"` // no retention deletes it
 	// No rule of the retention keeps it, and it is deleted from then on; null: not marked.
 	DeleteAt *time.Time `json:"delete_at"`
+
+	SavedFor   string    `json:"saved_for,omitempty"` // why a command saved this import
+	SavedUntil time.Time `json:"saved_until,omitzero"`
 }
 
 // drilledBy is what a drill found about a backup.
@@ -156,7 +159,9 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 func (a *app) noteLines(snaps []catalog.Snapshot) {
 	newest := make(map[string]catalog.Snapshot)
 	for _, s := range snaps {
-		if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // within one second, the later one counts
+		if s.SavedFor != "" {
+			a.printNote("%s was saved: %s", s.ID, printable(s.SavedFor))
+		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
 			newest[s.Line] = s
 		}
 	}
@@ -193,7 +198,8 @@ func backupRows(cluster string, snaps []catalog.Snapshot) []listed {
 		row := listed{ID: s.ID, Cluster: cluster, Line: s.Line, Revision: s.Revision, Time: s.Time,
 			StoredBytes: s.StoredBytes, Encrypted: s.Encrypted,
 			Stores: s.Stores, Failed: s.Failed(), Drill: drilled(s),
-			Current: s.Current, Imported: s.Imported, Protected: s.Protected}
+			Current: s.Current, Imported: s.Imported, Protected: s.Protected,
+			SavedFor: s.SavedFor, SavedUntil: s.SavedUntil}
 		if !s.DeleteAt.IsZero() {
 			row.DeleteAt = &s.DeleteAt
 		}

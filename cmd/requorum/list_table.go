@@ -69,6 +69,8 @@ func backupNotes(r listed, all []listed) string {
 		return slices.ContainsFunc(all, func(other listed) bool { return !same(other) })
 	}
 	switch {
+	case r.SavedFor != "" && !r.Protected && r.DeleteAt == nil:
+		notes = append(notes, "saved until "+r.SavedUntil.Format("Jan 2"))
 	case r.Imported:
 		notes = append(notes, "import")
 	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):

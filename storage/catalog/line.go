@@ -34,6 +34,9 @@ type Line struct {
 	// Elsewhere reports that the members of its cluster have none of the addresses that those of the line before had:
 	// it may be another cluster, whose configuration was copied.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	// SavedUntil is set for an import that a command saved before it destroyed the original. The retention keeps it
+	// until then, and no longer.
+	SavedUntil time.Time `json:"saved_until,omitzero"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
 }
@@ -136,16 +139,20 @@ func Current(lines []Line) (Line, bool) {
 	return Line{}, false
 }
 
-// Mark sets Current and Imported of snaps. Lines of which only the key is known have no effect.
+// Mark sets the fields of snaps that describe their lines. Lines of which only the key is known have no effect.
 func Mark(snaps []Snapshot, lines []Line) {
 	current, _ := Current(lines)
-	source := map[string]string{}
+	byID := map[string]Line{}
 	for _, l := range lines {
-		source[l.Line] = l.Source
+		byID[l.Line] = l
 	}
 	for i, s := range snaps {
 		snaps[i].Current = s.Line == current.Line && current.Source != ""
-		snaps[i].Imported = source[s.Line] == LineImport
+		l := byID[s.Line]
+		snaps[i].Imported = l.Source == LineImport
+		if snaps[i].Imported && !l.SavedUntil.IsZero() {
+			snaps[i].SavedUntil, snaps[i].SavedFor = l.SavedUntil, l.Reason
+		}
 	}
 }
 

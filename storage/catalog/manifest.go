@@ -79,6 +79,10 @@ type Manifest struct {
 	Version string `json:"version"` // of requorum
 	Host    string `json:"host,omitempty"`
 
+	// Partial reports that the database has only the keys that restore-keys was about to change. It is no state of
+	// the whole cluster.
+	Partial bool `json:"partial,omitempty"`
+
 	ClusterID string          `json:"cluster_id,omitempty"` // 16 hexadecimal digits; empty for an import
 	RaftTerm  uint64          `json:"raft_term,omitempty"`
 	Member    *Origin         `json:"member,omitempty"`

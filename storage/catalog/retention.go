@@ -85,10 +85,19 @@ func day(t time.Time) time.Time {
 // If the rules keep fewer than Minimum, and always at least one, the newest others are kept too: first the current
 // line's, then those of other lines, at last failed ones. So neither a policy nor a mistake in one can empty a
 // repository.
+//
+// Saved imports come last. They count for no rule, and each is kept until its [Snapshot.SavedUntil].
 func (p Policy) Decide(now time.Time, current string, snaps []Snapshot) []Decision {
 	now = now.UTC()
-	var all []Decision
+	var all, saved []Decision
 	for _, line := range byLine(current, snaps) {
+		if until := line[0].SavedUntil; !until.IsZero() {
+			for _, s := range line {
+				why := []string{"saved until " + until.UTC().Format(time.RFC3339)}
+				saved = append(saved, Decision{Snapshot: s, Keep: now.Before(until), Reasons: why})
+			}
+			continue
+		}
 		decisions := make([]Decision, len(line))
 		for i, s := range line {
 			decisions[i].Snapshot = s
@@ -114,7 +123,7 @@ func (p Policy) Decide(now time.Time, current string, snaps []Snapshot) []Decisi
 			}
 		}
 	}
-	return all
+	return append(all, saved...)
 }
 
 func (d *Decision) keep(reason string) {

@@ -56,6 +56,9 @@ type Snapshot struct {
 	// Current and Imported describe the backup's line: new backups continue it, or it is an imported file. [Mark] sets
 	// them, because a listing does not have this information.
 	Current, Imported bool
+	// SavedUntil and SavedFor are [Line.SavedUntil] and the reason of a saved import. [Mark] sets them.
+	SavedUntil time.Time
+	SavedFor   string
 }
 
 // NewSnapshot returns the name of a new backup. revision is that of the member when the stream opens. [Snapshot.At]
@@ -394,6 +397,7 @@ func join(a, b Snapshot) Snapshot {
 	}
 	a.Drilled = a.Drilled.newer(b.Drilled)
 	a.Imported = a.Imported || b.Imported // of marked ones
+	a.SavedUntil, a.SavedFor = laterOf(a.SavedUntil, b.SavedUntil), cmp.Or(a.SavedFor, b.SavedFor)
 	a.StoredBytes = max(a.StoredBytes, b.StoredBytes)
 	a.Stores = append(a.Stores, b.Stores...)
 	a.Damaged = append(a.Damaged, b.Damaged...)

@@ -1,0 +1,63 @@
+package saved_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/saved"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func TestMain(m *testing.M) {
+	dbfile.RunChild()
+	os.Exit(m.Run())
+}
+
+func TestSavedImportIsNeverLatestAndExpiresAfter30Days(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	file, err := os.Create(path)
+	must(t, err)
+	defer file.Close()
+	must(t, dbfile.New(path, map[string][]byte{"a": []byte("1")}))
+	for name, policy := range map[string]catalog.Policy{
+		"no retention": {}, "short": {Last: 1}, "long": {Yearly: 5, Minimum: 9, OldLines: 4 * saved.KeptFor},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, start := t.Context(), time.Now()
+			repo, err := repository.New(repository.Options{
+				Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(nil)}}})
+			must(t, err)
+			r, err := saved.Store(ctx, file, "data dir of m3", backup.TakeOptions{
+				Cluster: "dcs", Repository: repo, Spool: backup.Spool{Dir: t.TempDir(), AllowMemory: true}})
+			must(t, err)
+			if s, _, err := repo.Find(ctx, "latest", start); !errors.Is(err, catalog.ErrNothingToRestore) {
+				t.Errorf("latest is %s, %v", s.ID, err)
+			}
+			for _, day := range []time.Duration{29, 31} {
+				snaps, err := repo.Marked(ctx)
+				if err != nil || len(snaps) != 1 || snaps[0].ID != r.ID || snaps[0].SavedFor != "data dir of m3" {
+					t.Fatalf("listed: %+v, %v", snaps, err)
+				}
+				now := func() time.Time { return start.Add(day * 24 * time.Hour) }
+				e, err := backup.Expire(ctx, policy, false, backup.ExpireOptions{Repository: repo, Now: now})
+				if err != nil || len(e.Verdicts) != 1 || e.Verdicts[0].Deleted != (day == 31) {
+					t.Fatalf("day %d: %+v, %v", day, e.Verdicts, err)
+				}
+			}
+		})
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
