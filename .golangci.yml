@@ -119,7 +119,7 @@ linters:
             - github.com/requorum/requorum/internal/claim$
             - github.com/requorum/requorum/internal/setting$
             - github.com/requorum/requorum/internal/state$
-            - github.com/requorum/requorum/internal/trimmed$
+            - github.com/requorum/requorum/internal/effect$
             - go.etcd.io/etcd/api
             - github.com/requorum/requorum/internal/clock$
             - github.com/requorum/requorum/internal/disk$
@@ -391,11 +391,18 @@ linters:
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/dbfile$
-            - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/writeback$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+        effect:
+          list-mode: strict
+          files: ["${base-path}/internal/effect/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/history$
+            - github.com/requorum/requorum/storage/catalog$
         history:
           list-mode: strict
           files: ["${base-path}/internal/history/**", "!$test"]

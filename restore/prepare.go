@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -24,10 +23,9 @@ const Bump = 1_000_000_000
 // A preparedFile is the database of a run in the spool.
 type preparedFile struct {
 	path       string
-	trimmed    *trimmed.Layout // of a fetched backup, until it is edited; else nil
-	index      *dbfile.Index   // nil if it was found there from an earlier attempt
-	lock       *os.File        // held while this process works on the run
-	prediction *prediction     // nil before the database is what every member starts on
+	index      *dbfile.Index // nil if it was found there from an earlier attempt
+	lock       *os.File      // held while this process works on the run
+	prediction *prediction   // nil before the database is what every member starts on
 }
 
 // close cancels the prediction and unlocks the run's files in the spool.
@@ -129,7 +127,7 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 	d agents.Decision) error {
 	o := dbfile.PrepareOptions{DropLeases: d.DropLeases, TargetRevision: plan.TargetRevision,
 		TargetVersion: plan.TargetVersion,
-		Token:         plan.Token, Index: p.index, Past: plan.Source.Past, Trimmed: p.trimmed,
+		Token:         plan.Token, Index: p.index, Past: plan.Source.Past,
 		Advance: func(n int64) { r.Progress.Advance("edit", n) }}
 	if plan.Format >= pointFormat { // an earlier run must get the same bytes again
 		o.ShortLeases = plan.endedLeases(p.index, d)
@@ -171,7 +169,6 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 	if err != nil {
 		return nil, fmt.Errorf("prepare the database: %w", err)
 	}
-	p.trimmed = nil
 	result := &Prepared{Revision: done.OpenedRevision, ClusterID: cluster.HexID(done.ClusterID),
 		MemberIDs: map[string]string{},
 		Keys:      done.Keys}

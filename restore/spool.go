@@ -98,14 +98,14 @@ func (r *restoration) openInSpool(ctx context.Context, run string, src *database
 			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
 	}
 	db, err := state.Open(ctx, state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
-		state.OpenOptions{Progress: r.Progress, Select: dbfile.Select(agents.Selection(r.Agents)), Trim: true})
+		state.OpenOptions{Progress: r.Progress, Select: dbfile.Select(agents.Selection(r.Agents))})
 	if err != nil {
 		return fail(err)
 	}
 	if err := f.Close(); err != nil {
 		return fail(fmt.Errorf("close the database in the spool: %w", err))
 	}
-	return &preparedFile{path: f.Name(), trimmed: db.Layout, index: db.State.Index, lock: lock}, db, nil
+	return &preparedFile{path: f.Name(), index: db.State.Index, lock: lock}, db, nil
 }
 
 // createProbe returns a file without a name, for a database in which a point is searched. The lock keeps a sweep from

@@ -3,6 +3,7 @@ package dbfile
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"golang.org/x/crypto/bcrypt"
@@ -10,8 +11,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-
-	"github.com/requorum/requorum/internal/trimmed"
 )
 
 // Errors of [CheckLogin].
@@ -26,10 +25,9 @@ var (
 // user has the root role. Without authentication, every login is accepted. The file must have passed a check.
 //
 // If certificate is true, the user name comes from a client certificate, and CheckLogin ignores the password.
-// layout is CheckOptions.Trimmed.
-func CheckLogin(path string, layout *trimmed.Layout, user, password string, certificate bool) error {
+func CheckLogin(path string, user, password string, certificate bool) error {
 	var enabled, row []byte
-	err := withTrimmedPages(path, layout, func(p *pages, buckets map[string]bucket) (err error) {
+	err := withPages(path, func(p *pages, buckets map[string]bucket) (err error) {
 		if enabled, err = p.value(buckets, schema.Auth.Name(), "authEnabled"); err == nil {
 			row, err = p.value(buckets, schema.AuthUsers.Name(), user)
 		}
@@ -61,6 +59,30 @@ func CheckLogin(path string, layout *trimmed.Layout, user, password string, cert
 		return fmt.Errorf("user %s: %w", user, ErrNotRoot)
 	}
 	return nil
+}
+
+// Access is who may do what in a database.
+type Access struct {
+	Enabled      bool              // authentication is on
+	Users, Roles map[string]string // their rows, by name
+}
+
+// ReadAccess returns the users and roles in a file that has passed a check.
+func ReadAccess(f *os.File) (Access, error) {
+	a := Access{Users: map[string]string{}, Roles: map[string]string{}}
+	into := func(rows map[string]string) func(k, v []byte) error {
+		return func(k, v []byte) error {
+			rows[string(k)] = string(v)
+			return nil
+		}
+	}
+	err := withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
+		enabled, err := p.value(buckets, schema.Auth.Name(), "authEnabled")
+		a.Enabled = slices.Equal(enabled, []byte{1})
+		return errors.Join(err, p.eachRow(buckets, schema.AuthUsers.Name(), into(a.Users)),
+			p.eachRow(buckets, schema.AuthRoles.Name(), into(a.Roles)))
+	})
+	return a, err
 }
 
 // value returns a copy of the value of a key in a small bucket, or nil if the key or the bucket is missing.

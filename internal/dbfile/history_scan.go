@@ -89,7 +89,7 @@ func (h *historyScan) read(f *os.File) error {
 // open calls use with the key bucket of f, if f has the requested revisions.
 func (h *historyScan) open(f *os.File, use func(rows bucket) error) error {
 	var current, compact int64
-	err := withPagesOf(f, nil, func(p *pages, buckets map[string]bucket) (err error) {
+	err := withPagesOf(f, func(p *pages, buckets map[string]bucket) (err error) {
 		current, compact, err = p.revisions(buckets)
 		return err
 	})
@@ -109,7 +109,7 @@ func (h *historyScan) open(f *os.File, use func(rows bucket) error) error {
 	if h.Last < first-1 || h.Last > current || !h.Changes && h.Last < first {
 		return &OutsideError{Revision: h.Last, First: first, Last: current}
 	}
-	return withPagesOf(f, nil, func(p *pages, buckets map[string]bucket) error {
+	return withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
 		h.pages = p
 		return use(buckets[string(schema.Key.Name())])
 	})

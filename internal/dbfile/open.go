@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/requorum/requorum/internal/trimmed"
 )
 
 func mapFile(f *os.File, size int64) ([]byte, error) {
@@ -23,21 +21,16 @@ func mapFile(f *os.File, size int64) ([]byte, error) {
 // withPages calls fn with the pages and the buckets of a database file. If the disk cannot read a page, withPages
 // returns an error instead of crashing the process. This protects only the goroutine that runs fn.
 func withPages(path string, fn func(*pages, map[string]bucket) error) error {
-	return withTrimmedPages(path, nil, fn)
-}
-
-// withTrimmedPages does the same with a file that is trimmed, unless layout is nil.
-func withTrimmedPages(path string, layout *trimmed.Layout, fn func(*pages, map[string]bucket) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return withPagesOf(f, layout, fn)
+	return withPagesOf(f, fn)
 }
 
 // withPagesOf does the same with an open file.
-func withPagesOf(f *os.File, layout *trimmed.Layout, fn func(*pages, map[string]bucket) error) (err error) {
+func withPagesOf(f *os.File, fn func(*pages, map[string]bucket) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		switch p := recover().(type) {
@@ -48,13 +41,11 @@ func withPagesOf(f *os.File, layout *trimmed.Layout, fn func(*pages, map[string]
 			err = fmt.Errorf("read %s: %v", f.Name(), p)
 		}
 	}()
-	p, err := openFile(f, layout)
+	p, err := openFile(f)
 	if err != nil {
 		return err
 	}
-	if p.data != nil {
-		defer unix.Munmap(p.data)
-	}
+	defer unix.Munmap(p.data)
 	buckets, err := p.buckets()
 	if err != nil {
 		return err
@@ -62,11 +53,8 @@ func withPagesOf(f *os.File, layout *trimmed.Layout, fn func(*pages, map[string]
 	return fn(p, buckets)
 }
 
-// openFile opens the pages of a file. If they have data, the caller unmaps it.
-func openFile(f *os.File, layout *trimmed.Layout) (*pages, error) {
-	if layout != nil {
-		return openUnmapped(trimmed.Reader{File: f, Layout: *layout}, layout.Size, new(atomic.Int64))
-	}
+// openFile maps the pages of a file. The caller unmaps their data.
+func openFile(f *os.File) (*pages, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err

@@ -18,8 +18,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/requorum/requorum/internal/trimmed"
 )
 
 // ErrCorruptAlarm means that the database has a CORRUPT alarm. The data of one member differed from the data of the
@@ -66,9 +64,6 @@ type PrepareOptions struct {
 	// Index is the Index from the check of the same file, or nil. With it, Prepare reads the file only once, except if
 	// an edit changes a key that the Index does not know.
 	Index *Index
-
-	// Trimmed is the same as in CheckOptions. The new file is never trimmed.
-	Trimmed *trimmed.Layout
 
 	// Past means that Index is from a check with a past revision. The new file then has the state of this revision,
 	// with users, roles and leases as they are in the file.
@@ -219,7 +214,7 @@ func storageVersion(target string) (string, error) {
 // indexFor returns an Index with all leased keys and every key that an edit changes. If o.Index is not sufficient,
 // indexFor reads the file.
 func indexFor(path string, o PrepareOptions) (*Index, error) {
-	current, err := fileRevision(path, o.Trimmed)
+	current, err := fileRevision(path)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +232,7 @@ func indexFor(path string, o PrepareOptions) (*Index, error) {
 	for _, e := range o.Edits {
 		exact[string(e.Key)] = true
 	}
-	return readIndex(path, o.Trimmed, exact, last)
+	return readIndex(path, exact, last)
 }
 
 // isSufficient reports whether x contains every key that o changes, with its value if a new version of the key needs
@@ -458,8 +453,8 @@ func (result *PrepareResult) setMarks(tx *bolt.Tx, storage string) error {
 }
 
 // fileRevision returns the revision at which a server opens the database.
-func fileRevision(path string, layout *trimmed.Layout) (revision int64, err error) {
-	err = withTrimmedPages(path, layout, func(p *pages, buckets map[string]bucket) error {
+func fileRevision(path string) (revision int64, err error) {
+	err = withPages(path, func(p *pages, buckets map[string]bucket) error {
 		revision, _, err = p.revisions(buckets)
 		return err
 	})
@@ -492,9 +487,9 @@ func (p *pages) revisions(buckets map[string]bucket) (current, compact int64, er
 
 // readIndex reads the whole file. The Index contains all leases, all leased keys and the live keys in exact, as they
 // were at the revision last; 0 means the newest one.
-func readIndex(path string, layout *trimmed.Layout, exact map[string]bool, last int64) (*Index, error) {
+func readIndex(path string, exact map[string]bool, last int64) (*Index, error) {
 	x := &Index{leases: make(map[int64]int64)}
-	err := withTrimmedPages(path, layout, func(p *pages, buckets map[string]bucket) error {
+	err := withPages(path, func(p *pages, buckets map[string]bucket) error {
 		m, err := p.readMetaBucket(buckets)
 		if err != nil {
 			return err

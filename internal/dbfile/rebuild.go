@@ -54,10 +54,8 @@ func buildDB(
 	ctx context.Context, f *os.File, path string, options *bolt.Options, o PrepareOptions,
 	keepRow func(k, v []byte) (bool, error), finish func(*bolt.Tx) error,
 ) error {
-	return withPagesOf(f, o.Trimmed, func(p *pages, buckets map[string]bucket) error {
-		if p.file == nil {
-			p.file = f
-		}
+	return withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
+		p.file = f
 		return buildFrom(ctx, p, buckets, path, options, o, keepRow, finish)
 	})
 }

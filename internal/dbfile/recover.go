@@ -176,7 +176,7 @@ type Position struct {
 
 // ReadPosition reads the Position of the database file of a stopped member. It checks only the pages that it reads.
 func ReadPosition(path string) (Position, error) {
-	revision, err := fileRevision(path, nil)
+	revision, err := fileRevision(path)
 	if err != nil {
 		return Position{}, err
 	}

@@ -3,7 +3,6 @@ package dbfile
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"reflect"
@@ -12,10 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	bolt "go.etcd.io/bbolt"
-	"google.golang.org/protobuf/proto"
-
-	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/requorum/requorum/internal/trimmed"
@@ -63,58 +58,6 @@ func TestTrimmedFileHasTheSameReport(t *testing.T) {
 		if err != nil || wantErr != nil || len(got.Index.keys) == 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("values of %d bytes: %+v, %v; want %+v, %v", value, got, err, want, wantErr)
 		}
-	}
-}
-
-// TestTrimmedFileIsPreparedToTheSameBytes: a resumed restore needs the bytes of its first attempt, which can be from an
-// earlier version.
-func TestTrimmedFileIsPreparedToTheSameBytes(t *testing.T) {
-	paths := []string{writeSnapshot(t, sample(t, 900, false))}
-	for _, value := range []int{2000, 70_000, 1_048_500} {
-		paths = append(paths, tempFile(t, "db"))
-		writeSynthetic(t, paths[len(paths)-1], 12e6, value, 0.3)
-	}
-	prepare := func(path string, layout *trimmed.Layout) []byte {
-		_, err := Prepare(t.Context(), path, PrepareOptions{
-			TargetRevision: 1e9, TargetVersion: "3.7.0", Members: threeMembers, Token: "t", Trimmed: layout,
-			Edits: []Edit{{Key: []byte("big"), Value: []byte("edited")}}, DropLeases: []int64{1, 2},
-		})
-		data, readErr := os.ReadFile(path)
-		if err := errors.Join(err, readErr); err != nil {
-			t.Fatal(err)
-		}
-		return data
-	}
-	for i, path := range paths {
-		f, o := trimmedCopy(t, path)
-		if !bytes.Equal(prepare(f.Name(), o.Trimmed), prepare(path, nil)) {
-			t.Errorf("database %d differs", i)
-		}
-	}
-}
-
-// TestTrimmedFileKeepsManyRoles compares rows, not bytes: bbolt writes buckets with their own pages in any order.
-func TestTrimmedFileKeepsManyRoles(t *testing.T) {
-	path := writeSnapshot(t, sample(t, 100, false))
-	err := updateDB(path, func(tx *bolt.Tx) (err error) {
-		for i := range 3000 {
-			name := fmt.Appendf(nil, "role %d", i)
-			role, encodeErr := proto.Marshal(&authpb.Role{Name: name})
-			err = errors.Join(err, encodeErr, tx.Bucket(schema.AuthRoles.Name()).Put(name, role))
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, o := trimmedCopy(t, path)
-	_, err = Prepare(t.Context(), f.Name(), PrepareOptions{
-		TargetRevision: 1e9, TargetVersion: "3.7.0", Members: threeMembers, Token: "t", Trimmed: o.Trimmed,
-	})
-	got, gotErr := checkHere(t, f.Name(), CheckOptions{})
-	want, wantErr := checkHere(t, path, CheckOptions{})
-	if err := errors.Join(err, gotErr, wantErr); err != nil || got.AuthHash != want.AuthHash {
-		t.Errorf("the roles have hash %s, want %s; %v", got.AuthHash, want.AuthHash, err)
 	}
 }
 

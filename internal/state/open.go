@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -31,8 +30,6 @@ type Progress interface {
 type OpenOptions struct {
 	Progress Progress      // needed
 	Select   dbfile.Select // keys for the index of the reports
-	// Trim allows a file without the zeros at the end of its blocks. Only [dbfile.Prepare] can read it.
-	Trim bool
 	// Fetched, if set, is called when the file is complete, before its check.
 	Fetched func()
 }
@@ -40,9 +37,8 @@ type OpenOptions struct {
 // A Database is a local file that has passed the check.
 type Database struct {
 	*os.File
-	Layout *trimmed.Layout // nil unless the file is trimmed
-	Whole  dbfile.Report   // describes the file
-	State  dbfile.Report   // describes the point
+	Whole dbfile.Report // describes the file
+	State dbfile.Report // describes the point
 }
 
 // MismatchError means that a sound database is not the one that its manifest describes. A manifest can name the intact
@@ -106,29 +102,18 @@ func (s *Source) fetch(ctx context.Context, db *Database, o OpenOptions) (sum *d
 		return nil, nil
 	case !own:
 		return nil, s.backups.Fetch(ctx, s.Backup, *s.Manifest, db.File, progress)
-	case !o.Trim:
-		err = repo.FetchHashed(ctx, s.Backup, *s.Manifest, db.File, func() repository.Hash {
-			sum = dbfile.NewSum()
-			return sum
-		}, progress)
-		return sum, err
 	}
-	var w *trimmed.Writer
-	err = repo.FetchTo(ctx, s.Backup, *s.Manifest, func() io.Writer {
-		w = trimmed.NewWriter(io.NewOffsetWriter(db.File, 0)) // what is left of a damaged copy is outside its layout
-		return w
+	err = repo.FetchHashed(ctx, s.Backup, *s.Manifest, db.File, func() repository.Hash {
+		sum = dbfile.NewSum()
+		return sum
 	}, progress)
-	if err == nil {
-		err = w.Close()
-		db.Layout = new(w.Layout())
-	}
-	return nil, err
+	return sum, err
 }
 
 // check sets the reports of the database.
 func (db *Database) check(ctx context.Context, p Point, o OpenOptions) error {
 	stored := p.Manifest != nil // a backup was compared with its sha256 as it came
-	whole := dbfile.CheckOptions{Select: o.Select, Trimmed: db.Layout, Unhashed: stored,
+	whole := dbfile.CheckOptions{Select: o.Select, Unhashed: stored,
 		TrailerRequired: stored && p.Manifest.Source != catalog.SourceImport || p.Kind == KindCluster}
 	size, err := whole.Size(db.File)
 	if err != nil {

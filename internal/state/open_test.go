@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/trimmed"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"
@@ -47,27 +46,19 @@ func TestFetchAfterAWrongCopy(t *testing.T) {
 	}
 	defer f.Close()
 	var written int64
-	fetch := func(r Fetcher) (*trimmed.Layout, error) {
-		db := &Database{File: f}
+	fetch := func(r Fetcher) error {
 		count := onFetch{progress.Discard{}, func(n int64) { written += n }}
-		_, err := Stored(r, snap, m).fetch(t.Context(), db, OpenOptions{Trim: true, Progress: count})
-		return db.Layout, err
+		_, err := Stored(r, snap, m).fetch(t.Context(), &Database{File: f}, OpenOptions{Progress: count})
+		return err
 	}
-	if _, err := fetch(open(stores[0])); !errors.Is(err, repository.ErrVerify) {
+	if err := fetch(open(stores[0])); !errors.Is(err, repository.ErrVerify) {
 		t.Errorf("the wrong copy alone: %v", err)
 	}
-	layout, err := fetch(open(stores...))
-	if err != nil || layout == nil || written != m.Data.Bytes {
-		t.Fatalf("trimmed: %t, %d bytes of progress, %v", layout != nil, written, err)
-	}
-	got, err := io.ReadAll(io.NewSectionReader(trimmed.Reader{File: f, Layout: *layout}, 0, layout.Size))
-	if err != nil || !bytes.Equal(got, right) {
-		t.Errorf("the trimmed file has other contents, %v", err)
-	}
-
-	// The type of another program is asked for an ordinary file.
-	layout, err = fetch(struct{ *repository.Repository }{open(stores...)})
-	if got, _ = os.ReadFile(f.Name()); err != nil || layout != nil || !bytes.Equal(got, right) {
-		t.Errorf("another type: trimmed: %t, %d bytes, %v", layout != nil, len(got), err)
+	// Another program can pass a type of its own.
+	for _, r := range []Fetcher{open(stores...), struct{ *repository.Repository }{open(stores...)}} {
+		err = fetch(r)
+		if got, _ := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, right) || written < m.Data.Bytes {
+			t.Errorf("%T: %d bytes, %d of progress, %v", r, len(got), written, err)
+		}
 	}
 }

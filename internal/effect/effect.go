@@ -1,0 +1,108 @@
+// Package effect compares two states of a cluster by their contents: keys, users and roles. What programs rewrite by
+// themselves all the time is noise, and does not count.
+package effect
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// An Effect is what changes if one state is installed in the place of another one.
+type Effect struct {
+	Removed  int64 `json:"removed_keys"`  // that the installed state lacks
+	Reset    int64 `json:"reset_keys"`    // that have another value in it
+	Returned int64 `json:"returned_keys"` // that only it has
+	Users    int64 `json:"changed_users"`
+	Roles    int64 `json:"changed_roles"`
+	// Switched means that authentication is on in only one of the states.
+	Switched bool `json:"switches_authentication"`
+}
+
+// Of returns the effect of installing a state in the place of a known one. Both files must have passed the check.
+func Of(ctx context.Context, installed, known dbfile.State) (e Effect, err error) {
+	for d, err := range history.CompareFiles(ctx, known, installed, dbfile.KeyRange{}) {
+		switch was, is := isData(d.Before), isData(d.After); {
+		case err != nil:
+			return e, err
+		case !was && !is:
+		case d.After == nil:
+			e.Removed++
+		case d.Before == nil:
+			e.Returned++
+		default:
+			e.Reset++
+		}
+	}
+	was, err := dbfile.ReadAccess(known.File)
+	if err != nil {
+		return e, err
+	}
+	is, err := dbfile.ReadAccess(installed.File)
+	e.Users, e.Roles = countDifferent(was.Users, is.Users), countDifferent(was.Roles, is.Roles)
+	e.Switched = was.Enabled != is.Enabled
+	return e, err
+}
+
+// isData reports whether a key exists and is no noise. Noise are leased keys, Kubernetes' Leases and events, and the
+// position that the primary of a Patroni scope publishes.
+func isData(k *history.Key) bool {
+	if k == nil || k.Lease != 0 || strings.HasPrefix(k.Key, "/registry/leases/") ||
+		strings.HasPrefix(k.Key, "/registry/events/") || strings.HasSuffix(k.Key, "/optime/leader") {
+		return false
+	}
+	if !strings.HasSuffix(k.Key, "/status") {
+		return true
+	}
+	var status struct{ Optime *uint64 }
+	value, err := k.Value()
+	return err != nil || json.Unmarshal(value, &status) != nil || status.Optime == nil
+}
+
+func countDifferent(a, b map[string]string) (n int64) {
+	for name, row := range a {
+		if b[name] != row {
+			n++
+		}
+	}
+	for name := range b {
+		if _, both := a[name]; !both {
+			n++
+		}
+	}
+	return n
+}
+
+// IsEmpty reports whether both states have the same contents.
+func (e Effect) IsEmpty() bool { return e == Effect{} }
+
+// ChangesAccess reports whether users, roles or authentication change.
+func (e Effect) ChangesAccess() bool { return e.Users+e.Roles > 0 || e.Switched }
+
+// String describes the effect in one line.
+func (e Effect) String() string {
+	if e.IsEmpty() {
+		return "loses nothing that is known"
+	}
+	var parts []string
+	var all int64
+	add := func(n int64, verb, noun string) {
+		if all += n; n > 0 {
+			parts = append(parts, verb+" "+catalog.Count(n, noun))
+		}
+	}
+	add(e.Removed, "removes", "key")
+	add(e.Reset, "resets", "key")
+	add(e.Returned, "brings back", "key")
+	add(e.Users, "changes", "user")
+	add(e.Roles, "changes", "role")
+	if e.Switched {
+		all, parts = all+1, append(parts, "switches authentication on or off")
+	}
+	return fmt.Sprintf("undoes %s: %s", catalog.Count(all, "change"), strings.Join(parts, ", "))
+}
