@@ -99,6 +99,50 @@ func TestTwoStores(t *testing.T) {
 	s.restore() // all that is left is offsite
 }
 
+// A protected backup and an import are still protected after a move to another store. That includes copies that were
+// made without their marks.
+func TestMarksTravelWithCopies(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
+	s.fill(20, 100)
+	kept := s.backup()
+	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitOK)
+	file := filepath.Join(s.dir, "old.db")
+	s.run("export", "dcs", kept.ID, "-f", file).Exits(t, command.ExitOK)
+	var imported taken
+	s.run("-o", "json", "import", "dcs", file).Exits(t, command.ExitOK).Decode(t, &imported)
+	pause(kept)
+	spare := s.backup()
+	pause(spare)
+	s.backup()
+
+	offsite := filepath.Join(s.dir, "offsite")
+	s.second = fmt.Sprintf("{file: {path: %s}}", offsite)
+	s.configure()
+	for _, result := range []string{"4 of 4", "lacks no backup"} {
+		if err := os.RemoveAll(filepath.Join(offsite, "dcs/marks")); err != nil {
+			t.Fatal(err)
+		}
+		s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, result)
+		for _, id := range []string{kept.ID, imported.ID} {
+			if _, err := os.Stat(filepath.Join(offsite, "dcs/marks/keep-"+id)); err != nil {
+				t.Errorf("after a copy with the result %q: %v", result, err)
+			}
+		}
+	}
+
+	s.store, s.second = s.second, ""
+	s.configure()
+	s.run("expire", "dcs").Exits(t, command.ExitOK, "deleted")
+	left := s.list()
+	for id, want := range map[string]bool{kept.ID: true, imported.ID: true, spare.ID: false} {
+		if got := slices.ContainsFunc(left, func(l listed) bool { return l.ID == id }); got != want {
+			t.Errorf("backup %s exists: %v, want %v", id, got, want)
+		}
+	}
+}
+
 // serve continues while a store is unavailable: it writes backups to the other store, reports the problem, deletes no
 // backups, and copies the missing ones when the store is available again. While the cluster is down, stored backups are
 // verified and expire as before.

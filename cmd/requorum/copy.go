@@ -21,7 +21,8 @@ func newCopyCommand(a *app) *cobra.Command {
 		Use:   "copy CLUSTER --to STORE",
 		Short: "Bring every backup to another store",
 		Long: `Copies the backups that STORE does not hold, the stored bytes as they are: checked against the manifest on
-the way, never decrypted, the manifest last. Interrupted, the same command continues.`,
+the way, never decrypted, the manifest last. A protected backup is protected in STORE too. Interrupted, the same
+command continues.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.copy(cmd.Context(), args[0], to, dryRun) },
 	}
@@ -62,6 +63,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	switch {
 	case !dryRun:
 		copied, err = t.copyEach(ctx, repo, missing, to)
+		err = errors.Join(err, copyProtection(ctx, repo, to))
 	case !a.json():
 		for _, s := range missing {
 			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
@@ -123,4 +125,13 @@ func (t *target) copyEach(ctx context.Context, repo *repository.Repository, back
 		}
 	}
 	return copied, errors.Join(failed...)
+}
+
+// copyProtection writes the marks of protected backups that a store lacks, also for the backups that it had before.
+func copyProtection(ctx context.Context, repo *repository.Repository, to string) error {
+	marks, err := repo.Marks(ctx)
+	for _, m := range marks.Lacks(to) {
+		err = errors.Join(err, repo.PutMark(ctx, m, "copied from another store", to))
+	}
+	return err
 }

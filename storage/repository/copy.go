@@ -12,9 +12,10 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// Copy copies a backup to another store: its line, the stored bytes, and last the manifest. The bytes are compared with
-// the manifest on the way and never decrypted. If the store has the backup, Copy does nothing. It keeps intact objects
-// of an earlier attempt. Verdicts are not copied, because each is about one copy.
+// Copy copies a backup to another store: its line, the stored bytes, its marks, and last the manifest. The bytes are
+// compared with the manifest on the way and never decrypted. If the store has the backup, Copy does nothing. It keeps
+// intact objects of an earlier attempt. Verdicts and [catalog.MarkExpire] are not copied, because each is about one
+// copy.
 //
 // Copy reads from the first other store with an intact copy. progress, which may be nil, receives the number of copied
 // bytes since its last call. The number is negative if another source is tried from its start.
@@ -99,6 +100,9 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 		if _, err := r.confirm(ctx, to, snap, o, sum); err != nil {
 			return &localError{err}
 		}
+	}
+	if err := r.copyMarks(ctx, from, to, snap.ID); err != nil {
+		return err
 	}
 	if err := put(ctx, to.Store, snap.ManifestKey(), manifest); err != nil {
 		return &localError{&StoreError{to.Name, err}}

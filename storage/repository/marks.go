@@ -66,6 +66,28 @@ func (r *Repository) PutMark(ctx context.Context, m catalog.BackupMark, why stri
 	return nil
 }
 
+// copyMarks copies the marks that are about a backup in all stores. Missing rights are only logged: the role that takes
+// backups may not write marks, and a copy without them is better than no copy.
+func (r *Repository) copyMarks(ctx context.Context, from, to Named, backup string) error {
+	for _, kind := range []catalog.MarkKind{catalog.MarkKeep, catalog.MarkRelease} {
+		key := catalog.BackupMark{Kind: kind, Backup: backup}.Key()
+		marks, err := listMarks(ctx, from, key)
+		found := err == nil && len(marks) > 0
+		if found {
+			err = putOnce(ctx, to.Store, key, []byte("copied from store "+from.Name+"\n"))
+		}
+		switch {
+		case errors.Is(err, storage.ErrDenied):
+			r.log.Warn("the copy may lack a mark of its backup", "mark", key, "store", to.Name, "error", err)
+		case err != nil && found:
+			return &localError{&StoreError{to.Name, err}}
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
 // RemoveMark removes a mark from the named stores, or from all if none is named. A mark that is not there is no error.
 func (r *Repository) RemoveMark(ctx context.Context, m catalog.BackupMark, names ...string) error {
 	stores, err := r.selectStores(names)

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/storagetest"
 )
@@ -71,4 +73,22 @@ func TestSlowStore(t *testing.T) {
 	data := database(1<<20, 1)
 	snap, _ := take(t, r, testTime, 100, data)
 	fetched(t, r, snap, data)
+}
+
+// A copy has the marks that are about the backup, but not the date of another copy's deletion.
+func TestCopyHasMarks(t *testing.T) {
+	r := open(t, Options{Stores: named(memory.New(nil), memory.New(nil))})
+	snap, _ := take(t, r, testTime, 100, []byte("db"))
+	want := []catalog.BackupMark{{Kind: catalog.MarkKeep, Backup: snap.ID}, {Kind: catalog.MarkRelease, Backup: snap.ID}}
+	for _, m := range append(want, catalog.BackupMark{Kind: catalog.MarkExpire, Backup: snap.ID, Time: testTime}) {
+		if err := r.PutMark(t.Context(), m, "", "main"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := r.Copy(t.Context(), snap, "offsite", nil); err != nil {
+		t.Fatal(err)
+	}
+	if marks, err := r.Marks(t.Context()); err != nil || !slices.Equal(marks.In("offsite"), want) {
+		t.Errorf("the copy has the marks %v, want %v; error %v", marks.In("offsite"), want, err)
+	}
 }
