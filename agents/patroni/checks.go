@@ -83,7 +83,7 @@ func (p *proof) checkMembers(s *sample) result {
 		m, _ := parseMember(k.Value)
 		if why, ok := p.done.Anew(k); !ok {
 			wrong.add("%s: %s", name, why)
-		} else if m.State != "running" && m.State != "streaming" {
+		} else if !m.isRunning() {
 			wrong.add("%s registered, but says %q", name, m.State)
 		} else {
 			back = append(back, name)
@@ -246,13 +246,9 @@ func (p *proof) checkStreaming(s *sample) result {
 func (p *proof) checkTimelines(s *sample) result {
 	var wrong findings
 	leader, ok := s.names[string(s.scope.value("leader"))]
-	if name := string(s.scope.value("leader")); !ok && (name == "" || s.isSilent(name)) {
-		wrong.addFollowing("the leader cannot be asked")
-	} else if !ok {
-		wrong.add("the leader cannot be asked")
-	}
-	if !ok {
-		return wrong.result(converged, "one timeline", "")
+	if name := string(s.scope.value("leader")); !ok {
+		return result{level: converged, name: "one timeline", detail: "the leader cannot be asked",
+			follows: name == "" || s.isSilent(name)}
 	}
 	for _, w := range s.answers {
 		// which learns of a new timeline with the next WAL file
@@ -275,15 +271,8 @@ func (p *proof) checkFailover(s *sample) result {
 
 // hasSameNodes reports whether two samples have the same leader and agents.
 func hasSameNodes(then, now *sample) bool {
-	if string(then.scope.value("leader")) != string(now.scope.value("leader")) || len(then.names) != len(now.names) {
-		return false
-	}
-	for name := range now.names {
-		if _, ok := then.names[name]; !ok {
-			return false
-		}
-	}
-	return true
+	return string(then.scope.value("leader")) == string(now.scope.value("leader")) &&
+		maps.EqualFunc(then.names, now.names, func(answer, answer) bool { return true })
 }
 
 // checkProgress compares two samples with the same nodes: for each level, something must progress between them.

@@ -108,7 +108,7 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")
-	if known.Complete && !slices.ContainsFunc(known.Agents, known.isReplaced) {
+	if known.Complete && !slices.ContainsFunc(known.Agents, known.isBehind) {
 		t.keepInitialize()
 	} else {
 		t.write("initialize", []byte(fence+t.systemID()), "no primary that runs takes the leader key before "+

@@ -40,14 +40,6 @@ type SyncFacts struct {
 	Standbys []string `json:"standbys"`
 }
 
-func factsOf(scopes []*scope) []Facts {
-	all := make([]Facts, len(scopes))
-	for i, s := range scopes {
-		all[i] = s.facts()
-	}
-	return all
-}
-
 func (s *scope) facts() Facts {
 	f := Facts{
 		Scope:            s.name(),

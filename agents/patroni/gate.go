@@ -93,9 +93,9 @@ func (b baseline) isPaused() bool {
 	return len(b.Agents) > 0 && !slices.ContainsFunc(b.Agents, func(a nodeState) bool { return !a.Paused })
 }
 
-// isReplaced reports whether a node takes itself for the primary although another one is on a later timeline.
-func (b baseline) isReplaced(a nodeState) bool {
-	return (a.Led != "" || a.isPrimary()) && a.Position.Timeline > 0 && a.Position.Timeline < b.Furthest.Timeline
+// isBehind reports whether another node is on a later timeline.
+func (b baseline) isBehind(a nodeState) bool {
+	return a.Position.Timeline > 0 && a.Position.Timeline < b.Furthest.Timeline
 }
 
 // node returns the last answer from a URL, or the zero value.
@@ -109,7 +109,7 @@ func (b baseline) node(url string) nodeState {
 // primary returns the node that is proven to be the last primary. ok is false if there is none.
 func (b baseline) primary() (last nodeState, ok bool) {
 	for _, a := range b.Agents {
-		if a.Led != "" && !b.isReplaced(a) && (!ok || last.Position.less(a.Position)) {
+		if a.Led != "" && !b.isBehind(a) && (!ok || last.Position.less(a.Position)) {
 			last, ok = a, true
 		}
 	}
@@ -132,12 +132,8 @@ func (b baseline) label(s *sample, w answer) string {
 	return b.Names[w.base] + " (" + w.base + ")"
 }
 
-func parseBaseline(b agents.Baseline) (baseline, error) {
-	var known baseline
-	if len(b.Data) == 0 {
-		return known, nil
-	}
-	if err := json.Unmarshal(b.Data, &known); err != nil {
+func parseBaseline(b agents.Baseline) (known baseline, err error) {
+	if err := json.Unmarshal(b.Data, &known); err != nil && len(b.Data) > 0 {
 		return known, fmt.Errorf("read the gate's answers: %w", err)
 	}
 	return known, nil
@@ -314,6 +310,9 @@ func (b *baseline) describe(answers []answer) string {
 			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(b.Names[w.base], w.base), w.err))
 		case !one.Position.isKnown():
 			said = append(said, fmt.Sprintf("%s: %s, %s, position unknown", one.label(), one.Role, one.State))
+		case b.isBehind(one) && (w.isPrimary() || w.endsOwnWAL()):
+			said = append(said, fmt.Sprintf("%s was REPLACED as the primary, at %s: Patroni deletes the rows that only "+
+				"it has, so first stop it and copy its data directory", one.label(), one.Position))
 		default:
 			said = append(said, fmt.Sprintf("%s: %s, %s, %s", one.label(), one.Role, one.State, one.Position))
 		}

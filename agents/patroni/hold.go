@@ -2,6 +2,7 @@ package patroni
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -41,6 +42,8 @@ type hold struct {
 	Primaries []string `json:"primaries,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split string `json:"split,omitempty"`
+	// Unseen names a node that may have rows of an earlier timeline which the primary lacks, or is "".
+	Unseen string `json:"unseen,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
 }
@@ -129,10 +132,7 @@ func (s *scope) historyUpTo(timeline int64) []byte {
 // replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name.
 func (s *scope) admit(h hold, name string, at position) []agents.Change {
 	config := withoutHold(h.mark(s.value("config")))
-	h.Pauses, h.Mode = false, parseConfig(config)["synchronous_mode"]
-	if h.Mode == nil {
-		h.Mode = json.RawMessage("null")
-	}
+	h.Pauses, h.Mode = false, parseConfig(config).mode()
 	sync, _ := json.Marshal(map[string]any{"leader": name, "sync_standby": nil}) // strings always marshal
 	keys := map[string][]byte{
 		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
@@ -196,10 +196,12 @@ func (s *scope) unmarkedHold(paused bool) (h hold, held bool) {
 		h.Pauses = paused && s.config.isPaused()
 		return h, h.Pauses || at == unreachable
 	}
-	if h.Mode = sync.Requorum.Config["synchronous_mode"]; h.Mode == nil {
-		h.Mode = json.RawMessage("null")
-	}
-	return h, true
+	return hold{Mode: sync.Requorum.Config.mode()}, true
+}
+
+// mode returns the value of [hold.Mode] for these settings.
+func (c config) mode() json.RawMessage {
+	return json.RawMessage(cmp.Or(string(c["synchronous_mode"]), "null"))
 }
 
 // isHeld reports whether the keys show a hold.

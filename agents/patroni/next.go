@@ -28,7 +28,7 @@ func (p *proof) next(v agents.Verdict) string {
 	case len(silent) > 0:
 		return "start Patroni on " + strings.Join(silent, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there. If a restore has called the loss " +
-			"unknown, copy PostgreSQL's data directory first"
+			"unknown, first stop PostgreSQL and copy its data directory"
 	case s.keys["leader"] == nil && s.config.isPaused():
 		return "`patronictl resume`, when PostgreSQL runs on every node"
 	}

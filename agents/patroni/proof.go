@@ -112,8 +112,10 @@ func (p *proof) whyIncomparable() string {
 	last, known := p.base.primary()
 	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
 	switch {
-	case p.release.givenUp != "":
-		return p.release.givenUp
+	case p.release.last.GivenUp != "":
+		return p.release.last.GivenUp
+	case p.release.last.Unseen != "":
+		return p.release.last.Unseen + " may have been a primary, with rows that " + leader + " lacks"
 	case seen && p.release.primary != leader:
 		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
 	case len(p.absent) > 0 && !seen && known && last.Name != leader:
@@ -135,8 +137,8 @@ func (p *proof) absenceCheck() agents.Check {
 	}
 	advice := "start Patroni there"
 	if !p.isComparable() {
-		advice = "BEFORE you start Patroni there, copy PostgreSQL's data directory: Patroni deletes the rows that the " +
-			"primary lacks"
+		advice = "BEFORE you start Patroni there, stop PostgreSQL, which can run without it, and copy its data " +
+			"directory: Patroni deletes the rows that the primary lacks"
 	}
 	return agents.Check{Name: "all nodes are back",
 		Detail: "no answer from " + strings.Join(names, ", ") + ": " + advice}
@@ -184,7 +186,7 @@ func (p *proof) addSample(s *sample, err error) {
 		p.absent = s.removeAbsent()
 	}
 	for _, w := range s.answers {
-		if w.isPrimary() {
+		if w.isPrimary() || w.endsOwnWAL() && s.scope.keys["leader"] == nil {
 			p.written[w.Timeline] = max(p.written[w.Timeline], w.lsn())
 		}
 	}
@@ -324,8 +326,8 @@ func (p *proof) describeFork(name string) lossVerdict {
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
 	want := p.release.furthest
-	if p.release.split != "" {
-		return lossOf(agents.DataLossSuspected, "%s", p.release.split)
+	if p.release.last.Split != "" {
+		return lossOf(agents.DataLossSuspected, "%s", p.release.last.Split)
 	}
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no agent told its position at the gate: loss is unknown")

@@ -33,8 +33,7 @@ type release struct {
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
 	waits    string   // what the hold waits for, or ""
 	primary  string   // the node that led when the hold ended, or ""
-	givenUp  string   // why the primary may lack rows, or ""
-	split    string   // see hold.Split
+	last     hold     // as it was then
 	furthest position // of all nodes, before one was promoted
 }
 
@@ -134,9 +133,22 @@ func (r *release) unfence(
 		}
 	}
 	h.addPrimary(primary.URL)
+	h.Unseen = r.findUnseen(nodes, primary)
 	lift := s.scope.changesTo(map[string][]byte{"initialize": s.scope.ownInitialize()})
 	return append(s.scope.remember(h), lift...), "waits for " + primary.label + ", which runs as the primary, to " +
 		"take the leader key"
+}
+
+// findUnseen returns a node that may have been a primary of another timeline than that of the released one, or "".
+// Patroni rewinds such a node as soon as it follows, and no later answer shows which rows it had.
+func (r *release) findUnseen(nodes []contender, released contender) string {
+	for _, n := range nodes {
+		silent := !n.tells() && !n.lastSeen.isKnown() && !r.base.excludes(n.URL)
+		if n.lastSeen.Timeline < released.Position.Timeline && !n.isEmpty() && (silent || n.evidence > noEvidence) {
+			return n.label
+		}
+	}
+	return ""
 }
 
 // describePause returns what to do about a scope that the operator has paused, and that has no primary.
@@ -163,6 +175,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
+		h.Unseen = r.findUnseen(nodes, *c.best)
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that requorum does not know"
@@ -214,7 +227,7 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	r.primary, r.givenUp, r.split = leader.label, cmp.Or(h.Split, h.GivenUp), h.Split
+	r.primary, r.last = leader.label, h
 	if !r.furthest.isKnown() {
 		r.furthest = leader.Position
 	}
@@ -321,8 +334,8 @@ func (r *release) check() result {
 	c := result{name: "hold ended", ok: r.waits == "", detail: r.waits}
 	switch {
 	case !c.ok:
-	case r.givenUp != "":
-		c.detail = fmt.Sprintf("%s leads, although %s", r.primary, r.givenUp)
+	case r.last.Split+r.last.GivenUp != "":
+		c.detail = fmt.Sprintf("%s leads, although %s", r.primary, cmp.Or(r.last.Split, r.last.GivenUp))
 	case r.primary != "":
 		c.detail = r.primary + " is the primary"
 	default:

@@ -192,8 +192,8 @@ func TestReleasesTheLastPrimary(t *testing.T) {
 			w.nodes["db2"] = downAs("replica", "start failed")
 			w.expect(60, "db2", "db2, the last primary")
 			w.lead("db2", 5, dynamic)
-			if w.r.givenUp != "" {
-				t.Errorf("given up: %s", w.r.givenUp)
+			if w.r.last.GivenUp != "" {
+				t.Errorf("given up: %s", w.r.last.GivenUp)
 			}
 		})
 	}
@@ -299,8 +299,8 @@ func TestReplacedPrimaryIsFenced(t *testing.T) {
 		if got := lastPromotion(history).Timeline; got != 4 {
 			t.Errorf("history ends with timeline %d, so db1 could take the leader key after the pause", got)
 		}
-		if w.lead("db2", 5, dynamic); !strings.Contains(w.r.split, "db1 was found running") {
-			t.Errorf("split: %q", w.r.split)
+		if w.lead("db2", 5, dynamic); !strings.Contains(w.r.last.Split, "db1 was found running") {
+			t.Errorf("split: %q", w.r.last.Split)
 		}
 	}
 }
@@ -319,7 +319,7 @@ func TestReplacedPrimaryIsKept(t *testing.T) {
 		if w.pass(11); w.isFenced() {
 			t.Fatalf("the flag has no effect: %s", w.r.waits)
 		}
-		if w.lead("db2", w.nodes["db2"].Timeline, dynamic); w.r.split == "" {
+		if w.lead("db2", w.nodes["db2"].Timeline, dynamic); w.r.last.Split == "" {
 			t.Error("the loss is not reported")
 		}
 	}
@@ -494,4 +494,20 @@ func TestHoldRemembersThePrimary(t *testing.T) {
 	w.nodes["db1"], w.nodes["db2"] = replicaAt(4, 0x4000), replicaAt(4, 0x5000)
 	w.expect(11, "db2")
 	w.lead("db2", 5, dynamic)
+}
+
+// Patroni rewinds a former primary when it returns, and then it looks like any replica.
+func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
+	for _, test := range []struct {
+		db1    *status
+		unseen bool
+	}{{nil, true}, {demotedAt(3, 0x9000), true}, {downAs("demoted", "stopped"), true}, {replicaAt(4, 0x4000), false}} {
+		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000))
+		w.expect(1, "db2")
+		w.again()
+		w.nodes["db1"] = replicaAt(5, 0x9000)
+		if w.lead("db2", 5, dynamic); (w.r.last.Unseen != "") != test.unseen {
+			t.Errorf("db1 was %+v: unseen is %q", test.db1, w.r.last.Unseen)
+		}
+	}
 }

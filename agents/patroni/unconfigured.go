@@ -47,7 +47,11 @@ func (u *Unconfigured) scopes(kv agents.Reader) []*scope {
 
 // Observe returns a description of every scope, as an array.
 func (u *Unconfigured) Observe(_ context.Context, kv agents.Reader) (json.RawMessage, error) {
-	return json.Marshal(factsOf(u.scopes(kv)))
+	all := []Facts{}
+	for _, s := range u.scopes(kv) {
+		all = append(all, s.facts())
+	}
+	return json.Marshal(all)
 }
 
 // Edits returns the changes of the keys of all scopes. Scopes in use are refused until --accept-unverified names them,
@@ -208,17 +212,6 @@ func (u *Unconfigured) Verify(ctx context.Context, _ agents.Baseline, done agent
 	return agents.Verdict{Verdict: agents.Unknown, OK: true, Checks: checks}, nil
 }
 
-// stoppedMembers returns the members whose PostgreSQL does not run, by their registration.
-func (s *scope) stoppedMembers() []string {
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(s.members)) {
-		if m, _ := parseMember(s.members[name].Value); m.State != "running" && m.State != "streaming" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // registeredAnew checks which agents of the backup are registered anew. If the request fails because the time is over,
 // it returns the last result.
 func (s *scope) registeredAnew(ctx context.Context, done agents.Restored, last agents.Check) agents.Check {
@@ -251,7 +244,8 @@ func (s *scope) registeredAnew(ctx context.Context, done agents.Restored, last a
 	c.Detail += "; the scope is not configured, so its agents were not asked"
 	if now.config.isPaused() {
 		c.Detail += "; it is paused: `patronictl resume` when every node it has is back and runs PostgreSQL"
-		if down := now.stoppedMembers(); len(down) > 0 {
+		runs := func(name string) bool { m, _ := parseMember(now.members[name].Value); return m.isRunning() }
+		if down := slices.DeleteFunc(slices.Sorted(maps.Keys(now.members)), runs); len(down) > 0 {
 			c.Detail += fmt.Sprintf(", which these do not say yet: %s", strings.Join(down, ", "))
 		}
 	}

@@ -35,14 +35,10 @@ func (c config) looksDynamic() bool {
 	return known >= 2
 }
 
-// isOn reads a switch as Patroni's parse_bool does.
-func (c config) isOn(name string) bool {
-	switch c.word(name) {
-	case "on", "true", "yes", "1":
-		return true
-	}
-	return false
-}
+// wordsForOn are the values that Patroni's parse_bool reads as true.
+var wordsForOn = []string{"on", "true", "yes", "1"}
+
+func (c config) isOn(name string) bool { return slices.Contains(wordsForOn, c.word(name)) }
 
 // word returns a setting as one lower-case word, without quotes.
 func (c config) word(name string) string {
@@ -119,7 +115,7 @@ func (t tags) isOn(name string) bool {
 	case float64:
 		return v != 0
 	case string:
-		return slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(v))
+		return slices.Contains(wordsForOn, strings.ToLower(v))
 	}
 	return false
 }
@@ -154,6 +150,8 @@ type member struct {
 	ReplicationState string `json:"replication_state"`
 	Tags             tags   `json:"tags"`
 }
+
+func (m member) isRunning() bool { return m.State == "running" || m.State == "streaming" }
 
 // parseMember reads both forms: a JSON object, and the URL that old versions wrote. ok is false for any other value.
 func parseMember(value []byte) (m member, ok bool) {

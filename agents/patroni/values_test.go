@@ -74,7 +74,9 @@ func FuzzScope(f *testing.F) {
 			string(sync), 0).
 			Put(dir+"failover", string(sync), 0).Put(dir+"status", string(hist), 0).Put(dir+"optime/leader",
 			string(initialize), 0)
-		factsOf(findScopes(kv))
+		for _, s := range findScopes(kv) {
+			s.facts()
+		}
 		a, err := New(Options{Scope: "main"})
 		if err != nil {
 			t.Fatal(err)
