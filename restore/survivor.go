@@ -27,6 +27,7 @@ type survivor struct {
 	status   *cluster.MemberStatus // of one that runs and answers
 	from     string                // "" for the present dirs, else the run that kept them
 	revision int64                 // that its database has at least
+	gap      *string               // if set, recoverCopy adds why its result may lack acknowledged writes
 }
 
 // survivors returns the members with data, the most advanced first: by term and index of their last log entry, as in
@@ -311,6 +312,7 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 			"acknowledged without them is lost", whole, members)
 	}
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
+		s.gap = &src.Gap
 		replayed, err := r.recoverCopy(ctx, s, dst, progress)
 		if err != nil {
 			return fmt.Errorf("%w; for another source give %s", err, strings.Join(others, " or "))
@@ -364,6 +366,9 @@ func (r *restoration) recoverCopy(ctx context.Context, s survivor, dst *os.File,
 	if err := r.Replay(ctx, data); err != nil {
 		return "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
 	}
+	if s.gap != nil && !strings.Contains(*s.gap, recovery.Doubt()) {
+		*s.gap = state.JoinNotes(*s.gap, recovery.Doubt())
+	}
 	path, err := recovery.Finish(data)
 	if err != nil {
 		return "", err
@@ -411,12 +416,26 @@ func (r *restoration) stageLog(ctx context.Context, s survivor, db *os.File, at 
 		write.CloseWithError(err)
 		fetched <- err
 	}()
-	recovery, err := dbfile.StageRecovery(ctx, data, db, at, read)
+	recovery, err := dbfile.StageRecovery(ctx, data, db, at, read, s.writer(ctx))
 	read.CloseWithError(err) // else the writer would block
 	if fetchErr := <-fetched; err == nil {
 		err = fetchErr
 	}
 	return recovery, err
+}
+
+// writer describes the etcd that wrote the survivor's log. That of kept dirs may have been updated since.
+func (s survivor) writer(ctx context.Context) dbfile.Writer {
+	return dbfile.Writer{ClusterVersion: s.log.Version, Version: func() string {
+		if s.status != nil {
+			return s.status.Version
+		}
+		if s.from != "" {
+			return ""
+		}
+		host, _ := s.On.Inspect(ctx, InspectRequest{Member: s.Member, Deep: true}) // without an answer, it is unknown
+		return host.Version
+	}}
 }
 
 // refuseDoubtful refuses a survivor with far fewer keys, or a lower revision, than the newest backup.

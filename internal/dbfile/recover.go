@@ -21,7 +21,8 @@ import (
 // of the same version as the data directory.
 //
 // Instead, requorum adds the missing entries to the log of a new cluster with one member, as committed entries, and a
-// server with the etcd version of this program applies them. Entries have the same meaning in all versions of etcd 3.
+// server with the etcd version of this program applies them. Entries have the same meaning in all versions of etcd 3,
+// except for their permissions: see recover_auth.go.
 
 // ErrLogGap means that entries between the end of the database and the beginning of the log are missing. This happens
 // if the member ended while it received a snapshot from its leader.
@@ -32,6 +33,9 @@ type Recovery struct {
 	Log      Log
 	Replayed int // entries that change keys, leases, users, roles or alarms
 	Skipped  int // entries that change only the members or the version of the cluster
+
+	doubtApplied, doubtLeftOut int // see Doubt
+	doubtUser                  string
 }
 
 // StageRecovery builds a data directory with the database db and with the newer entries of log. It is the directory of
@@ -44,7 +48,7 @@ type Recovery struct {
 // All entries are in memory at the same time. They are few, because a server writes its database ten times a second, or
 // after ten thousand entries.
 func StageRecovery(
-	ctx context.Context, dataDir string, db io.Reader, at uint64, log io.Reader,
+	ctx context.Context, dataDir string, db io.Reader, at uint64, log io.Reader, w Writer,
 ) (r Recovery, err error) {
 	defer panicToError(&err)
 	l, entries, err := readCopiedLog(log)
@@ -76,6 +80,9 @@ func StageRecovery(
 	}
 	r.Replayed = len(replay)
 	if err := StageAlone(ctx, dataDir, db); err != nil {
+		return r, err
+	}
+	if err := r.keepPermitted(filepath.Join(dataDir, "member", "snap", "db"), replay, w); err != nil {
 		return r, err
 	}
 	if err := appendEntries(filepath.Join(dataDir, "member", "wal"), replay); err != nil {

@@ -14,13 +14,15 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/member"
 )
 
 // recoverDatabase recovers the database from a copy of a data directory, as a restore does.
-func recoverDatabase(t testing.TB, dataDir string) (dbfile.Report, dbfile.Recovery, *os.File) {
+func recoverDatabase(t testing.TB, dataDir string, w dbfile.Writer) (dbfile.Report, dbfile.Recovery, *os.File) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -35,7 +37,7 @@ func recoverDatabase(t testing.TB, dataDir string) (dbfile.Report, dbfile.Recove
 		t.Fatal(err)
 	}
 	alone := filepath.Join(t.TempDir(), "alone")
-	r, err := dbfile.StageRecovery(ctx, alone, db, at, &log)
+	r, err := dbfile.StageRecovery(ctx, alone, db, at, &log, w)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +86,7 @@ func TestRecoverAgreesWithServers(t *testing.T) {
 					tearLog(t, m.DataDir)
 				}
 
-				report, r, _ := recoverDatabase(t, m.DataDir)
+				report, r, _ := recoverDatabase(t, m.DataDir, dbfile.Writer{})
 				if r.Replayed == 0 {
 					t.Error("every entry was in the database already, so the test does not cover the recovery")
 				}
@@ -111,6 +113,64 @@ func TestRecoverAgreesWithServers(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestRecoverPermissions replays requests that only some versions of etcd permit. With the version of the server, the
+// result must be the server's own. Without it, the recovery must report its doubt.
+func TestRecoverPermissions(t *testing.T) {
+	t.Parallel()
+	for _, version := range etcdtest.Versions() {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			c := etcdtest.StartCluster(t, etcdtest.Options{Version: version, Members: 1,
+				ExtraFlags: []string{"--backend-batch-interval=1h"}})
+			m := c.Members[0]
+			early := etcdtest.Lease(t, c.Client(t), time.Hour, "/other/early")
+			c.EnableAuth(t, "secret", etcdtest.User{Name: "app", Password: "app", Write: []string{"/app/"}})
+			root := c.Client(t)
+			if _, err := root.RoleAdd(t.Context(), "late"); err != nil { // raises the revision of permissions
+				t.Fatal(err)
+			}
+			late, own := etcdtest.Lease(t, root, time.Hour, "/other/late"), etcdtest.Lease(t, root, time.Hour)
+			config := c.ClientConfig()
+			config.Username, config.Password = "app", "app"
+			app, err := clientv3.New(config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer app.Close()
+			inTxn := func(op clientv3.Op) clientv3.Op { return clientv3.OpTxn(nil, []clientv3.Op{op}, nil) }
+			for _, put := range []clientv3.Op{
+				clientv3.OpPut("/app/previous", "v", clientv3.WithPrevKV()),
+				clientv3.OpPut("/app/early", "v", clientv3.WithLease(early)),
+				clientv3.OpPut("/app/late", "v", clientv3.WithLease(late)),
+				clientv3.OpPut("/app/own", "v", clientv3.WithLease(own)),
+				clientv3.OpPut("/other/denied", "v", clientv3.WithPrevKV()),
+			} {
+				for _, op := range []clientv3.Op{put, inTxn(put)} {
+					_, _ = app.Do(t.Context(), op) // the hash of the server shows what it permitted
+				}
+			}
+			want := hashKV(t, root, m.ClientURL, 0)
+			want.Revision = etcdtest.Revision(t, root)
+			m.Kill(t)
+
+			cluster := version[:strings.LastIndex(version, ".")] + ".0"
+			report, r, _ := recoverDatabase(t, m.DataDir,
+				dbfile.Writer{ClusterVersion: cluster, Version: func() string { return version }})
+			if report.HashKV != want || r.Doubt() != "" {
+				t.Errorf("recovered %+v with the doubt %q, the server had %+v", report.HashKV, r.Doubt(), want)
+			}
+			report, r, _ = recoverDatabase(t, m.DataDir, dbfile.Writer{ClusterVersion: cluster})
+			if version == etcdtest.Latest {
+				if report.HashKV != want || r.Doubt() != "" {
+					t.Errorf("every %s denies them, but recovered %+v, doubt %q", cluster, report.HashKV, r.Doubt())
+				}
+			} else if report.Keys != 6 || !strings.Contains(r.Doubt(), "3 applied, 0 left out") {
+				t.Errorf("without the version: %d keys, doubt %q", report.Keys, r.Doubt())
+			}
+		})
 	}
 }
 
@@ -152,7 +212,7 @@ func TestLogDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	staged := filepath.Join(t.TempDir(), "d")
-	_, err = dbfile.StageRecovery(t.Context(), staged, strings.NewReader(""), whole.Index-3, &late)
+	_, err = dbfile.StageRecovery(t.Context(), staged, strings.NewReader(""), whole.Index-3, &late, dbfile.Writer{})
 	if !errors.Is(err, dbfile.ErrLogGap) {
 		t.Errorf("two entries are missing: got %v, want ErrLogGap", err)
 	}
@@ -184,7 +244,7 @@ func TestLogDamage(t *testing.T) {
 	for _, size := range []int{0, 10, log.Len() / 2, log.Len() - 1} {
 		staged := filepath.Join(t.TempDir(), "d")
 		_, err := dbfile.StageRecovery(t.Context(), staged, strings.NewReader(""), 0,
-			bytes.NewReader(log.Bytes()[:size]))
+			bytes.NewReader(log.Bytes()[:size]), dbfile.Writer{})
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d of %d bytes: %v", size, log.Len(), err)
 		}
