@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -188,6 +189,16 @@ type Prepared struct {
 	HashCompactRev int64             `json:"hash_compact_revision"` // 0 until then
 	Keys           int64             `json:"keys"`
 	Leases         []int64           `json:"leases,omitempty"` // that are left in the file
+	// RestHash identifies all contents except the keys. It is empty in the plans of earlier programs.
+	RestHash string `json:"rest_hash,omitempty"`
+}
+
+// hasContentsOf reports whether two predicted databases have the same contents, whatever their bytes are.
+func (p *Prepared) hasContentsOf(earlier *Prepared) bool {
+	return p.Hash == earlier.Hash && p.HashCompactRev == earlier.HashCompactRev && p.Revision == earlier.Revision &&
+		p.Keys == earlier.Keys && p.ClusterID == earlier.ClusterID &&
+		slices.Equal(slices.Sorted(slices.Values(p.Leases)), slices.Sorted(slices.Values(earlier.Leases))) &&
+		(earlier.RestHash == "" || p.RestHash == earlier.RestHash)
 }
 
 // predicted reports whether the prediction is complete.

@@ -171,7 +171,7 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 	}
 	result := &Prepared{Revision: done.OpenedRevision, ClusterID: cluster.HexID(done.ClusterID),
 		MemberIDs: map[string]string{},
-		Keys:      done.Keys}
+		Keys:      done.Keys, RestHash: done.RestHash}
 	for name, id := range done.MemberIDs {
 		result.MemberIDs[name] = cluster.HexID(id)
 	}

@@ -371,7 +371,8 @@ func (x *execution) noteEvent(format string, args ...any) {
 	x.step.Notes = append(x.step.Notes, n)
 }
 
-// prepareAgain prepares the database of a resumed run again, unless it is still in the spool.
+// prepareAgain prepares the database of a resumed run again, unless it is still in the spool. Once a member is
+// exchanged, the new database must have the same contents as the first one.
 func (x *execution) prepareAgain(ctx context.Context) error {
 	if want := x.plan.Prepared; want != nil {
 		lock, err := x.lockSpool(x.plan.Run) // from here on no sweep takes the database
@@ -414,10 +415,14 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 	if err := x.editDatabase(ctx, x.plan, p, report, d); err != nil {
 		return err
 	}
-	for name, s := range x.states {
-		if before != nil && before.Checksum != x.plan.Prepared.Checksum && s.Place != PlaceOld {
-			return fmt.Errorf("%s is on a database that cannot be made again byte for byte; undo this run", name)
-		}
+	if before == nil || before.Checksum == x.plan.Prepared.Checksum || !x.isExchangeBegun() {
+		return nil
 	}
-	return nil
+	if err = x.awaitPrediction(ctx, x.plan, p); err == nil && !x.plan.Prepared.hasContentsOf(before) {
+		err = errors.New("the source now has other contents than the members that are exchanged already; undo this run")
+	}
+	if err != nil {
+		x.plan.Prepared = before // the plan is saved, and the next attempt must compare with the same
+	}
+	return err
 }

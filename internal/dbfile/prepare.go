@@ -91,6 +91,9 @@ type PrepareResult struct {
 	LeasesDropped  int
 	AlarmsCleared  []Alarm
 	Downgrade      bool // the file had the mark of a downgrade in progress, which is removed
+	// RestHash is the hex sha256 of all buckets but the key bucket, see bucketHash. With HashKV, it identifies the
+	// contents of the new file. Its bytes can differ each time, because bbolt writes buckets in any order.
+	RestHash string
 }
 
 // Prepare turns a database file that passed CheckInChild into the database for every member of a new cluster.
@@ -146,6 +149,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 			func(tx *bolt.Tx) error { return markCompacted(tx, o.TargetRevision) },
 			func(tx *bolt.Tx) error { return result.setMarks(tx, storage) },
 			func(tx *bolt.Tx) error { return writeMembership(tx, cluster, result.OpenedRevision) },
+			result.hashRest,
 		} {
 			if err := step(tx); err != nil {
 				return err
@@ -374,6 +378,22 @@ func (c changes) write(tx *bolt.Tx) error {
 		}
 	}
 	return nil
+}
+
+func (result *PrepareResult) hashRest(tx *bolt.Tx) error {
+	h := newBucketHash()
+	err := tx.ForEach(func(name []byte, b *bolt.Bucket) error {
+		if bytes.Equal(name, schema.Key.Name()) {
+			return nil
+		}
+		h.addBucket(name)
+		return b.ForEach(func(k, v []byte) error {
+			h.addRow(k, v)
+			return nil
+		})
+	})
+	result.RestHash = h.hex()
+	return err
 }
 
 func (result *PrepareResult) clearAlarms(tx *bolt.Tx) error {
