@@ -442,6 +442,7 @@ linters:
           files: ["${base-path}/internal/identity/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$
         member:

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -37,37 +36,17 @@ func (r *restoration) refuseForeign(
 	if f == nil {
 		return nil
 	}
-	flag := "--other-cluster"
-	if f.Backup != "" {
-		flag = "--at " + f.Backup + " or " + flag
-	}
-	return []agents.Refusal{{
-		What: fmt.Sprintf("this data is not of cluster %s: %s", r.Cluster, f.What),
-		Risk: "the data of " + r.Cluster + " is replaced by another cluster's",
-		Flag: flag,
-	}}
+	return []agents.Refusal{f.Refusal(r.Cluster)}
 }
 
-// findForeign returns what distinguishes a cluster from this one, or nil if it may be this one. line is the line of the
-// backup that c comes from, or empty. A history that a person confirmed, or that began on these members, belongs to
-// this cluster.
+// findForeign is [identity.History.FindForeign] with what the configuration and the disks contain.
 func (r *restoration) findForeign(
 	ctx context.Context, history *storedHistory, o *observation, c identity.Cluster, line string,
 ) *identity.Finding {
 	e := r.evidence(ctx, o)
 	e.Source = c
-	for _, l := range history.lines {
-		if l.Line == line && l.Accepted {
-			return nil
-		}
-		e.Doubted = e.Doubted || l.Line == line && l.Unconfirmed()
-	}
-	e.Backups = func() []identity.Cluster { return r.clustersOfLines(ctx, history, line) }
-	f := identity.Find(identity.Compare(e), identity.Foreign)
-	if f == nil || r.beganHere(ctx, history, e, line) {
-		return nil
-	}
-	return f
+	h := identity.History{Backups: r.backupRepository(), Lines: history.lines, Snaps: history.snaps}
+	return h.FindForeign(ctx, e, line)
 }
 
 // newestOwnManifest returns the manifest of the newest backup of this cluster that is newer than after. It skips
@@ -138,53 +117,4 @@ func listedIn(report dbfile.Report) (members []identity.Member) {
 		members = append(members, identity.Member{ID: cluster.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	return members
-}
-
-// clustersOfLines returns the clusters of the newest backups of all lines except one.
-func (r *restoration) clustersOfLines(ctx context.Context, history *storedHistory,
-	but string) (found []identity.Cluster) {
-	for _, l := range slices.Backward(history.lines) {
-		if l.Line == but || l.Source == catalog.LineImport || l.Unconfirmed() {
-			continue
-		}
-		of := func(s catalog.Snapshot) bool { return s.Line == l.Line }
-		found = append(found, identity.NewestOf(ctx, r.backupRepository(), history.snaps, of)...)
-	}
-	return found
-}
-
-// beganHere reports whether a line, or a line that a restore continued it with, began on this cluster's members. Then
-// it is their history, although they have other addresses now.
-func (r *restoration) beganHere(ctx context.Context, history *storedHistory, e identity.Evidence, line string) bool {
-	continues := map[string]bool{line: line != ""}
-	for _, l := range history.lines { // in the order in which they were opened
-		restored := l.Run != "" && continues[l.Parent]
-		if l.Line != line && !restored {
-			continue
-		}
-		continues[l.Line] = true
-		first := history.oldestOf(l.Line)
-		if first == nil {
-			continue
-		}
-		m, err := r.backupRepository().Manifest(ctx, *first)
-		if err != nil {
-			continue
-		}
-		e.Source, e.Doubted = identity.Stored(m), e.Doubted && !restored
-		if len(e.Source.Members) > 0 && identity.Find(identity.Compare(e), identity.Foreign) == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// oldestOf returns the oldest backup of a line, or nil.
-func (h *storedHistory) oldestOf(line string) (first *catalog.Snapshot) {
-	for i, s := range h.snaps {
-		if s.Line == line && (first == nil || s.Time.Before(first.Time)) {
-			first = &h.snaps[i]
-		}
-	}
-	return first
 }

@@ -1,0 +1,96 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A History is what the stores contain under the name of a cluster.
+type History struct {
+	Backups Backups // for the manifests
+	Lines   []catalog.Line
+	Snaps   []catalog.Snapshot
+}
+
+// FindForeign returns what distinguishes e.Source from the cluster that is about to get its data, or nil if both may be
+// one. line is the line of the backup that the source comes from, or empty. A history that a person confirmed, or that
+// began on these members, belongs to this cluster.
+func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Finding {
+	for _, l := range h.Lines {
+		if l.Line == line && l.Accepted {
+			return nil
+		}
+		e.Doubted = e.Doubted || l.Line == line && l.Unconfirmed()
+	}
+	e.Backups = func() []Cluster { return h.clustersOfLines(ctx, line) }
+	f := Find(Compare(e), Foreign)
+	if f == nil || h.beganHere(ctx, e, line) {
+		return nil
+	}
+	return f
+}
+
+// Refusal returns a finding of [History.FindForeign] as the refusal to write into the cluster with this name.
+func (f Finding) Refusal(name string) agents.Refusal {
+	flag := "--other-cluster"
+	if f.Backup != "" {
+		flag = "--at " + f.Backup + " or " + flag
+	}
+	return agents.Refusal{
+		What: fmt.Sprintf("this data is not of cluster %s: %s", name, f.What),
+		Risk: "the data of " + name + " is replaced by another cluster's",
+		Flag: flag,
+	}
+}
+
+// clustersOfLines returns the clusters of the newest backups of all lines except one.
+func (h History) clustersOfLines(ctx context.Context, but string) (found []Cluster) {
+	for _, l := range slices.Backward(h.Lines) {
+		if l.Line == but || l.Source == catalog.LineImport || l.Unconfirmed() {
+			continue
+		}
+		of := func(s catalog.Snapshot) bool { return s.Line == l.Line }
+		found = append(found, NewestOf(ctx, h.Backups, h.Snaps, of)...)
+	}
+	return found
+}
+
+// beganHere reports whether a line, or a line that a restore continued it with, began on this cluster's members. Then
+// it is their history, although they have other addresses now.
+func (h History) beganHere(ctx context.Context, e Evidence, line string) bool {
+	continues := map[string]bool{line: line != ""}
+	for _, l := range h.Lines { // in the order in which they were opened
+		restored := l.Run != "" && continues[l.Parent]
+		if l.Line != line && !restored {
+			continue
+		}
+		continues[l.Line] = true
+		first := h.oldestOf(l.Line)
+		if first == nil {
+			continue
+		}
+		m, err := h.Backups.Manifest(ctx, *first)
+		if err != nil {
+			continue
+		}
+		e.Source, e.Doubted = Stored(m), e.Doubted && !restored
+		if len(e.Source.Members) > 0 && Find(Compare(e), Foreign) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// oldestOf returns the oldest backup of a line, or nil.
+func (h History) oldestOf(line string) (first *catalog.Snapshot) {
+	for i, s := range h.Snaps {
+		if s.Line == line && (first == nil || s.Time.Before(first.Time)) {
+			first = &h.Snaps[i]
+		}
+	}
+	return first
+}
