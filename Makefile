@@ -66,14 +66,15 @@ SEED      := $(shell date +%s)
 MBPS      := 125
 HISTORIES := 40
 BENCH     := Tools
-# For lab: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, and the commit whose
-# program runs instead of this tree's.
+# For lab and stories: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, the commit
+# whose program runs instead of this tree's, and whether a failing story is shrunk.
 SEEDS     :=
 LABS      := $(if $(SEEDS),6,3)
 WITH      :=
+SHRINK    := yes
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes help build demo check test test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes help build demo check test test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -88,7 +89,7 @@ check: build fmt vet ## the inner loop: build, gofmt, vet, tests that start no s
 	$(GO) test -short -timeout 5m ./...
 
 # Tests start thousands of short processes, which spend a third of their time on garbage collection by default.
-check test chaos: export GOGC := 400
+check test chaos stories: export GOGC := 400
 
 test: packages servers fmt lint ## everything: lint, and all tests on real etcd and S3 servers
 	@$(MAKE) --no-print-directory -j 2 race-short test-all
@@ -169,6 +170,10 @@ soak: servers ## serve under load while members, store and replicas fail at rand
 chaos: servers ## kill backups, restores and rollbacks at random moments, and compare every row (ROUNDS=1000, SEED=n continues)
 	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
 	  -parallel $$((2 * $(AT_ONCE))) -timeout 10h
+
+stories: servers ## a confused operator in a changing world, and five invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
+	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
+	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
 deb: build ## dist/requorum_VERSION_ARCH.deb
 	deploy/debian/build.sh bin/requorum $$($(GO) env GOARCH) '$(VERSION)' dist

@@ -1,0 +1,94 @@
+package stories
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// fixedSeeds are the stories of an ordinary test run.
+const fixedSeeds = "1,3,5,6,16,20"
+
+// program is the requorum that runs.
+var program string
+
+func TestMain(m *testing.M) {
+	os.Exit(command.Main(m, func(built, _ string) { program = built }))
+}
+
+// TestStories plays the story of each seed, and fails with a shell script for each story that violates an invariant.
+//
+// REQUORUM_STORIES are the seeds, such as 7,100-159. REQUORUM_STORIES_WITH is the commit whose program runs instead of
+// this tree's. REQUORUM_STORIES_SHRINK=no prints a failing story as it was played. The story of a single seed is also
+// printed if it passes.
+func TestStories(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd servers")
+	}
+	if commit := os.Getenv("REQUORUM_STORIES_WITH"); commit != "" {
+		program = command.AtCommit(t, commit)
+	}
+	seeds := parseSeeds(t, os.Getenv("REQUORUM_STORIES"))
+	var mu sync.Mutex
+	found := map[string][]int{}
+	t.Cleanup(func() { fmt.Print(summary(len(seeds), found)) })
+	for _, seed := range seeds {
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			t.Parallel()
+			s := play(t, seed, nil)
+			if len(s.violations) == 0 {
+				if len(seeds) == 1 {
+					fmt.Print(s.script())
+				}
+				return
+			}
+			mu.Lock()
+			for _, kind := range s.violations {
+				found[kind] = append(found[kind], seed)
+			}
+			mu.Unlock()
+			if os.Getenv("REQUORUM_STORIES_SHRINK") != "no" {
+				s = shrink(t, s)
+			}
+			t.Errorf("seed %d violates %s", seed, strings.Join(s.violations, "; "))
+			fmt.Print(s.script()) // t.Log would indent it
+		})
+	}
+}
+
+// parseSeeds returns the seeds of a list such as 7,100-159. An empty list means fixedSeeds.
+func parseSeeds(t *testing.T, list string) (seeds []int) {
+	t.Helper()
+	if list == "" {
+		list = fixedSeeds
+	}
+	for part := range strings.SplitSeq(list, ",") {
+		ends := strings.SplitN(part, "-", 2)
+		first, err1 := strconv.Atoi(ends[0])
+		last, err2 := strconv.Atoi(ends[len(ends)-1])
+		if err1 != nil || err2 != nil || last < first {
+			t.Fatalf("seeds %q: expected numbers and ranges, such as 7,100-159", list)
+		}
+		for seed := first; seed <= last; seed++ {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
+// summary lists each kind of violation with the seeds that found it, ordered by invariant.
+func summary(stories int, found map[string][]int) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d stories, %d kinds of violation\n", stories, len(found))
+	for _, kind := range slices.Sorted(maps.Keys(found)) {
+		fmt.Fprintf(&b, "  %s: seeds %v\n", kind, slices.Sorted(slices.Values(found[kind])))
+	}
+	return b.String()
+}
