@@ -431,6 +431,7 @@ linters:
           allow:
             - $gostd
             - github.com/requorum/requorum/backup$
+            - github.com/requorum/requorum/storage/catalog$
         unnamed:
           list-mode: strict
           files: ["${base-path}/internal/unnamed/**", "!$test"]

@@ -44,33 +44,6 @@ func TestEmptyStoreIsAskedAbout(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
-// The old data dirs of a restore are not removed while they contain data that is in no backup.
-func TestPruneKeepsWhatNoBackupHas(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	s.fill(50, 200)
-	b := s.backup()
-	etcdtest.Put(t, s.Client(t), "/orders/late", "paid")
-	r := s.restore("--at", b.ID, "--replace-healthy", "dcs")
-
-	kept := s.Members[0].DataDir + ".before-" + r.Run
-	refused := []string{"no backup has", `"/orders/" (1 written)`, "--discard-writes"}
-	s.run("runs", "prune", "dcs", "--dry-run").Exits(t, command.ExitRefused, append(refused, kept)...)
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, refused...)
-	if _, err := os.Stat(kept); err != nil {
-		t.Fatalf("after a refusal: %v", err)
-	}
-	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "removed "+kept)
-	if _, err := os.Stat(kept); !os.IsNotExist(err) {
-		t.Errorf("after prune: %v", err)
-	}
-
-	// If a backup contains the last state, prune does not ask.
-	last := s.backup()
-	s.restore("--at", last.ID, "--replace-healthy", "dcs")
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitOK, "removed")
-}
-
 // If agents did not come back after a restore (exit code 15), its old data dirs are only removed with --unproven.
 func TestPruneAfterAgentsStayedAway(t *testing.T) {
 	t.Parallel()

@@ -60,6 +60,9 @@ type Options struct {
 	Replay func(ctx context.Context, dataDir string) error
 	// Backup takes the first backup of the new line for a run, and returns its id. nil means no backup.
 	Backup func(ctx context.Context, run string) (id string, err error)
+	// Save stores a checked database as a saved import, and returns it. [Restorer.Prune] calls it for old data dirs that
+	// no backup has. Without Save, it refuses to remove these.
+	Save func(ctx context.Context, db *os.File, reason string) (catalog.Snapshot, error)
 	// Unproven returns what an ended run did not prove and no one has acknowledged, or "". [Restorer.Prune] calls it.
 	// It can be nil.
 	Unproven func(ctx context.Context, run string) (string, error)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A Kept is an old data dir that a run has kept.
@@ -15,8 +17,10 @@ type Kept struct {
 	Member string `json:"member"`
 	Run    string `json:"run"`
 	Dir    string `json:"dir"`
-	// Unsaved describes what the dir contains that no backup has; empty if there is nothing.
+	// Unsaved describes what the dir contains that no backup had before this call; empty if there is nothing.
 	Unsaved string `json:"unsaved,omitempty"`
+	// Saved is the ID of the saved import that has the contents of the dir; empty if it was not saved.
+	Saved string `json:"saved,omitempty"`
 	// Refused reports, in a dry run, that the dir would not be removed without a flag.
 	Refused bool `json:"refused,omitempty"`
 }
@@ -35,6 +39,12 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 	if err != nil {
 		return nil, fmt.Errorf("prune: %w", err)
 	}
+	history, err := r.loadRepository(ctx, r.Repository)
+	if err != nil {
+		return nil, fmt.Errorf("prune: %w", err)
+	}
+	catalog.Mark(history.snaps, history.lines)
+	saver := &dirSaver{r: r, history: history, known: map[fingerprint]dirCopy{}}
 	switch last := latest(states); {
 	case last == nil:
 		return nil, fmt.Errorf("%w: no host remembers a run of cluster %s, so no data dirs are kept",
@@ -43,14 +53,15 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 	case !last.Ended:
 		return nil, r.unfinishedError(last)
 	case run != "":
-		return r.pruneRun(ctx, run, last.Plan, dryRun)
+		return r.pruneRun(ctx, saver, run, last.Plan, dryRun)
 	default:
-		return r.pruneAll(ctx, states, last.Plan, dryRun)
+		return r.pruneAll(ctx, saver, states, last.Plan, dryRun)
 	}
 }
 
 // pruneAll prunes all runs that have kept dirs.
-func (r *restoration) pruneAll(ctx context.Context, states map[string]State, last Plan, dryRun bool) ([]Kept, error) {
+func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[string]State, last Plan,
+	dryRun bool) ([]Kept, error) {
 	runs := map[string]bool{}
 	for _, s := range states {
 		for _, run := range s.Kept {
@@ -60,14 +71,15 @@ func (r *restoration) pruneAll(ctx context.Context, states map[string]State, las
 	var kept []Kept
 	var failed []error
 	for _, run := range slices.Sorted(maps.Keys(runs)) {
-		some, err := r.pruneRun(ctx, run, last, dryRun)
+		some, err := r.pruneRun(ctx, saver, run, last, dryRun)
 		kept, failed = append(kept, some...), append(failed, err)
 	}
 	return kept, errors.Join(failed...)
 }
 
-// pruneRun prunes one run.
-func (r *restoration) pruneRun(ctx context.Context, run string, last Plan, dryRun bool) ([]Kept, error) {
+// pruneRun prunes one run. It removes no dir before all are saved or in a backup.
+func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string, last Plan,
+	dryRun bool) ([]Kept, error) {
 	states, errs, err := r.inspectHosts(ctx, run, false, false)
 	if err == nil {
 		err = joinMap(errs)
@@ -83,11 +95,18 @@ func (r *restoration) pruneRun(ctx context.Context, run string, last Plan, dryRu
 	if len(members) == 0 {
 		return nil, nil
 	}
-	only, err := r.findUnsaved(ctx, found.Plan)
+	unproven, err := r.findUnproven(ctx, found.Plan, last)
+	if err != nil {
+		return nil, err
+	}
+	if r.PruneUnproven {
+		unproven = ""
+	}
+	copies, err := saver.saveDirs(ctx, found.Plan, dryRun || unproven != "")
 	if err != nil && !r.DiscardWrites {
 		return nil, fmt.Errorf("compare the old data dirs of run %s with the backups: %w", run, err)
 	}
-	refused := r.refusePrune(ctx, found.Plan, last, only)
+	refused := r.refusePrune(found.Plan, unproven, copies)
 	if refused != nil && !dryRun {
 		return nil, refused
 	}
@@ -102,30 +121,35 @@ func (r *restoration) pruneRun(ctx context.Context, run string, last Plan, dryRu
 			}
 		}
 		kept = append(kept, Kept{
-			Member: m.Name, Run: run, Dir: states[m.Name].Before, Unsaved: only.members[m.Name],
-			Refused: refused != nil,
+			Member: m.Name, Run: run, Dir: states[m.Name].Before, Unsaved: copies[m.Name].unsaved,
+			Saved: copies[m.Name].saved, Refused: refused != nil,
 		})
 	}
 	return kept, errors.Join(failed...)
 }
 
 // refusePrune refuses to remove old dirs that may still be needed.
-func (r *restoration) refusePrune(ctx context.Context, of, last Plan, only unsavedWrites) error {
+func (r *restoration) refusePrune(of Plan, unproven string, copies map[string]dirCopy) error {
 	var refusals []agents.Refusal
 	back := "there is no way back afterwards; as long as the dirs exist, this returns to them: " +
 		r.commandLine("rollback", of.Run)
-	if why, err := r.findUnproven(ctx, of, last); err != nil {
-		return err
-	} else if why != "" && !r.PruneUnproven {
+	if unproven != "" {
 		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("run %s, whose old data dirs are to be removed, did not end well: %s", of.Run, why),
+			What: fmt.Sprintf("run %s, whose old data dirs are to be removed, did not end well: %s", of.Run, unproven),
 			Risk: back,
 			Flag: "--unproven",
 		})
 	}
-	if len(only.members) > 0 && !r.DiscardWrites {
+	var only []string
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		if c := copies[name]; c.err != nil {
+			only = append(only, fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, name, c.err))
+		}
+	}
+	if len(only) > 0 && !r.DiscardWrites {
 		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("the old data dirs of run %s may have writes that no backup has: %s", of.Run, only),
+			What: fmt.Sprintf("the old data dirs of run %s may have writes that no backup has: %s", of.Run,
+				strings.Join(only, "; ")),
 			Risk: back,
 			Flag: "--discard-writes",
 		})

@@ -64,8 +64,8 @@ func (r *Restorer) ReplaceMember(ctx context.Context, name string) (Report, erro
 // Prune removes the old dirs that a run kept, or those of all runs if run is empty, and returns them. With dryRun it
 // only returns them, also beside a refusal.
 //
-// It returns a [Refusal] for a run that did not end well, until PruneUnproven allows it, and for dirs with writes that
-// no backup has, until DiscardWrites allows it.
+// Dirs with contents that no backup has are first given to Save, unless DiscardWrites is set. Prune returns a [Refusal]
+// if that fails, and for a run that did not end well, until PruneUnproven allows it.
 func (r *Restorer) Prune(ctx context.Context, run string, dryRun bool) ([]Kept, error) {
 	return r.begin().prune(ctx, run, dryRun)
 }

@@ -420,7 +420,10 @@ func TestSurvivorOfRestored(t *testing.T) {
 			t.Errorf("%s is lost", late)
 		}
 	}
-	kept, err := b.restorer(nil).Prune(t.Context(), "", false)
+	if _, err := b.restorer(nil).Prune(t.Context(), "", false); !errors.As(err, new(restore.Refusal)) {
+		t.Errorf("no backup has the late writes, and nothing can save them: %v", err)
+	}
+	kept, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
 	if err != nil || len(kept) != 2 {
 		t.Errorf("pruned %v, %v, want what both restores kept", kept, err)
 	}

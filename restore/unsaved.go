@@ -4,137 +4,192 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// unsavedWrites are the writes in a run's old data dirs that neither a backup nor the run's own source has.
-type unsavedWrites struct {
-	members map[string]string // why, by member
-	changes []Changed         // those of the member that went farthest; nil if they cannot be read
+// This file decides by contents whether a backup has what an old data dir has, and saves the dir otherwise. Revisions
+// and times only select the backups that are worth a comparison, so a wrong selection saves too much, never too little.
+
+// A dirCopy describes where else the contents of an old data dir are. It is zero if an ordinary backup has them.
+type dirCopy struct {
+	unsaved string // what no backup had, for a person
+	saved   string // the ID of the saved import that has the contents
+	err     error  // why the dir cannot be read or saved
 }
 
-// String describes the writes for a person, with the changed keys.
-func (u unsavedWrites) String() string {
-	by := map[string][]string{} // members by what they hold
-	for _, name := range slices.Sorted(maps.Keys(u.members)) {
-		by[u.members[name]] = append(by[u.members[name]], name)
-	}
-	var parts []string
-	for _, what := range slices.Sorted(maps.Keys(by)) {
-		parts = append(parts, what+" on "+strings.Join(by[what], ", "))
-	}
-	text := strings.Join(parts, "; ")
-	var changed []string
-	for _, c := range u.changes {
-		changed = append(changed, c.String())
-	}
-	if len(changed) > 0 {
-		text += "; changed keys: " + strings.Join(changed, ", ")
-	}
-	return text
+// A fingerprint is equal for databases with the same rows, users and roles.
+type fingerprint struct {
+	keys dbfile.HashKV
+	auth string
 }
 
-// findUnsaved compares the old data dirs that a run kept with its source and with the backups of the same history.
-func (r *restoration) findUnsaved(ctx context.Context, of Plan) (u unsavedWrites, err error) {
-	if of.Kind == PlanReplace { // the cluster served on, with everything that it had acknowledged
-		return u, nil
-	}
-	found, unreadable, err := r.survivors(ctx, nil, of.Run)
+// A dirSaver saves the old data dirs of one call of prune.
+type dirSaver struct {
+	r       *restoration
+	history *storedHistory // with the imports that were saved meanwhile
+	known   map[fingerprint]dirCopy
+}
+
+// saveDirs compares the old data dirs of a run with the backups, and returns the results by member. Unless onlyCompare
+// is set, it saves each content that no backup has. Dirs without a database have no result.
+func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map[string]dirCopy, error) {
+	found, unreadable, err := d.r.survivors(ctx, nil, of.Run)
 	if err = errors.Join(append(unreadable, err)...); err != nil {
-		return u, err
+		return nil, err
 	}
-	history, err := r.loadRepository(ctx, r.Repository)
+	copies := map[string]dirCopy{}
+	for _, s := range found { // the most advanced first, because its history can contain the others
+		if s.from != "" {
+			copies[s.Name] = d.saveDir(ctx, of, s, onlyCompare)
+		}
+	}
+	return copies, context.Cause(ctx)
+}
+
+func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare bool) dirCopy {
+	dir, remove, err := d.open(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
+		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
+			_, err := d.r.recoverCopy(ctx, s, dst, progress)
+			return err
+		}})
 	if err != nil {
-		return u, err
+		return dirCopy{unsaved: "what cannot be read", err: err}
 	}
-	u.members = map[string]string{}
-	for _, s := range found { // the one that goes farthest first
-		if s.from == "" || of.contains(s, found) {
-			continue
-		}
-		saved := history.lastOf(s.log.ClusterID)
-		if s.maxRevision() <= saved.Revision {
-			continue
-		}
-		u.members[s.Name] = describeUnsaved(s, saved, history.err)
-		if len(u.members) == 1 {
-			if u.changes, err = r.changesIn(ctx, s, saved.Revision); err != nil {
-				r.Log.Warn("which keys were changed in an old data dir is unknown", "member", s.Name, "run", of.Run,
-					"error", err)
-			}
-		}
-	}
-	return u, context.Cause(ctx)
-}
-
-// contains reports whether the run has restored everything in an old data dir: its source was a member of the same
-// cluster whose raft log is at least as long.
-func (p *Plan) contains(s survivor, all []survivor) bool {
-	i := slices.IndexFunc(all, func(o survivor) bool { return o.Name == p.Source.ID })
-	return p.Source.Kind == "survivor" && !p.Source.Past && i >= 0 && all[i].log.ClusterID == s.log.ClusterID &&
-		s.log.compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) <= 0
-}
-
-// lastOf returns the good backup of a cluster id with the highest revision, or a zero value. If
-// several histories have the id, it is that of the one which ends first.
-func (h *storedHistory) lastOf(clusterID string) (last catalog.Snapshot) {
-	first := true
-	for _, l := range h.lines {
-		if l.ClusterID == "" || l.ClusterID != clusterID {
-			continue
-		}
-		var highest catalog.Snapshot
-		for _, s := range h.snaps {
-			if s.Line == l.Line && !s.Failed() && s.Revision > highest.Revision {
-				highest = s
-			}
-		}
-		if first || highest.Revision < last.Revision {
-			first, last = false, highest
-		}
-	}
-	return last
-}
-
-// describeUnsaved returns what an old data dir may have beyond the last backup of the same history, for a person.
-func describeUnsaved(s survivor, saved catalog.Snapshot, unread error) string {
-	text := fmt.Sprintf("revisions %d to %d", saved.Revision+1, s.maxRevision())
-	if s.maxRevision() == math.MaxInt64 {
-		text = "what cannot be read"
+	defer remove()
+	print := fingerprint{dir.Whole.HashKV, dir.Whole.AuthHash}
+	c, seen := d.known[print]
+	if !seen {
+		c = d.findCopy(ctx, of, s, dir)
 	}
 	switch {
-	case saved.ID != "":
-		return text + ", after backup " + saved.ID
-	case unread != nil:
-		return fmt.Sprintf("%s, without a backup in the stores that answered (%v)", text, unread)
+	case c.unsaved == "" || c.saved != "" || c.err != nil || d.r.DiscardWrites:
+	case d.r.Save == nil:
+		c.err = errors.New("nothing was given to save it with")
+	case !onlyCompare:
+		var snap catalog.Snapshot
+		reason := fmt.Sprintf("data dir of %s before run %s", s.Name, of.Run)
+		if snap, c.err = d.r.Save(ctx, dir.File, reason); c.err == nil {
+			snap.Imported, snap.SavedFor, c.saved = true, reason, snap.ID
+			d.history.snaps = append(d.history.snaps, snap)
+		}
 	}
-	return fmt.Sprintf("%s, without any backup of cluster id %s", text, s.log.ClusterID)
+	d.known[print] = c
+	return c
 }
 
-// changesIn returns which keys were changed in an old data dir above a revision. What only its raft log contains is
-// left out.
-func (r *restoration) changesIn(ctx context.Context, s survivor, after int64) (most []Changed, err error) {
-	lock, err := r.lockSpool(s.from)
+// open writes the database of a source to the spool and checks it. The caller calls remove.
+func (d *dirSaver) open(ctx context.Context, src *state.Source) (db *state.Database, remove func(), err error) {
+	name := catalog.NewID(catalog.KindRun)
+	lock, err := d.r.lockSpool(name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	defer func() { err = errors.Join(err, r.removeSpool(s.from), lock.Close()) }()
-	path := r.spoolFile(s.from, "db")
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(d.r.spoolFile(name, "db"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	remove = func() {
+		if err := errors.Join(f.Close(), d.r.removeSpool(name), lock.Close()); err != nil {
+			d.r.Log.Warn("remove a database from the spool", "error", err)
+		}
+	}
+	if err == nil {
+		db, err = state.Open(ctx, state.Point{Source: src}, f, state.OpenOptions{Progress: progress.Discard{}})
+	}
 	if err != nil {
-		return nil, fmt.Errorf("make a file in the spool: %w", err)
+		remove()
+		return nil, nil, err
 	}
-	if err := errors.Join(r.fetchDB(ctx, s, f, nil), f.Close()); err != nil {
-		return nil, err
+	return db, remove, nil
+}
+
+// findCopy looks for a backup with the contents of a dir. A backup that cannot be read has nothing.
+func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state.Database) dirCopy {
+	unsaved := ""
+	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
+		e, err := d.compare(ctx, snap, dir)
+		switch {
+		case err != nil:
+			d.r.Log.Warn("a backup cannot be compared with an old data dir", "backup", snap.ID, "member", s.Name,
+				"error", err)
+		case e.IsEmpty() && snap.SavedFor != "":
+			return dirCopy{saved: snap.ID}
+		case e.IsEmpty():
+			return dirCopy{}
+		case unsaved == "":
+			unsaved = fmt.Sprintf(" (backup %s %s%s)", snap.ID, e, describeChangedKeys(dir, snap.Revision))
+		}
 	}
+	return dirCopy{unsaved: fmt.Sprintf("the state at revision %d%s", dir.Whole.Revision, unsaved)}
+}
+
+// selectBackups returns the good backups that can have the contents of a dir at a revision: those of its cluster id
+// around this revision, the first one since the run, and imports of this revision or this run.
+func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.Snapshot {
+	var before, after, since catalog.Snapshot
+	var imports []catalog.Snapshot
+	for _, b := range d.history.snaps { // oldest first
+		own := slices.ContainsFunc(d.history.lines, func(l catalog.Line) bool {
+			return l.Line == b.Line && l.ClusterID == s.log.ClusterID
+		})
+		switch {
+		case b.Failed():
+		case b.Imported:
+			if b.Revision == revision || strings.HasSuffix(b.SavedFor, " run "+of.Run) {
+				imports = append(imports, b)
+			}
+		case own && b.Revision <= revision:
+			before = b
+		case own && after.ID == "":
+			after = b
+		case !own && since.ID == "" && b.Time.Unix() >= of.Started.Unix():
+			since = b
+		}
+	}
+	return slices.DeleteFunc(append([]catalog.Snapshot{before, after, since}, imports...),
+		func(b catalog.Snapshot) bool { return b.ID == "" })
+}
+
+// compare returns the effect of a backup in the place of a dir. It is also empty if the history of the backup has the
+// contents of the dir, at the revision of the dir.
+func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database) (effect.Effect, error) {
+	m, err := d.r.Repository.Manifest(ctx, snap)
+	if err != nil {
+		return effect.Effect{}, err
+	}
+	// What was saved needs no key to be recognized, so a machine that cannot decrypt does not save it again.
+	if snap.SavedFor != "" && dbfile.HashKV(m.HashKV) == dir.Whole.HashKV && m.AuthHash == dir.Whole.AuthHash {
+		return effect.Effect{}, nil
+	}
+	stored, remove, err := d.open(ctx, state.Stored(d.r.Repository, snap, m))
+	if err != nil {
+		return effect.Effect{}, err
+	}
+	defer remove()
+	old := dbfile.State{File: dir.File, Revision: dir.Whole.Revision}
+	if old.Revision < m.Revision && old.Revision >= m.CompactRevision {
+		e, err := effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old)
+		if err != nil || e.IsEmpty() {
+			return e, err
+		}
+	}
+	return effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old)
+}
+
+// describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".
+func describeChangedKeys(db *state.Database, after int64) string {
 	var found changes
-	err = dbfile.ReadChanges(path, after, found.add)
-	return found.largest(), err
+	if err := dbfile.ReadChanges(db.Name(), after, found.add); err != nil {
+		return "" // only a hint
+	}
+	text, separator := "", "; changed keys: "
+	for _, c := range found.largest() {
+		text, separator = text+separator+c.String(), ", "
+	}
+	return text
 }

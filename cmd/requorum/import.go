@@ -35,22 +35,10 @@ func (a *app) importFile(ctx context.Context, name, path string, dryRun bool) er
 	if err != nil {
 		return err
 	}
-	repo, err := t.repository(ctx)
+	o, err := t.importOptions(ctx)
 	if err != nil {
 		return err
 	}
-	sanitized, err := t.manifestConfig()
-	if err != nil {
-		return err
-	}
-	facts, err := t.agentFacts()
-	if err != nil {
-		return err
-	}
-	o := backup.TakeOptions{Cluster: t.cluster.Name, Repository: repo, Spool: t.spool(), Agents: facts,
-		Config:  sanitized,
-		Command: t.command(),
-		Version: version, Host: hostname(), User: username(), Progress: a.reporter, Log: a.log()}
 	if dryRun {
 		report, err := backup.Examine(ctx, path, o)
 		a.reporter.Close()
@@ -68,9 +56,28 @@ func (a *app) importFile(ctx context.Context, name, path string, dryRun bool) er
 	result, err := backup.Import(ctx, path, o)
 	a.reporter.Close()
 	if result.ID != "" {
-		err = errors.Join(err, t.protectImport(ctx, repo, result.Snapshot()))
+		err = errors.Join(err, t.protectImport(ctx, o.Repository, result.Snapshot()))
 	}
 	return a.printBackup(result, err)
+}
+
+func (t *target) importOptions(ctx context.Context) (o backup.TakeOptions, err error) {
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return o, err
+	}
+	sanitized, err := t.manifestConfig()
+	if err != nil {
+		return o, err
+	}
+	facts, err := t.agentFacts()
+	if err != nil {
+		return o, err
+	}
+	return backup.TakeOptions{Cluster: t.cluster.Name, Repository: repo, Spool: t.spool(), Agents: facts,
+		Config:  sanitized,
+		Command: t.command(),
+		Version: version, Host: hostname(), User: username(), Progress: t.reporter, Log: t.log()}, nil
 }
 
 // protectImport protects a stored import, because its age does not show whether it is still needed.

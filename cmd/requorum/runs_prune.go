@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/restore"
 )
@@ -21,8 +22,9 @@ func newPruneCommand(a *app) *cobra.Command {
 		Short: "Remove the data dirs that proven restores kept",
 		Long: `Removes DIR.before-RUN of a run (default all) on every member. After this there is no rollback of the run.
 
-It refuses (exit code 14) to remove data dirs with writes that no backup has, and lists where these are. It also
-refuses to remove those of a run that did not end well, until "requorum runs acknowledge" confirms that run.`,
+A data dir with keys, users or roles that no backup has is first saved as a backup, which is kept for 30 days and is
+never "latest". If that fails, it refuses (exit code 14). It also refuses to remove the data dirs of a run that did not
+end well, until "requorum runs acknowledge" confirms that run.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return a.missingArgument(cmd, "CLUSTER")
@@ -34,8 +36,8 @@ refuses to remove those of a run that did not end well, until "requorum runs ack
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.dryRun, "dry-run", false, "say what would be removed")
-	flags.BoolVar(&f.discardWrites, "discard-writes", false, "also remove data dirs with writes that no backup has")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "say what would be saved and removed")
+	flags.BoolVar(&f.discardWrites, "discard-writes", false, "do not save data dirs with writes that no backup has")
 	flags.BoolVar(&f.unproven, "unproven", false, "also remove the data dirs of runs that did not end well")
 	return cmd
 }
@@ -49,7 +51,11 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 	if err != nil {
 		return err
 	}
-	r.PruneUnproven, r.Unproven = f.unproven, t.unprovenBy
+	o, err := t.importOptions(ctx)
+	if err != nil {
+		return err
+	}
+	r.PruneUnproven, r.Unproven, r.Save = f.unproven, t.unprovenBy, saved.StoreWith(o)
 	kept, err := r.Prune(ctx, run, f.dryRun)
 	if a.json() && (err == nil || len(kept) > 0) {
 		if kept == nil {
@@ -66,7 +72,12 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 			verb = "would remove"
 		}
 		fmt.Fprintf(a.out, "%s: %s %s\n", k.Member, verb, k.Dir)
-		if k.Unsaved != "" {
+		switch {
+		case k.Saved != "":
+			fmt.Fprintf(a.out, "  saved as backup %s\n", k.Saved)
+		case k.Unsaved != "" && !k.Refused && !f.discardWrites:
+			fmt.Fprintf(a.out, "  would save it first, because no backup has: %s\n", k.Unsaved)
+		case k.Unsaved != "":
 			fmt.Fprintf(a.out, "  no backup has: %s\n", k.Unsaved)
 		}
 	}

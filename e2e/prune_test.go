@@ -1,0 +1,138 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// pruned is a dir in the output of requorum runs prune -o json.
+type pruned struct{ Member, Run, Dir, Unsaved, Saved string }
+
+// prune removes the old data dirs, which must succeed and add so many backups.
+func (s *site) prune(added int, flags ...string) (dirs []pruned) {
+	s.t.Helper()
+	before := len(s.list())
+	s.run(append([]string{"-o", "json", "runs", "prune", "dcs"}, flags...)...).Exits(s.t, command.ExitOK).Decode(s.t, &dirs)
+	if got := len(s.list()) - before; got != added || len(dirs) == 0 {
+		s.t.Fatalf("prune added %d backups, want %d: %+v", got, added, dirs)
+	}
+	for _, d := range dirs {
+		if _, err := os.Stat(d.Dir); !os.IsNotExist(err) {
+			s.t.Errorf("after prune: %s: %v", d.Dir, err)
+		}
+	}
+	if left := s.spooled(); len(left) > 0 {
+		s.t.Errorf("prune left %q in the spool", left)
+	}
+	return dirs
+}
+
+// Old data dirs with a write that no backup has are saved once for all members, and kept as long as that fails.
+func TestPruneSavesWhatNoBackupHas(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.fill(50, 200)
+	b := s.backup()
+	etcdtest.Put(t, s.Client(t), "/orders/late", "paid")
+	want := s.rows()
+	r := s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	kept, objects := s.Members[0].DataDir+".before-"+r.Run, len(s.objects())
+
+	s.run("runs", "prune", "dcs", "--dry-run").Exits(t, command.ExitOK, "would remove "+kept, "would save it first",
+		"removes 1 key", `"/orders/" (1 written)`)
+	if got := len(s.objects()); got != objects {
+		t.Errorf("a dry run made %d objects of %d", got, objects)
+	}
+	store := s.store
+	s.store = "{file: {path: /dev/null/gone}}"
+	s.configure()
+	s.run("runs", "prune", "dcs", "--unproven").Exits(t, command.ExitRefused, "cannot be saved", "--discard-writes")
+	if _, err := os.Stat(kept); err != nil {
+		t.Fatalf("after a refusal: %v", err)
+	}
+	s.store = store
+	s.configure()
+
+	dirs := s.prune(1)
+	for _, d := range dirs {
+		if d.Saved == "" || d.Saved != dirs[0].Saved || len(dirs) != 3 {
+			t.Fatalf("pruned %+v, want three dirs in one backup", dirs)
+		}
+	}
+	var latest taken
+	s.run("-o", "json", "show", "dcs", "latest").Exits(t, command.ExitOK).Decode(t, &latest)
+	if latest.ID == dirs[0].Saved {
+		t.Errorf("the saved backup %s is the latest", latest.ID)
+	}
+	s.restore("--at", dirs[0].Saved, "--replace-healthy", "dcs")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// Noise is no reason to save a dir, but a user is, although it changes no revision. That includes the dirs of a
+// rollback. --discard-writes saves nothing.
+func TestPruneComparesContents(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.fill(50, 200)
+	b := s.backup()
+	etcdtest.Lease(t, s.Client(t), time.Hour, "/app/leader")
+	etcdtest.Put(t, s.Client(t), "/registry/leases/kube-system/scheduler", "renewed")
+	s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	s.prune(0)
+
+	s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	if _, err := s.Client(t).UserAdd(t.Context(), "new", "secret"); err != nil {
+		t.Fatal(err)
+	}
+	s.run("rollback", "dcs", "--yes", "--discard-writes").Exits(t, command.ExitOK)
+	s.run("runs", "prune", "dcs", "--dry-run").Exits(t, command.ExitOK, "changes 1 user")
+	s.prune(1)
+
+	etcdtest.Put(t, s.Client(t), "/orders/late", "paid")
+	s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	if dirs := s.prune(0, "--discard-writes"); !strings.Contains(dirs[0].Unsaved, "/orders/") {
+		t.Errorf("discarded %+v, without a word about the write", dirs)
+	}
+}
+
+// A member that a restore left out has the only copy of writes, in its raft log. They can still be read after
+// replace-member and prune. A dir that cannot be read is kept.
+func TestPruneAfterReplacedMember(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{ExtraFlags: []string{"--backend-batch-interval=1h"}}})
+	s.fill(50, 200)
+	b := s.backup()
+	away := s.Members[2]
+	for _, key := range []string{"/orders/1", "/orders/2", "/orders/3"} {
+		etcdtest.Put(t, s.Client(t, away.ClientURL), key, "paid "+key)
+	}
+	s.Kill(t)
+	s.Members[0].Wipe(t)
+	s.Members[1].Wipe(t)
+	s.run("restore", "dcs", "--yes", "--at", b.ID, "--without", away.Name).Exits(t, command.ExitPartly)
+	s.run("replace-member", "dcs", away.Name, "--yes").Exits(t, command.ExitOK)
+
+	files, err := filepath.Glob(away.DataDir + ".before-*/member/snap/db")
+	if err != nil || len(files) != 1 {
+		t.Fatalf("old databases %q, %v", files, err)
+	}
+	whole := read(t, files[0])
+	write(t, files[0], make([]byte, len(whole)))
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "what cannot be read on "+away.Name, "--discard-writes")
+	write(t, files[0], whole)
+
+	for _, d := range s.prune(1) {
+		if d.Member == away.Name {
+			s.run("get", "dcs", "--prefix", "/orders/", "--at", d.Saved).Exits(t, command.ExitOK, "/orders/1", "/orders/3")
+			s.run("get", "dcs", "/orders/2", "--at", d.Saved).Exits(t, command.ExitOK, "paid /orders/2")
+			return
+		}
+	}
+	t.Errorf("the dir of %s was not pruned", away.Name)
+}
