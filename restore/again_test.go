@@ -1,15 +1,20 @@
 package restore_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/restore"
 )
 
 // loseDisk removes a member's data dir with all that lies beside it, and the spool.
@@ -54,4 +59,50 @@ func TestPreparedAgainWithOtherBytes(t *testing.T) {
 	}
 	b.WaitHealthy(t)
 	etcdtest.MustEqual(t, want, unleased(b.rows()))
+}
+
+// If the source has another user by now, the run must not give it to some members, however often it is repeated.
+func TestPreparedAgainWithOtherContents(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 2})
+	c := b.fill(50)
+	var files [2][]byte
+	for i := range files {
+		if _, err := c.UserAdd(t.Context(), fmt.Sprint("user", i), "secret"); err != nil {
+			t.Fatal(err)
+		}
+		stream, err := c.Snapshot(t.Context())
+		if err == nil {
+			files[i], err = io.ReadAll(stream)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "snapshot.db")
+	run := func(file []byte, stopAt string) error {
+		if err := os.WriteFile(path, file, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		_, err := b.restorer(func(point string) {
+			if point == stopAt {
+				cancel()
+			}
+		}, overHealthy, func(o *restore.Options) { o.From = "file:" + path }).Run(ctx)
+		return err
+	}
+	if err := run(files[0], "done:exchange"); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the run did not stop after the exchange: %v", err)
+	}
+	b.loseDisk(b.Members()[1])
+	for range 2 {
+		if err := run(files[1], ""); err == nil || !strings.Contains(err.Error(), "other contents") {
+			t.Fatalf("with another source: %v", err)
+		}
+	}
+	if err := run(files[0], ""); err != nil {
+		t.Errorf("with the first source again: %v", err)
+	}
 }
