@@ -72,6 +72,21 @@ func Choose(all []MemberStatus) (usable []MemberStatus, rejected []Rejected) {
 	return usable, rejected
 }
 
+// Agreeing returns usable, a result of [Choose], without the members that a majority outvotes. If no majority agrees,
+// or no other member is usable, it returns all of them, the highest revision first.
+func (d Difference) Agreeing(usable []MemberStatus) []MemberStatus {
+	if d.What == "" {
+		return usable
+	}
+	rest := slices.DeleteFunc(slices.Clone(usable), func(s MemberStatus) bool { return d.Outvotes(s.MemberID) })
+	if len(rest) > 0 && len(d.Outvoted) > 0 {
+		return rest
+	}
+	return slices.SortedStableFunc(slices.Values(usable), func(a, b MemberStatus) int {
+		return cmp.Compare(b.Revision, a.Revision)
+	})
+}
+
 // compareBool sorts false before true.
 func compareBool(a, b bool) int {
 	switch {

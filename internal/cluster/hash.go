@@ -79,3 +79,18 @@ func (h Hash) Compare(other Hash) (Comparison, string) {
 	}
 	return Equal, fmt.Sprintf("%08x at revision %d, compacted at %d", h.Hash, h.Revision, h.CompactRevision)
 }
+
+// CountKeys returns the number of keys of the member at endpoint. With authentication, it needs the right to read all.
+func (c *Client) CountKeys(ctx context.Context, endpoint string) (keys int64, err error) {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return 0, err
+	}
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true, Serializable: true}
+	err = c.call(ctx, e, "count of keys", c.options.DialTimeout, func(ctx context.Context) error {
+		answer, err := pb.NewKVClient(e.conn).Range(ctx, all)
+		keys = answer.GetCount()
+		return err
+	})
+	return keys, err
+}

@@ -34,23 +34,28 @@ func (c *Client) Health(ctx context.Context) []MemberHealth {
 	out := make([]MemberHealth, len(c.endpoints))
 	c.eachEndpoint(func(i int, e *endpoint) {
 		start := time.Now()
-		err := c.call(ctx, e, "linearizable read", c.options.DialTimeout, func(ctx context.Context) error {
-			read := func() error {
-				_, err := pb.NewKVClient(e.conn).Range(ctx, &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
-				return rpctypes.Error(err)
-			}
-			err := read()
-			if errors.Is(err, rpctypes.ErrLeaderChanged) { // an election ended during the read
-				err = read()
-			}
-			if errors.Is(err, rpctypes.ErrPermissionDenied) {
-				return nil
-			}
-			return err
-		})
+		err := c.read(ctx, e)
 		out[i] = MemberHealth{Endpoint: e.name, OK: err == nil, Took: time.Since(start), Err: err}
 	})
 	return out
+}
+
+// read makes a linearizable read at one endpoint.
+func (c *Client) read(ctx context.Context, e *endpoint) error {
+	return c.call(ctx, e, "linearizable read", c.options.DialTimeout, func(ctx context.Context) error {
+		read := func() error {
+			_, err := pb.NewKVClient(e.conn).Range(ctx, &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
+			return rpctypes.Error(err)
+		}
+		err := read()
+		if errors.Is(err, rpctypes.ErrLeaderChanged) { // an election ended during the read
+			err = read()
+		}
+		if errors.Is(err, rpctypes.ErrPermissionDenied) {
+			return nil
+		}
+		return err
+	})
 }
 
 // Probe proves that the cluster accepts writes, and returns the revision of the write. It writes a key below
