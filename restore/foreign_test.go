@@ -54,8 +54,17 @@ func TestForeign(t *testing.T) {
 			[]string{"a " + here, "b " + away}, true, "0",
 		},
 		{
-			"a person confirmed it", []catalog.Line{live("a"), marked(live("b"), true)},
-			[]string{"a " + here, "b " + away}, false, "1",
+			"the other cluster confirmed it", []catalog.Line{live("a"), marked(live("b"), true)},
+			[]string{"a " + here, "b " + away}, true, "0",
+		},
+		{
+			"the other cluster confirmed it, and was restored",
+			[]catalog.Line{live("a"), marked(live("b"), true), restored("c", "b")},
+			[]string{"a " + here, "b " + away, "c " + away}, true, "0",
+		},
+		{
+			"confirmed, and nothing else is known", []catalog.Line{marked(live("b"), true)},
+			[]string{"b " + away}, false, "0",
 		},
 		{
 			"nobody confirmed it, and nothing else is known", []catalog.Line{marked(live("b"), false)},

@@ -17,16 +17,14 @@ type History struct {
 }
 
 // FindForeign returns what distinguishes e.Source from the cluster that is about to get its data, or nil if both may be
-// one. line is the line of the backup that the source comes from, or empty. A history that a person confirmed, or that
-// began on these members, belongs to this cluster.
+// one. line is the line of the backup that the source comes from, or empty. A history that began on these members
+// belongs to this cluster. A confirmation only ends the doubt about a line, because the owner of the other cluster may
+// have given it.
 func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Finding {
 	for _, l := range h.Lines {
-		if l.Line == line && l.Accepted {
-			return nil
-		}
-		e.Doubted = e.Doubted || l.Line == line && l.Unconfirmed()
+		e.Doubted = e.Doubted || l.Line == line && l.Elsewhere && l.Unconfirmed()
 	}
-	e.Backups = func() []Cluster { return h.clustersOfLines(ctx, line) }
+	e.Backups = func() []Cluster { return h.clustersOfLines(ctx, e, line) }
 	f := Find(Compare(e), Foreign)
 	if f == nil || h.beganHere(ctx, e, line) {
 		return nil
@@ -47,14 +45,24 @@ func (f Finding) Refusal(name string) agents.Refusal {
 	}
 }
 
-// clustersOfLines returns the clusters of the newest backups of all lines except one.
-func (h History) clustersOfLines(ctx context.Context, but string) (found []Cluster) {
+// clustersOfLines returns the clusters of the newest backups of all lines except one. Lines that began at other
+// addresses, and their successors, count only if they are confirmed and have the configured addresses. Otherwise the
+// lines of another cluster would vouch for each other.
+func (h History) clustersOfLines(ctx context.Context, e Evidence, but string) (found []Cluster) {
+	elsewhere := map[string]bool{}
+	for _, l := range h.Lines { // in the order in which they were opened
+		elsewhere[l.Line] = l.Elsewhere || elsewhere[l.Parent]
+	}
 	for _, l := range slices.Backward(h.Lines) {
 		if l.Line == but || l.Source == catalog.LineImport || l.Unconfirmed() {
 			continue
 		}
 		of := func(s catalog.Snapshot) bool { return s.Line == l.Line }
-		found = append(found, NewestOf(ctx, h.Backups, h.Snaps, of)...)
+		for _, c := range NewestOf(ctx, h.Backups, h.Snaps, of) {
+			if !elsewhere[l.Line] || e.Resolve.Relate(c, e.configured()) == Rebuilt {
+				found = append(found, c)
+			}
+		}
 	}
 	return found
 }
