@@ -528,6 +528,7 @@ linters:
             - github.com/requorum/requorum/internal/config$
             - github.com/requorum/requorum/internal/dbfile$
             - github.com/requorum/requorum/internal/health$
+            - github.com/requorum/requorum/internal/identity$
             - github.com/requorum/requorum/internal/metrics$
             - github.com/requorum/requorum/internal/notify$
             - github.com/requorum/requorum/internal/problem$

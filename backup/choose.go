@@ -57,6 +57,11 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	for _, m := range rejected {
 		r.warn("%s cannot be backed up: %s", m.Name, m.Why)
 	}
+	if d := r.Client.CompareData(ctx, all); d.What != "" {
+		usable = d.Agreeing(usable)
+		r.alert(fmt.Sprintf("members have different data, and %s is backed up: %s; for the repair: requorum check %s",
+			usable[0].Label(), d.What, r.Cluster))
+	}
 	for _, a := range usable[0].Alarms { // every member has the same list
 		r.warn("the cluster has a %s alarm about member %016x", a.Type, a.MemberID)
 	}
@@ -75,6 +80,7 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	if s.line, s.newLine, alerts, err = r.Repository.Continue(ctx, *r.seen); err != nil {
 		return nil, err
 	}
+	alerts = r.compareHistory(ctx, s, all, alerts)
 	alerts = append(alerts, r.compareClusters(ctx, s)...)
 	for _, a := range alerts {
 		r.alert(a)

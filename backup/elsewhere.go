@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -36,10 +38,33 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 	return alerts
 }
 
+// compareHistory compares the cluster with its latest backup, because its data can show a new history that revision and
+// raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those about the line.
+func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []cluster.MemberStatus,
+	alerts []string) []string {
+	if !s.newLine && s.usable[0].DBSizeInUse > cluster.SmallDatabase {
+		return alerts // only numbers can be compared
+	}
+	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
+	if h.New && !s.newLine {
+		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
+		alerts = append(alerts, "a new line was opened that no requorum run opened: "+h.Line.Reason)
+	}
+	if !s.newLine || h.WentBack == "" || !h.Line.Empty {
+		return alerts
+	}
+	s.line.Empty = true
+	h.Line = s.line
+	return []string{strings.Join(append(alerts, h.WentBack+", and stays the latest: "+h.Advice(r.Cluster)), "; ")}
+}
+
+// isElsewhere reports whether a line may be another cluster's.
+func isElsewhere(l catalog.Line) bool { return l.Elsewhere && l.Unconfirmed() }
+
 // refuseForeign returns [ErrForeign] if the backups may be those of another cluster than the configured one. Before the
 // first backup of a copied configuration, no line shows that.
 func (o ExpireOptions) refuseForeign(ctx context.Context, lines []catalog.Line) error {
-	if slices.ContainsFunc(lines, catalog.Line.Unconfirmed) {
+	if slices.ContainsFunc(lines, isElsewhere) {
 		id := ""
 		if o.ClusterID != nil {
 			id = o.ClusterID(ctx)
@@ -62,7 +87,7 @@ func refuseUnconfirmed(repo *repository.Repository, lines []catalog.Line, cluste
 	for i, l := range lines {
 		switch {
 		case l.Source == catalog.LineImport:
-		case l.Unconfirmed():
+		case isElsewhere(l):
 			unconfirmed = &lines[i]
 			known = known || l.ClusterID == clusterID
 		default:

@@ -304,8 +304,9 @@ func (r *expireRun) removeRecords(ctx context.Context, spent []repository.Spent)
 // splitForeign separates the backups of unconfirmed lines, which may be another cluster's, from the others.
 func splitForeign(lines []catalog.Line, snaps []catalog.Snapshot) (others, own []catalog.Snapshot) {
 	unconfirmed := map[string]bool{}
-	for _, l := range lines {
-		unconfirmed[l.Line] = l.Unconfirmed()
+	current, _ := catalog.Current(lines)
+	for _, l := range lines { // a restore has decided against an empty line before the current one
+		unconfirmed[l.Line] = isElsewhere(l) || l.Unconfirmed() && l.Time.After(current.Time)
 	}
 	for _, s := range snaps {
 		if unconfirmed[s.Line] {

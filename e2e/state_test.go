@@ -180,7 +180,7 @@ func TestBeforeStaysInItsHistory(t *testing.T) {
 		etcdtest.Put(t, client, "/new/config", "x")
 	}
 	etcdtest.Compact(t, client, s.put(1, 2))
-	s.backup()
+	s.run("lines", "accept", "dcs", s.backup().Line).Exits(t, command.ExitOK)
 	s.run(args...).Exits(t, command.ExitNothing, "the state before the last change of /new/config")
 }
 

@@ -118,3 +118,16 @@ func listedIn(report dbfile.Report) (members []identity.Member) {
 	}
 	return members
 }
+
+// compareHistory compares the cluster that serves with its backups.
+func (r *restoration) compareHistory(ctx context.Context, o *observation) identity.Continuity {
+	if len(o.healthy) == 0 || r.Elsewhere != nil {
+		return identity.Continuity{}
+	}
+	c, err := r.Connect(o.healthy)
+	if err != nil {
+		return identity.Continuity{Unknown: true}
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return identity.CompareHistory(ctx, c, o.statuses, r.Repository, r.Now())
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/identity"
 )
 
 // An observation is what the hosts and the running members report before anything is changed.
@@ -26,6 +27,8 @@ type observation struct {
 	pids map[string][]int
 	// last is the newest list of the cluster's members in backups and on disks, or nil.
 	last *memberList
+	// history is that of a cluster that serves, if it was compared with the backups.
+	history identity.Continuity
 }
 
 const (

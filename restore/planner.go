@@ -190,6 +190,9 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 	}
 	plan.Checks = slices.Concat(r.checkStopped(o), r.checkHosts(o), r.checkOldCluster(ctx))
 	lists := r.listVoters(ctx, o)
+	if r.ReplaceHealthy != r.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
+		o.history = r.compareHistory(ctx, o)
+	}
 	alive := r.refuseQuorum(o, lists)
 	if plan.Kind == PlanRollback { // which expects that the new cluster serves
 		alive = refuseUnfenced(lists)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/identity"
 )
 
 // Quorum is whether a member or a cluster has a quorum. A member that could not be asked is unknown, never down.
@@ -85,6 +86,13 @@ func (r *restoration) refuseQuorum(o *observation, lists []voterList) []agents.R
 
 // refuseHealthy returns the refusal for a cluster that serves.
 func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
+	if h := o.history; h.WentBack != "" {
+		return agents.Refusal{
+			What: fmt.Sprintf("cluster %s serves, but %s", r.Cluster, h.WentBack),
+			Risk: "what was written since it went back is lost; to keep that instead: " + r.acceptCommand(h),
+			Flag: h.RestoreFlags(r.Cluster),
+		}
+	}
 	risk := "everything written since the backup is lost, and its clients see a cut"
 	for _, m := range r.targets() {
 		if !slices.Contains(o.healthy, m.ClientURL) && len(o.hidden) == 0 && len(o.unnamed) == 0 {
@@ -103,6 +111,11 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 		what += fmt.Sprintf("; from here %s could not be asked: %s", strings.Join(o.hidden[why], ", "), why)
 	}
 	return agents.Refusal{What: what, Risk: risk, Flag: "--replace-healthy " + r.Cluster}
+}
+
+// acceptCommand returns the command that accepts the history of a cluster that went back.
+func (r *restoration) acceptCommand(h identity.Continuity) string {
+	return r.commandLine("lines accept", h.Line.Line)
 }
 
 // refuseUnknown returns the refusal for a cluster that may serve, because too many members could not be asked.

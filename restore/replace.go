@@ -129,6 +129,11 @@ func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error
 	}
 	plan.Replace.ClusterID = cluster.HexID(clusterID)
 	checks, refusals := r.checkReplacement(&plan, o, members)
+	data, err := r.checkData(ctx, o, members)
+	if err != nil {
+		return plan, err
+	}
+	checks = append(checks, data...)
 	refusals = append(refusals,
 		r.refuseForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members))...)
 	size := int64(0)
@@ -147,7 +152,12 @@ func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error
 // loadMembership returns the cluster's id and members. It also asks the members that are not configured for their
 // status.
 func (r *restoration) loadMembership(ctx context.Context, o *observation) (uint64, []cluster.Member, error) {
-	c, err := r.Connect(o.healthy)
+	// The member itself may have restarted as a cluster of its own.
+	ask := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == r.targets()[0].ClientURL })
+	if len(ask) == 0 {
+		ask = o.healthy
+	}
+	c, err := r.Connect(ask)
 	if err != nil {
 		return 0, nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
 	}
@@ -165,14 +175,6 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 	target := r.targets()[0]
 	add := func(status CheckStatus, name, format string, args ...any) {
 		checks = append(checks, Check{Name: name, Status: status, Detail: fmt.Sprintf(format, args...)})
-	}
-	for _, s := range o.statuses {
-		for _, a := range s.Alarms {
-			if a.Type == "CORRUPT" && !target.is(memberOf(members, a.MemberID)) {
-				add(CheckFailed, "alarms", "member %x has a CORRUPT alarm: its data differs from the others', and the "+
-					"new member could get the wrong one; replace that member first", a.MemberID)
-			}
-		}
 	}
 	rep := plan.Replace
 	for _, m := range members {

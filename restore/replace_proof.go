@@ -54,9 +54,11 @@ func (x *execution) checkReplaced(ctx context.Context) (waiting error) {
 			return fmt.Errorf("linearizable read: %w", h.Err)
 		}
 	}
-	revision, err := c.Probe(ctx)
-	if err != nil {
-		return fmt.Errorf("write and read a key: %w", err)
+	revision, stopped := peers[0].Revision, peers[0].KnowsCorruption()
+	if !stopped { // until a person disarms the alarm, the cluster takes no writes
+		if revision, err = c.Probe(ctx); err != nil {
+			return fmt.Errorf("write and read a key: %w", err)
+		}
 	}
 	content, err := compareReplaced(ctx, c, own, peers[0], revision)
 	if err != nil {
@@ -65,8 +67,13 @@ func (x *execution) checkReplaced(ctx context.Context) (waiting error) {
 	x.proof = nil
 	x.addProof("health", true, fmt.Sprintf("%s serves linearizable reads as member %s, with its vote; so do %d others",
 		rep.Member, rep.NewID, len(peers)))
-	x.addProof("write", true, fmt.Sprintf("a leased key was written at revision %d, read from %s and every "+
-		"other member that serves, and removed", revision, rep.Member))
+	if stopped {
+		x.plan.Notes = append(x.plan.Notes, "the cluster takes no writes until its CORRUPT alarm ends: "+
+			x.disarmCommand())
+	} else {
+		x.addProof("write", true, fmt.Sprintf("a leased key was written at revision %d, read from %s and every "+
+			"other member that serves, and removed", revision, rep.Member))
+	}
 	member := ReportMember{Name: rep.Member, Healthy: true, Leader: own.IsLeader(), Revision: revision,
 		Hash: content.hash, Detail: content.unknown}
 	if content.unknown == "" {

@@ -2,12 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -16,8 +17,9 @@ func newLinesCommand(a *app) *cobra.Command {
 		Use:   "lines CLUSTER",
 		Short: "Histories of a cluster, and which are confirmed",
 		Long: `A line is one unbroken history of a cluster. If a backup meets a cluster with an unknown id at other
-addresses, its line is unconfirmed: it may be another cluster whose configuration was copied. Its backups are
-restored only by their ids, and nothing is expired because of it, until "requorum lines accept" confirms it.`,
+addresses, its line is unconfirmed: it may be another cluster whose configuration was copied. So is the line of
+an etcd that was started empty in the place of a cluster with backups. The backups of such a line are restored
+only by their ids, and nothing is expired because of it, until "requorum lines accept" confirms it.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.lines(cmd.Context(), args[0]) },
 	}
@@ -25,7 +27,12 @@ restored only by their ids, and nothing is expired because of it, until "requoru
 		Use:   "accept CLUSTER LINE",
 		Short: "Confirm that a line is a history of this cluster",
 		Args:  a.exactArgs("CLUSTER", "LINE"),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.acceptLine(cmd.Context(), args[0], args[1]) },
+		RunE:  a.changeLine(check.Target.AcceptLine),
+	}, &cobra.Command{
+		Use:   "withdraw CLUSTER LINE",
+		Short: "Undo the confirmation of a line",
+		Args:  a.exactArgs("CLUSTER", "LINE"),
+		RunE:  a.changeLine(check.Target.WithdrawLine),
 	})
 	return cmd
 }
@@ -77,29 +84,21 @@ func (a *app) lines(ctx context.Context, name string) error {
 	return err
 }
 
-func (a *app) acceptLine(ctx context.Context, name, id string) error {
-	t, err := a.target(name)
-	if err != nil {
+// changeLine returns the function of a command with the arguments CLUSTER and LINE.
+func (a *app) changeLine(change func(check.Target, context.Context, string) (string, error)) func(*cobra.Command,
+	[]string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		t, err := a.target(args[0])
+		if err != nil {
+			return err
+		}
+		result, err := change(t.checkTarget(), cmd.Context(), args[1])
+		if errors.Is(err, check.ErrNoLine) {
+			return usage("cluster %s has no line %s: requorum lines %[1]s shows them", t.cluster.Name, args[1])
+		}
+		if err == nil {
+			fmt.Fprintln(a.out, result)
+		}
 		return err
 	}
-	repo, err := t.repository(ctx)
-	if err != nil {
-		return err
-	}
-	lines, err := repo.Lines(ctx)
-	i := slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == id })
-	switch {
-	case i < 0 && err != nil:
-		return err
-	case i < 0:
-		return usage("cluster %s has no line %s: requorum lines %[1]s shows them", t.cluster.Name, id)
-	case !lines[i].Unconfirmed():
-		fmt.Fprintf(a.out, "line %s needs no confirmation\n", id)
-		return nil
-	}
-	if err := repo.AcceptLine(ctx, lines[i]); err != nil {
-		return err
-	}
-	fmt.Fprintf(a.out, "line %s is confirmed as a history of %s\n", id, t.cluster.Name)
-	return nil
 }

@@ -241,6 +241,22 @@ groups:
           description: Nobody knows whose data is right. Do not disarm the alarm before that is known.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#corrupt
 
+      - alert: RequorumMembersDiverged
+        expr: max by (cluster) (requorum_problem{name="diverged"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: members have different data"
+          description: requorum check names the member and the command that replaces it.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data
+
+      - alert: RequorumClusterWentBack
+        expr: max by (cluster) (requorum_problem{name="went_back"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: the cluster lacks what its latest backup has"
+          description: It may have been started empty. requorum check names the command that restores it.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
+
       - alert: RequorumDatabaseNearQuota
         expr: |
           max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)

@@ -58,6 +58,8 @@ tests:
       - {eval_time: 230m, alertname: RequorumMemberDown, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumNoSpace, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumCorrupt, exp_alerts: []}
+      - {eval_time: 230m, alertname: RequorumMembersDiverged, exp_alerts: []}
+      - {eval_time: 230m, alertname: RequorumClusterWentBack, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumDatabaseNearQuota, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumDatabaseAtQuota, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumCertificateExpiring, exp_alerts: []}
@@ -617,6 +619,36 @@ tests:
               summary: 'dcs: CORRUPT, members hold different data'
               description: 'Nobody knows whose data is right. Do not disarm the alarm before that is known.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#corrupt'
+
+  - name: members have different data
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="diverged",severity="critical",instance="a"}', values: '_x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequorumMembersDiverged, exp_alerts: []}
+      - eval_time: 7m
+        alertname: RequorumMembersDiverged
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: critical}
+            exp_annotations:
+              summary: 'dcs: members have different data'
+              description: 'requorum check names the member and the command that replaces it.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data'
+
+  - name: the cluster lacks what its latest backup has
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="went_back",severity="critical",instance="a"}', values: '_x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequorumClusterWentBack, exp_alerts: []}
+      - eval_time: 7m
+        alertname: RequorumClusterWentBack
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: critical}
+            exp_annotations:
+              summary: 'dcs: the cluster lacks what its latest backup has'
+              description: 'It may have been started empty. requorum check names the command that restores it.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
   - name: near the quota
     interval: 1m

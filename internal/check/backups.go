@@ -39,6 +39,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			}
 		}
 	}
+	if c.Serving == health.ServingYes && len(s.Holds) == 0 {
+		c.found = WentBack(c.Cluster, t.history(ctx, repo, c.statuses), c.found)
+	}
 	restores, err := repo.Restores(ctx)
 	s.Verdicts, s.VerdictsErr = unproven.Verdicts(restores, s.Snapshots), err
 	if t.Objectives.DrillAge > 0 {
@@ -58,11 +61,11 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 }
 
-// unconfirmedLines returns a problem if there are histories that no one has confirmed.
+// unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.
 func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
 	var ids []string
 	for _, l := range lines {
-		if l.Unconfirmed() {
+		if l.Elsewhere && l.Unconfirmed() {
 			ids = append(ids, l.Line)
 		}
 	}

@@ -55,7 +55,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 			Learner: m.Learner,
 			Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
 	}
-	c.Serving = o.Serving()
+	c.Serving, c.statuses = o.Serving(), o.Statuses
 	problems := health.Judge(c.Cluster, o, t.Thresholds)
 	whole := slices.IndexFunc(problems, func(p health.Finding) bool {
 		return p.Name == health.Quorum || p.Name == health.Access && p.Subject == ""
@@ -89,6 +89,9 @@ func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Obs
 		o, err := health.Observe(ctx, client, details, now)
 		if err != nil || !o.Electing() || t.Restorer != nil || now.Sub(first) > electionPatience {
 			o.Rename(t.MemberNames)
+			if o.Healthy > 0 {
+				o.Difference = client.CompareData(ctx, o.Statuses)
+			}
 			return o, err
 		}
 		if err := clock.Sleep(ctx, time.Second); err != nil {

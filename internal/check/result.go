@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
@@ -24,7 +25,8 @@ type Result struct {
 	// Unread reports that not every store could be listed, and that the others have no backup.
 	Unread bool `json:"-"`
 
-	found []health.Finding
+	found    []health.Finding
+	statuses []cluster.MemberStatus // of the members, so that those that hang are asked only once
 }
 
 // A Member is the state of one member.

@@ -27,6 +27,8 @@ const (
 	Mixed         = "mixed_clusters"  // endpoints of several clusters
 	NoSpace       = "no_space"        // a NOSPACE alarm
 	Corrupt       = "corrupt"         // a CORRUPT alarm
+	Diverged      = "diverged"        // members with the same raft entries have other data
+	WentBack      = "went_back"       // the cluster lacks what its latest backup has
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
@@ -47,7 +49,7 @@ const (
 // Names are the names of all problems.
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
-	Leaders, Rebuilt,
+	Leaders, Rebuilt, Diverged, WentBack,
 	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents,
 }
 

@@ -24,6 +24,7 @@ func judge(name string, o Observation, t Thresholds, raised func(name, subject s
 	j.members()
 	j.quorum()
 	j.alarms()
+	j.difference()
 	j.database()
 	for _, m := range o.Members {
 		j.member(m)

@@ -65,6 +65,9 @@ type Observation struct {
 	Alarms     []Alarm  `json:"alarms,omitempty"`
 
 	ClientCertificate time.Time `json:"client_certificate_expires,omitzero"`
+
+	Statuses   []cluster.MemberStatus `json:"-"` // one for each endpoint, in their order
+	Difference cluster.Difference     `json:"-"` // between the members; the caller of Observe compares them
 }
 
 // Serving is the result of the question whether a cluster has a quorum, so that it serves its clients.
@@ -189,7 +192,9 @@ func Observe(ctx context.Context, c *cluster.Client, details Details, now time.T
 	if err := context.Cause(ctx); err != nil {
 		return Observation{}, err
 	}
-	return gather(statuses, health, members, details, now), nil
+	o := gather(statuses, health, members, details, now)
+	o.Statuses = statuses
+	return o, nil
 }
 
 // gather returns the observation that the members' answers show. statuses and health are in the order of the endpoints.

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
@@ -27,6 +28,8 @@ const (
 	detailsAgainInterval = time.Minute
 	// agentInterval is the time between two reads of the agents' keys.
 	agentInterval = 30 * time.Second
+	// historyAgainInterval is the time between two comparisons with the backups while the cluster lacks their data.
+	historyAgainInterval = 10 * time.Second
 	// rebootTime is how long members can be unreachable, while the cluster serves, before people are notified.
 	rebootTime = 5 * time.Minute
 )
@@ -43,6 +46,12 @@ type watcher struct {
 	reports      []service.AgentState // on the agents; nil: unknown
 	reportsAt    time.Time
 	accepted     func(health.Observation)
+
+	name       string
+	previous   health.Observation // the last one with a healthy member
+	difference cluster.Difference // between the members, when their hashes were last compared
+	history    identity.Continuity
+	historyDue time.Time // when the cluster is compared with its backups again; zero: only after a sign
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
@@ -64,7 +73,7 @@ func (c clusterWork) watch() (service.Watcher, func(), error) {
 	}
 	thresholds := c.Check.Thresholds
 	thresholds.Reboot = rebootTime
-	var w service.Watcher = &watcher{client: client, tracker: health.NewTracker(name, thresholds),
+	var w service.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log,
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
@@ -99,9 +108,12 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 		w.readAt = now
 		w.readStores(ctx, now)
 	}
+	w.compare(ctx, &o)
 	found := w.tracker.Add(o)
 	if len(w.restores) > 0 {
 		found = health.DuringRestore(found, w.restores[0])
+	} else {
+		found = check.WentBack(w.name, w.history, found)
 	}
 	w.detailsValid = detailsValidFor(found)
 	out := service.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
@@ -119,6 +131,38 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 	slices.SortFunc(out.Members, func(a, b service.MemberState) int { return strings.Compare(a.Name, b.Name) })
 	out.Detail, err = json.Marshal(o)
 	return out, err
+}
+
+// compare compares the members with each other, and the cluster with its backups. Hashes and listings are expensive, so
+// they are read with the details, and after every sign that members were restarted or replaced.
+func (w *watcher) compare(ctx context.Context, o *health.Observation) {
+	if o.Healthy == 0 {
+		w.previous = health.Observation{}
+		return
+	}
+	was := w.previous
+	w.previous = *o
+	due := w.details.At.Equal(o.Time) || o.Healthy != was.Healthy || o.Revision < was.Revision ||
+		o.RaftTerm != was.RaftTerm || !slices.Equal(o.ClusterIDs, was.ClusterIDs) || !slices.Equal(o.Alarms, was.Alarms)
+	if due {
+		w.difference = w.client.CompareData(ctx, o.Statuses)
+	}
+	if o.Difference = w.difference; !due && o.Difference.What == "" {
+		o.Difference = w.client.CompareRevisions(ctx, o.Statuses)
+	}
+	if !due && (w.historyDue.IsZero() || o.Time.Before(w.historyDue)) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	switch h := identity.CompareHistory(ctx, w.client, o.Statuses, w.repo, o.Time); {
+	case h.Unknown: // what was known remains valid
+		w.historyDue = o.Time.Add(detailsAgainInterval)
+	case h.WentBack != "":
+		w.history, w.historyDue = h, o.Time.Add(historyAgainInterval)
+	default:
+		w.history, w.historyDue = h, time.Time{}
+	}
 }
 
 // reportAgents describes the agents for the page, by their keys in a cluster that serves. It reads them every
@@ -191,7 +235,8 @@ func (w *watcher) readStores(ctx context.Context, now time.Time) {
 
 // detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.
 func detailsValidFor(found []health.Finding) time.Duration {
-	if hasProblem(found, health.Certificate) || hasProblem(found, health.Clock) {
+	if hasProblem(found, health.Certificate) || hasProblem(found, health.Clock) ||
+		hasProblem(found, health.Diverged) {
 		return detailsAgainInterval
 	}
 	return detailsInterval

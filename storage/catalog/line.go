@@ -37,13 +37,16 @@ type Line struct {
 	// SavedUntil is set for an import that a command saved before it destroyed the original. The retention keeps it
 	// until then, and no longer.
 	SavedUntil time.Time `json:"saved_until,omitzero"`
+	// Empty reports that its cluster began without data, in the place of a cluster that has backups: a service manager
+	// may have started etcd on a lost disk.
+	Empty bool `json:"empty,omitempty"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
 }
 
-// Unconfirmed reports whether the line may be another cluster's. Until a person accepts it, it is never current, it is
-// restored only if it is named, and nothing is expired because of it.
-func (l Line) Unconfirmed() bool { return l.Elsewhere && !l.Accepted }
+// Unconfirmed reports whether the line may be another cluster's, or the result of a lost disk. Until a person accepts
+// it, it is never current, it is restored only if it is named, and nothing is expired because of it.
+func (l Line) Unconfirmed() bool { return (l.Elsewhere || l.Empty) && !l.Accepted }
 
 // Check returns an error unless l is complete and agrees with its key.
 func (l Line) Check(key string) error {

@@ -94,6 +94,26 @@ func (r *Repository) AcceptLine(ctx context.Context, l catalog.Line) error {
 	return nil
 }
 
+// WithdrawLine removes the confirmation of a line from every store. It is no error if there is none. An error names the
+// stores that failed; the line stays confirmed as long as one store has the confirmation.
+func (r *Repository) WithdrawLine(ctx context.Context, l catalog.Line) error {
+	err := r.each(r.stores, func(_ int, s Named) error {
+		for o, err := range s.Store.List(ctx, catalog.LinesPrefix, "") { // two backups may have opened it at once
+			if id, ok := catalog.ParseAcceptanceKey(o.Key); ok && id == l.Line {
+				err = s.Store.Delete(ctx, o.Key)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("withdrawing the confirmation of line %s: %w", l.Line, err)
+	}
+	return nil
+}
+
 // Newest returns the highest known revision and raft term of each line, except imports. They come from the newest
 // backup and the later records of runs. Raft terms are in manifests, so Newest reads one for each line. The error is
 // about what could not be read; the rest is valid.

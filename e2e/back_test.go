@@ -1,0 +1,379 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// critical runs check, which must report a critical problem with this name. It returns the advice for this problem, and
+// the whole output.
+func (s *site) critical(name string) (advice, all string) {
+	s.t.Helper()
+	r := s.run("-o", "json", "check", "dcs", "--wait", "0").Exits(s.t, 2)
+	var result struct {
+		Problems []struct{ Name, Severity, Advice string }
+	}
+	if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil {
+		s.t.Fatal(err)
+	}
+	for _, p := range result.Problems {
+		if p.Name == name && p.Severity == "critical" {
+			return p.Advice, r.Stdout
+		}
+	}
+	s.t.Fatalf("check reports no critical %s:\n%s", name, r)
+	return "", ""
+}
+
+// paste runs the command in an advice that has this verb.
+func (s *site) paste(advice, verb string, more ...string) command.Result {
+	s.t.Helper()
+	for part := range strings.SplitSeq(advice, ";") {
+		if _, args, ok := strings.Cut(part, "requorum "); ok && slices.Contains(strings.Fields(args), verb) {
+			return s.run(append(strings.Fields(args), more...)...).Exits(s.t, command.ExitOK)
+		}
+	}
+	s.t.Fatalf("no command %s in the advice %q", verb, advice)
+	return command.Result{}
+}
+
+func (s *site) healthy() {
+	s.t.Helper()
+	s.run("check", "dcs", "--wait", "0").Exits(s.t, 0)
+}
+
+// putEach writes keys, each with a revision of its own.
+func (s *site) putEach(prefix string, keys int) {
+	s.t.Helper()
+	client := s.Client(s.t)
+	for i := range keys {
+		etcdtest.Put(s.t, client, fmt.Sprintf("%s%03d", prefix, i), "value")
+	}
+}
+
+// serve starts the service, and returns a function that waits until a problem is open or has ended.
+func (s *site) serve() (await func(name string, open bool)) {
+	s.t.Helper()
+	address := fmt.Sprintf("127.0.0.1:%d", etcdtest.FreePort(s.t))
+	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '%s', watch: 1s}\nspool_dir:", address))
+	s.start("serve")
+	return func(name string, open bool) {
+		s.t.Helper()
+		until(s.t, fmt.Sprintf("serve reports %s: %v", name, open), func() bool {
+			answer, err := http.Get("http://" + address + "/metrics")
+			if err != nil {
+				return false
+			}
+			defer answer.Body.Close()
+			text, _ := io.ReadAll(answer.Body)
+			return strings.Contains(string(text), "requorum_member_database_bytes") &&
+				strings.Contains(string(text), `name="`+name+`",severity="critical"} 1`) == open
+		})
+	}
+}
+
+// damage changes the rows of a member's database behind the back of raft.
+func (s *site) damage(m *etcdtest.Member, change func(rows *bolt.Bucket) error) {
+	s.t.Helper()
+	s.WaitHealthy(s.t)
+	m.Stop(s.t)
+	db, err := bolt.Open(filepath.Join(m.DataDir, "member/snap/db"), 0o600, nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if err := db.Update(func(tx *bolt.Tx) error { return change(tx.Bucket([]byte("key"))) }); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Start(s.t)
+}
+
+// loseWrites removes the last ten revisions, as etcd 3.5.0 to 3.5.2 could after a crash.
+func loseWrites(rows *bolt.Bucket) error {
+	for range 10 {
+		last, _ := rows.Cursor().Last()
+		if err := rows.Delete(last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeValue changes the last byte of the last value.
+func changeValue(rows *bolt.Bucket) error {
+	key, row := rows.Cursor().Last()
+	row = slices.Clone(row)
+	row[len(row)-1]++
+	return rows.Put(slices.Clone(key), row)
+}
+
+// A member with the raft index of the others and other data is reported, never backed up, and replaced by the advice.
+func TestMemberWithOtherData(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*bolt.Bucket) error{"writes": loseWrites, "value": changeValue} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, siteOptions{})
+			s.putEach("/data/", 30)
+			want, good := s.rows(), s.backup()
+			bad := s.Followers(t)[0]
+			s.damage(bad, change)
+			await := s.serve()
+			await("diverged", true)
+			advice, all := s.critical("diverged")
+			if strings.Contains(all, "went_back") {
+				t.Errorf("one member makes the cluster go back: %s", all)
+			}
+			b := s.backup()
+			if b.Member.Name == bad.Name || b.Keys != good.Keys || b.Line != good.Line || len(b.Alerts) != 1 {
+				t.Errorf("the backup is %+v; want %d keys, not of %s, and an alert", b, good.Keys, bad.Name)
+			}
+			s.run("replace-member", "dcs", b.Member.Name, "--replace-healthy", b.Member.Name, "--yes").Exits(t,
+				command.ExitError, "replace-member dcs "+bad.Name)
+			s.paste(advice, "replace-member", "--yes")
+			etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t, bad.ClientURL)))
+			s.healthy()
+			await("diverged", false)
+		})
+	}
+}
+
+// The repair in docs/alerts.md works if the alarm names no member, as that of etcd 3.5 does, or the damaged one.
+func TestCorruptAlarmIsRepaired(t *testing.T) {
+	t.Parallel()
+	for i, version := range etcdtest.Versions() {
+		t.Run(version, func(t *testing.T) {
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: version}})
+			s.putEach("/data/", 20)
+			want := s.rows()
+			s.backup()
+			bad := s.Followers(t)[0]
+			s.damage(bad, changeValue)
+			alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT}
+			if i >= 2 {
+				alarm.MemberID = bad.ID(t)
+			}
+			alarms := pb.NewMaintenanceClient(s.Client(t).ActiveConnection())
+			if _, err := alarms.Alarm(t.Context(), alarm); err != nil {
+				t.Fatal(err)
+			}
+			advice, _ := s.critical("diverged")
+			s.paste(advice, "replace-member", "--yes").Exits(t, command.ExitOK, "alarm disarm")
+			tool(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "--endpoints", bad.ClientURL, "alarm", "disarm")
+			etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t, bad.ClientURL)))
+			etcdtest.Put(t, s.Client(t), "/data/new", "written")
+			s.healthy()
+		})
+	}
+}
+
+// The same repair works if etcd raises the alarm itself, and the leader is the damaged member.
+func TestCorruptLeaderIsRepaired(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: etcdtest.V35,
+		ExtraFlags: []string{"--experimental-corrupt-check-time=3s"}}})
+	s.putEach("/data/", 20)
+	want := s.rows()
+	s.backup()
+	bad := s.Followers(t)[0]
+	s.damage(bad, changeValue)
+	if leader := s.Leader(t); leader != bad {
+		if _, err := s.Client(t, leader.ClientURL).MoveLeader(t.Context(), bad.ID(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	until(t, "the alarm", func() bool { return len(bad.Status(t).Errors) > 0 })
+	advice, _ := s.critical("diverged")
+	s.paste(advice, "replace-member", "--yes")
+	tool(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "--endpoints", bad.ClientURL, "alarm", "disarm")
+	etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t, bad.ClientURL)))
+	s.healthy()
+}
+
+// restartEmpty is what a service manager does after the disks were lost.
+func (s *site) restartEmpty() {
+	s.t.Helper()
+	s.lose()
+	s.Start(s.t)
+}
+
+// An empty etcd on a lost disk is critical until the advice has restored it, also after a restore has changed the id.
+func TestStartedEmpty(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	if _, all := s.critical("rpo"); strings.Contains(all, "went_back") {
+		t.Errorf("a new cluster went back: %s", all)
+	}
+	s.putEach("/data/", 30)
+	want, full := s.rows(), s.backup()
+	await := s.serve()
+	await("went_back", false)
+	s.restartEmpty()
+	s.putEach("/new/", 3)
+	await("went_back", true)
+	advice, _ := s.critical("went_back")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "started empty", "--at "+full.ID, "lines accept")
+	empty := s.backup()
+	if alerts := strings.Join(empty.Alerts, "\n"); !strings.Contains(alerts, "lines accept dcs "+empty.Line) {
+		t.Errorf("the backup of the empty cluster alerts %q", alerts)
+	}
+	s.putEach("/new/", 40) // it overtakes the backup
+	s.backup()
+	s.critical("went_back")
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitRefused, "two histories")
+	s.paste(advice, "restore", "--yes")
+	etcdtest.MustEqual(t, want, s.rows())
+	s.healthy()
+	await("went_back", false)
+	s.run("expire", "dcs").Exits(t, command.ExitOK)
+
+	s.restartEmpty()
+	advice, _ = s.critical("went_back")
+	s.paste(advice, "restore", "--yes")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// No advice joins the third member to two that were started empty.
+func TestMajorityStartedEmpty(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 30)
+	want := s.rows()
+	s.backup()
+	s.lose()
+	for _, m := range s.Members[:2] {
+		m.Start(t)
+	}
+	for _, m := range s.Members[:2] {
+		m.WaitHealthy(t)
+	}
+	advice, all := s.critical("went_back")
+	all += s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "started empty").String()
+	if strings.Contains(all, "replace-member") || strings.Contains(all, "systemctl start") {
+		t.Errorf("the advice joins a member to the empty cluster:\n%s", all)
+	}
+	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitError, "started empty")
+	s.paste(advice, "restore", "--yes")
+	etcdtest.MustEqual(t, want, s.rows())
+	s.healthy()
+}
+
+// An empty history can be accepted before its first backup, also if it has passed the revision of the last one.
+func TestEmptyHistoryIsAccepted(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.fill(100, 100)
+	full := s.backup()
+	pause(full)
+	s.restartEmpty()
+	s.putEach("/new/", int(full.Revision)+1)
+	want := s.rows()
+	advice, _ := s.critical("went_back")
+	s.paste(advice, "accept")
+	s.healthy()
+	fresh := s.backup()
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, fresh.ID)
+	s.run("lines", "withdraw", "dcs", fresh.Line).Exits(t, command.ExitOK, "is withdrawn")
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+	advice, _ = s.critical("went_back")
+	s.paste(advice, "accept")
+	s.lose()
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// If the disk was only not mounted, its data is the latest again once it is back.
+func TestDiskReturnsAfterEmptyStart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 20)
+	s.backup()
+	s.Stop(t)
+	dir := s.Members[0].DataDir
+	tool(t, "mv", dir, dir+".away")
+	s.Start(t)
+	s.backup()
+	s.lose()
+	tool(t, "mv", dir+".away", dir)
+	s.Start(t)
+	s.healthy()
+	back := s.backup()
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, back.ID)
+}
+
+// Members that are behind while clients write, or that have not caught up after a pause, have no other data.
+func TestLaggingMemberIsHarmless(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 5)
+	slow := s.Followers(t)[0]
+	client := s.Client(t, s.Leader(t).ClientURL)
+	slow.Stop(t)
+	etcdtest.MustFill(t, client, etcdtest.FillOptions{Keys: 2000})
+	s.backup()
+	slow.Start(t)
+	stop, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-stop:
+				return
+			default:
+				_, _ = client.Put(t.Context(), "/busy", "x")
+			}
+		}
+	}()
+	defer func() { close(stop); <-done }()
+	for range 5 {
+		r := s.run("-o", "json", "check", "dcs", "--wait", "0")
+		if strings.Contains(r.Stdout, "diverged") || strings.Contains(r.Stdout, "went_back") {
+			t.Fatalf("a false alert:\n%s", r)
+		}
+		if b := s.backup(); len(b.Alerts) > 0 {
+			t.Fatalf("a false alert: %q", b.Alerts)
+		}
+	}
+}
+
+// If the owner of a copied configuration accepts its line, its data is still not installed in the original cluster.
+func TestAcceptedLineOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	staging := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	staging.store, staging.key = s.store, s.key
+	staging.file("age.key", s.key.String()+"\n")
+	staging.configure()
+	s.fill(50, 200)
+	staging.fill(60, 200)
+	want := s.rows()
+	pause(s.backup())
+	theirs := staging.backup()
+	staging.run("lines", "accept", "dcs", theirs.Line).Exits(t, command.ExitOK)
+	pause(theirs)
+	own := s.backup()
+	latest := []string{"restore", "dcs", "--yes", "--at", "latest"}
+	s.Stop(t)
+	s.run(latest...).Exits(t, command.ExitRefused, "not of cluster dcs", "--other-cluster")
+	s.Wipe(t)
+	s.run(latest...).Exits(t, command.ExitRefused, "--at "+own.ID+" or --other-cluster")
+	s.run("lines", "withdraw", "dcs", "lnosuchline0").Exits(t, command.ExitUsage, "has no line")
+	s.run("lines", "withdraw", "dcs", theirs.Line).Exits(t, command.ExitOK, "is withdrawn")
+	s.run("lines", "dcs").Exits(t, command.ExitOK, "UNCONFIRMED")
+	s.run(latest...).Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+}

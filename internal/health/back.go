@@ -1,0 +1,51 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/problem"
+)
+
+// difference reports members that have applied the same raft entries and have other data.
+func (j *judgement) difference() {
+	d := j.Difference
+	if d.What == "" {
+		return
+	}
+	var outvoted, commands []string
+	for _, m := range d.Outvoted {
+		replace := fmt.Sprintf("requorum replace-member %s %s --replace-healthy %[2]s", j.name, m.Label())
+		if outvoted = append(outvoted, m.Label()); m.IsLeader() { // a new member gets the data of the leader
+			commands = slices.Insert(commands, 0, replace)
+		} else {
+			commands = append(commands, replace)
+		}
+	}
+	f := NewFinding(problem.Critical, Diverged,
+		"the data of "+strings.Join(outvoted, " and ")+" differs from that of the majority: "+d.What,
+		strings.Join(commands, "; "))
+	if f.members = outvoted; len(outvoted) == 0 {
+		f.What = "members have different data, and no majority agrees: " + d.What
+		f.Advice = "start the members that are down; if all run: " + j.restore() + " --replace-healthy " + j.name
+	}
+	j.problems = append(j.problems, f)
+}
+
+// AfterGoingBack returns the problems of the cluster with this name, and the problem that it lacks what its backups
+// have. It replaces the advice to start or replace members, because they would join the wrong history, and their disks
+// may have the newest data.
+func AfterGoingBack(name string, problems []Finding, what, advice string) []Finding {
+	all := append([]Finding{NewFinding(problem.Critical, WentBack, what, advice)}, problems...)
+	for i, p := range all {
+		switch p.Name {
+		case Quorum, Diverged:
+			all[i].Advice = ""
+		case MemberDown:
+			all[i].Advice = "do not start it; its disk may be newer than the backup: stop etcd on the other members, " +
+				"then: requorum restore " + name + " --plan"
+		}
+	}
+	return all
+}

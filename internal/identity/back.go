@@ -1,0 +1,161 @@
+package identity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A Continuity is whether a running cluster continues its backups. The zero value means that the cluster
+// has no backup, or is another one.
+type Continuity struct {
+	Unknown bool // the stores or the members did not answer; the other fields are zero
+
+	// Line is the line for the next backup. If New is true, it is not stored yet, and has no name of a cluster.
+	Line catalog.Line
+	New  bool
+
+	Backup catalog.Snapshot // the latest one
+	// WentBack describes for a person that the cluster lacks what Backup has. It is empty if the cluster continues
+	// Backup, or if a person has accepted Line.
+	WentBack string
+}
+
+// RestoreFlags returns the flags with which a restore of the cluster with this name undoes that it went back.
+func (h Continuity) RestoreFlags(name string) string {
+	return "--at " + h.Backup.ID + " --replace-healthy " + name
+}
+
+// Advice returns the two commands between which a person must choose if the cluster with this name went back.
+func (h Continuity) Advice(name string) string {
+	return fmt.Sprintf("requorum restore %s %s; or, to keep what runs now: requorum lines accept %[1]s %[3]s", name,
+		h.RestoreFlags(name), h.Line.Line)
+}
+
+// CompareHistory compares the cluster that serves at a client's endpoints with its latest backup. statuses is a result
+// of the client's Status. What cannot be read or asked is no difference.
+func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus, stored Backups,
+	now time.Time) Continuity {
+	lines, linesErr := stored.Lines(ctx)
+	snaps, snapsErr := stored.Snapshots(ctx)
+	latest, _, err := catalog.Find(lines, snaps, "latest", now)
+	if err != nil || len(lines) == 0 {
+		return Continuity{Unknown: linesErr != nil || snapsErr != nil}
+	}
+	serving := c.Serving(ctx, statuses) // after the listing, so that no backup is newer than the answers
+	if len(serving) == 0 {
+		return Continuity{Unknown: true}
+	}
+	// A minority can have other data than the cluster: less after a fault, or more if the others restarted empty.
+	slices.SortFunc(serving, func(a, b cluster.MemberStatus) int { return cmp.Compare(a.Revision, b.Revision) })
+	r := running{client: c, MemberStatus: serving[len(serving)/2]}
+	seen := catalog.Seen{ClusterID: cluster.HexID(r.ClusterID), Revision: r.Revision, RaftTerm: r.RaftTerm, Time: now}
+	for i := range lines {
+		if lines[i].Source == "" { // the credentials may not read it
+			lines[i].ClusterID = seen.ClusterID
+		}
+	}
+	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
+	h := Continuity{Backup: latest}
+	h.Line, h.New = lineFor(lines, snaps, seen)
+	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
+		return Continuity{}
+	}
+	lacks := ""
+	switch {
+	case r.Revision < latest.Revision:
+		lacks = fmt.Sprintf("it is at revision %d", r.Revision)
+	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal:
+		h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
+		return h
+	case !h.New && h.Line.Unconfirmed():
+		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
+	case r.lostKeys(ctx, m) && r.compare(ctx, m) == cluster.Different:
+		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
+		if !h.New {
+			h.open(lines, seen, "the data differs from backup "+latest.ID+" at its revision")
+		}
+	default:
+		return h
+	}
+	// Each revision of a cluster that began empty has a raft entry. A restored snapshot has more revisions than entries.
+	if h.New {
+		h.Line.Empty = uint64(r.Revision) <= r.RaftIndex+1 //nolint:gosec // revisions are positive
+	}
+	how := "went back"
+	if h.Line.Empty {
+		how = "was started empty"
+	}
+	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
+		latest.Time.Format(time.RFC3339), latest.Revision)
+	return h
+}
+
+// lineFor returns the line for a backup of a cluster, by the revisions of the backups.
+func lineFor(lines []catalog.Line, snaps []catalog.Snapshot, seen catalog.Seen) (line catalog.Line, isNew bool) {
+	newest := map[string]catalog.Seen{}
+	for _, s := range snaps {
+		newest[s.Line] = newest[s.Line].Higher(catalog.Seen{Revision: s.Revision})
+	}
+	id, open, _ := catalog.Continue(lines, newest, seen)
+	if open != nil {
+		return *open, true
+	}
+	return lines[slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == id })], false
+}
+
+// open replaces the line, which the cluster continues only by its numbers, by a new one.
+func (h *Continuity) open(lines []catalog.Line, seen catalog.Seen, reason string) {
+	h.Line, h.New = lineFor(lines, []catalog.Snapshot{{Line: h.Line.Line, Revision: seen.Revision + 1}}, seen)
+	h.Line.Reason = reason
+}
+
+// running is the member that represents a running cluster.
+type running struct {
+	cluster.MemberStatus
+	client *cluster.Client
+}
+
+// replaces reports whether the cluster has the id or the addresses of the cluster that a backup was taken from.
+func (r running) replaces(ctx context.Context, lines []catalog.Line, backup catalog.Snapshot, m catalog.Manifest) bool {
+	if slices.ContainsFunc(lines, func(l catalog.Line) bool {
+		return l.Line == backup.Line && l.ClusterID == cluster.HexID(r.ClusterID)
+	}) {
+		return true
+	}
+	members, _ := r.client.Members(ctx) // without them, the relation is unknown
+	relation := Lookup(ctx).Relate(Live("", r.ClusterID, members), Stored(m))
+	return relation == Same || relation == Rebuilt
+}
+
+// lostKeys reports whether a small database has less than half of the keys of a backup.
+func (r running) lostKeys(ctx context.Context, m catalog.Manifest) bool {
+	if r.DBSizeInUse > cluster.SmallDatabase {
+		return false
+	}
+	keys, err := r.client.CountKeys(ctx, r.Endpoint)
+	return err == nil && 2*keys < m.Keys
+}
+
+// compare compares the hash of a small database with that of a backup, at the revision of the backup.
+func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Comparison {
+	if r.DBSizeInUse > cluster.SmallDatabase || m.HashKV.Revision == 0 {
+		return cluster.Incomparable
+	}
+	ctx, cancel := context.WithTimeout(ctx, hashPatience)
+	defer cancel()
+	hash, err := r.client.HashKV(ctx, r.Endpoint, m.HashKV.Revision)
+	if err != nil {
+		return cluster.Incomparable
+	}
+	result, _ := cluster.Hash(m.HashKV).Compare(hash)
+	return result
+}
+
+// hashPatience bounds the wait for the hash of a small database.
+const hashPatience = 5 * time.Second
