@@ -18,7 +18,8 @@ type pruned struct{ Member, Run, Dir, Unsaved, Saved string }
 func (s *site) prune(added int, flags ...string) (dirs []pruned) {
 	s.t.Helper()
 	before := len(s.list())
-	s.run(append([]string{"-o", "json", "runs", "prune", "dcs"}, flags...)...).Exits(s.t, command.ExitOK).Decode(s.t, &dirs)
+	args := append([]string{"-o", "json", "runs", "prune", "dcs"}, flags...)
+	s.run(args...).Exits(s.t, command.ExitOK).Decode(s.t, &dirs)
 	if got := len(s.list()) - before; got != added || len(dirs) == 0 {
 		s.t.Fatalf("prune added %d backups, want %d: %+v", got, added, dirs)
 	}

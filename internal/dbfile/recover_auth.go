@@ -22,7 +22,7 @@ import (
 // This file handles the requests whose meaning depends on the version of etcd. A raft log also contains denied
 // requests, because a server checks permissions when it applies an entry. Before 3.4.44, 3.5.30 and 3.6.11, it checked
 // neither prev_kv nor the lease of a put in a transaction (GHSA-x35m-3gp4-4fh5), and still earlier no nested
-// transaction (GHSA-rfx7-8w68-q57q). The server of this program checks all of these, and would drop acknowledged writes.
+// transaction (GHSA-rfx7-8w68-q57q). The server of this program checks all three, and would drop acknowledged writes.
 
 // Writer describes the etcd that wrote a raft log.
 type Writer struct {
