@@ -92,7 +92,7 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 // describeFile adds the result of the check to the manifest.
 func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	m.CompactRevision, m.HashKV = r.CompactRevision, catalog.HashKV(r.HashKV)
-	m.Keys, m.Rows, m.Leases = r.Keys, r.Rows, r.Leases
+	m.Keys, m.LeasedKeys, m.Rows, m.Leases = r.Keys, r.Index.Leased(), r.Rows, r.Leases
 	m.LeaseHash, m.AuthHash, m.AuthEnabled = r.LeaseHash, r.AuthHash, r.AuthEnabled
 	hash := fmt.Sprintf("%08x at revision %d, compacted at %d", r.HashKV.Hash, r.HashKV.Revision,
 		r.HashKV.CompactRevision)

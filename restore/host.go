@@ -61,6 +61,8 @@ type InspectRequest struct {
 	Verify bool `json:"verify,omitempty"`
 	// Log also reads the end of the raft log: in the dirs that the run Run kept, if it did, else in the present ones.
 	Log bool `json:"log,omitempty"`
+	// Hash, with Log, also checks and hashes the database, unless a process has it open.
+	Hash bool `json:"hash,omitempty"`
 	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
 	Ask bool `json:"ask,omitempty"`
 }
@@ -226,6 +228,7 @@ type RaftLog struct {
 	Term      uint64 `json:"term"`
 	Index     uint64 `json:"index"`
 	Commit    uint64 `json:"commit"`           // known here to be committed
+	Change    uint64 `json:"change,omitempty"` // the last entry that changes keys, users or roles
 	Damage    string `json:"damage,omitempty"` // where and why it ends before its end
 	// why it cannot be read at all; then Term and Index are the database's
 	Problem string    `json:"problem,omitempty"`
@@ -235,6 +238,11 @@ type RaftLog struct {
 	DBRevision int64  `json:"db_revision,omitempty"`
 	DBBytes    int64  `json:"db_bytes,omitempty"`
 	Version    string `json:"version,omitempty"` // of the cluster, such as 3.5.0
+	DBAuth     string `json:"db_auth,omitempty"` // the hash of users and roles
+	// With InspectRequest.Hash: the HashKV of the database and its compacted revision, or why the check failed.
+	DBHash      string `json:"db_hash,omitempty"`
+	DBCompacted int64  `json:"db_compacted,omitempty"`
+	DBDamage    string `json:"db_damage,omitempty"`
 }
 
 // Stopped reports whether the member is proven stopped, by its status command, its processes and its ports.

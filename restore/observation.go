@@ -29,6 +29,9 @@ type observation struct {
 	last *memberList
 	// history is that of a cluster that serves, if it was compared with the backups.
 	history identity.Continuity
+	// disks and unreadable are the result of [restoration.disks], once it was called.
+	disks      []survivor
+	unreadable []error
 }
 
 const (

@@ -200,7 +200,7 @@ func (x *execution) report(failure error) Report {
 		partly = slices.Concat(partly, x.describeLeftOut())
 	}
 	r := Report{Run: p.Run, Kind: p.Kind, Resumed: x.resumed, Elsewhere: p.Elsewhere, TargetRevision: p.TargetRevision,
-		Bump: p.Bump,
+		Bump: p.Bump, Effect: p.Effect,
 		Source: ReportSource{Kind: p.Source.Kind, ID: p.Source.ID, Revision: p.Source.Revision, Past: p.Source.Past,
 			Time: p.Source.Time, Note: p.Source.Note},
 		Ghosts: []ReportGhost{}, Edits: p.Edits, Waiting: x.waiting, Members: x.members, Proof: x.proof,
@@ -210,7 +210,7 @@ func (x *execution) report(failure error) Report {
 		Started: p.Started,
 		Ended:   now.UTC()}
 	if x.plan.reverts() {
-		r.Kind = PlanRollback
+		r.Kind, r.Effect = PlanRollback, nil
 	}
 	r.OK = failure == nil && (!x.healthyAt.IsZero() && x.areAgentsBack() || x.reverted())
 	if failure != nil {
@@ -251,7 +251,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	switch {
 	case p.Source.Gap != "":
 		basis += "; " + p.Source.Gap
-	case p.Source.Kind == "survivor" && !p.Source.Past:
+	case p.Source.Kind == "survivor" && !p.Source.Past && (p.Effect == nil || p.Effect.IsEmpty() && p.Effect.Later == ""):
 		until, basis = p.Source.Time, "the freshest member's own raft log, restored to its last entry"
 		for _, c := range p.Source.Candidates {
 			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&

@@ -44,7 +44,8 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 		request.At, request.Before = "", key
 	}
 	f, src := r.newFinder(history, store), only
-	f.Create, f.Progress, f.Say, r.probe.finder = r.createProbe, searchStages{r.Options.Progress}, r.Progress.Say, f
+	f.Create, f.Progress, f.Say = r.createProbe, oneStage{r.Options.Progress, "search"}, r.Progress.Say
+	r.probe.finder = f
 	if only != nil {
 		request.From = only.from
 	}
@@ -79,17 +80,18 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	return src, nil
 }
 
-// searchStages shows the search for a point as one stage, so that it does not count as the fetch of the restore.
-type searchStages struct{ Progress }
+// oneStage shows the reading of another database as one stage, so that it does not count as the fetch of the restore.
+type oneStage struct {
+	Progress
+	name string
+}
 
-const searchStage = "search"
+func (q oneStage) Start(_ string, total int64) { q.Progress.Start(q.name, total) }
+func (q oneStage) Advance(_ string, n int64)   { q.Progress.Advance(q.name, n) }
 
-func (q searchStages) Start(_ string, total int64) { q.Progress.Start(searchStage, total) }
-func (q searchStages) Advance(_ string, n int64)   { q.Progress.Advance(searchStage, n) }
-
-func (q searchStages) Done(stage, detail string) {
+func (q oneStage) Done(stage, detail string) {
 	if stage == state.StageCheck {
-		q.Progress.Done(searchStage, detail)
+		q.Progress.Done(q.name, detail)
 	}
 }
 
@@ -101,7 +103,7 @@ func (r *restoration) liveSource(ctx context.Context, history *storedHistory, o 
 	if len(o.healthy) > 0 {
 		return runningSource(ctx, func() (*cluster.Client, error) { return r.Connect(o.healthy) })
 	}
-	found, unreadable, err := r.survivors(ctx, o.statuses, "")
+	found, unreadable, err := r.disks(ctx, o)
 	if err != nil || len(found) == 0 {
 		return nil, cmp.Or(err, errors.New(state.JoinNotes("the cluster does not serve, and no member has data",
 			describeUnreadable(unreadable))))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/effect"
 )
 
 // PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans
@@ -50,6 +51,11 @@ type Plan struct {
 	HighestFrom    string `json:"highest_from"`
 	Bump           int64  `json:"bump"`
 	TargetRevision int64  `json:"target_revision"`
+
+	// Effect is what the source changes, compared with the newest known state of the cluster.
+	Effect *effect.Finding `json:"effect,omitempty"`
+	// Disks are the members' disks as the plan of a restore saw them. Plans of earlier versions have nil.
+	Disks map[string]RaftLog `json:"disks,omitzero"`
 
 	LastServed Moment                     `json:"last_served"` // for the RPO
 	Ghosts     []Ghost                    `json:"ghosts"`

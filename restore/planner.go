@@ -156,9 +156,16 @@ func (r *restoration) planOn(ctx context.Context, plan *Plan, choose chooser) (*
 	if err != nil {
 		return nil, errors.Join(err, obstacles(plan.Checks, g.open))
 	}
-	r.closeProbe()
 	plan.addFileFacts(g.src, db)
-	if err := r.planDatabase(ctx, plan, g, p, db.State); err != nil {
+	refusals, err := r.compareWithKnown(ctx, plan, g, p.path, db)
+	r.closeProbe()
+	if g.open = append(g.open, refusals...); err == nil {
+		err = r.noteDisks(ctx, plan, g.o)
+	}
+	if err == nil {
+		err = r.planDatabase(ctx, plan, g, p, db.State)
+	}
+	if err != nil {
 		p.close()
 		return nil, err
 	}
@@ -444,6 +451,9 @@ func (p Plan) describeRestore(line lineWriter) {
 	line("source", "%s", p.Source.describe())
 	if p.Source.Note != "" {
 		line("", "%s", p.Source.Note)
+	}
+	if p.Effect != nil {
+		line("effect", "%s", p.Effect.Summary)
 	}
 	if p.Source.Gap != "" {
 		line("warning", "%s", p.Source.Gap)

@@ -273,7 +273,7 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 // chooseOldDirs returns the most recent data in the dirs that a run kept, by term and index of the raft log, with the
 // writes that are only in the log. If these cannot be recovered, the next best dir is used.
 func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSource, error) {
-	found, unreadable, err := r.survivors(ctx, nil, of.Run)
+	found, unreadable, err := r.comparedSurvivors(ctx, &observation{}, of.Run)
 	if err != nil {
 		return nil, err
 	}

@@ -162,6 +162,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 		}
 		return Report{}, x.describeStop(ctx, StepLock, err)
 	}
+	whole := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	var beats sync.WaitGroup
 	beats.Go(func() { x.renewLocks(ctx, cancel) })
@@ -182,6 +183,9 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 			}
 			cancel(nil)
 			beats.Wait()
+			if refusal, ok := errors.AsType[overtakenError](err); ok {
+				return x.putBack(whole, refusal)
+			}
 			return x.reportStop(ctx, step.Kind, err)
 		}
 	}

@@ -75,7 +75,7 @@ func fileSource(path string) (*databaseSource, error) {
 func (r *restoration) chooseStored(ctx context.Context, history *storedHistory, o *observation, store string) (
 	*databaseSource, error) {
 	src, err := r.resolve(ctx, history, o, store, nil)
-	if err == nil && r.At == "" {
+	if err == nil && (r.At == "" || r.At == "latest" && !r.Sandbox) {
 		err = r.refuseChoice(ctx, history, history.backupsIn(store), src.from.Backup, *src.from.Manifest)
 	}
 	if err != nil {

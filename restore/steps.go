@@ -113,7 +113,7 @@ var (
 	stopStep = stepDefinition{
 		kind: StepStop,
 		does: "forbid starts, stop every member, wait until processes are gone and ports are closed",
-		run:  withoutDetail((*execution).stop),
+		run:  withoutDetail((*execution).stopUnlessServing),
 		done: (*execution).isExchanged,
 	}
 	gateStep = stepDefinition{

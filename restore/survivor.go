@@ -27,12 +27,12 @@ type survivor struct {
 	status   *cluster.MemberStatus // of one that runs and answers
 	from     string                // "" for the present dirs, else the run that kept them
 	revision int64                 // that its database has at least
+	passed   string                // why it comes after the others, or ""
 	gap      *string               // if set, recoverCopy adds why its result may lack acknowledged writes
 }
 
-// survivors returns the members with data, the most advanced first: by term and index of their last log entry, as in
-// raft's elections. With a run, it returns those whose dirs the run has kept or not changed. Members that cannot be
-// read are errors in unreadable.
+// survivors returns the members with data, as [rankSurvivors] orders them. With a run, it returns those whose dirs it has
+// kept or not changed. Members that cannot be read are errors in unreadable.
 func (r *restoration) survivors(ctx context.Context, statuses []cluster.MemberStatus, run string) (found []survivor,
 	unreadable []error, err error) {
 	states, errs, err := inspectMembers(ctx, r.targets(), InspectRequest{Run: run, Log: true})
@@ -62,7 +62,7 @@ func (r *restoration) survivors(ctx context.Context, statuses []cluster.MemberSt
 		}
 		found = append(found, one)
 	}
-	slices.SortStableFunc(found, func(a, b survivor) int { return b.log.compare(a.log) })
+	rankSurvivors(found)
 	return found, unreadable, nil
 }
 
@@ -126,18 +126,19 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	if stored != nil {
 		refused = r.refuseChoice(ctx, history, history.snaps, stored.from.Backup, *stored.from.Manifest)
 	}
-	all, unreadable, err := r.survivors(ctx, o.statuses, "")
+	all, unreadable, err := r.disks(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	ahead := all // of the backup, or perhaps so
 	if stored != nil {
 		ahead = slices.DeleteFunc(slices.Clone(all), func(s survivor) bool {
-			return s.maxRevision() <= stored.Revision
+			return !s.isAheadOf(*stored.from.Manifest) || s.passed != "" && all[0].passed == ""
 		})
 	}
 	if len(ahead) > 0 {
-		err := errors.Join(addSurvivorFlag(refused, ahead[0]), r.refuseSurvivorChoice(history, ahead, stored))
+		err := errors.Join(addSurvivorFlag(refused, ahead[0]), r.refuseSurvivorChoice(history, ahead, stored),
+			refuseDisagreement(all))
 		if err != nil {
 			return nil, err
 		}
@@ -241,7 +242,7 @@ func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and so nothing of it needs to be "+
 			"recovered: take a backup with %q", name, r.Cluster, r.commandLine("backup"))
 	}
-	found, unreadable, err := r.survivors(ctx, o.statuses, "")
+	found, unreadable, err := r.disks(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -287,7 +288,7 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 		if other.Name != s.Name && kind == "survivor" {
 			others = append(others, "--from survivor:"+other.Name)
 		}
-		if other.log.Problem == "" && other.log.Damage == "" {
+		if other.log.Problem+other.log.Damage+other.log.DBDamage == "" {
 			whole++
 		}
 		src.serverVersion = cmp.Or(src.serverVersion, other.log.Version)
@@ -295,6 +296,8 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 		switch order := other.log.compare(s.log); {
 		case other.Name == s.Name:
 			c.Chosen, c.Why = true, "chosen"
+		case other.passed != "":
+			c.Why = other.passed
 		case order == 0:
 			c.Why = "as far on as the chosen one"
 		case order < 0:
@@ -444,7 +447,7 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 	if b == nil {
 		return nil
 	}
-	if r.Keys*2 < b.Keys {
+	if hasFewKeys(r.Keys, r.Index.Leased(), *b) {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s of %s, held %d", s.ID, r.Keys, b.ID,
 				stamp(b.Time), b.Keys),
@@ -462,40 +465,6 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 		})
 	}
 	return refusals
-}
-
-// refuseOvertaken returns an error if a member continued after the survivor was chosen: then it may have acknowledged
-// writes that the prepared database lacks. All members must be stopped.
-func (x *execution) refuseOvertaken(ctx context.Context) error {
-	p := x.plan.Source
-	if p.Kind != "survivor" || p.Past || x.plan.reverts() { // a past state gives up all later writes
-		return nil
-	}
-	holder, run, err := x.survivorCluster(x.plan.Run)
-	if err != nil {
-		return err
-	}
-	found, unreadable, err := holder.survivors(ctx, nil, run)
-	if err == nil && x.Elsewhere == nil {
-		// Of an old cluster elsewhere a member may be lost for good; what can be read was read.
-		err = errors.Join(unreadable...)
-	}
-	if err != nil {
-		return fmt.Errorf("look once more at what the members hold: %w", err)
-	}
-	for _, s := range found {
-		if s.log.compare(RaftLog{Term: p.Term, Index: p.Index}) > 0 && !slices.ContainsFunc(p.Candidates,
-			func(c Candidate) bool {
-				return c.ID == s.Name && s.log.compare(c.log()) == 0
-			}) {
-			return &HostError{Code: HostChanged, Member: s.Name,
-				What: fmt.Sprintf("its raft log went on to term %d, index %d since %s was chosen at term %d, "+
-					"index %d: the cluster had a quorum again meanwhile, and may have taken writes",
-					s.log.Term, s.log.Index, p.ID, p.Term, p.Index),
-				Advice: "undo this run, see whether the cluster serves again, and if not, plan anew"}
-		}
-	}
-	return nil
 }
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone

@@ -365,12 +365,8 @@ func TestSurvivorInterrupted(t *testing.T) {
 		left.WaitHealthy(t)
 		etcdtest.Put(t, b.Client(t, left.ClientURL), "/data/late", "with a quorum")
 	})
-	if !errors.As(err, &stopped) || stopped.Step != restore.StepStop || !strings.Contains(err.Error(),
-		"raft log went on") {
+	if !errors.As(err, new(restore.Refusal)) || errors.As(err, &stopped) {
 		t.Fatalf("the cluster had a quorum again in the middle: %v", err)
-	}
-	if _, err := b.restorer(nil).Rollback(t.Context(), ""); err != nil {
-		t.Fatalf("rollback: %v", err)
 	}
 	b.Cluster.WaitHealthy(t)
 	if !slices.ContainsFunc(b.rows(), func(r etcdtest.Row) bool { return r.Key == "/data/late" }) {

@@ -79,7 +79,7 @@ func (r *restoration) refuseUnusual(
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, before.ID),
 		})
 	}
-	full := func(o catalog.Manifest) bool { return m.Keys*2 < o.Keys }
+	full := func(o catalog.Manifest) bool { return hasFewKeys(m.Keys, m.LeasedKeys, o) }
 	if s, o, ok := days.lastWith(full); ok {
 		ask(s, "the keys may have been deleted by mistake",
 			"backup %s of %s holds %d keys, an earlier one, %s of %s, held %d",

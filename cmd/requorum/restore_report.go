@@ -74,6 +74,9 @@ func (w reportWriter) source() {
 	if w.Source.Note != "" {
 		w.line("           %s", w.Source.Note)
 	}
+	if w.Effect != nil {
+		w.line("  effect   %s", w.Effect.Summary)
+	}
 }
 
 // opened writes at which revision the new cluster begins, and how its keys differ from those of the source.

@@ -50,6 +50,16 @@ func (x *Index) Keys(prefix string) iter.Seq[*mvccpb.KeyValue] {
 	}
 }
 
+// Leased returns the number of keys that have a lease.
+func (x *Index) Leased() (n int64) {
+	for _, kv := range x.keys {
+		if kv.Lease != 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // Lease returns the granted TTL of a lease in seconds. ok is false if the lease is not in the file.
 func (x *Index) Lease(id int64) (ttlSeconds int64, ok bool) {
 	ttlSeconds, ok = x.leases[id]

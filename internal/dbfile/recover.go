@@ -179,6 +179,7 @@ type Position struct {
 	Index, Term uint64 // last applied raft entry; Term is 0 before etcd 3.5
 	// ClusterVersion is the lowest minor version of the servers, such as "3.5.0", or "" if it is not in the file.
 	ClusterVersion string
+	AuthHash       string // as in a Report
 }
 
 // ReadPosition reads the Position of the database file of a stopped member. It checks only the pages that it reads.
@@ -190,7 +191,9 @@ func ReadPosition(path string) (Position, error) {
 	p := Position{Revision: revision}
 	err = withPages(path, func(pages *pages, buckets map[string]bucket) error {
 		m, err := pages.readMetaBucket(buckets)
-		p.Index, p.Term = m.consistentIndex, m.term
+		var r Report
+		err = errors.Join(err, pages.readAuth(buckets, &r))
+		p.Index, p.Term, p.AuthHash = m.consistentIndex, m.term, r.AuthHash
 		return errors.Join(err, pages.eachRow(buckets, schema.Cluster.Name(), func(k, v []byte) error {
 			if string(k) == string(schema.ClusterClusterVersionKeyName) {
 				p.ClusterVersion = string(v)

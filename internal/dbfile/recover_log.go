@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -37,6 +38,8 @@ type Log struct {
 	// Commit is the highest index that this member knew to be committed. The leader may have acknowledged later
 	// entries, too.
 	Commit uint64 `json:"commit"`
+	// Change is the index of the last entry that changes keys, users or roles, or 0 if the log has none.
+	Change uint64 `json:"change,omitempty"`
 	// Damage is the place and the reason if the log could not be read to its end. An incomplete last record is not
 	// damage: the member crashed while writing it and had not acknowledged it.
 	Damage string `json:"damage,omitempty"`
@@ -286,6 +289,9 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 // addEntry appends an entry and removes earlier entries with the same or a higher index, as raft does.
 func (r *logReader) addEntry(e *raftpb.Entry) {
 	r.Term, r.Index = e.GetTerm(), e.GetIndex()
+	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
+		r.Change = r.Index
+	}
 	at, _ := slices.BinarySearchFunc(r.entries, e.GetIndex(), func(e *raftpb.Entry, index uint64) int {
 		return cmp.Compare(e.GetIndex(), index)
 	})
@@ -293,4 +299,22 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 	if e.GetIndex() > r.after {
 		r.entries = append(r.entries, e)
 	}
+}
+
+// changeFields are the fields of an InternalRaftRequest that change keys, users or roles.
+var changeFields = []protowire.Number{4, 5, 6, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204}
+
+// isChange reports whether an encoded InternalRaftRequest has one of changeFields. It does not decode the values.
+func isChange(request []byte) bool {
+	for len(request) > 0 {
+		field, kind, n := protowire.ConsumeField(request)
+		if n < 0 {
+			return false
+		}
+		if kind == protowire.BytesType && slices.Contains(changeFields, field) {
+			return true
+		}
+		request = request[n:]
+	}
+	return false
 }

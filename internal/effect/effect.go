@@ -106,3 +106,25 @@ func (e Effect) String() string {
 	}
 	return fmt.Sprintf("undoes %s: %s", catalog.Count(all, "change"), strings.Join(parts, ", "))
 }
+
+// A Finding is the effect of a restore, as its plan and its report have it.
+type Finding struct {
+	Effect
+	Against string `json:"against,omitempty"` // the newest state that is known and could be read
+	Unknown string `json:"unknown,omitempty"` // why there is no comparison
+	Later   string `json:"later,omitempty"`   // further changes that are undone, and were not counted
+	Summary string `json:"summary"`
+}
+
+// Summarize sets the summary, and returns f.
+func (f *Finding) Summarize() *Finding {
+	switch f.Summary = f.String(); {
+	case f.Unknown != "":
+		f.Summary = "has an unknown effect: " + f.Unknown
+	case f.Later != "" && f.IsEmpty():
+		f.Summary = "undoes " + f.Later
+	case f.Later != "":
+		f.Summary += "; and " + f.Later
+	}
+	return f
+}

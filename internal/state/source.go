@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -119,6 +120,9 @@ func copyTo(ctx context.Context, dst io.Writer, src io.Reader, progress func(int
 	}
 	return context.Cause(ctx)
 }
+
+// Report describes the database of a source that [Finder.Open] has opened.
+func (s *Source) Report() dbfile.Report { return s.opened.Whole }
 
 // contains reports whether the source is known to contain the state at a revision.
 func (s *Source) contains(revision int64) bool {

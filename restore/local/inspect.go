@@ -74,7 +74,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 		s.Answer = p.askQuorum(ctx, s.Running)
 	}
 	if req.Log {
-		return s, p.inspectLog(ctx, &s)
+		return s, p.inspectLog(ctx, req, &s)
 	}
 	return s, nil
 }

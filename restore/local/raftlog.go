@@ -26,7 +26,7 @@ func (p *memberDirs) keptDirs() (unit, wal string, err error) {
 
 // inspectLog reads the end of the member's raft log: in the dirs that the run has kept, if one was named, else in the
 // present ones.
-func (p *memberDirs) inspectLog(ctx context.Context, s *restore.State) error {
+func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest, s *restore.State) error {
 	unit, wal := p.unitDir(), p.wal
 	switch {
 	case p.run == "":
@@ -48,7 +48,10 @@ func (p *memberDirs) inspectLog(ctx context.Context, s *restore.State) error {
 	l := &restore.RaftLog{Written: lastWrite(wal).UTC(), DBBytes: info.Size()}
 	at, err := readPosition(p.dbPath(unit))
 	if err == nil && at != nil {
-		l.DBIndex, l.DBRevision, l.Version = at.Index, at.Revision, at.ClusterVersion
+		l.DBIndex, l.DBRevision, l.Version, l.DBAuth = at.Index, at.Revision, at.ClusterVersion, at.AuthHash
+		if req.Hash {
+			hashDB(ctx, p.dbPath(unit), l)
+		}
 	}
 	log, logErr := dbfile.ReadLog(ctx, wal)
 	switch {
@@ -57,6 +60,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, s *restore.State) error {
 	case logErr == nil:
 		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
 			log.Commit, log.Damage
+		l.Change = log.Change
 	default:
 		l.Problem = logErr.Error()
 		if at != nil {
@@ -68,6 +72,21 @@ func (p *memberDirs) inspectLog(ctx context.Context, s *restore.State) error {
 	}
 	s.Log = l
 	return nil
+}
+
+// hashDB adds the hash of a database, or its damage. It adds nothing if the check cannot be made.
+func hashDB(ctx context.Context, path string, l *restore.RaftLog) {
+	f, err := os.Open(path)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	r, err := dbfile.CheckInChild(ctx, f, dbfile.CheckOptions{Unhashed: true})
+	if damage, ok := errors.AsType[*dbfile.CheckError](err); ok && damage.Stage != dbfile.StageOpen {
+		l.DBDamage = damage.Error()
+	} else if err == nil {
+		l.DBHash, l.DBCompacted = fmt.Sprintf("%08x", r.HashKV.Hash), r.CompactRevision
+	}
 }
 
 // readPosition returns the position of a database in the raft log, or nil if a process has it open.

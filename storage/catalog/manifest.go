@@ -97,6 +97,7 @@ type Manifest struct {
 	CompactRevision int64  `json:"compact_revision"`
 	HashKV          HashKV `json:"hash_kv"` // computed from the file
 	Keys            int64  `json:"keys"`
+	LeasedKeys      int64  `json:"leased_keys,omitempty"` // of Keys; not in manifests of earlier versions
 	Rows            int64  `json:"rows,omitempty"`
 	Leases          int    `json:"leases,omitempty"`
 	LeaseHash       string `json:"lease_hash,omitempty"`

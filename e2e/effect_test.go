@@ -1,0 +1,206 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The tests of this file show that a restore compares contents, and looks again before it changes anything.
+
+// ask begins a restore on a terminal, and waits for its question. The returned function answers it.
+func (s *site) ask(flags string) (answer func() command.Result) {
+	s.t.Helper()
+	needs(s.t, "script")
+	begun := command.Start(s.t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=dumb")}, "sh", "-c", fmt.Sprintf(
+		`(for i in $(seq 1200); do [ -e answer ] && break; sleep 0.1; done; echo dcs) | `+
+			`script -qec "exec %s restore dcs %s" /dev/null`, program, flags))
+	begun.WaitStdout(s.t, "Type dcs to continue")
+	return func() command.Result {
+		s.file("answer", "")
+		return begun.Wait(s.t)
+	}
+}
+
+// A colleague starts the cluster while the question is open, and clients write.
+func TestClusterReturnsDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	for name, failsAgain := range map[string]bool{"it serves on": false, "it fails again": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleSite(t)
+			s.put(1, 5)
+			s.backup()
+			s.Kill(t)
+			answer := s.ask("--from store")
+			s.Start(t)
+			s.put(6, 8)
+			want := s.rows()
+			if failsAgain {
+				s.Kill(t)
+			}
+			answer().Exits(t, command.ExitRefused, "everything is put back", "--replace-healthy dcs")
+			if failsAgain {
+				s.restore()
+			}
+			etcdtest.MustEqual(t, want, unleased(s.rows()))
+		})
+	}
+}
+
+func TestEffectOnAServingCluster(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 10)
+	stored := s.backup()
+	s.put(11, 30)
+	client := s.Client(t)
+	etcdtest.Put(t, client, "/app/01", "changed")
+	etcdtest.Delete(t, client, "/app/02")
+	etcdtest.Lease(t, client, time.Hour, "/noise/a", "/noise/b")
+	if _, err := client.UserAdd(t.Context(), "new", "secret"); err != nil {
+		t.Fatal(err)
+	}
+	const effect = "undoes 23 changes: removes 20 keys, resets 1 key, brings back 1 key, changes 1 user"
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitRefused, effect,
+		"--at "+stored.ID)
+	answer := s.ask("--replace-healthy dcs --at " + stored.ID)
+	s.put(31, 31)
+	answer().Exits(t, command.ExitOK, effect+"; and what was written after the plan")
+}
+
+// Users have no revision.
+func TestUsersAreData(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	addUser := func(name string) {
+		if _, err := s.Client(t).UserAdd(t.Context(), name, "secret"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	addUser("first")
+	s.Stop(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "source   survivor", "loses nothing that is known")
+	if _, err := s.Client(t).UserGet(t.Context(), "first"); err != nil {
+		t.Errorf("the user that only the disk had: %v", err)
+	}
+	addUser("second")
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitRefused, "changes 1 user", "--discard-writes")
+}
+
+// dropRows removes rows from the database of a stopped member, and leaves its raft index as it is. It spares the
+// newest rows.
+func dropRows(t *testing.T, m *etcdtest.Member, spare, n int) {
+	t.Helper()
+	db, err := bolt.Open(filepath.Join(m.DataDir, "member", "snap", "db"), 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	err = db.Update(func(tx *bolt.Tx) (err error) {
+		for c := tx.Bucket([]byte("key")).Cursor(); n > 0 && err == nil; n-- {
+			c.Last()
+			for range spare {
+				c.Prev()
+			}
+			err = c.Delete()
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestMajorityOfDisksWins(t *testing.T) {
+	t.Parallel()
+	for name, spare := range map[string]int{"another revision": 0, "the same revision": 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{})
+			s.backup()
+			s.put(1, 30)
+			want := s.rows()
+			time.Sleep(time.Second) // etcd writes its database ten times a second, and reports that nowhere
+			s.Kill(t)
+			dropRows(t, s.Members[0], spare, 10)
+
+			dir := s.Members[2].DataDir
+			if err := os.Rename(dir, dir+".away"); err != nil {
+				t.Fatal(err)
+			}
+			s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "no majority agrees",
+				"--from survivor:"+s.Members[1].Name)
+			if err := os.Rename(dir+".away", dir); err != nil {
+				t.Fatal(err)
+			}
+			s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "differs from that of the majority")
+			s.restore()
+			etcdtest.MustEqual(t, want, unleased(s.rows()))
+		})
+	}
+}
+
+// The database of one member has the last writes, and its raft log is lost.
+func TestDatabaseCountsWithoutItsLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	behind := s.Followers(t)[0]
+	behind.Stop(t)
+	ahead := []*etcdtest.Member{s.Leader(t)}
+	for i := range 5 {
+		etcdtest.Put(t, s.Client(t, ahead[0].ClientURL), fmt.Sprint("/late/", i), "x")
+	}
+	want := etcdtest.Rows(t, s.Client(t, ahead[0].ClientURL))
+	time.Sleep(time.Second) // as above
+	for _, m := range s.Members {
+		if m != behind {
+			m.Kill(t)
+			if err := os.RemoveAll(filepath.Join(m.DataDir, "member", "wal")); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	s.restore()
+	etcdtest.MustEqual(t, want, unleased(s.rows()))
+}
+
+// A restore has undone a mistake, and its first backup is missing. The newest backup has the mistake.
+func TestAbandonedHistoryIsNotChosen(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 10)
+	good := s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/01")
+	bad := s.backup()
+	first := s.restore("--at", good.ID, "--replace-healthy", "dcs").Backup
+	dirs, _ := filepath.Glob(filepath.Join(s.storeDir(), "*", "snapshots", "*", "*-"+first))
+	if len(dirs) != 1 || os.RemoveAll(dirs[0]) != nil {
+		t.Fatalf("backup %s is in %v", first, dirs)
+	}
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--at "+good.ID, "--at "+bad.ID)
+}
+
+// Most keys of the backup were leased, and have ended since.
+func TestEndedLeasesAreNoLoss(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	lease := etcdtest.Lease(t, s.Client(t), time.Hour, "/n/1", "/n/2", "/n/3", "/n/4", "/n/5")
+	s.backup()
+	if _, err := s.Client(t).Revoke(t.Context(), lease); err != nil {
+		t.Fatal(err)
+	}
+	s.Stop(t)
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "> survivor")
+	s.Start(t)
+	s.backup()
+	s.lose()
+	s.restore()
+}

@@ -1,0 +1,128 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// This file looks again at the last moment. Minutes can pass between a plan and its first change, and meanwhile a
+// colleague can start the cluster.
+
+// An overtakenError means that the old cluster has served since the plan. The run is undone.
+type overtakenError struct{ agents.Refusal }
+
+func (e overtakenError) Unwrap() error { return e.Refusal }
+
+// noteDisks writes into the plan of a restore what the old cluster had when it was planned.
+func (r *restoration) noteDisks(ctx context.Context, plan *Plan, o *observation) error {
+	if plan.Kind != PlanRestore || r.Sandbox {
+		return nil
+	}
+	holder, _, err := r.watchedCluster(plan)
+	if err != nil {
+		return err
+	}
+	var found []survivor
+	if holder == r && len(o.healthy) == 0 {
+		found, _, err = r.disks(ctx, o)
+	} else {
+		found, _, err = holder.survivors(ctx, o.statuses, "")
+	}
+	plan.Disks = map[string]RaftLog{}
+	for _, s := range found {
+		s.log.DBRevision = s.revision
+		plan.Disks[s.Name] = s.log
+	}
+	return err
+}
+
+// watchedCluster returns the cluster whose later writes a plan would lose, and the run whose dirs are read there.
+func (r *restoration) watchedCluster(plan *Plan) (*restoration, string, error) {
+	if plan.Source.Kind == "survivor" && !plan.Source.Past {
+		return r.survivorCluster(plan.Run)
+	}
+	return r, plan.Run, nil
+}
+
+// stopUnlessServing stops the members of a restore, unless they have a quorum that no flag has given up.
+func (x *execution) stopUnlessServing(ctx context.Context) error {
+	if x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster || x.Sandbox {
+		return x.stop(ctx)
+	}
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	running := slices.DeleteFunc(x.targets(), func(m Placed) bool {
+		return x.states[m.Name].Stopped() || isNew(x.states[m.Name])
+	})
+	if len(running) == 0 {
+		return x.stop(ctx)
+	}
+	c, err := x.Connect(clientURLs(running))
+	if err != nil {
+		return fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	o := &observation{states: x.states, pids: map[string][]int{}}
+	if err := x.askQuorum(ctx, c, x.plan.Run, o); err != nil {
+		return err
+	}
+	if len(o.healthy) > 0 {
+		return overtakenError{x.refuseHealthy(o)}
+	}
+	return x.stop(ctx)
+}
+
+// refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
+// since, it returns an overtakenError, or adds a note if the run may replace a cluster that serves.
+func (x *execution) refuseOvertaken(ctx context.Context) error {
+	if x.plan.Disks == nil || x.plan.reverts() {
+		return nil
+	}
+	holder, run, err := x.watchedCluster(x.plan)
+	if err != nil {
+		return err
+	}
+	found, unreadable, err := holder.survivors(ctx, nil, run)
+	if err == nil && run != "" { // of an old cluster elsewhere, a member may be lost for good
+		err = errors.Join(unreadable...)
+	}
+	if err != nil {
+		return fmt.Errorf("look once more at what the members hold: %w", err)
+	}
+	i := slices.IndexFunc(found, func(s survivor) bool {
+		return s.log.Change != 0 && s.log.Change != x.plan.Disks[s.Name].Change
+	})
+	if i < 0 {
+		return nil
+	}
+	s := found[i]
+	what := fmt.Sprintf("the cluster has taken writes since the plan: %s went on from revision %d to %d or more", s.Name,
+		x.plan.Disks[s.Name].DBRevision, s.revision)
+	if run != "" && x.ReplaceHealthy == x.Cluster {
+		if e := x.plan.Effect; e != nil {
+			e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", s.revision)
+			e.Summarize()
+		}
+		x.addNote("%s; the old data dirs have them", what)
+		return nil
+	}
+	return overtakenError{agents.Refusal{What: what,
+		Risk: "these writes would be lost; see whether the cluster serves: " + x.commandLine("check"),
+		Flag: "the same command, which plans anew, or --replace-healthy " + x.Cluster}}
+}
+
+// putBack undoes a run that the old cluster has overtaken, and returns the refusal.
+func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
+	x.Progress.Say("the cluster has served since the plan, so everything is put back")
+	plan := *x.plan
+	plan.Abandoned, plan.Steps = true, x.planSteps(&revertRun)
+	if report, err := x.executeRevert(ctx, plan, true, x.begun); err != nil {
+		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
+	}
+	return Report{}, refusal.Refusal
+}

@@ -1,0 +1,120 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// Why a survivor comes after the others, whatever its raft log shows.
+const (
+	outvoted = "its data differs from that of the majority at the same raft index"
+	lacking  = "another member's database has later revisions"
+)
+
+// rankSurvivors puts the most advanced first: by term and index of their last log entry, as in raft's elections. A
+// log proves nothing about a database, so those come last that are damaged, outvoted, or lack what another one has.
+func rankSurvivors(found []survivor) {
+	for i := range found {
+		s := &found[i]
+		s.passed = s.log.DBDamage
+		if agree, differ := s.votes(found); s.passed == "" && differ > agree {
+			s.passed = outvoted
+		}
+	}
+	sound := slices.DeleteFunc(slices.Clone(found), func(s survivor) bool { return s.passed != "" })
+	for i, s := range found {
+		if s.passed == "" && slices.ContainsFunc(sound, func(o survivor) bool {
+			return s.sharesHistory(o) && o.revision > s.maxRevision()
+		}) {
+			found[i].passed = lacking
+		}
+	}
+	slices.SortStableFunc(found, func(a, b survivor) int {
+		return cmp.Or(cmp.Compare(min(1, len(a.passed)), min(1, len(b.passed))), b.log.compare(a.log))
+	})
+}
+
+// sharesHistory reports whether two survivors can be of one cluster. Only a readable log has the cluster id.
+func (s survivor) sharesHistory(o survivor) bool {
+	return s.log.ClusterID == o.log.ClusterID || s.log.ClusterID == "" || o.log.ClusterID == ""
+}
+
+// isPeer reports whether two databases have applied the same log, so that they must have the same contents. That of a
+// member which restarted empty has not.
+func (s survivor) isPeer(o survivor) bool {
+	return s.log.DBIndex > 0 && s.log.DBIndex == o.log.DBIndex && s.sharesHistory(o) && min(s.revision, o.revision) > 1 &&
+		s.log.DBDamage+o.log.DBDamage == ""
+}
+
+// votes counts the peers of a survivor that have its contents, with itself, and those that have other contents.
+func (s survivor) votes(all []survivor) (agree, differ int) {
+	isOther := func(a, b string) bool { return a != "" && b != "" && a != b }
+	for _, o := range all {
+		switch {
+		case !s.isPeer(o):
+		case s.revision != o.revision, isOther(s.log.DBAuth, o.log.DBAuth),
+			s.log.DBCompacted == o.log.DBCompacted && isOther(s.log.DBHash, o.log.DBHash):
+			differ++
+		default:
+			agree++
+		}
+	}
+	return agree, differ
+}
+
+// comparedSurvivors is [restoration.survivors] for the choice of a source. The hosts of stopped peers also hash their
+// databases.
+func (r *restoration) comparedSurvivors(ctx context.Context, o *observation, run string) ([]survivor, []error, error) {
+	found, unreadable, err := r.survivors(ctx, o.statuses, run)
+	if err != nil {
+		return nil, nil, err
+	}
+	var peers []Placed
+	for _, s := range found {
+		if agree, differ := s.votes(found); agree+differ > 1 && !s.running {
+			peers = append(peers, s.Placed)
+		}
+	}
+	states, _, err := inspectMembers(ctx, peers, InspectRequest{Run: run, Log: true, Hash: true}) // no answer is unknown
+	for i := range found {
+		if l := states[found[i].Name].Log; l != nil && l.DBIndex == found[i].log.DBIndex {
+			found[i].log.DBHash, found[i].log.DBCompacted, found[i].log.DBDamage = l.DBHash, l.DBCompacted, l.DBDamage
+		}
+	}
+	rankSurvivors(found)
+	return found, unreadable, err
+}
+
+// disks returns the survivors in the present data dirs. It reads them once, so that every part of a plan sees the same.
+func (r *restoration) disks(ctx context.Context, o *observation) (found []survivor, unreadable []error, err error) {
+	if o.disks == nil {
+		if found, o.unreadable, err = r.comparedSurvivors(ctx, o, ""); err != nil {
+			return nil, nil, err
+		}
+		o.disks = orEmpty(found)
+	}
+	return o.disks, o.unreadable, nil
+}
+
+// refuseDisagreement refuses to choose the best survivor if as many of its peers have other contents as the same.
+func refuseDisagreement(found []survivor) error {
+	agree, differ := found[0].votes(found)
+	if differ == 0 || agree > differ {
+		return nil
+	}
+	var flags []string
+	for _, s := range found {
+		if found[0].isPeer(s) {
+			flags = append(flags, "--from survivor:"+s.Name)
+		}
+	}
+	return agents.Refusal{
+		What: "members have other data at the same raft index, and no majority agrees:" + survivorTable(found),
+		Risk: "what only the others have is lost, apart from their data dirs, which are kept",
+		Flag: strings.Join(flags, " or "),
+	}
+}
