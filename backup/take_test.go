@@ -28,6 +28,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if os.Getenv(otherProgram) != "" {
+		os.Exit(0)
+	}
 	dbfile.RunChild()
 	takeChild()
 	os.Exit(m.Run())

@@ -355,3 +355,18 @@ func TestVerify(t *testing.T) {
 		}
 	})
 }
+
+// With this variable, the test program ends at once, like a program that does not know that it is started as a child.
+const otherProgram = "REQUORUM_TEST_OTHER_PROGRAM"
+
+func TestVerifyByAnotherProgramMarksNothing(t *testing.T) {
+	b := newBed(t, etcdtest.StartCluster(t, etcdtest.Options{Members: 1}))
+	taken := b.take(t)
+	t.Setenv(otherProgram, "1")
+	if _, err := b.verify(t, taken.ID, backup.ScopeFull); err == nil || errors.Is(err, backup.ErrVerify) {
+		t.Errorf("got %v, want an error without a verdict", err)
+	}
+	if snaps, err := b.repo.Snapshots(t.Context()); err != nil || len(snaps) != 1 || snaps[0].Failed() {
+		t.Errorf("got %+v, %v; want one backup that has not failed", snaps, err)
+	}
+}

@@ -22,6 +22,11 @@ const (
 	childVariable = "REQUORUM_CHILD"
 	childRole     = "dbfile-check"
 
+	// Before it reads anything, the child writes the value of greetVariable. A parent of an earlier version, whose
+	// program file was replaced while it runs, expects no greeting and does not set the variable.
+	greetVariable = "REQUORUM_GREETING"
+	greeting      = "requorum dbfile"
+
 	progressInterval = 100 * time.Millisecond
 	defaultStall     = time.Minute
 	rowsPerMessage   = 256
@@ -149,6 +154,7 @@ func RunChild() {
 		return
 	}
 	child.LeaveSignals()
+	greet()
 	// Frequent garbage collections keep the heap small. They are cheap, because nearly everything stays in use. From
 	// the start on, they would double the cost of checking a small file.
 	time.AfterFunc(progressInterval, func() { debug.SetGCPercent(20) })
@@ -158,6 +164,8 @@ func RunChild() {
 	}
 	os.Exit(0)
 }
+
+func greet() { fmt.Fprint(os.Stdout, os.Getenv(greetVariable)) }
 
 // serve is the work of the child process: it reads a request, checks f and writes the reply.
 func serve(f *os.File, in io.Reader, out io.Writer) error {

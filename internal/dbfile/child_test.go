@@ -23,6 +23,8 @@ const (
 	roleFault   = "test-fault"
 	roleHang    = "test-hang"
 	roleGarbage = "test-garbage"
+	roleForeign = "test-foreign"
+	roleSilent  = "test-silent"
 	roleExit    = "test-exit"
 	roleKilled  = "test-killed"
 	roleThreads = "test-threads"
@@ -32,6 +34,7 @@ const (
 // runTestChild does the work of these roles.
 func runTestChild() {
 	sendStage := func(stage string) {
+		greet()
 		if err := json.NewEncoder(os.Stdout).Encode(message{Stage: stage}); err != nil {
 			panic(err)
 		}
@@ -54,7 +57,11 @@ func runTestChild() {
 		}
 		time.Sleep(time.Hour)
 	case roleGarbage:
+		greet()
 		fmt.Println("this is not JSON")
+	case roleForeign:
+		fmt.Println("the output of a program without RunChild")
+	case roleSilent:
 	case roleExit:
 		sendStage(StageRows)
 	case roleThreads: // the output of the Go runtime if it cannot start a thread
@@ -157,6 +164,8 @@ func TestChildFails(t *testing.T) {
 		{roleKilled, StageRows, "killed from outside", false},
 		{roleHang, StageRows, "no progress for 300ms", false},
 		{roleGarbage, "", "invalid character", true},
+		{roleForeign, "", "did not begin to check", false},
+		{roleSilent, "", "did not begin to check", false},
 		{roleThreads, StageRows, "the machine did not give", false},
 		{roleExit, StageRows, "EOF", true},
 		{roleFault, StageStructure, "fatal error: fault", true},

@@ -56,13 +56,14 @@ func (p childProcess) command(ctx context.Context) (*exec.Cmd, error) {
 	}
 	cmd := exec.CommandContext(ctx, exe)
 	cmd.Args = []string{"requorum-" + p.role}
-	cmd.Env = append(os.Environ(), childVariable+"="+p.role, "GOGC=400") // at first: see RunChild
+	cmd.Env = append(os.Environ(), childVariable+"="+p.role, greetVariable+"="+greeting,
+		"GOGC=400") // at first: see RunChild
 	cmd.ExtraFiles = p.files
 	return cmd, nil
 }
 
 // runChild runs a child process until it has replied. The error is that of p.read, or explains why the reply is
-// incomplete. It is a *CheckError if the file can be the reason.
+// incomplete. It is a *CheckError if the file can be the reason, which it cannot be before the child's greeting.
 func runChild(ctx context.Context, p childProcess) error {
 	requestJSON, err := json.Marshal(p.request)
 	if err != nil {
@@ -92,18 +93,26 @@ func runChild(ctx context.Context, p childProcess) error {
 	}
 	timer := time.AfterFunc(p.stall, func() { kill(fmt.Errorf("%w for %s, killed", errStalled, p.stall)) })
 	defer timer.Stop()
-	err = p.read(messages, &watchdog{timer, p.stall})
-	if !errors.Is(err, io.EOF) {
+	first := make([]byte, len(greeting))
+	_, err = io.ReadFull(messages, first)
+	greeted := string(first) == greeting
+	if greeted {
+		err = p.read(messages, &watchdog{timer, p.stall})
+	}
+	if !greeted || !errors.Is(err, io.EOF) {
 		kill(nil) // after the last message or an invalid one, the child is not needed
 	}
 	<-ended
 
 	var checkErr *CheckError
 	switch {
-	case err == nil, errors.As(err, &checkErr):
+	case greeted && (err == nil || errors.As(err, &checkErr)):
 		return err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
+	case !greeted:
+		return fmt.Errorf("the child process did not begin to check (%s)%s; only the program requorum can be this child",
+			cmd.ProcessState, stderr.suffix())
 	case errors.Is(context.Cause(killable), errStalled):
 		return fmt.Errorf("%w, in stage %q", context.Cause(killable), p.stage())
 	}
