@@ -33,6 +33,8 @@ var (
 	ErrCompacted = errors.New("revision compacted")
 	// ErrFutureRevision means that the member has not reached the requested revision yet.
 	ErrFutureRevision = errors.New("revision not reached yet")
+	// ErrTooLarge means that etcd rejected a request for its bytes or its number of operations, without executing it.
+	ErrTooLarge = errors.New("request too large")
 
 	errLearner = errors.New("learner")
 )
@@ -163,6 +165,10 @@ func diagnoseResponse(cause error, authenticating bool) *diagnosis {
 		return &diagnosis{what: "that revision is compacted away", sentinels: []error{ErrCompacted}}
 	case errors.Is(cause, rpctypes.ErrFutureRev):
 		return &diagnosis{what: "this member has not reached that revision", sentinels: []error{ErrFutureRevision}}
+	case errors.Is(cause, rpctypes.ErrTooManyOps), errors.Is(cause, rpctypes.ErrRequestTooLarge),
+		strings.Contains(rpctypes.ErrorDesc(cause), "received message larger than max"): // gRPC has no own code for it
+		return &diagnosis{what: strings.TrimPrefix(rpctypes.ErrorDesc(cause), "etcdserver: "),
+			sentinels: []error{ErrTooLarge}}
 	case errors.Is(cause, rpctypes.ErrNoSpace):
 		return &diagnosis{what: "the database has reached its quota (NOSPACE)",
 			advice: "compact and defragment it, then: etcdctl alarm disarm"}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"iter"
@@ -10,54 +9,77 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Limits of a request of Scan. Values can be large, and requorum must not keep all of them in memory.
+// Limits of a request of Scan.
 const (
-	scanBytes = 8 << 20
-	scanKeys  = 10_000
+	// etcd limits a response only by its number of keys, and the keys before do not show how large the next values are.
+	// So scanKeys bounds the memory of both sides: 96 MiB with the largest values that etcd accepts by default.
+	scanKeys  = 64
+	scanBytes = 8 << 20 // after large values, fewer keys are requested
+	// etcd counts all keys of the requested range, whatever the limit. Scan narrows a range with more keys than this.
+	scanCounted = 2000
 )
 
 // Scan reads the keys from from up to to, without to, in key order and at one revision, which it returns. If to is
 // empty, there is no upper limit. In contrast to [Client.Get], it keeps only a part of the keys in memory. The sequence
 // ends after an error. It can be used once.
 func (c *Client) Scan(ctx context.Context, from, to string) (int64, iter.Seq2[*mvccpb.KeyValue, error], error) {
-	request := &pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(to), Limit: 100}
-	if from == "" {
-		request.Key = []byte{0}
-	}
-	if to == "" {
-		request.RangeEnd = []byte{0}
-	}
-	read := func() (answer *pb.RangeResponse, err error) {
-		op := fmt.Sprintf("keys from %q", request.Key)
-		err = c.callAny(ctx, op, func(ctx context.Context, e *endpoint) error {
-			answer, err = pb.NewKVClient(e.conn).Range(ctx, request)
-			return err
-		})
-		return answer, err
-	}
-	page, err := read()
+	const unlimited = "\x00"
+	from, to = max(from, "\x00"), max(to, unlimited)
+	request := &pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(to), Limit: scanKeys}
+	page, err := c.readRange(ctx, request)
 	if err != nil {
 		return 0, nil, err
 	}
 	request.Revision = page.Header.Revision
 	return request.Revision, func(yield func(*mvccpb.KeyValue, error) bool) {
+		depth := 0 // a request covers the keys that share so many bytes with its first key
 		for {
-			size := 1
+			size := int64(1)
 			for _, kv := range page.Kvs {
-				size += len(kv.Value)
+				size += int64(len(kv.Value))
 				if !yield(kv, nil) {
 					return
 				}
 			}
-			if !page.More || len(page.Kvs) == 0 {
+			next, n := string(request.RangeEnd), int64(len(page.Kvs))
+			switch {
+			case page.More && n > 0:
+				next = string(page.Kvs[n-1].Key) + "\x00"
+				request.Limit = min(scanKeys, max(1, n*scanBytes/size))
+				if page.Count > scanCounted {
+					depth++
+				}
+			case next == to:
 				return
+			default:
+				depth = max(0, min(depth, len(next))-1)
 			}
-			request.Key = append(bytes.Clone(page.Kvs[len(page.Kvs)-1].Key), 0)
-			request.Limit = min(scanKeys, max(1, int64(len(page.Kvs))*scanBytes/int64(size)))
-			if page, err = read(); err != nil {
+			end := string(prefixEnd(next[:min(depth, len(next))]))
+			if end == unlimited || to != unlimited && end > to {
+				end = to
+			}
+			request.Key, request.RangeEnd = []byte(next), []byte(end)
+			if page, err = c.readRange(ctx, request); err != nil {
 				yield(nil, err)
 				return
 			}
 		}
 	}, nil
+}
+
+// GetKey returns one key, or nil if it does not exist. It needs the right to read only this key.
+func (c *Client) GetKey(ctx context.Context, key string) (*mvccpb.KeyValue, error) {
+	answer, err := c.readRange(ctx, &pb.RangeRequest{Key: []byte(key)})
+	if err != nil || len(answer.Kvs) == 0 {
+		return nil, err
+	}
+	return answer.Kvs[0], nil
+}
+
+func (c *Client) readRange(ctx context.Context, request *pb.RangeRequest) (answer *pb.RangeResponse, err error) {
+	err = c.callAny(ctx, fmt.Sprintf("keys from %q", request.Key), func(ctx context.Context, e *endpoint) error {
+		answer, err = pb.NewKVClient(e.conn).Range(ctx, request)
+		return err
+	})
+	return answer, err
 }
