@@ -417,6 +417,11 @@ linters:
           files: ["${base-path}/internal/putback/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/outline$
+            - golang.org/x/sync
+            - github.com/requorum/requorum/internal/identity$
+            - github.com/requorum/requorum/internal/saved$
+            - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/agents/kubernetes$
             - github.com/requorum/requorum/agents/patroni$
@@ -430,6 +435,9 @@ linters:
           files: ["${base-path}/internal/saved/**", "!$test"]
           allow:
             - $gostd
+            - filippo.io/age
+            - github.com/requorum/requorum/storage/file$
+            - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/storage/catalog$
         unnamed:

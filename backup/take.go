@@ -56,7 +56,8 @@ type TakeOptions struct {
 	Saved struct {
 		File    *os.File
 		Until   time.Time
-		Partial bool // see [catalog.Manifest.Partial]
+		Partial bool             // see [catalog.Manifest.Partial]
+		Members []catalog.Member // of the cluster, if the database does not list them
 	}
 
 	// Command calls this program with the cluster's configuration, such as "requorum -c FILE". Messages that name a

@@ -53,7 +53,16 @@ func (t *target) resolve(ctx context.Context, f *state.Finder, r state.Request) 
 
 // findPoint resolves the only point of a command, and prints which it is. The caller closes the finder.
 func (t *target) findPoint(ctx context.Context, r state.Request) (*state.Finder, state.Point, error) {
-	f, err := t.finder(ctx)
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return nil, state.Point{}, err
+	}
+	return t.findPointIn(ctx, repo, r)
+}
+
+func (t *target) findPointIn(ctx context.Context, repo *repository.Repository, r state.Request) (*state.Finder,
+	state.Point, error) {
+	f, err := t.finderIn(ctx, repo)
 	if err != nil {
 		return nil, state.Point{}, err
 	}

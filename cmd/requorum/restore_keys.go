@@ -1,27 +1,28 @@
 package main
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/putback"
+	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
 )
 
 type restoreKeysFlags struct {
-	from                          sourceFlags
-	prefixes, keys                []string
-	at                            string
-	overwrite, exact, dryRun, yes bool
-	all                           bool
+	putback.Request
+	from             sourceFlags
+	prefixes, keys   []string
+	at, undo         string
+	all, dryRun, yes bool
+	again            []string // the given flags that an undo needs, too
 }
 
 func newRestoreKeysCommand(a *app) *cobra.Command {
@@ -32,36 +33,33 @@ func newRestoreKeysCommand(a *app) *cobra.Command {
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
 creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as it is.
 After an interruption, the same command continues. Keys with a lease and Patroni's own keys always stay as they are.
-So does a key that may have changed between the last known state and the one of --at (exit code 3).`,
+So does a key that may have changed between the last known state and the one of --at (exit code 3).
+The keys are saved first, for 30 days. The last line is the command that undoes the writes.`,
 		Args: a.exactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreKeys(cmd.Context(), f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, name := range []string{"identity-file", "spool-dir", "allow-tmpfs-spool", "yes"} {
+				if flag := cmd.Flag(name); flag.Changed {
+					f.again = append(f.again, strings.TrimSuffix("--"+name+"="+flag.Value.String(), "=true"))
+				}
+			}
+			return a.restoreKeys(cmd.Context(), f, args[0])
+		},
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.prefixes, "prefix", nil, "all keys that begin with `PREFIX`; may be repeated")
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	addAt(cmd, &f.at)
-	flags.BoolVar(&f.overwrite, "overwrite", false, "also reset keys that have another value by now")
-	flags.BoolVar(&f.exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
+	flags.BoolVar(&f.Overwrite, "overwrite", false, "also reset keys that have another value by now")
+	flags.BoolVar(&f.Exact, "exact", false, "also delete keys that did not exist at that time, and reset changed ones")
+	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
+	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "write the keys although they are another cluster's")
+	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys although etcd can reach its quota")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be written")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask")
 	f.from.addIdentity(cmd)
 	f.from.addSpool(cmd)
 	return cmd
-}
-
-func (f restoreKeysFlags) ranges() []dbfile.KeyRange {
-	if f.all {
-		return []dbfile.KeyRange{{}}
-	}
-	var all []dbfile.KeyRange
-	for _, prefix := range f.prefixes {
-		all = append(all, dbfile.WithPrefix(prefix))
-	}
-	for _, key := range f.keys {
-		all = append(all, dbfile.OneKey(key))
-	}
-	return all
 }
 
 func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) error {
@@ -70,7 +68,9 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return usage("--prefix is empty: for every key of the cluster, give --all-keys")
 	case f.all && len(f.prefixes)+len(f.keys) > 0:
 		return usage("either --all-keys, or --prefix and --key")
-	case !f.all && len(f.prefixes)+len(f.keys) == 0:
+	case f.undo != "" && f.at != "":
+		return usage("either --undo or --at")
+	case !f.all && f.undo == "" && len(f.prefixes)+len(f.keys) == 0:
 		return usage("--prefix or --key is missing: which keys to put back")
 	case slices.Contains(f.keys, ""):
 		return usage("--key is empty")
@@ -86,12 +86,23 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return err
 	}
 	defer client.Close()
-	finder, point, err := t.findPoint(ctx, state.Request{At: f.at})
+	places := saved.Places{Take: backup.TakeOptions{Cluster: t.cluster.Name, Spool: t.spool(), Command: t.command(),
+		Version: version, Host: hostname(), User: username()}}
+	if places.Stores, err = t.repositoryOptions(ctx); err != nil {
+		return err
+	}
+	repo, err := places.Containing(ctx, cmp.Or(f.undo, f.at))
+	if err != nil {
+		return err
+	}
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: cmp.Or(f.undo, f.at)})
 	if err != nil {
 		return err
 	}
 	defer finder.Close()
-	r := putback.Request{Point: point, Ranges: f.ranges(), Overwrite: f.overwrite, Exact: f.exact}
+	r := f.Request
+	r.Cluster, r.Point, r.Ranges = t.cluster.Name, point, putback.Ranges(f.prefixes, f.keys)
+	r.Undo, r.Quota = f.undo != "", int64(t.cluster.Thresholds.Quota)
 	for _, agent := range t.cluster.Agents {
 		if agent.Kind() == "patroni" {
 			r.Scopes = append(r.Scopes, agent.Name()+"/")
@@ -105,24 +116,40 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	if err := t.confirmSteps(ctx, f, steps, len(writes)); err != nil {
 		return err
 	}
-	var results map[string]string
+	var done putback.Outcome
 	if len(writes) > 0 && !f.dryRun {
-		at := point.Ref()
-		if !point.Exact() { // the point itself would also select the keys that are left alone
-			ref, _ := state.ParseRef(f.at, finder.Now) // it was resolved
-			at = ref.String()
-		}
-		results, err = a.writeSteps(ctx, client, at, writes)
+		done, err = putback.Apply(ctx, finder, client, places, writes)
 	}
-	if slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain }) {
+	if err != nil && done.Saved != "" {
+		a.printNote("to continue, repeat the command%s", r.Repeat(f.at, finder.Now))
+	}
+	doubts := slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain })
+	if doubts && !r.Undo {
 		a.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
 			"for the earlier state, give --at %s", t.cluster.Name, point.Ref())
-		if err == nil && !f.dryRun {
-			err = codeError{exitPartly}
+	}
+	if err == nil && !f.dryRun && (doubts || done.Left > 0) {
+		err = codeError{exitPartly}
+	}
+	return t.printOutcome(f, point, steps, done, err)
+}
+
+// printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
+func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []putback.Step, done putback.Outcome,
+	err error) error {
+	head := pointJSON(point)
+	if done.Saved != "" {
+		undo := putback.UndoCommand(t.command(), t.cluster.Name, done.Saved, f.again)
+		head["saved"], head["undo"] = done.Saved, undo
+		if err != nil && !errors.Is(err, errReported) {
+			err = fmt.Errorf("%w\nto undo what was written:\n%s", err, undo)
+		} else if !t.json() {
+			t.printNote("to undo this:")
+			fmt.Fprintln(t.out, undo)
 		}
 	}
-	if a.json() {
-		return errors.Join(err, a.stepsJSON(point, steps, results))
+	if t.json() {
+		return errors.Join(err, t.stepsJSON(head, steps, done.Results))
 	}
 	return err
 }
@@ -135,7 +162,7 @@ func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []p
 		if t.json() { // stdout gets the same as JSON at the end
 			out = t.err
 		}
-		if err := showSteps(out, steps); err != nil {
+		if err := putback.Show(out, steps); err != nil {
 			return err
 		}
 	}
@@ -153,48 +180,16 @@ func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []p
 	return nil
 }
 
-// writeSteps writes keys into the cluster. It returns "written" or "conflict" for each key that it has tried.
-func (a *app) writeSteps(ctx context.Context, client *cluster.Client, at string, steps []putback.Step) (
-	map[string]string, error) {
-	results, conflicts := make(map[string]string), 0
-	err := putback.Write(ctx, client, slices.Values(steps),
-		func(s putback.Step) { results[s.Key()] = "written" },
-		func(s putback.Step) {
-			results[s.Key()] = "conflict"
-			conflicts++
-			a.printNote("%s was changed meanwhile, and stays as it is", printable(s.Key()))
-		})
-	a.printNote("%d of %d keys written", len(results)-conflicts, len(steps))
-	if err != nil {
-		a.printNote("to continue, repeat the command with --at %s", at)
-	} else if conflicts > 0 {
-		err = codeError{exitPartly}
-	}
-	return results, err
-}
-
-func showSteps(out io.Writer, steps []putback.Step) error {
-	w := bufio.NewWriter(out)
-	for _, s := range steps {
-		action, why := s.Action(), ""
-		if s.Skip != "" {
-			action, why = "leave", "  ("+s.Skip+")"
-		}
-		fmt.Fprintf(w, "%-9s  %s%s\n", action, printable(s.Key()), why)
-	}
-	return w.Flush()
-}
-
-func (a *app) stepsJSON(point state.Point, steps []putback.Step, done map[string]string) error {
-	return a.streamJSON(pointJSON(point), "keys", func(add func(any) error) error {
+func (a *app) stepsJSON(head any, steps []putback.Step, done map[string]putback.Result) error {
+	return a.streamJSON(head, "keys", func(add func(any) error) error {
 		for _, s := range steps {
 			out := struct {
 				Action    string `json:"action"` // create, overwrite, delete or leave
 				Why       string `json:"why,omitempty"`
-				Result    string `json:"result,omitempty"` // written, or conflict after a concurrent change
+				Result    string `json:"result,omitempty"` // see putback.Result
 				Key       string `json:"key,omitempty"`
 				KeyBase64 []byte `json:"key_base64,omitempty"`
-			}{Action: s.Action(), Why: s.Skip, Result: done[s.Key()]}
+			}{Action: s.Action(), Why: s.Skip, Result: string(done[s.Key()])}
 			if s.Skip != "" {
 				out.Action = "leave"
 			}

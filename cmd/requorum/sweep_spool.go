@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 )
@@ -15,6 +16,7 @@ func (a *app) sweep(ctx context.Context, dir string) {
 		return
 	}
 	trial.Sweep(dir)
+	saved.Sweep(ctx, dir, now())
 	restore.Sweep(dir, a.log())
 	drills.Sweep(ctx, dir, a.log())
 }

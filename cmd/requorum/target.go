@@ -83,6 +83,14 @@ const breakerWait = 30 * time.Second
 
 // repository opens the backups of the cluster in its stores.
 func (t *target) repository(ctx context.Context) (*repository.Repository, error) {
+	o, err := t.repositoryOptions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return repository.New(o)
+}
+
+func (t *target) repositoryOptions(ctx context.Context) (repository.Options, error) {
 	o := repository.Options{Cluster: t.cluster.Name, Path: t.cluster.Path, Log: t.log(),
 		SweepAfter: time.Duration(t.cluster.SweepAfter), Identities: t.identities}
 	for _, name := range t.cluster.Stores {
@@ -91,10 +99,10 @@ func (t *target) repository(ctx context.Context) (*repository.Repository, error)
 			var err error
 			st := t.cfg.Stores[name]
 			if st == nil { // config check continues with a broken configuration
-				return nil, fmt.Errorf("there is no store %s", name)
+				return o, fmt.Errorf("there is no store %s", name)
 			}
 			if s, err = st.OpenRetrying(ctx); err != nil {
-				return nil, err
+				return o, err
 			}
 			if t.stores != nil { // a command about all clusters waits only once for an unreachable store
 				s = storage.Spare(s, breakerWait, nil)
@@ -109,11 +117,11 @@ func (t *target) repository(ctx context.Context) (*repository.Repository, error)
 	for _, r := range t.cluster.Recipients {
 		to, err := seal.ParseRecipient(string(r))
 		if err != nil {
-			return nil, err
+			return o, err
 		}
 		o.Recipients = append(o.Recipients, to)
 	}
-	return repository.New(o)
+	return o, nil
 }
 
 // identities reads the secret keys. Only commands that decrypt backups need permission to read them.

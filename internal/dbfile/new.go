@@ -16,12 +16,7 @@ import (
 // start on it.
 func New(path string, keys map[string][]byte) error {
 	err := updateDB(path, func(tx *bolt.Tx) error {
-		for _, b := range schema.AllBuckets {
-			if _, err := tx.CreateBucket(b.Name()); err != nil {
-				return err
-			}
-		}
-		if err := (position{index: 1, term: 1}).write(tx); err != nil {
+		if err := createBuckets(tx); err != nil {
 			return err
 		}
 		all := changes{revision: 2} // etcd's first write
@@ -36,4 +31,14 @@ func New(path string, keys map[string][]byte) error {
 		return fmt.Errorf("write a new database to %s: %w", path, err)
 	}
 	return nil
+}
+
+// createBuckets makes an empty database that of an etcd without keys.
+func createBuckets(tx *bolt.Tx) error {
+	for _, b := range schema.AllBuckets {
+		if _, err := tx.CreateBucket(b.Name()); err != nil {
+			return err
+		}
+	}
+	return position{index: 1, term: 1}.write(tx)
 }

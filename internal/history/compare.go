@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"os"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -31,6 +32,15 @@ func (k Key) Value() ([]byte, error) {
 		return k.value, nil
 	}
 	return k.ReadValue(k.file)
+}
+
+// Spill frees the memory of a value from the running cluster: it appends the value to f, and reads it there from now on.
+func (k *Key) Spill(f *os.File) (err error) {
+	if k.ValueAt, err = f.Seek(0, io.SeekEnd); err == nil {
+		_, err = f.Write(k.value)
+	}
+	k.file, k.value = f, nil
+	return err
 }
 
 // Keys returns the keys of a range at a point, in key order. An error is yielded last.

@@ -1,10 +1,18 @@
 package putback
 
 import (
+	"bufio"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
 	"slices"
+	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/kubernetes"
@@ -12,49 +20,90 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/outline"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A Request selects the keys to put back.
 type Request struct {
+	Cluster          string // its name
 	Point            state.Point
 	Ranges           []dbfile.KeyRange // may overlap
 	Overwrite, Exact bool              // see [Rules]
-	Scopes           []string          // the directories of the configured Patroni scopes, each with its last slash
+	// Undo resets the keys of a partial database that still are as restore-keys wrote them.
+	Undo   bool
+	Scopes []string // the directories of the configured Patroni scopes, each with its last slash
+	Quota  int64    // in bytes, of members that do not report theirs; 0 if unknown
+
+	OtherCluster, IgnoreQuota bool // the answers to refusals
 }
 
-// Plan compares the past state with the running cluster, and decides for each key that differs. The error is an
-// [agents.Refusal] if an object of Kubernetes would be written.
-func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) ([]Step, error) {
-	var differences []history.Difference
-	for i, keys := range r.Ranges {
-		before, err := history.Keys(ctx, f, r.Point, keys)
-		if err != nil {
-			return nil, err
-		}
-		_, after, err := history.Current(ctx, client, keys)
-		if err != nil {
-			return nil, err
-		}
-		for d, err := range history.Compare(before, after) {
-			if err != nil {
-				return nil, err
-			}
-			known := slices.ContainsFunc(r.Ranges[:i], func(o dbfile.KeyRange) bool { return o.Contains(d.Key()) })
-			if !known {
-				differences = append(differences, d)
-			}
-		}
+// Ranges returns the ranges of prefixes and keys. Without any, it returns that of all keys.
+func Ranges(prefixes, keys []string) (all []dbfile.KeyRange) {
+	for _, prefix := range prefixes {
+		all = append(all, dbfile.WithPrefix(prefix))
 	}
-	owner, err := patroniKeys(ctx, f, client, r, differences)
-	if err != nil {
+	for _, key := range keys {
+		all = append(all, dbfile.OneKey(key))
+	}
+	if all == nil {
+		return []dbfile.KeyRange{{}}
+	}
+	return all
+}
+
+// Repeat returns the words for what a repeated command needs to select the same keys. at was given at the time now.
+func (r Request) Repeat(at string, now time.Time) string {
+	switch {
+	case r.Undo:
+		return ""
+	case r.Point.Exact():
+		return " with --at " + r.Point.Ref()
+	}
+	ref, _ := state.ParseRef(at, now) // it was resolved; the point itself would also select the uncertain keys
+	return " with --at " + ref.String()
+}
+
+// Show writes one line for each step.
+func Show(out io.Writer, steps []Step) error {
+	w := bufio.NewWriter(out)
+	for _, s := range steps {
+		action, why := s.Action(), ""
+		if s.Skip != "" {
+			action, why = "leave", "  ("+s.Skip+")"
+		}
+		fmt.Fprintf(w, "%-9s  %s%s\n", action, outline.Printable(s.Key()), why)
+	}
+	return w.Flush()
+}
+
+// Plan compares the past state with the running cluster, and decides for each key that differs. The steps are valid
+// until f is closed. The error is an [agents.Refusal] if the state is of another cluster, if an object of Kubernetes
+// would be written, or if the writes do not fit into the quota.
+func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) ([]Step, error) {
+	if r.Undo && (!r.Point.Partial() || r.Point.Past) {
+		return nil, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which requorum list also shows; "+
+			"for other states, give --at", catalog.ErrReference)
+	}
+	if err := refuseForeign(ctx, f, client, r); err != nil {
 		return nil, err
 	}
-	rules := Rules{Overwrite: r.Overwrite, Exact: r.Exact, Protected: owner}
-	if !r.Point.Exact() && len(differences) > 0 {
-		if rules.Uncertain, err = findUncertain(ctx, f, r); err != nil {
-			return nil, err
-		}
+	differences, err := compare(ctx, f, client, r)
+	if err != nil {
+		return nil, adviseRights(err)
+	}
+	rules := Rules{Overwrite: r.Overwrite, Exact: r.Exact}
+	if rules.Protected, err = patroniKeys(ctx, f, client, r, differences); err != nil {
+		return nil, err
+	}
+	if r.Undo {
+		rules.Untouched, err = findUntouched(ctx, f, r.Point.Source, differences)
+	} else if !r.Point.Exact() && len(differences) > 0 {
+		rules.Uncertain, err = findUncertain(ctx, f, r)
+	}
+	if err != nil {
+		return nil, err
 	}
 	var steps []Step
 	for _, d := range differences {
@@ -66,7 +115,46 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 		}
 		steps = append(steps, s)
 	}
-	return steps, nil
+	return steps, refuseQuota(ctx, client, r, steps)
+}
+
+// compare returns the selected keys that differ, each once. Their values are in files.
+func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) ([]history.Difference, error) {
+	values, err := f.Temp()
+	if err != nil {
+		return nil, err
+	}
+	var differences []history.Difference
+	for i, keys := range r.Ranges {
+		before, err := history.Keys(ctx, f, r.Point, keys)
+		if err != nil {
+			return nil, err
+		}
+		var after iter.Seq2[history.Key, error]
+		if r.Point.Partial() {
+			after, err = currentOfPartial(ctx, f, client, r.Point.Source, keys)
+		} else {
+			_, after, err = history.Current(ctx, client, keys)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for d, err := range history.Compare(before, after) {
+			if err != nil {
+				return nil, err
+			}
+			if slices.ContainsFunc(r.Ranges[:i], func(o dbfile.KeyRange) bool { return o.Contains(d.Key()) }) {
+				continue
+			}
+			if d.After != nil {
+				if err := d.After.Spill(values); err != nil {
+					return nil, fmt.Errorf("keep the present values in spool_dir: %w", err)
+				}
+			}
+			differences = append(differences, d)
+		}
+	}
+	return differences, nil
 }
 
 // findUncertain returns a function that reports whether a key may have changed between the point and the state that
@@ -117,7 +205,7 @@ func refuseKubernetes(d history.Difference) error {
 }
 
 // patroniKeys returns a function that returns why a key must not be written because of Patroni. It recognises scopes in
-// the past state and in the running cluster.
+// the past state, and in those keys of the running cluster that the user may read.
 func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r Request,
 	differences []history.Difference) (func(key string, overwrite bool) string, error) {
 	candidates := make(map[string]bool)
@@ -138,8 +226,8 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 		var running []*mvccpb.KeyValue
 		for dir := range candidates {
 			for _, name := range patroni.ScopeKeys() {
-				found, err := client.Get(ctx, dir+name)
-				if err != nil {
+				found, err := readScopeKey(ctx, client, dir+name)
+				if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
 					return nil, err
 				}
 				running = append(running, found...)
@@ -163,6 +251,18 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 		}
 		return ""
 	}, nil
+}
+
+// readScopeKey returns a key of the running cluster, or all keys below a name that ends with a slash.
+func readScopeKey(ctx context.Context, client *cluster.Client, name string) ([]*mvccpb.KeyValue, error) {
+	if strings.HasSuffix(name, "/") {
+		return client.Get(ctx, name)
+	}
+	kv, err := client.GetKey(ctx, name)
+	if kv == nil {
+		return nil, err
+	}
+	return []*mvccpb.KeyValue{kv}, nil
 }
 
 // scopeKeys returns the keys at a point that can belong to one of the scopes.

@@ -4,6 +4,7 @@ package putback
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
@@ -22,13 +23,16 @@ type Rules struct {
 	Protected func(key string, overwrite bool) string
 	// Uncertain, if set, reports whether a key may have had another value in the state that was asked for.
 	Uncertain func(key string) bool
+	// Untouched, if set, makes this an undo. It has the keys that still are as restore-keys wrote them, and they are all
+	// written. Other keys need Overwrite or Exact, also if they are missing.
+	Untouched map[string]bool
 }
 
 // Step is the decision for one key.
 type Step struct {
 	history.Difference        // from the past state to the running cluster
 	Skip               string // why the key stays as it is; empty if it is written
-	Uncertain          bool   // the only reason is [Rules.Uncertain]
+	Uncertain          bool   // the only reason is [Rules.Uncertain], or a change before an undo
 }
 
 // Action returns what the step does if it is not skipped: create, overwrite or delete.
@@ -47,8 +51,13 @@ func (s Step) Action() string {
 func (r Rules) Decide(d history.Difference) Step {
 	s := Step{Difference: d, Skip: r.Protected(d.Key(), r.Overwrite || r.Exact)}
 	switch {
+	case r.Untouched[d.Key()]:
+		s.Skip = ""
 	case d.Before != nil && d.Before.Lease != 0, d.After != nil && d.After.Lease != 0:
 		s.Skip = "leased"
+	case r.Untouched != nil && !r.Overwrite && !r.Exact:
+		s.Skip, s.Uncertain = "changed since restore-keys: --exact undoes that, too", true
+		return s
 	case s.Skip != "", d.After == nil:
 	case d.Before == nil && !r.Exact:
 		s.Skip = "newer: --exact deletes it"
@@ -71,76 +80,106 @@ const (
 type Writer interface {
 	// Swap is [cluster.Client.Swap].
 	Swap(ctx context.Context, swaps ...cluster.Swap) (ok bool, err error)
-	// Get is [cluster.Client.Get].
-	Get(ctx context.Context, prefix string) ([]*mvccpb.KeyValue, error)
+	// GetKey is [cluster.Client.GetKey].
+	GetKey(ctx context.Context, key string) (*mvccpb.KeyValue, error)
 }
 
-// Write carries out the steps that are not skipped, in several transactions. It changes a key only if the key has the
-// revision of the step. conflict is called for every other key, and written for every key that has the past value
-// afterwards. After an error, some keys may be written. The steps can then be planned and written again.
-func Write(ctx context.Context, w Writer, steps iter.Seq[Step], written, conflict func(Step)) error {
+// Result is what became of a step. The values are those in JSON.
+type Result string
+
+// The results.
+const (
+	Written  Result = "written"   // the key has the past value
+	Conflict Result = "conflict"  // the key no longer has the revision of the step
+	TooLarge Result = "too_large" // etcd accepts no transaction with this key and value
+)
+
+// Write carries out the steps that are not skipped, in several transactions, and calls done for each. It changes a key
+// only if the key has the revision of the step. After an error, some keys may be written. The steps can then be planned
+// and written again.
+func Write(ctx context.Context, w Writer, steps iter.Seq[Step], done func(Step, Result)) error {
 	var batch []Step
-	var swaps []cluster.Swap
-	size := 0
-	flush := func() error {
-		if len(batch) == 0 {
-			return nil
-		}
-		ok, err := w.Swap(ctx, swaps...)
-		for i, step := range batch {
-			if err == nil && !ok { // find out which of them have changed
-				var alone bool
-				if alone, err = swapAlone(ctx, w, swaps[i]); err == nil && !alone {
-					conflict(step)
-					continue
-				}
-			}
-			if err != nil {
-				return err
-			}
-			written(step)
-		}
-		batch, swaps, size = batch[:0], swaps[:0], 0
-		return nil
-	}
+	size := int64(0)
 	for step := range steps {
 		if step.Skip != "" {
 			continue
 		}
-		swap := cluster.Swap{Key: step.Key()}
+		n := int64(2 * len(step.Key()))
+		if step.Before != nil {
+			n += step.Before.ValueSize
+		}
+		if len(batch) == maxOperations || size+n > maxBytes {
+			if err := writeBatch(ctx, w, batch, done); err != nil {
+				return err
+			}
+			batch, size = batch[:0], 0
+		}
+		batch, size = append(batch, step), size+n
+	}
+	return writeBatch(ctx, w, batch, done)
+}
+
+// writeBatch writes steps in one transaction. If it is too large, or a key has changed, it writes each half separately.
+func writeBatch(ctx context.Context, w Writer, batch []Step, done func(Step, Result)) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	swaps, err := swapsOf(batch)
+	if err != nil {
+		return err
+	}
+	ok, err := w.Swap(ctx, swaps...)
+	result := Written
+	switch {
+	case ok:
+	case err != nil && !errors.Is(err, cluster.ErrTooLarge):
+		return err
+	case len(batch) > 1:
+		if err := writeBatch(ctx, w, batch[:len(batch)/2], done); err != nil {
+			return err
+		}
+		return writeBatch(ctx, w, batch[len(batch)/2:], done)
+	case err != nil:
+		result = TooLarge
+	default:
+		if result, err = judgeChanged(ctx, w, swaps[0]); err != nil {
+			return err
+		}
+	}
+	for _, step := range batch {
+		done(step, result)
+	}
+	return nil
+}
+
+func swapsOf(steps []Step) ([]cluster.Swap, error) {
+	swaps := make([]cluster.Swap, len(steps))
+	for i, step := range steps {
+		swaps[i].Key = step.Key()
 		if step.After != nil {
-			swap.ModRevision = step.After.ModRevision
+			swaps[i].ModRevision = step.After.ModRevision
 		}
 		if step.Before != nil {
 			value, err := step.Before.Value()
 			if err != nil {
-				return err
+				return nil, err
 			}
-			swap.Value = append([]byte{}, value...) // nil would delete the key
+			swaps[i].Value = append([]byte{}, value...) // nil would delete the key
 		}
-		n := 2*len(swap.Key) + len(swap.Value)
-		if len(batch) == maxOperations || size+n > maxBytes {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-		batch, swaps, size = append(batch, step), append(swaps, swap), size+n
 	}
-	return flush()
+	return swaps, nil
 }
 
-// swapAlone changes one key. It returns true also if the key already is as wanted, because an earlier attempt can
-// succeed without a response.
-func swapAlone(ctx context.Context, w Writer, swap cluster.Swap) (bool, error) {
-	if ok, err := w.Swap(ctx, swap); ok || err != nil {
-		return ok, err
+// judgeChanged returns the result for a key that has another revision than the swap requires. It is Written if the key
+// already is as wanted, because an earlier attempt can succeed without a response.
+func judgeChanged(ctx context.Context, w Writer, swap cluster.Swap) (Result, error) {
+	kv, err := w.GetKey(ctx, swap.Key)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("after a concurrent change: %w", err)
+	case kv == nil && swap.Value == nil,
+		kv != nil && swap.Value != nil && bytes.Equal(kv.Value, swap.Value) && kv.Lease == 0:
+		return Written, nil
 	}
-	found, err := w.Get(ctx, swap.Key)
-	if err != nil {
-		return false, fmt.Errorf("after a concurrent change: %w", err)
-	}
-	if len(found) == 0 || string(found[0].Key) != swap.Key { // the key itself comes before longer ones
-		return swap.Value == nil, nil
-	}
-	return swap.Value != nil && bytes.Equal(found[0].Value, swap.Value) && found[0].Lease == 0, nil
+	return Conflict, nil
 }

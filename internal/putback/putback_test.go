@@ -54,13 +54,8 @@ func (c *fakeCluster) Swap(_ context.Context, swaps ...cluster.Swap) (bool, erro
 	return true, nil
 }
 
-func (c *fakeCluster) Get(_ context.Context, prefix string) (found []*mvccpb.KeyValue, err error) {
-	for _, key := range slices.Sorted(maps.Keys(c.keys)) {
-		if strings.HasPrefix(key, prefix) {
-			found = append(found, c.keys[key])
-		}
-	}
-	return found, nil
+func (c *fakeCluster) GetKey(_ context.Context, key string) (*mvccpb.KeyValue, error) {
+	return c.keys[key], nil
 }
 
 // TestWrite puts 250 keys back, in spite of a concurrent change, a lost response and an interruption.
@@ -78,7 +73,7 @@ func TestWrite(t *testing.T) {
 		if call == 2 {
 			c.put("/k/005", "concurrent")
 		}
-		if call > 103 { // the first batch, its repetition, each of its keys, and the second batch
+		if call > 201 { // the first batch, its repetition, its 198 parts, and the second batch
 			return interrupted
 		}
 		return nil
@@ -102,8 +97,13 @@ func TestWrite(t *testing.T) {
 			}
 			steps = append(steps, rules.Decide(d))
 		}
-		err = Write(t.Context(), c, slices.Values(steps), func(s Step) { written = append(written, s.Key()) },
-			func(s Step) { conflicts = append(conflicts, s.Key()) })
+		err = Write(t.Context(), c, slices.Values(steps), func(s Step, r Result) {
+			if r == Written {
+				written = append(written, s.Key())
+			} else {
+				conflicts = append(conflicts, s.Key())
+			}
+		})
 		return written, conflicts, err
 	}
 	_, conflicts, err := write()

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -22,9 +23,9 @@ func TestMain(m *testing.M) {
 
 func TestSavedImportIsNeverLatestAndExpiresAfter30Days(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
-	file, err := os.Create(path)
+	db, err := os.Create(path)
 	must(t, err)
-	defer file.Close()
+	defer db.Close()
 	must(t, dbfile.New(path, map[string][]byte{"a": []byte("1")}))
 	for name, policy := range map[string]catalog.Policy{
 		"no retention": {}, "short": {Last: 1}, "long": {Yearly: 5, Minimum: 9, OldLines: 4 * saved.KeptFor},
@@ -34,7 +35,7 @@ func TestSavedImportIsNeverLatestAndExpiresAfter30Days(t *testing.T) {
 			repo, err := repository.New(repository.Options{
 				Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(nil)}}})
 			must(t, err)
-			r, err := saved.Store(ctx, file, "data dir of m3", backup.TakeOptions{
+			r, err := saved.Store(ctx, db, "data dir of m3", backup.TakeOptions{
 				Cluster: "dcs", Repository: repo, Spool: backup.Spool{Dir: t.TempDir(), AllowMemory: true}})
 			must(t, err)
 			if s, _, err := repo.Find(ctx, "latest", start); !errors.Is(err, catalog.ErrNothingToRestore) {
@@ -59,5 +60,29 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestSpoolIsSweptAfter30Days(t *testing.T) {
+	ctx, path := t.Context(), filepath.Join(t.TempDir(), "db")
+	db, err := os.Create(path)
+	must(t, err)
+	defer db.Close()
+	must(t, dbfile.New(path, map[string][]byte{"a": []byte("1")}))
+	broken, err := file.New(file.Options{Dir: filepath.Join(path, "below", "a file")})
+	must(t, err)
+	p := saved.Places{
+		Stores: repository.Options{Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: broken}}},
+		Take:   backup.TakeOptions{Cluster: "dcs", Spool: backup.Spool{Dir: t.TempDir(), AllowMemory: true}},
+	}
+	r, err := p.Store(ctx, db, "a test")
+	must(t, err)
+	for _, day := range []time.Duration{29, 31} {
+		saved.Sweep(ctx, p.Take.Spool.Dir, time.Now().Add(day*24*time.Hour))
+		repo, err := p.Containing(ctx, r.ID)
+		must(t, err)
+		if inSpool := repo.Stores()[0] != "main"; inSpool != (day == 29) {
+			t.Errorf("day %d: in the spool: %v", day, inSpool)
+		}
 	}
 }

@@ -43,6 +43,7 @@ type Finder struct {
 	live    *Source
 	liveErr error
 	open    []*Source
+	temp    []*os.File
 }
 
 // Load returns a Finder for the backups that the stores list. A store that does not answer leaves the others usable.
@@ -69,13 +70,25 @@ func (f *Finder) Open(ctx context.Context, s *Source) (*os.File, error) {
 	return s.opened.File, nil
 }
 
+// Temp returns an empty file without a name, which stays open until Close.
+func (f *Finder) Temp() (*os.File, error) {
+	file, err := f.Create(0)
+	if err == nil {
+		f.temp = append(f.temp, file)
+	}
+	return file, err
+}
+
 // Close frees the files of all sources. They are read again if they are opened afterwards.
 func (f *Finder) Close() {
 	for _, s := range f.open {
 		_ = s.opened.Close() // it was only read, and has no name
 		s.opened = nil
 	}
-	f.open = nil
+	for _, file := range f.temp {
+		_ = file.Close() // its contents are no longer needed
+	}
+	f.open, f.temp = nil, nil
 }
 
 func (f *Finder) say(format string, args ...any) {

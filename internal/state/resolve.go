@@ -56,6 +56,10 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		err = errors.Join(err, f.Unlisted)
 	}
+	if err == nil && r.Replaces && p.Partial() {
+		return Point{}, badRef("backup %s has only the keys that restore-keys changed: put them back with "+
+			"restore-keys --undo %[1]s", p.ID)
+	}
 	return p, cmp.Or(context.Cause(ctx), err)
 }
 

@@ -124,6 +124,9 @@ func copyTo(ctx context.Context, dst io.Writer, src io.Reader, progress func(int
 // Report describes the database of a source that [Finder.Open] has opened.
 func (s *Source) Report() dbfile.Report { return s.opened.Whole }
 
+// Partial reports whether the source has only some keys of its cluster. See [catalog.Manifest.Partial].
+func (s *Source) Partial() bool { return s.Manifest != nil && s.Manifest.Partial }
+
 // contains reports whether the source is known to contain the state at a revision.
 func (s *Source) contains(revision int64) bool {
 	return revision >= max(1, s.compacted) && revision <= s.Last

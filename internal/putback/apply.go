@@ -1,0 +1,44 @@
+package putback
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/saved"
+	"github.com/requorum/requorum/internal/state"
+)
+
+// Outcome is what [Apply] has done.
+type Outcome struct {
+	Saved   string            // the ID of the import that undoes the writes; empty if none was tried
+	Results map[string]Result // by key, of those that were tried
+	Left    int               // the number of results that are not Written
+}
+
+// Apply saves the keys that the steps change, and then writes them. It writes nothing unless they are saved. No step
+// may be skipped. It reports to f.Say. The outcome is also valid with an error.
+func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to saved.Places, steps []Step) (
+	o Outcome, err error) {
+	if o.Saved, err = save(ctx, f, client, to, steps); err != nil {
+		return o, fmt.Errorf("nothing was written, because the keys cannot be saved first: %w", err)
+	}
+	o.Results = map[string]Result{}
+	err = Write(ctx, client, slices.Values(steps), func(s Step, r Result) {
+		o.Results[s.Key()] = r
+		switch r {
+		case Written:
+			return
+		case Conflict:
+			f.Say("%s was changed meanwhile, and stays as it is", outline.Printable(s.Key()))
+		case TooLarge:
+			f.Say("%s is too large for a transaction, and stays as it is: raise etcd's --max-request-bytes, "+
+				"or pipe requorum get --print-value-only into etcdctl put", outline.Printable(s.Key()))
+		}
+		o.Left++
+	})
+	f.Say("%d of %d keys written", len(o.Results)-o.Left, len(steps))
+	return o, adviseRights(err)
+}

@@ -1,0 +1,91 @@
+package putback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// refuseForeign returns a refusal if the past state is of another cluster than the one at the endpoints.
+func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) error {
+	if r.OtherCluster || r.Point.Manifest == nil { // the latter is the running cluster itself
+		return nil
+	}
+	e := identity.Evidence{Source: identity.Stored(*r.Point.Manifest), Resolve: identity.Lookup(ctx),
+		Members: identity.Ask(ctx, "at the endpoints", client)}
+	if len(e.Source.Members) == 0 { // of an import
+		if _, err := f.Open(ctx, r.Point.Source); err != nil {
+			return err
+		}
+		for _, m := range r.Point.Report().Members {
+			e.Source.Members = append(e.Source.Members,
+				identity.Member{ID: cluster.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
+		}
+	}
+	for _, c := range e.Members { // the keys go to these members, whichever ones are configured
+		for _, m := range c.Members {
+			e.Configured = append(e.Configured, identity.Member{Name: m.Name, PeerURLs: m.PeerURLs})
+		}
+	}
+	h := identity.History{Backups: f.Backups, Lines: f.Lines, Snaps: f.Snaps}
+	if found := h.FindForeign(ctx, e, r.Point.Line); found != nil {
+		return found.Refusal(r.Cluster)
+	}
+	return nil
+}
+
+// refuseQuota returns a refusal if the writes can bring a member to its quota. Free pages in its database do not count,
+// because they can be too scattered for the new rows.
+func refuseQuota(ctx context.Context, client *cluster.Client, r Request, steps []Step) error {
+	var need int64
+	for _, s := range steps {
+		if s.Skip == "" {
+			need += rowBytes(s)
+		}
+	}
+	if need == 0 || r.IgnoreQuota {
+		return nil
+	}
+	need += min(need, maxBytes) // pages that a transaction replaces are not free at once
+	for _, m := range client.Spaces(ctx, r.Quota) {
+		if free := max(0, m.Quota-m.Size); need > free {
+			return agents.Refusal{
+				What: fmt.Sprintf("these keys need up to %s, and %s has %s free of its quota of %s",
+					catalog.Size(need), m.Endpoint, catalog.Size(free), catalog.Size(m.Quota)),
+				Risk: "at the quota, etcd raises NOSPACE and no client can write; compact and defragment, " +
+					"raise --quota-backend-bytes, or choose fewer keys",
+				Flag: "--ignore-quota",
+			}
+		}
+	}
+	return nil
+}
+
+// rowBytes estimates by how much a step enlarges the database. etcd fills a page to 90 %, with at least two rows, and
+// gives larger rows whole pages.
+func rowBytes(s Step) int64 {
+	const page, rowOverhead = 4096, 64
+	row := int64(len(s.Key())) + rowOverhead
+	if s.Before != nil {
+		row += s.Before.ValueSize
+	}
+	rows := max(2, page*9/10/row)
+	return (rows*row + page - 1) / page * page / rows
+}
+
+// adviseRights replaces the advice in a denial by etcd, because putting keys back needs no root role.
+func adviseRights(err error) error {
+	if denied, ok := errors.AsType[*cluster.Error](err); ok && errors.Is(err, rpctypes.ErrPermissionDenied) {
+		denied.Advice = "it needs the right to read and write the keys that were selected: " +
+			"etcdctl role grant-permission ROLE readwrite KEY"
+	}
+	return err
+}
