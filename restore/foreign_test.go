@@ -86,6 +86,10 @@ func TestForeign(t *testing.T) {
 			"a restore of this cluster's backup elsewhere", []catalog.Line{live("a"), restored("b", "a")},
 			[]string{"a " + here, "b " + away}, true, "0",
 		},
+		{
+			"another cluster with two lines", []catalog.Line{live("a"), live("b"), restored("c", "b")},
+			[]string{"a " + here, "b " + away, "c " + away}, true, "0",
+		},
 		{"new machines", []catalog.Line{live("a")}, []string{"a " + away}, false, "0"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -25,6 +25,9 @@ func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Find
 		e.Doubted = e.Doubted || l.Line == line && l.Elsewhere && l.Unconfirmed()
 	}
 	e.Backups = func() []Cluster { return h.clustersOfLines(ctx, e, line) }
+	if line != "" {
+		e.Backups = h.withoutForeign(ctx, e)
+	}
 	f := Find(Compare(e), Foreign)
 	if f == nil || h.beganHere(ctx, e, line) {
 		return nil
@@ -91,6 +94,26 @@ func (h History) beganHere(ctx context.Context, e Evidence, line string) bool {
 		}
 	}
 	return false
+}
+
+// withoutForeign returns e.Backups without those that are related to the source and are foreign themselves. Otherwise,
+// another cluster would pass for this one as soon as it has two lines.
+func (h History) withoutForeign(ctx context.Context, e Evidence) func() []Cluster {
+	return func() []Cluster {
+		all, alone := e.Backups(), e
+		related := func(b Cluster) bool {
+			relation := e.Resolve.Relate(e.Source, b)
+			return relation == Same || relation == Rebuilt
+		}
+		unrelated := slices.DeleteFunc(slices.Clone(all), related)
+		alone.Backups, alone.Doubted = func() []Cluster { return unrelated }, false
+		return slices.DeleteFunc(all, func(b Cluster) bool {
+			i := slices.IndexFunc(h.Snaps, func(s catalog.Snapshot) bool { return s.ID == b.Backup })
+			alone.Source = b
+			return related(b) && i >= 0 && Find(Compare(alone), Foreign) != nil &&
+				!h.beganHere(ctx, alone, h.Snaps[i].Line)
+		})
+	}
 }
 
 // oldestOf returns the oldest backup of a line, or nil.
