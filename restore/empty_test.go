@@ -148,4 +148,13 @@ func TestEmpty(t *testing.T) {
 	if rows := b.rows(); len(rows) != 1 || rows[0].Key != "/service/main/config" || rows[0].Value != `{"ttl": 30}` {
 		t.Errorf("the new cluster has %+v", rows)
 	}
+	next := b.backup()
+	repo, err := b.repository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, err := repo.Lines(t.Context())
+	if current, _ := catalog.Current(lines); err != nil || current.Line != next.Line {
+		t.Errorf("the empty history needs a confirmation: backup of line %s, lines %+v, %v", next.Line, lines, err)
+	}
 }
