@@ -212,7 +212,7 @@ func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
 	s.Stop(t) // frees the memory of these writes
 	s.Start(t)
 	idle, own, server := anonymousMiB(s.Members[0].PID()), 0, 0
-	c := s.start("restore-keys", "dcs", "--all-keys", "--exact", "--dry-run")
+	c := s.start("restore-keys", "dcs", "--prefix", "/", "--exact", "--dry-run")
 	for running := true; running; {
 		own, server = max(own, anonymousMiB(c.PID())), max(server, anonymousMiB(s.Members[0].PID())-idle)
 		select {
@@ -222,7 +222,7 @@ func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
 		}
 	}
 	c.Wait(t).Exits(t, command.ExitOK, "would write 300 keys")
-	if t.Logf("requorum used %d MiB, etcd grew by %d MiB", own, server); own > 250 || server > 250 {
+	if t.Logf("requorum used %d MiB, etcd grew by %d MiB", own, server); own > 200 || server > 250 {
 		t.Error("300 MiB of values were in memory at once")
 	}
 }

@@ -2,17 +2,19 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
 )
 
 // Limits of a request of Scan.
 const (
 	// etcd limits a response only by its number of keys, and the keys before do not show how large the next values are.
-	// So scanKeys bounds the memory of both sides: 96 MiB with the largest values that etcd accepts by default.
+	// So scanKeys bounds the memory of the server: 96 MiB with the largest values that etcd accepts by default.
 	scanKeys  = 64
 	scanBytes = 8 << 20 // after large values, fewer keys are requested
 	// etcd counts all keys of the requested range, whatever the limit. Scan narrows a range with more keys than this.
@@ -76,10 +78,20 @@ func (c *Client) GetKey(ctx context.Context, key string) (*mvccpb.KeyValue, erro
 	return answer.Kvs[0], nil
 }
 
+// readRange returns a response of at most twice scanBytes, or with one key. It can lower the limit of the request.
 func (c *Client) readRange(ctx context.Context, request *pb.RangeRequest) (answer *pb.RangeResponse, err error) {
-	err = c.callAny(ctx, fmt.Sprintf("keys from %q", request.Key), func(ctx context.Context, e *endpoint) error {
-		answer, err = pb.NewKVClient(e.conn).Range(ctx, request)
-		return err
-	})
-	return answer, err
+	for {
+		var options []grpc.CallOption
+		if request.Limit > 1 {
+			options = append(options, grpc.MaxCallRecvMsgSize(2*scanBytes))
+		}
+		err = c.callAny(ctx, fmt.Sprintf("keys from %q", request.Key), func(ctx context.Context, e *endpoint) error {
+			answer, err = pb.NewKVClient(e.conn).Range(ctx, request, options...)
+			return err
+		})
+		if request.Limit <= 1 || !errors.Is(err, ErrTooLarge) {
+			return answer, err
+		}
+		request.Limit = max(1, request.Limit/8)
+	}
 }

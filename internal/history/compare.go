@@ -34,7 +34,7 @@ func (k Key) Value() ([]byte, error) {
 	return k.ReadValue(k.file)
 }
 
-// Spill frees the memory of a value from the running cluster: it appends the value to f, and reads it there from now on.
+// Spill frees the memory of a value from the running cluster: it appends the value to f, and reads it there later.
 func (k *Key) Spill(f *os.File) (err error) {
 	if k.ValueAt, err = f.Seek(0, io.SeekEnd); err == nil {
 		_, err = f.Write(k.value)
