@@ -59,7 +59,8 @@ var (
 
 // report adds the result of a call to the transcript, and numbers the ids that are new, as the prelude does.
 func (s *story) report(c *call) {
-	s.comment(routine.ReplaceAllString(c.Stderr+c.Stdout, "") + fmt.Sprint("exit ", c.Code))
+	s.comment(routine.ReplaceAllString(c.Stderr+c.Stdout, ""))
+	s.comment(fmt.Sprintf("exit %d after %.1f s", c.Code, c.ended.Sub(c.started).Seconds()))
 	for _, pattern := range words("store*/dcs/snapshots/*/*/manifest store*/dcs/lines/* */*/data.requorum/r*") {
 		for _, path := range glob(s.dir + "/" + pattern + ".json") {
 			found := idInPath.FindStringSubmatch(path)
