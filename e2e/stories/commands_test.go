@@ -40,7 +40,10 @@ var commands = []action{
 		s.operate("import", "dcs", s.copyDatabase())
 	}},
 	{"lines accept", func(s *site) int { return when(s.unusual, 1) + when(len(s.sites) > 1, 8) }, func(s *site) {
-		s.operate("lines", "accept", "dcs", s.someID('l'))
+		line := s.someID('l')
+		if s.operate("lines", "accept", "dcs", line); s.chance(25) {
+			s.operate("lines", "withdraw", "dcs", line)
+		}
 	}},
 	{"verify", always(1), func(s *site) { s.operate("verify", "dcs", s.someBackup()) }},
 	{"follow the advice of check", func(s *site) int {
