@@ -77,7 +77,7 @@ func TestJSONContract(t *testing.T) {
 
 	manifest := words("format cluster line id time revision source version cluster_id raft_term member " +
 		"members config data facts codec recipients " +
-		"compact_revision hash_kv keys rows leases lease_hash auth_hash proofs")
+		"compact_revision hash_kv keys leased_keys rows leases lease_hash auth_hash proofs")
 	may := words("host auth_enabled warnings moments")
 	backup := s.run("-o", "json", "backup", "dcs").Exits(t, command.ExitOK).Stdout
 	onlyFields(t, "backup", []byte(backup), append(slices.Clone(manifest), words("seconds stores run")...),
@@ -135,7 +135,7 @@ func TestJSONContract(t *testing.T) {
 
 	restore := s.run("restore", "dcs", "--yes", "-o", "json").Exits(t, command.ExitOK).Stdout
 	onlyFields(t, "restore", []byte(restore),
-		words("run kind ok resumed source target_revision bump cluster_id ghosts_removed rpo_seconds rpo_basis "+
+		words("run kind ok resumed source effect target_revision bump cluster_id ghosts_removed rpo_seconds rpo_basis "+
 			"rto_seconds healthy_seconds waiting stages members proof agents started ended"),
 		words("edits backup without discarded partly notes error writable_seconds")...)
 	onlyFields(t, "restore.source", part(t, restore, "source"), words("kind id revision time"))
