@@ -22,8 +22,15 @@ func (x *execution) outcome() (Report, error) {
 	return report, nil
 }
 
+// An omission is an entry of [Report].Partly, with its kind.
+type omission struct{ kind, what string }
+
+func omit(kind, format string, args ...any) omission {
+	return omission{kind, fmt.Sprintf(format, args...)}
+}
+
 // describeLeftOut returns which members a complete run has not rebuilt, and how to add them.
-func (x *execution) describeLeftOut() (partly []string) {
+func (x *execution) describeLeftOut() (partly []omission) {
 	out := slices.DeleteFunc(slices.Clone(x.plan.Without), func(name string) bool {
 		return slices.Contains(x.plan.Lost, name)
 	})
@@ -34,15 +41,15 @@ func (x *execution) describeLeftOut() (partly []string) {
 		for _, m := range x.targets() {
 			names = append(names, m.Name)
 		}
-		partly = append(partly, fmt.Sprintf("%s is out of the cluster that is no more: its old data dir is "+
+		partly = append(partly, omit("other", "%s is out of the cluster that is no more: its old data dir is "+
 			"back, its etcd stopped, and starts are forbidden; add it to the present one with %s",
 			strings.Join(names, ", "), x.addCommands(names)))
 	case len(out) > 0:
-		partly = append(partly, fmt.Sprintf("%s left out; add them later with %s", strings.Join(out, ", "),
+		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "),
 			x.addCommands(out)))
 	}
 	if len(x.plan.Lost) > 0 {
-		partly = append(partly, fmt.Sprintf("%s could not be reached and is as run %s left it; when it is back: %s",
+		partly = append(partly, omit("other", "%s could not be reached and is as run %s left it; when it is back: %s",
 			strings.Join(x.plan.Lost, ", "), cmp.Or(x.plan.Of, x.plan.Run), x.commandLine("rollback")))
 	}
 	return partly
@@ -195,9 +202,13 @@ func (s State) describe() string {
 func (x *execution) report(failure error) Report {
 	now := x.Now()
 	p := x.plan
-	partly := x.partly
+	omitted := x.partly
 	if failure == nil {
-		partly = slices.Concat(partly, x.describeLeftOut())
+		omitted = slices.Concat(omitted, x.describeLeftOut())
+	}
+	var partly, kinds []string
+	for _, o := range omitted {
+		partly, kinds = append(partly, o.what), append(kinds, o.kind)
 	}
 	r := Report{Run: p.Run, Kind: p.Kind, Resumed: x.resumed, Elsewhere: p.Elsewhere, TargetRevision: p.TargetRevision,
 		Bump: p.Bump, Effect: p.Effect,
@@ -207,8 +218,8 @@ func (x *execution) report(failure error) Report {
 		Agents:  x.verdicts,
 		Backup:  x.backup,
 		Without: p.Without, Discarded: p.Discards, Partly: partly, Notes: slices.Concat(p.Notes, partly),
-		Started: p.Started,
-		Ended:   now.UTC()}
+		PartlyKinds: kinds, Started: p.Started,
+		Ended: now.UTC()}
 	if x.plan.reverts() {
 		r.Kind, r.Effect = PlanRollback, nil
 	}

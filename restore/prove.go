@@ -381,7 +381,7 @@ func (x *execution) firstBackup(ctx context.Context) (string, error) {
 		x.Progress.Say("etcd and all agents are back; the first backup follows")
 	}
 	if err := x.openLine(ctx); err != nil {
-		x.partly = append(x.partly, fmt.Sprintf("the new line could not be opened in every store: %v", err))
+		x.partly = append(x.partly, omit("other", "the new line could not be opened in every store: %v", err))
 	}
 	id, err := x.Backup(ctx, x.plan.Run)
 	if cause := context.Cause(ctx); cause != nil {
@@ -389,8 +389,8 @@ func (x *execution) firstBackup(ctx context.Context) (string, error) {
 	}
 	if err != nil {
 		// The new cluster's own command, also if its backups came from another cluster.
-		x.partly = append(x.partly, fmt.Sprintf("%s: %v; take one with %s backup %s", NoFirstBackup, err, x.Command,
-			x.Cluster))
+		x.partly = append(x.partly, omit("no_first_backup", "%s: %v; take one with %s backup %s", NoFirstBackup, err,
+			x.Command, x.Cluster))
 		return "failed", nil
 	}
 	x.backup = id
@@ -429,14 +429,14 @@ func (x *execution) lineReason() string {
 func (x *execution) end(ctx context.Context) error {
 	report := x.report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
-		x.partly = append(x.partly, fmt.Sprintf("the record of this run could not be written: %v", err))
+		x.partly = append(x.partly, omit("other", "the record of this run could not be written: %v", err))
 	}
 	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
-		x.partly = append(x.partly, fmt.Sprintf("a hold could not be released, so nothing is expired until "+
+		x.partly = append(x.partly, omit("other", "a hold could not be released, so nothing is expired until "+
 			"it is: %v", err))
 	}
 	if err := x.removeSpool(x.plan.Run); err != nil {
-		x.partly = append(x.partly, err.Error())
+		x.partly = append(x.partly, omit("other", "%v", err))
 	}
 	for i := range x.plan.Steps {
 		if x.plan.Steps[i].Kind == StepEnd {

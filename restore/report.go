@@ -41,11 +41,13 @@ type Report struct {
 	Without         []string         `json:"without,omitempty"`
 	Discarded       *Discards        `json:"discarded,omitempty"`
 	// What was not done beside a proven restore; also among Notes.
-	Partly  []string  `json:"partly,omitempty"`
-	Notes   []string  `json:"notes,omitempty"`
-	Error   string    `json:"error,omitempty"`
-	Started time.Time `json:"started"`
-	Ended   time.Time `json:"ended"`
+	Partly []string `json:"partly,omitempty"`
+	// PartlyKinds has the kind of each entry of Partly: "left_out", "no_first_backup" or "other".
+	PartlyKinds []string  `json:"partly_kinds,omitempty"`
+	Notes       []string  `json:"notes,omitempty"`
+	Error       string    `json:"error,omitempty"`
+	Started     time.Time `json:"started"`
+	Ended       time.Time `json:"ended"`
 
 	// Times are the stages of [Restorer.Run]. They are complete even if it returns an error and no other field is set.
 	Times []StageTime `json:"-"`

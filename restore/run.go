@@ -33,7 +33,7 @@ type execution struct {
 	verdicts  []agents.Verdict
 	backup    string
 	raftTerm  uint64
-	partly    []string // what was not done beside a proven restore
+	partly    []omission // what was not done beside a proven restore
 }
 
 // restore is [Restorer.Run].

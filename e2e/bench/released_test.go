@@ -6,17 +6,23 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// BenchmarkReleased compares this version with the first released one. Each reads the backups that it has written.
+// BenchmarkReleased compares this version with the released ones. Each reads the backups that it has written.
 func BenchmarkReleased(b *testing.B) {
+	for _, commit := range []string{"5948e9d", "06bab32"} {
+		b.Run(commit, func(b *testing.B) { compareWith(b, commit) })
+	}
+}
+
+func compareWith(b *testing.B, commit string) {
 	s := readSettings(b)
 	filled := newBackupStore(b)
 	holds, id := database{bytes: s.of(0.75e9), value: 2000}.store(b, filled)
 	ours := newRestoreSite(b, filled, id)
 	old := ours
-	old.program = command.Released(b)
+	old.program = command.AtCommit(b, commit)
 	old.taken = old.backup(b, old.servers.Endpoints()[0]).run(b).taken(b)
 	compare := func(what string, measure func(restoreSite) execution) {
-		c := comparison{what: what, of: holds, oursIs: "this version", baseIs: "the first release", unit: "s", target: 1}
+		c := comparison{what: what, of: holds, oursIs: "this version", baseIs: commit, unit: "s", target: 1}
 		c.compareRuns(s.pairs, func() execution { return measure(ours) }, func() execution { return measure(old) })
 		c.report(b)
 	}

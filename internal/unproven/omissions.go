@@ -13,24 +13,27 @@ type omission struct {
 }
 
 // An omissionKind determines which later work makes up for an omission.
-type omissionKind int
+type omissionKind string
 
+// The values of [restore.Report].PartlyKinds.
 const (
-	otherOmission  omissionKind = iota // only an acknowledgement ends it
-	membersLeftOut                     // all of Report.Without
-	noFirstBackup
+	otherOmission  omissionKind = "other"    // only an acknowledgement ends it
+	membersLeftOut omissionKind = "left_out" // those of Report.Without
+	noFirstBackup  omissionKind = "no_first_backup"
 )
 
-// readOmissions decodes [restore.Report].Partly. Records store each omission as a sentence without a kind, so the
+// readOmissions decodes [restore.Report].Partly. Records of earlier versions have sentences without kinds, so the
 // beginnings of these sentences are a part of the stored format. The oldest records have only Without.
 func readOmissions(report restore.Report) (all []omission) {
 	leftOut := strings.Join(report.Without, ", ") + " left out"
 	if len(report.Partly) == 0 && len(report.Without) > 0 {
 		return []omission{{membersLeftOut, leftOut}}
 	}
-	for _, what := range report.Partly {
+	for i, what := range report.Partly {
 		kind := otherOmission
 		switch {
+		case i < len(report.PartlyKinds):
+			kind = omissionKind(report.PartlyKinds[i])
 		case strings.HasPrefix(what, leftOut):
 			kind = membersLeftOut
 		case strings.HasPrefix(what, restore.NoFirstBackup):
