@@ -14,7 +14,7 @@ import (
 )
 
 // fixedSeeds are the stories of an ordinary test run.
-const fixedSeeds = "1,3,5,6,16,20"
+const fixedSeeds = "1,3,5,6,16,20,269"
 
 // program is the requorum that runs.
 var program string

@@ -39,7 +39,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			}
 		}
 	}
-	if c.Serving == health.ServingYes && len(s.Holds) == 0 {
+	if c.Serving == health.ServingYes {
 		c.found = WentBack(c.Cluster, t.history(ctx, repo, c.statuses), c.found)
 	}
 	restores, err := repo.Restores(ctx)

@@ -110,10 +110,11 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 	}
 	w.compare(ctx, &o)
 	found := w.tracker.Add(o)
+	if len(w.restores) == 0 || o.Healthy > 0 {
+		found = check.WentBack(w.name, w.history, found)
+	}
 	if len(w.restores) > 0 {
 		found = health.DuringRestore(found, w.restores[0])
-	} else {
-		found = check.WentBack(w.name, w.history, found)
 	}
 	w.detailsValid = detailsValidFor(found)
 	out := service.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
