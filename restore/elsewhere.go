@@ -146,11 +146,14 @@ func (r *restoration) checkOldCluster(ctx context.Context) []Check {
 // createHolds keeps the stores from expiring backups of either cluster. If a store is unreachable, the restore
 // continues.
 func (x *execution) createHolds(ctx context.Context) {
+	hold := catalog.Hold{Run: x.plan.Run, Cluster: x.Cluster, Started: x.plan.Started,
+		Owner:   fmt.Sprintf("%s on %s, pid %d", x.Owner.User, x.Owner.Host, x.Owner.PID),
+		Command: x.resumeCommand(*x.plan)}
+	if x.plan.Replace != nil {
+		hold.Member = x.plan.Replace.Member
+	}
 	for _, repo := range x.repositories() {
-		err := repo.CreateHold(ctx, catalog.Hold{Run: x.plan.Run, Cluster: x.Cluster, Started: x.plan.Started,
-			Owner:   fmt.Sprintf("%s on %s, pid %d", x.Owner.User, x.Owner.Host, x.Owner.PID),
-			Command: x.resumeCommand(*x.plan)})
-		if err != nil && ctx.Err() == nil {
+		if err := repo.CreateHold(ctx, hold); err != nil && ctx.Err() == nil {
 			x.addNote("backups are not held while this runs: %v", err)
 		}
 	}

@@ -76,6 +76,9 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 		if err := one.adopt(last.Plan); err != nil {
 			return Report{}, err
 		}
+		if err := one.checkResumable(ctx, last.Plan); err != nil {
+			return Report{}, err
+		}
 		x := &execution{restoration: one, plan: &last.Plan, begun: begun, resumed: true}
 		return x.execute(ctx)
 	}
@@ -89,6 +92,20 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 	}
 	x := &execution{restoration: one, plan: &plan, begun: begun}
 	return x.confirm(ctx)
+}
+
+// checkResumable returns an error if the cluster has lost the quorum that an unfinished replacement needs.
+func (r *restoration) checkResumable(ctx context.Context, plan Plan) error {
+	o, err := r.probeMembers(ctx, plan.Run, false)
+	if err != nil || len(o.healthy) > 0 {
+		return err
+	}
+	err = fmt.Errorf("run %s cannot continue, because cluster %s has no quorum: start the other members; if their data "+
+		"is lost: %s", plan.Run, r.Cluster, r.commandLine("restore"))
+	if !plan.isRemovalBegun() {
+		err = fmt.Errorf("%w; to start the old %s again: %s", err, plan.Replace.Member, r.commandLine("rollback"))
+	}
+	return err
 }
 
 // onlyMember returns a restoration that touches one member.

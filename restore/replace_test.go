@@ -166,6 +166,40 @@ func TestReplaceMember(t *testing.T) {
 	}
 }
 
+// The quorum is lost while a replacement is unfinished. The command that it left behind names the restore at once.
+func TestQuorumLostDuringReplacement(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{})
+	b.fill(10)
+	b.backup()
+	lost := b.Followers(t)[0]
+	lost.Kill(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := b.restorer(func(at string) {
+		if at == "done:stop" {
+			cancel()
+		}
+	}).ReplaceMember(ctx, lost.Name)
+	if !errors.As(err, new(*restore.Stopped)) {
+		t.Fatalf("cut off after the stop: %v", err)
+	}
+	repo, err := b.repository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if holds, err := repo.Holds(t.Context()); err != nil || len(holds) != 1 || holds[0].Member != lost.Name {
+		t.Errorf("holds %+v, %v; want one that names %s", holds, err, lost.Name)
+	}
+	killAll(t, b.Members())
+	_, err = b.restorer(nil).ReplaceMember(t.Context(), lost.Name)
+	if err == nil || !strings.Contains(err.Error(), "requorum restore dcs") ||
+		strings.Contains(err.Error(), "replace-member") {
+		t.Errorf("the same command without a quorum: %v", err)
+	}
+	b.run()
+}
+
 // Two of five members are lost. This etcd adds no member while a voting member is down, so that the first replacement
 // would end after the removal: it is refused before that, and the commands that the refusal prints replace both.
 func TestReplaceTwoLostMembers(t *testing.T) {

@@ -181,8 +181,12 @@ func names(members []Member) (all []string) {
 }
 
 // DuringRestore returns the problems of a cluster while a run rebuilds its members. It replaces the advice to start
-// members, because a person could start old and new members together.
+// members, because a person could start old and new members together. The replacement of one member changes no
+// advice, because it needs the quorum of the others and cannot bring it back.
 func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
+	if run.Member != "" {
+		return problems
+	}
 	problems = slices.Clone(problems)
 	for i, p := range problems {
 		switch {

@@ -76,6 +76,16 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	if check, serve := advice(); check != serve || !strings.Contains(check, "start etcd on") {
 		t.Errorf("without a restore, check advises %q and serve %q", check, serve)
 	}
+	replacement := catalog.Hold{Run: catalog.NewID(catalog.KindRun), Cluster: "dcs", Started: time.Now(), Member: "m1"}
+	if err := repo.CreateHold(t.Context(), replacement); err != nil {
+		t.Fatal(err)
+	}
+	if check, serve := advice(); check != serve || !strings.Contains(check, "start etcd on") {
+		t.Errorf("during a replacement, check advises %q and serve %q", check, serve)
+	}
+	if err := repo.ReleaseHold(t.Context(), replacement.Run); err != nil {
+		t.Fatal(err)
+	}
 	run := catalog.Hold{Run: catalog.NewID(catalog.KindRun), Cluster: "dcs", Started: time.Now()}
 	if err := repo.CreateHold(t.Context(), run); err != nil {
 		t.Fatal(err)

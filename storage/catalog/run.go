@@ -148,6 +148,7 @@ type Hold struct {
 	Owner   string    `json:"owner"` // user, host and process, for people
 	Started time.Time `json:"started"`
 	Command string    `json:"command,omitempty"` // that continues with the run
+	Member  string    `json:"member,omitempty"`  // that the run replaces; empty if it rebuilds the cluster
 }
 
 // GoOn returns the command that finishes the run.
