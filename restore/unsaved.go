@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -39,7 +40,7 @@ type dirSaver struct {
 }
 
 // saveDirs compares the old data dirs of a run with the backups, and returns the results by member. Unless onlyCompare
-// is set, it saves each content that no backup has. Dirs without a database have no result.
+// is set, it saves each content that no backup has. Dirs without data have no result.
 func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map[string]dirCopy, error) {
 	found, unreadable, err := d.r.survivors(ctx, nil, of.Run)
 	if err = errors.Join(append(unreadable, err)...); err != nil {
@@ -51,7 +52,14 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			copies[s.Name] = d.saveDir(ctx, of, s, onlyCompare)
 		}
 	}
-	return copies, context.Cause(ctx)
+	rest := except(d.r.targets(), slices.Collect(maps.Keys(copies)))
+	states, errs, err := inspectMembers(ctx, rest, InspectRequest{Run: of.Run, Log: true})
+	for name, s := range states {
+		if s.OnlyLog {
+			copies[name] = dirCopy{unsaved: "a raft log", err: errors.New("its database is missing")}
+		}
+	}
+	return copies, errors.Join(err, joinMap(errs))
 }
 
 func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare bool) dirCopy {

@@ -40,6 +40,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 	info, err := os.Stat(p.dbPath(unit))
 	if isMissing(err) {
+		s.OnlyLog = s.Before != "" && mayHaveChanges(ctx, wal)
 		return nil
 	}
 	if err != nil {
@@ -72,6 +73,12 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 	s.Log = l
 	return nil
+}
+
+// mayHaveChanges reports whether a raft log changes keys, users or roles, or cannot be read to its end.
+func mayHaveChanges(ctx context.Context, wal string) bool {
+	log, err := dbfile.ReadLog(ctx, wal)
+	return log.Change > 0 || log.Damage != "" || err != nil && !isMissing(err)
 }
 
 // hashDB adds the hash of a database, or its damage. It adds nothing if the check cannot be made.
