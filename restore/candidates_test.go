@@ -29,3 +29,16 @@ func TestCandidatesAtOneRevision(t *testing.T) {
 		}
 	}
 }
+
+// The line of an empty restart has the cluster id of the line before. A disk that was not lost is not of this line.
+func TestLineOfSurvivor(t *testing.T) {
+	h := &storedHistory{
+		lines: []catalog.Line{{Line: "full", ClusterID: "1"}, {Line: "empty", ClusterID: "1", Empty: true}},
+		snaps: []catalog.Snapshot{{Line: "full", Revision: 50}, {Line: "empty", Revision: 3}},
+	}
+	for revision, want := range map[int64]string{4: "empty", 50: "full", 60: "full"} {
+		if got := h.lineOf(survivor{log: RaftLog{ClusterID: "1"}, revision: revision}); got != want {
+			t.Errorf("a disk at revision %d is of line %q, want %q", revision, got, want)
+		}
+	}
+}

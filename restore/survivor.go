@@ -11,10 +11,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -83,6 +85,11 @@ func (s survivor) maxRevision() int64 {
 	return s.revision + int64(s.log.Index-min(s.log.Index, s.log.DBIndex))
 }
 
+// isDamaged reports whether the survivor's database is known to be unreadable.
+func (s survivor) isDamaged() bool {
+	return s.log.DBDamage != "" || !s.running && s.revision == 0 && s.log.Problem != ""
+}
+
 // candidate returns the survivor's row in the table of candidates.
 func (s survivor) candidate(kind string) Candidate {
 	c := Candidate{Kind: kind, ID: s.Name, Where: s.Host + " " + s.DataDir, Term: s.log.Term, Index: s.log.Index,
@@ -137,7 +144,8 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 		})
 	}
 	if len(ahead) > 0 {
-		err := errors.Join(addSurvivorFlag(refused, ahead[0]), r.refuseSurvivorChoice(history, ahead, stored),
+		backup := func() string { return r.backupFlag(ctx, history, o, stored, refused) }
+		err := errors.Join(addSurvivorFlag(refused, ahead[0]), refuseSurvivorChoice(history, ahead, backup),
 			refuseDisagreement(all))
 		if err != nil {
 			return nil, err
@@ -190,20 +198,42 @@ func (s *databaseSource) addRival(stored *databaseSource, err error) {
 	}
 }
 
-// refuseSurvivorChoice refuses to choose silently between histories.
-func (r *restoration) refuseSurvivorChoice(history *storedHistory, ahead []survivor, stored *databaseSource) error {
+// backupFlag returns the flag that restores this cluster's newest backup without a further question, or "" if latest is
+// nil. refused is the refusal to choose latest, or nil.
+func (r *restoration) backupFlag(ctx context.Context, history *storedHistory, o *observation, latest *databaseSource,
+	refused error) string {
+	if latest == nil {
+		return ""
+	}
+	if r.refuseForeign(ctx, history, o, latest, identity.Stored(*latest.from.Manifest).Members) != nil {
+		if own := r.newestOwnManifest(ctx, history, o, time.Time{}); own != nil {
+			return "--at " + own.ID
+		}
+	}
+	if refused != nil {
+		return "--at " + latest.ID
+	}
+	return "--from store"
+}
+
+// refuseSurvivorChoice refuses to choose silently between histories. backup returns the flag for the backups, or "".
+func refuseSurvivorChoice(history *storedHistory, ahead []survivor, backup func() string) error {
 	var refusals []agents.Refusal
 	best := ahead[0]
-	var flags []string
-	several := false
-	for _, s := range ahead {
-		flags = append(flags, "--from survivor:"+s.Name)
-		several = several || s.log.ClusterID != best.log.ClusterID
+	several := slices.ContainsFunc(ahead, func(s survivor) bool { return s.log.ClusterID != best.log.ClusterID })
+	choice := func() string {
+		var flags []string
+		other := backup()
+		for _, s := range ahead {
+			if !s.isDamaged() || other == "" {
+				flags = append(flags, "--from survivor:"+s.Name)
+			}
+		}
+		if other != "" {
+			flags = append(flags, other)
+		}
+		return strings.Join(flags, " or ")
 	}
-	if stored != nil {
-		flags = append(flags, "--from store")
-	}
-	choice := strings.Join(flags, " or ")
 	current, lines := catalog.Current(history.lines)
 	switch {
 	case several:
@@ -211,7 +241,7 @@ func (r *restoration) refuseSurvivorChoice(history *storedHistory, ahead []survi
 			What: "members of more than one cluster have data here that may be newer than every backup:" +
 				survivorTable(ahead),
 			Risk: "what the others hold is lost, apart from their data dirs, which are kept",
-			Flag: choice,
+			Flag: choice(),
 		})
 	case lines && current.ClusterID != best.log.ClusterID && best.log.ClusterID != "" &&
 		!history.restoredSince(current.Time, best.log.ClusterID):
@@ -220,7 +250,7 @@ func (r *restoration) refuseSurvivorChoice(history *storedHistory, ahead []survi
 				"(line %s, cluster id %s):%s",
 				best.log.ClusterID, current.Line, current.ClusterID, survivorTable(ahead)),
 			Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
-			Flag: choice,
+			Flag: choice(),
 		})
 	}
 	return agents.JoinRefusals(refusals)
@@ -228,6 +258,9 @@ func (r *restoration) refuseSurvivorChoice(history *storedHistory, ahead []survi
 
 // addSurvivorFlag adds a survivor to the choice between backups.
 func addSurvivorFlag(refused error, s survivor) error {
+	if s.isDamaged() {
+		return refused
+	}
 	refusals, _ := agents.SplitRefusals(refused)
 	for i := range refusals {
 		refusals[i].Flag += " or --from survivor:" + s.Name
@@ -261,12 +294,25 @@ func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory
 func (r *restoration) survivorSource(history *storedHistory, s survivor, all []survivor) *databaseSource {
 	src := r.recoveredSource(s, all, "survivor")
 	src.ID, src.Where = s.Name, s.Host+" "+s.DataDir
-	for _, l := range history.lines {
-		if l.Source != catalog.LineImport && l.ClusterID == s.log.ClusterID {
-			src.Line, src.from.Line = l.Line, l.Line
+	src.Line = history.lineOf(s)
+	src.from.Line = src.Line
+	return src
+}
+
+// lineOf returns the newest line with the cluster id of a survivor, or "". An empty restart keeps the id, so its line
+// does not count for a survivor that has reached the higher revisions of the line before.
+func (h *storedHistory) lineOf(s survivor) (line string) {
+	reached := map[string]int64{}
+	for _, b := range h.snaps {
+		reached[b.Line] = max(reached[b.Line], b.Revision)
+	}
+	for _, l := range h.lines {
+		isBefore := l.Unconfirmed() && reached[l.Line] < reached[line] && reached[line] <= s.maxRevision()
+		if l.Source != catalog.LineImport && l.ClusterID == s.log.ClusterID && !isBefore {
+			line = l.Line
 		}
 	}
-	return src
+	return line
 }
 
 // recoveredSource returns a source that recovers a survivor's data on a copy.
@@ -441,8 +487,9 @@ func (s survivor) writer(ctx context.Context) dbfile.Writer {
 	}}
 }
 
-// refuseDoubtful refuses a survivor with far fewer keys, or a lower revision, than the newest backup.
-func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refusal) {
+// refuseDoubtful refuses a survivor with far fewer keys, a lower revision, or another history than the newest backup.
+// path is its database, and r the report about it.
+func (s *databaseSource) refuseDoubtful(ctx context.Context, path string, r dbfile.Report) (refusals []agents.Refusal) {
 	b := s.rival
 	if b == nil {
 		return nil
@@ -464,7 +511,37 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 			Flag: fmt.Sprintf("--from store or --from survivor:%s", s.ID),
 		})
 	}
+	if len(refusals) == 0 && s.from.ClusterID == b.ClusterID && contradicts(ctx, path, r, *b) {
+		flag := "--from store"
+		for _, c := range s.Candidates {
+			if c.Kind == "survivor" {
+				flag += " or --from survivor:" + c.ID
+			}
+		}
+		refusals = append(refusals, agents.Refusal{
+			What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may have been "+
+				"started empty", s.ID, b.Revision, b.ID, stamp(b.Time)),
+			Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
+			Flag: flag,
+		})
+	}
 	return refusals
+}
+
+// contradicts reports whether a small database has another hash than a backup, at the revision of the backup. What
+// cannot be compared is no difference. The revisions of a restored cluster are out of reach of an empty restart.
+func contradicts(ctx context.Context, path string, r dbfile.Report, b catalog.Manifest) bool {
+	if r.Size > cluster.SmallDatabase || b.Revision >= Bump || r.HashKV.CompactRevision != b.HashKV.CompactRevision {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	then, err := dbfile.CheckInChild(ctx, f, dbfile.CheckOptions{Unhashed: true, Revision: b.Revision})
+	result, _ := cluster.Hash(then.HashKV).Compare(cluster.Hash(b.HashKV))
+	return err == nil && result == cluster.Different
 }
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone

@@ -427,3 +427,82 @@ func TestSurvivorOfRestored(t *testing.T) {
 		t.Errorf("pruned once more: %v, %v", again, err)
 	}
 }
+
+// A disk that restarted empty has the cluster id of the backups, and can pass their revision with as many keys.
+func TestSurvivorThatRestartedEmpty(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	m := b.Members()[0]
+	put := func(prefix string, keys int) {
+		client := b.Client(t)
+		for i := range keys {
+			etcdtest.Put(t, client, fmt.Sprint(prefix, i), "value")
+		}
+	}
+	put("/full/", 5)
+	b.backup()
+	m.Kill(t)
+	m.Wipe(t)
+	b.Start(t)
+	put("/empty/", 8)
+	m.Kill(t)
+	_, err := b.restorer(nil).Plan(t.Context())
+	if refused, _ := errors.AsType[agents.Refusal](err); refused.Flag != "--from store or --from survivor:"+m.Name {
+		t.Errorf("a disk with another history is not asked about: %v", err)
+	}
+}
+
+// The latest backup is another cluster's, and the only disk is damaged. The refusal offers the source that works.
+func TestRefusalOffersOwnBackup(t *testing.T) {
+	t.Parallel()
+	b, other := newBed(t, etcdtest.Options{Members: 1}), newBed(t, etcdtest.Options{Members: 1})
+	b.fill(10)
+	own := b.backup()
+	other.Store = b.Store
+	other.fill(10)
+	other.backup()
+	repo, err := b.repository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, err := repo.Lines(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := repo.AcceptLine(t.Context(), lines[len(lines)-1]); err != nil {
+		t.Fatal(err)
+	}
+	m := b.Members()[0]
+	m.Kill(t)
+	if err := os.WriteFile(filepath.Join(m.DataDir, "member/snap/db"), make([]byte, 1<<16), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err = b.restorer(nil).Plan(t.Context())
+	refusals, _ := agents.SplitRefusals(err)
+	if len(refusals) == 0 || refusals[len(refusals)-1].Flag != "--at "+own.ID {
+		t.Fatalf("want a refusal that offers --at %s: %v", own.ID, err)
+	}
+	b.run(func(o *restore.Options) { o.At = own.ID })
+}
+
+// A raft log without its database can have the only copy of a write.
+func TestPruneKeepsLogWithoutDatabase(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	client, m := b.fill(10), b.Members()[0]
+	b.backup()
+	etcdtest.Put(t, client, "/late", "acknowledged")
+	m.Kill(t)
+	if err := os.Remove(filepath.Join(m.DataDir, "member/snap/db")); err != nil {
+		t.Fatal(err)
+	}
+	b.run()
+	_, err := b.restorer(nil).Prune(t.Context(), "", false)
+	if refused, _ := errors.AsType[agents.Refusal](err); refused.Flag != "--discard-writes" {
+		t.Errorf("prune of a dir with only a raft log: %v", err)
+	}
+	kept, err := b.restorer(nil, func(o *restore.Options) { o.DiscardWrites = true }).Prune(t.Context(), "", false)
+	if err != nil || len(kept) != 1 {
+		t.Errorf("with --discard-writes, pruned %v, %v", kept, err)
+	}
+}
