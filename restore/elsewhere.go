@@ -159,6 +159,26 @@ func (x *execution) createHolds(ctx context.Context) {
 	}
 }
 
+// releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster. Such a run has lost
+// its journals, or ended while a store was unreachable. No command can finish it, and its hold stops scheduled backups.
+func (x *execution) releaseEarlierHolds(ctx context.Context) {
+	repo, ok := x.Repository.(interface {
+		Holds(context.Context) ([]catalog.Hold, error)
+	})
+	if !ok || x.plan.Replace != nil || !x.plan.proven() {
+		return
+	}
+	holds, _ := repo.Holds(ctx) // check reports those that cannot be read
+	for _, h := range holds {
+		if h.Cluster != x.Cluster || !h.Started.Before(x.plan.Started) {
+			continue
+		}
+		if err := x.releaseHolds(ctx, h.Run); err != nil {
+			x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", h.Run, err)
+		}
+	}
+}
+
 // releaseHolds removes what createHolds created.
 func (x *execution) releaseHolds(ctx context.Context, run string) error {
 	var failed error

@@ -435,6 +435,7 @@ func (x *execution) end(ctx context.Context) error {
 		x.partly = append(x.partly, omit("other", "a hold could not be released, so nothing is expired until "+
 			"it is: %v", err))
 	}
+	x.releaseEarlierHolds(ctx)
 	if err := x.removeSpool(x.plan.Run); err != nil {
 		x.partly = append(x.partly, omit("other", "%v", err))
 	}

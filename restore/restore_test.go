@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // The whole way on every version of etcd: after total loss every unleased row is back exactly as it was, leased ones
@@ -72,5 +73,27 @@ func compacted(t *testing.T, watch clientv3.WatchChan) {
 		case <-ctx.Done():
 			t.Fatal("an open watch was not told that its revisions are compacted")
 		}
+	}
+}
+
+// A restore releases the hold of a run that no host remembers. That of a restore to another cluster remains.
+func TestRestoreReleasesEarlierHold(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(10)
+	b.backup()
+	repo, err := b.repository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"dcs", "copy"} {
+		hold := catalog.Hold{Run: catalog.NewID(catalog.KindRun), Cluster: name, Started: time.Now()}
+		if err := repo.CreateHold(t.Context(), hold); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.run(overHealthy)
+	if holds, err := repo.Holds(t.Context()); err != nil || len(holds) != 1 || holds[0].Cluster != "copy" {
+		t.Errorf("holds %+v, %v; want only that of cluster copy", holds, err)
 	}
 }

@@ -519,8 +519,8 @@ func (s *databaseSource) refuseDoubtful(ctx context.Context, path string, r dbfi
 			}
 		}
 		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may have been "+
-				"started empty", s.ID, b.Revision, b.ID, stamp(b.Time)),
+			What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may "+
+				"have been started empty", s.ID, b.Revision, b.ID, stamp(b.Time)),
 			Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
 			Flag: flag,
 		})
