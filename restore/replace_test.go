@@ -166,9 +166,9 @@ func TestReplaceMember(t *testing.T) {
 	}
 }
 
-// The quorum is lost while a replacement is unfinished. The command that it left behind names the restore at once.
-func TestQuorumLostDuringReplacement(t *testing.T) {
-	t.Parallel()
+// interruptReplacement returns a cluster with a backup, and a member whose replacement has stopped it.
+func interruptReplacement(t *testing.T) (*bed, *etcdtest.Member) {
+	t.Helper()
 	b := newBed(t, etcdtest.Options{})
 	b.fill(10)
 	b.backup()
@@ -184,6 +184,37 @@ func TestQuorumLostDuringReplacement(t *testing.T) {
 	if !errors.As(err, new(*restore.Stopped)) {
 		t.Fatalf("cut off after the stop: %v", err)
 	}
+	return b, lost
+}
+
+// A replacement whose cluster was rebuilt cannot continue, so it must not keep a restore out.
+func TestClusterRebuiltDuringReplacement(t *testing.T) {
+	t.Parallel()
+	b, lost := interruptReplacement(t)
+	if _, err := b.restorer(nil, overHealthy).Plan(t.Context()); err != nil {
+		t.Errorf("a restore that may replace the whole cluster: %v", err)
+	}
+	killAll(t, b.Members())
+	others := slices.DeleteFunc(slices.Clone(b.Members()), func(m *etcdtest.Member) bool { return m == lost })
+	for _, m := range others {
+		m.Wipe(t)
+		m.Args = append(m.Args, "--initial-cluster-token=by hand")
+		m.Boot(t)
+	}
+	for _, m := range others {
+		m.WaitHealthy(t)
+	}
+	_, err := b.restorer(nil).ReplaceMember(t.Context(), lost.Name)
+	if err == nil || !strings.Contains(err.Error(), "requorum restore dcs --at") {
+		t.Errorf("the same command in an empty cluster: %v", err)
+	}
+	b.run(overHealthy)
+}
+
+// The quorum is lost while a replacement is unfinished. The command that it left behind names the restore at once.
+func TestQuorumLostDuringReplacement(t *testing.T) {
+	t.Parallel()
+	b, lost := interruptReplacement(t)
 	repo, err := b.repository()
 	if err != nil {
 		t.Fatal(err)

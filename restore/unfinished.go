@@ -82,6 +82,12 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	case plan.Kind == PlanReplace && quorum == QuorumNo:
 		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
 		return u, nil
+	case plan.Kind == PlanReplace && o.servesOther(plan.Replace.ClusterID):
+		u.opened, u.why = true, "another cluster serves now than the one whose member it replaces"
+		return u, nil
+	case plan.Kind == PlanReplace && r.ReplaceHealthy == r.Cluster:
+		u.opened, u.why = true, "the whole cluster is to be replaced"
+		return u, nil
 	case plan.Kind != PlanRestore:
 		return nil, nil
 	}
@@ -204,8 +210,20 @@ func (p *Plan) lostDir(states map[string]State) string {
 
 // servesIn reports whether the run's new cluster serves.
 func (p *Plan) servesIn(o *observation) bool {
-	return p.Prepared != nil && slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
-		return s.Err == nil && cluster.HexID(s.ClusterID) == p.Prepared.ClusterID && slices.Contains(o.healthy, s.Endpoint)
+	return p.Prepared != nil && o.servesAs(p.Prepared.ClusterID)
+}
+
+// servesAs reports whether a member of the cluster with this id serves.
+func (o *observation) servesAs(clusterID string) bool {
+	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Err == nil && cluster.HexID(s.ClusterID) == clusterID && slices.Contains(o.healthy, s.Endpoint)
+	})
+}
+
+// servesOther reports whether members serve, and all that report a cluster id report another one.
+func (o *observation) servesOther(clusterID string) bool {
+	return !o.servesAs(clusterID) && slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Err == nil && slices.Contains(o.healthy, s.Endpoint)
 	})
 }
 
