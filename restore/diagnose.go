@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -39,7 +40,11 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 		refused := r.refuseHealthy(o)
 		return Diagnosis{State: StateServing, What: refused.What}, nil
 	}
-	if advice := startAdvice(r.restartableMembers(o), r.countLeaderless(o), majority(len(r.Members))); advice != "" {
+	restartable, damaged, err := r.splitDamaged(ctx, r.restartableMembers(o))
+	if err != nil {
+		return Diagnosis{}, err
+	}
+	if advice := startAdvice(restartable, r.countLeaderless(o), majority(len(r.Members))); advice != "" {
 		return Diagnosis{State: StateStopped, What: "no quorum: too many members are stopped, and their data is there",
 			Advice: advice, Empty: r.emptyMembers(o)}, nil
 	}
@@ -52,6 +57,9 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	var found []string
 	for _, v := range lists[0].voters {
+		if slices.Contains(damaged, v.name) {
+			v.why += ", and its database is damaged"
+		}
 		found = append(found, v.name+": "+v.why)
 	}
 	return Diagnosis{State: StateLost, What: "the quorum is lost: " + strings.Join(found, "; "),
@@ -100,4 +108,17 @@ func (r *restoration) restartableMembers(o *observation) (names []string) {
 		}
 	}
 	return names
+}
+
+// splitDamaged separates the named members whose database is damaged from the others.
+func (r *restoration) splitDamaged(ctx context.Context, names []string) (others, damaged []string, err error) {
+	states, _, err := inspectMembers(ctx, r.on(names...).targets(), InspectRequest{Log: true}) // no answer is no damage
+	for _, name := range names {
+		if l := states[name].Log; l != nil && l.DBDamage != "" {
+			damaged = append(damaged, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return others, damaged, err
 }

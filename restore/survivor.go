@@ -85,10 +85,8 @@ func (s survivor) maxRevision() int64 {
 	return s.revision + int64(s.log.Index-min(s.log.Index, s.log.DBIndex))
 }
 
-// isDamaged reports whether the survivor's database is known to be unreadable.
-func (s survivor) isDamaged() bool {
-	return s.log.DBDamage != "" || !s.running && s.revision == 0 && s.log.Problem != ""
-}
+// isDamaged reports whether the survivor's database has failed its check.
+func (s survivor) isDamaged() bool { return s.log.DBDamage != "" }
 
 // candidate returns the survivor's row in the table of candidates.
 func (s survivor) candidate(kind string) Candidate {

@@ -477,6 +477,10 @@ func TestRefusalOffersOwnBackup(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(m.DataDir, "member/snap/db"), make([]byte, 1<<16), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if d, err := b.restorer(nil).Diagnose(t.Context()); err != nil || d.State != restore.StateLost ||
+		!strings.Contains(d.What, "its database is damaged") {
+		t.Errorf("etcd cannot start on this disk, and the diagnosis is %+v, %v", d, err)
+	}
 	_, err = b.restorer(nil).Plan(t.Context())
 	refusals, _ := agents.SplitRefusals(err)
 	if len(refusals) == 0 || refusals[len(refusals)-1].Flag != "--at "+own.ID {

@@ -50,9 +50,9 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	at, err := readPosition(p.dbPath(unit))
 	if err == nil && at != nil {
 		l.DBIndex, l.DBRevision, l.Version, l.DBAuth = at.Index, at.Revision, at.ClusterVersion, at.AuthHash
-		if req.Hash {
-			hashDB(ctx, p.dbPath(unit), l)
-		}
+	}
+	if err != nil || at != nil && req.Hash { // the check tells damage from other errors
+		hashDB(ctx, p.dbPath(unit), l)
 	}
 	log, logErr := dbfile.ReadLog(ctx, wal)
 	switch {
