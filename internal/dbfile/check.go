@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -32,6 +33,7 @@ type request struct {
 	Unhashed        bool
 	Revision        int64
 	Trimmed         *trimmed.Layout
+	Earlier         HashKV // of CheckOptions.Follows
 }
 
 func (c *checker) setStage(stage string) { c.stage.Store(&stage) }
@@ -197,7 +199,13 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	c.setStage(StageRows)
 	s := newScan(p, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
-	if err := eachDecoded(p, key, descending, s.decodePage, s.addPage); err != nil {
+	add := s.addPage
+	var earlier *earlierHash
+	if want := c.opts.Earlier; want.Revision > 0 && want.CompactRevision == s.compact {
+		earlier = &earlierHash{revision: want.Revision, compact: s.compact, covered: newSuffixCRC()}
+		add = func(g page, d *scannedPage) error { return cmp.Or(s.addPage(g, d), earlier.addPage(p, g, d)) }
+	}
+	if err := eachDecoded(p, key, descending, s.decodePage, add); err != nil {
 		return Report{}, nil, err
 	}
 	if err := p.checkFree(); err != nil {
@@ -209,6 +217,9 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 		return Report{}, nil, err
 	}
 	r.CompactRevision = m.compactRevision()
+	if earlier != nil && earlier.revision <= r.Revision {
+		r.EarlierHashKV = earlier.hashKV()
+	}
 	if past := c.opts.Revision; past != 0 {
 		if first := max(1, r.CompactRevision); past < first || past > r.Revision {
 			err := &OutsideError{Revision: past, First: first, Last: r.Revision}

@@ -81,6 +81,9 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 		Select: o.Select, TrailerRequired: o.TrailerRequired, Unhashed: o.Unhashed, Revision: o.Revision,
 		Trimmed: o.Trimmed,
 	}
+	if o.Follows != nil {
+		request.Earlier = HashKV(o.Follows.HashKV)
+	}
 	err = runChild(ctx, childProcess{
 		role: role, files: []*os.File{f}, request: request, stall: o.Stall,
 		read: func(r io.Reader, w *watchdog) error {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/trimmed"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // HashKV identifies the content of the key bucket, as the RPC Maintenance.HashKV does. Two values are comparable only
@@ -33,6 +34,9 @@ type Report struct {
 	HashKV          HashKV
 	Keys            int64 // live keys at Revision
 	Rows            int64 // rows of the key bucket, with tombstones and old versions
+
+	// EarlierHashKV is HashKV at the revision of [CheckOptions.Follows], or zero if the two cannot be compared.
+	EarlierHashKV HashKV
 
 	// CompactSize estimates the size in bytes after Prepare has removed the history and free pages. The error is a few
 	// percent.
@@ -100,6 +104,9 @@ type CheckOptions struct {
 	// those of a server that was at this revision. Everything else is as in the file. A revision outside the history of
 	// the file gives a *CheckError with StageRevision.
 	Revision int64
+
+	// Follows, if set, is an earlier backup for [Report.CompareHistory].
+	Follows *catalog.Manifest
 
 	// Progress, if set, receives the number of checked bytes several times a second. Calls do not overlap.
 	Progress func(done, total int64)

@@ -197,6 +197,11 @@ func (s *scan) hashKV() uint32 {
 	if s.liveCount == 0 {
 		sum = s.everything
 	}
+	return hashOfBucket(sum)
+}
+
+// hashOfBucket returns the checksum of HashKV for that of the covered rows.
+func hashOfBucket(sum suffixCRC) uint32 {
 	name := []byte("key") // HashKV begins with the name of the bucket
 	sum.prepend(suffixCRC{crc32.Checksum(name, castagnoli), shift(int64(len(name)))})
 	return sum.crc
