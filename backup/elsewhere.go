@@ -58,6 +58,28 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	return []string{strings.Join(append(alerts, h.WentBack+", and stays the latest: "+h.Advice(r.Cluster)), "; ")}
 }
 
+// errNewLine means that a backup must begin again, because the keys of its objects contain the line.
+var errNewLine = errors.New("the backup belongs to a new line")
+
+// leaveLine gives the backup a new line, because the database of m contradicts the last backup of its line. Unless
+// the lines cannot be listed, it returns errNewLine.
+func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.MemberStatus,
+	last catalog.Manifest) error {
+	lines, err := r.Repository.Lines(ctx)
+	if len(lines) == 0 && err != nil {
+		return fmt.Errorf("open a line, because the data differs from backup %s: %w", last.ID, err)
+	}
+	r.seen.Line = ""
+	h := identity.Contradicted(lines, s.line, last, m, *r.seen)
+	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
+	alert := "a new line was opened that no requorum run opened: " + h.Line.Reason
+	if h.Line.Empty {
+		alert += "; the line is unconfirmed: " + h.Advice(r.Cluster)
+	}
+	r.alert(alert)
+	return errNewLine
+}
+
 // isElsewhere reports whether a line may be another cluster's.
 func isElsewhere(l catalog.Line) bool { return l.Elsewhere && l.Unconfirmed() }
 

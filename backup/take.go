@@ -110,6 +110,9 @@ func (r *backupRun) backUpFirst(ctx context.Context, source *clusterState) (Resu
 			r.warn("%s could not be backed up, trying %s: %v", source.usable[i-1].Label(), m.Label(), failures[i-1])
 		}
 		result, err := r.backUp(ctx, source, m)
+		if errors.Is(err, errNewLine) {
+			result, err = r.backUp(ctx, source, m)
+		}
 		failure, ok := errors.AsType[memberError](err)
 		if !ok {
 			return result, err
@@ -166,9 +169,10 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 	if err != nil {
 		return manifest, facts, err
 	}
+	previous := r.previousBackup(ctx, source)
 	// The upload hashes the same bytes and compares the trailer.
 	report, err := r.check(ctx, spool.file, dbfile.CheckOptions{
-		TrailerRequired: true, Unhashed: true, Trimmed: new(spool.writer.Layout()),
+		TrailerRequired: true, Unhashed: true, Trimmed: new(spool.writer.Layout()), Follows: previous,
 	})
 	if err != nil {
 		return manifest, facts, memberError{err}
@@ -178,6 +182,9 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 			ErrVerify, m.Label(), report.Revision, m.Revision)
 		return manifest, facts, memberError{err}
 	}
+	if previous != nil && !source.newLine && report.CompareHistory(*previous) == dbfile.Contradicts {
+		return manifest, facts, r.leaveLine(ctx, source, m, *previous)
+	}
 	r.seen.Revision = max(r.seen.Revision, report.Revision)
 	manifest = r.describe(source, m, storageVersion, report)
 	if r.Prove {
@@ -186,7 +193,6 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 		}
 	}
 	facts = r.readFacts(ctx, report)
-	previous := r.previousBackup(ctx, source)
 	r.compareKeys(previous, manifest.Keys)
 	manifest.Moments = r.joinMoments(source, previous, manifest)
 	return manifest, facts, ctx.Err()

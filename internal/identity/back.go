@@ -75,17 +75,16 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 		return h
 	case !h.New && h.Line.Unconfirmed():
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
-	case r.lostKeys(ctx, m) && r.compare(ctx, m) == cluster.Different:
+	case (m.ClusterID == seen.ClusterID || r.lostKeys(ctx, m)) && mostDiffer(ctx, c, serving, m):
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
 		if !h.New {
-			h.open(lines, seen, "the data differs from backup "+latest.ID+" at its revision")
+			h.open(lines, seen, differsFrom(latest.ID))
 		}
 	default:
 		return h
 	}
-	// Each revision of a cluster that began empty has a raft entry. A restored snapshot has more revisions than entries.
 	if h.New {
-		h.Line.Empty = uint64(r.Revision) <= r.RaftIndex+1 //nolint:gosec // revisions are positive
+		h.Line.Empty = beganEmpty(r.MemberStatus)
 	}
 	how := "went back"
 	if h.Line.Empty {
@@ -94,6 +93,39 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
 		latest.Time.Format(time.RFC3339), latest.Revision)
 	return h
+}
+
+// Contradicted returns the new line for a member whose database contradicts last, the last backup of its line.
+func Contradicted(lines []catalog.Line, line catalog.Line, last catalog.Manifest, m cluster.MemberStatus,
+	seen catalog.Seen) Continuity {
+	h := Continuity{Line: line, Backup: last.Snapshot()}
+	lines = slices.DeleteFunc(slices.Clone(lines), func(l catalog.Line) bool { return l.Line == line.Line })
+	h.open(append(lines, line), seen, differsFrom(last.ID))
+	h.Line.Empty = beganEmpty(m)
+	return h
+}
+
+func differsFrom(backup string) string {
+	return "the data differs from backup " + backup + " at its revision"
+}
+
+// beganEmpty reports whether each revision has a raft entry. A restored snapshot has more revisions than entries.
+func beganEmpty(m cluster.MemberStatus) bool {
+	return uint64(m.Revision) <= m.RaftIndex+1 //nolint:gosec // revisions are positive
+}
+
+// mostDiffer reports whether most members have another hash than a backup. A single one may be damaged.
+func mostDiffer(ctx context.Context, c *cluster.Client, members []cluster.MemberStatus, m catalog.Manifest) bool {
+	others := 0
+	for _, member := range members {
+		if (running{member, c}).compare(ctx, m) != cluster.Different {
+			others++
+		}
+		if 2*others >= len(members) {
+			return false
+		}
+	}
+	return true
 }
 
 // lineFor returns the line for a backup of a cluster, by the revisions of the backups.
