@@ -409,3 +409,31 @@ func TestPairsOfStateFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierStateIsInTheFirstLine(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	s.put(3, 4)
+	firstLineHas(t, s.run("drill", "dcs", "--at", "5").Exits(t, command.ExitOK).Stdout, "revision 3, NOT for revision 5")
+	s.Stop(t)
+	r := s.run("export", "dcs", "--before", "/app/02", "-f", "before.db").Exits(t, command.ExitOK)
+	firstLineHas(t, r.Stderr, "EARLIER")
+	firstLineHas(t, r.Stdout, "BEFORE the one that was asked for")
+
+	for _, words := range []string{"restore dcs --at", "restore dcs --from", "restore dcs --before", "get dcs /a --at",
+		"export dcs -f x --at", "drill dcs --at", "verify dcs --at", "open dcs --at", "restore-keys dcs --key /a --at"} {
+		s.run(append(strings.Fields(words), "")...).Exits(t, command.ExitUsage, "is empty")
+	}
+}
+
+func TestBeforeAfterRollback(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	old := s.backup()
+	s.put(3, 5)
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", old.ID).Exits(t, command.ExitOK)
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
+	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/app/05").
+		Exits(t, command.ExitRefused, "--at "+old.ID+" for revision 3")
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -22,6 +23,12 @@ func (t *target) showDrill(r drills.Report) {
 		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
 		drills.Failed: "FAILED",
 	}[r.Outcome]
+	if asked, _ := state.ParseRef(r.Source.Asked, now()); !asked.Moment.IsZero() {
+		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision, r.Source.Asked)
+	} else if asked.Revision > r.Source.Revision {
+		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d, which no backup contains", r.Source.Revision,
+			asked.Revision)
+	}
 	w.line("drill %s of %s: %s", r.ID, r.Cluster, verdict)
 	if r.Source.ID != "" {
 		w.line("  source    %s of %s, revision %d, %d keys, %s", r.Source.ID, r.Source.Time.Format(time.RFC3339),

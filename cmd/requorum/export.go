@@ -36,11 +36,8 @@ contains it, otherwise the last backup before. Users, roles and leases are the l
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, before := cmd.Flags().Changed("at"), cmd.Flags().Changed("before")
-			switch {
-			case len(args) == 2 && (at || before), at && before:
+			if len(args) == 2 && (at || before) || at && before {
 				return usage("either ID, --at or --before")
-			case (at || before) && f.at+f.before == "": // such as an unset variable of a script
-				return usage("--at or --before is empty")
 			}
 			r := state.Request{At: f.at, Before: f.before, Whole: !at && !before}
 			if len(args) == 2 {
@@ -83,6 +80,10 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	if a.json() {
 		return a.printJSON(map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to})
 	}
-	fmt.Fprintf(a.out, "%s at revision %d is in %s\n", from, point.Revision, f.to)
+	earlier := ""
+	if !point.Exact() {
+		earlier = ": it is the last known state BEFORE the one that was asked for"
+	}
+	fmt.Fprintf(a.out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, earlier)
 	return nil
 }

@@ -29,9 +29,6 @@ none of these. Interrupted at any point, the same command continues, and "requor
 			return a.exactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.before == "" && cmd.Flags().Changed("before") { // such as an unset variable of a script
-				return usage("--before is empty")
-			}
 			return a.restore(cmd.Context(), args[0], f)
 		},
 	}

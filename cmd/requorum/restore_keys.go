@@ -95,7 +95,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	if err != nil {
 		return err
 	}
-	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: cmp.Or(f.undo, f.at)})
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: cmp.Or(f.undo, f.at), Writes: true})
 	if err != nil {
 		return err
 	}

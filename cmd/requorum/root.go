@@ -46,9 +46,14 @@ func newRoot(a *app) *cobra.Command {
 		Version:       thisVersion().Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRunE: func(*cobra.Command, []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if !slices.Contains([]string{"table", "json"}, a.output) {
 				return usage("-o %s: the output is table or json", a.output)
+			}
+			for _, name := range []string{"at", "before", "from"} { // an unset variable must not mean the default
+				if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
+					return usage("--%s is empty", name)
+				}
 			}
 			a.startReporter()
 			return nil

@@ -18,14 +18,23 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 	if err != nil {
 		return Point{}, err
 	}
-	f.say("%s", c.text)
 	var p Point
+	line := f.ancestor(c.in.Line, c.before)
 	if r.From == nil {
-		p, err = f.inLine(ctx, f.ancestor(c.in.Line, c.before), c.before)
+		p, err = f.inLine(ctx, line, c.before)
 	}
 	if r.From != nil || (err != nil || !p.Exact()) && !r.Stored && c.in.contains(c.before) {
 		p, err = f.within(ctx, c.in, Ref{Revision: c.before})
 	}
+	if r.From == nil && errors.Is(err, catalog.ErrNothingToRestore) && f.restoredAbove(line, c.before) {
+		// A rollback, or a restore of a file, does not record from which line its keys are.
+		p, err = f.inLine(ctx, f.lineOf(c.before), c.before)
+		c.doubt = JoinNotes(c.doubt, "the change is from before the restore or rollback that opened line "+line)
+	}
+	if err == nil && (c.doubt != "" || !p.Exact()) && !r.Replaces {
+		c.text = fmt.Sprintf("revision %d can be EARLIER than the state that was asked for: %s", p.Revision, c.text)
+	}
+	f.say("%s", c.text)
 	if err != nil {
 		return p, fmt.Errorf("the state before the last change of %s: %w", ShowKey(r.Before), err)
 	}
@@ -161,6 +170,13 @@ func (f *Finder) ancestor(line string, revision int64) string {
 		line = f.Lines[i].Parent
 	}
 	return line
+}
+
+// restoredAbove reports whether a restore or a rollback has opened a line above a revision.
+func (f *Finder) restoredAbove(line string, revision int64) bool {
+	return slices.ContainsFunc(f.Lines, func(l catalog.Line) bool {
+		return l.Line == line && l.Run != "" && l.FirstRevision > revision
+	})
 }
 
 // ShowKey returns a key in quotes if it has characters that a terminal cannot show.

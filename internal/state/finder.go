@@ -157,9 +157,32 @@ func (f *Finder) liveFrom(ctx context.Context, revision int64) (*Source, error) 
 		f.live, f.liveErr = f.findLive(ctx)
 	}
 	if f.liveErr == nil && f.live.Last >= revision {
-		_, f.liveErr = f.Open(ctx, f.live)
+		if _, f.liveErr = f.Open(ctx, f.live); f.liveErr == nil {
+			f.liveErr = f.refuseContradiction(f.live)
+		}
 	}
 	return f.live, f.liveErr
+}
+
+// refuseContradiction returns errOtherHistory if the contents of the open live source contradict the newest backup. If
+// they cannot be compared, it relies on what the last backup of this cluster has found.
+func (f *Finder) refuseContradiction(live *Source) error {
+	if live.Follows == nil {
+		return nil
+	}
+	switch live.Report().CompareHistory(*live.Follows) {
+	case dbfile.Contradicts:
+		return fmt.Errorf("%s has %w: it differs from backup %s at revision %d", live, errOtherHistory,
+			live.Follows.ID, live.Follows.Revision)
+	case dbfile.Unknown:
+		for _, l := range f.Lines {
+			if l.Unconfirmed() && l.Parent == live.Line && l.Time.After(live.Follows.Time) {
+				return fmt.Errorf("%s has %w: that of the unconfirmed line %s", live, errOtherHistory, l.Line)
+			}
+		}
+	case dbfile.Continues:
+	}
+	return nil
 }
 
 func (f *Finder) findLive(ctx context.Context) (*Source, error) {
@@ -167,19 +190,25 @@ func (f *Finder) findLive(ctx context.Context) (*Source, error) {
 		return nil, errors.New("only backups are read")
 	}
 	s, err := f.Live(ctx)
-	if err == nil && s.Kind != KindCluster { // only the database of a disk has its revision
-		_, err = f.Open(ctx, s)
+	if err != nil {
+		return nil, err
 	}
 	line, known := catalog.Current(f.Lines)
-	if err != nil || !known {
-		return s, err
-	}
 	reached := line.FirstRevision
 	if t := f.timeline(line.Line); len(t) > 0 {
 		reached = newest(t)
+		if stored, err := f.backup(ctx, t[len(t)-1]); err == nil { // without a manifest, only numbers are compared
+			s.Follows = stored.Manifest
+		}
+	}
+	if s.Kind != KindCluster { // only the database of a disk has its revision
+		_, err = f.Open(ctx, s)
+	}
+	if err != nil || !known {
+		return s, err
 	}
 	if s.ClusterID != line.ClusterID || s.Last < reached {
-		return nil, fmt.Errorf("%s has %w: cluster id %s at revision %d, after %s at revision %d", s, errOtherHistory,
+		return s, fmt.Errorf("%s has %w: cluster id %s at revision %d, after %s at revision %d", s, errOtherHistory,
 			s.ClusterID, s.Last, line.ClusterID, reached)
 	}
 	s.Line = line.Line
@@ -187,11 +216,15 @@ func (f *Finder) findLive(ctx context.Context) (*Source, error) {
 }
 
 // liveAfter is liveFrom for a caller that uses the live source together with the newest backup. A cluster that was
-// rebuilt by hand can have the same ID and a higher revision, so liveAfter compares the keys that both must have.
+// rebuilt by hand can have the same ID and a higher revision, so liveAfter compares the keys that both must have,
+// if their hashes cannot be compared.
 func (f *Finder) liveAfter(ctx context.Context, stored *Source) (*Source, error) {
 	live, err := f.liveFrom(ctx, stored.Last+1)
 	if err != nil || stored.ID == "" || live.Line != stored.Line || live.Last == stored.Last {
 		return live, err
+	}
+	if live.Report().CompareHistory(*stored.Manifest) == dbfile.Continues {
+		return live, nil
 	}
 	file, err := f.Open(ctx, stored)
 	if err != nil {

@@ -113,7 +113,7 @@ func (s *Source) fetch(ctx context.Context, db *Database, o OpenOptions) (sum *d
 // check sets the reports of the database.
 func (db *Database) check(ctx context.Context, p Point, o OpenOptions) error {
 	stored := p.Manifest != nil // a backup was compared with its sha256 as it came
-	whole := dbfile.CheckOptions{Select: o.Select, Unhashed: stored,
+	whole := dbfile.CheckOptions{Select: o.Select, Unhashed: stored, Follows: p.Follows,
 		TrailerRequired: stored && p.Manifest.Source != catalog.SourceImport || p.Kind == KindCluster}
 	size, err := whole.Size(db.File)
 	if err != nil {
@@ -124,7 +124,7 @@ func (db *Database) check(ctx context.Context, p Point, o OpenOptions) error {
 	var checks sync.WaitGroup
 	if p.Past { // at the same time, because each check reads the whole file
 		past := whole
-		past.Revision, past.Unhashed = p.Revision, true
+		past.Revision, past.Unhashed, past.Follows = p.Revision, true, nil
 		checks.Go(func() { db.State, pastErr = dbfile.CheckInChild(ctx, db.File, past) })
 	}
 	var checked int64

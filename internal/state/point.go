@@ -23,6 +23,8 @@ type Point struct {
 	// Earlier is the last backup before a past revision, or nil.
 	Earlier *catalog.Snapshot
 	Note    string // how the point was chosen, for a person; can be empty
+
+	anySource bool // only a revision was asked for
 }
 
 // Whole returns the newest state of the source.
@@ -61,12 +63,13 @@ func (p Point) String() string {
 	return text
 }
 
-// Share lets both points use one source, if it contains both revisions.
+// Share lets both points use one source, if it contains both revisions. A point that was named by a backup or a
+// moment keeps its source.
 func Share(a, b *Point) {
 	if a.Last > b.Last {
 		a, b = b, a
 	}
-	if a.Line == b.Line && b.contains(a.Revision) {
+	if a.anySource && a.Line == b.Line && b.contains(a.Revision) {
 		a.Source, a.Past = b.Source, a.Revision < b.Last
 	}
 }

@@ -24,6 +24,9 @@ type Request struct {
 	Damaged bool
 	// Replaces means that the point will replace the data of a cluster. A doubt about Before is a refusal then.
 	Replaces bool
+	// Writes means that keys of the point will be written. Then, and with Replaces, a revision that several histories
+	// have is a refusal.
+	Writes bool
 }
 
 // Resolve returns the point that a request names. If no source contains this state, the point is the last known state
@@ -211,7 +214,11 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 	if err != nil {
 		return p, err
 	}
-	return p, f.refuseRemote(revision, p.Revision)
+	if err := f.refuseRemote(revision, p.Revision); err != nil {
+		return p, err
+	}
+	p.anySource = true
+	return f.nameHistory(ctx, r, p, revision)
 }
 
 // lineOf returns the newest line that can have had a revision. A restore opens its line above all earlier revisions.

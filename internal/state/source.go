@@ -33,6 +33,7 @@ type Source struct {
 	Backup   catalog.Snapshot      // with KindStore
 	Manifest *catalog.Manifest     // with KindStore: what the database must contain
 	Member   *cluster.MemberStatus // with KindCluster
+	Follows  *catalog.Manifest     // a backup for [dbfile.Report.CompareHistory], or nil
 
 	// Write writes the database to the empty file dst, and reports the bytes that it adds. A backup does not need it.
 	Write func(ctx context.Context, dst *os.File, progress func(int64)) error

@@ -1,0 +1,98 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The tests of this file are about a cluster that was rebuilt by hand: it has the ID and the revisions of the old one.
+
+// rebuild replaces the cluster by an empty one, and writes keys below /new/.
+func (s *site) rebuild(keys int) {
+	s.t.Helper()
+	s.restartEmpty()
+	s.putEach("/new/", keys)
+}
+
+func firstLineHas(t *testing.T, text, want string) {
+	t.Helper()
+	if first, _, _ := strings.Cut(text, "\n"); !strings.Contains(first, want) {
+		t.Errorf("the first line lacks %q:\n%s", want, text)
+	}
+}
+
+func TestRebuiltClusterPassesItsBackup(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 4)
+	old := s.backup()
+	pause(old)
+	s.rebuild(6)
+	s.critical("went_back")
+	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", "6").Exits(t, command.ExitOK).Stderr, "more than one history")
+	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--at", "6").
+		Exits(t, command.ExitRefused, "--at "+old.ID+"@5", "--at ID@6")
+
+	fresh := s.backup()
+	if fresh.Line == old.Line {
+		t.Fatal("the rebuilt cluster continues the old line")
+	}
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, old.ID)
+	s.run("diff", "dcs", old.ID+"@4", fresh.ID+"@4").Exits(t, command.ExitOK, "3 added, 0 changed, 3 deleted")
+	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", "4").Exits(t, command.ExitOK).Stderr, "line "+old.Line)
+	s.run("restore-keys", "dcs", "--prefix", "/", "--yes", "--at", "4").
+		Exits(t, command.ExitRefused, "--at "+old.ID+"@4", "--at "+fresh.ID+"@4")
+	s.run("restore-keys", "dcs", "--prefix", "/", "--dry-run", "--at", old.ID+"@4").Exits(t, command.ExitOK)
+
+	s.run("lines", "accept", "dcs", fresh.Line).Exits(t, command.ExitOK)
+	log := s.run("log", "dcs", "--since", "1").Exits(t, command.ExitOK, "/new/000")
+	if strings.Contains(log.Stdout, old.Time.Format("2006-01-02T15:04:05Z")) {
+		t.Errorf("changes of the new history have the time of the old backup:\n%s", log)
+	}
+}
+
+func TestRebuiltDiskIsNotChosenSilently(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 4)
+	s.backup()
+	s.rebuild(6)
+	s.Stop(t)
+	from := "survivor:" + s.Members[0].Name
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from "+from+" or --from store")
+	s.run("restore", "dcs", "--plan", "--from", from).Exits(t, command.ExitOK)
+}
+
+// No member is asked for the hash of a large database, so only the file of the backup shows the other history.
+func TestRebuiltLargeCluster(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 4)
+	old := s.backup()
+	s.restartEmpty()
+	client := s.Client(t)
+	for i := range 34 {
+		etcdtest.Put(t, client, fmt.Sprint("/large/", i), strings.Repeat("x", 1<<20))
+	}
+	fresh := s.backup()
+	if alerts := strings.Join(fresh.Alerts, "\n"); fresh.Line == old.Line || !strings.Contains(alerts, "lines accept") {
+		t.Fatalf("line %s after %s, alerts %q", fresh.Line, old.Line, alerts)
+	}
+	s.critical("went_back")
+	if next := s.backup(); next.Line != fresh.Line {
+		t.Errorf("the next backup has line %s, want %s", next.Line, fresh.Line)
+	}
+}
+
+// A compaction hides that the cluster was rebuilt, so both backups are in one line.
+func TestDiffReadsTheNamedBackups(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 4)
+	old := s.backup()
+	s.rebuild(6)
+	etcdtest.Compact(t, s.Client(t), 2)
+	fresh := s.backup()
+	s.run("diff", "dcs", old.ID, fresh.ID).Exits(t, command.ExitOK, "6 added, 0 changed, 4 deleted")
+	s.run("diff", "dcs", old.ID+"@4", fresh.ID+"@4").Exits(t, command.ExitOK, "3 added, 0 changed, 3 deleted")
+}
