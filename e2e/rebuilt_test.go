@@ -32,7 +32,8 @@ func TestRebuiltClusterPassesItsBackup(t *testing.T) {
 	pause(old)
 	s.rebuild(6)
 	s.critical("went_back")
-	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", "6").Exits(t, command.ExitOK).Stderr, "more than one history")
+	r := s.run("get", "dcs", "/app/01", "--at", "6").Exits(t, command.ExitOK)
+	firstLineHas(t, r.Stderr, "more than one history")
 	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--at", "6").
 		Exits(t, command.ExitRefused, "--at "+old.ID+"@5", "--at ID@6")
 
@@ -61,7 +62,8 @@ func TestRebuiltDiskIsNotChosenSilently(t *testing.T) {
 	s.rebuild(6)
 	s.Stop(t)
 	from := "survivor:" + s.Members[0].Name
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from "+from+" or --from store")
+	s.run("restore", "dcs", "--yes").
+		Exits(t, command.ExitRefused, "other data at revision 5", "--from store or --from "+from)
 	s.run("restore", "dcs", "--plan", "--from", from).Exits(t, command.ExitOK)
 }
 

@@ -267,7 +267,7 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	if err := r.planAgents(ctx, plan, report.Index); err != nil {
 		return err
 	}
-	refusals := slices.Concat(g.open, g.src.refuseDoubtful(ctx, p.path, report))
+	refusals := slices.Concat(g.open, g.src.refuseDoubtful(report))
 	if !g.src.listsMembers() {
 		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
 	}

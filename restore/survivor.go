@@ -187,7 +187,7 @@ func (s *databaseSource) addRival(stored *databaseSource, err error) {
 		return
 	}
 	s.serverVersion = cmp.Or(s.serverVersion, stored.serverVersion)
-	s.rival = stored.from.Manifest
+	s.rival, s.from.Follows = stored.from.Manifest, stored.from.Manifest
 	for _, c := range stored.Candidates {
 		if c.Chosen {
 			c.Chosen, c.Why = false, "older than the survivor"
@@ -486,8 +486,7 @@ func (s survivor) writer(ctx context.Context) dbfile.Writer {
 }
 
 // refuseDoubtful refuses a survivor with far fewer keys, a lower revision, or another history than the newest backup.
-// path is its database, and r the report about it.
-func (s *databaseSource) refuseDoubtful(ctx context.Context, path string, r dbfile.Report) (refusals []agents.Refusal) {
+func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refusal) {
 	b := s.rival
 	if b == nil {
 		return nil
@@ -509,7 +508,7 @@ func (s *databaseSource) refuseDoubtful(ctx context.Context, path string, r dbfi
 			Flag: fmt.Sprintf("--from store or --from survivor:%s", s.ID),
 		})
 	}
-	if len(refusals) == 0 && s.from.ClusterID == b.ClusterID && contradicts(ctx, path, r, *b) {
+	if len(refusals) == 0 && s.from.ClusterID == b.ClusterID && r.CompareHistory(*b) == dbfile.Contradicts {
 		flag := "--from store"
 		for _, c := range s.Candidates {
 			if c.Kind == "survivor" {
@@ -524,22 +523,6 @@ func (s *databaseSource) refuseDoubtful(ctx context.Context, path string, r dbfi
 		})
 	}
 	return refusals
-}
-
-// contradicts reports whether a small database has another hash than a backup, at the revision of the backup. What
-// cannot be compared is no difference. The revisions of a restored cluster are out of reach of an empty restart.
-func contradicts(ctx context.Context, path string, r dbfile.Report, b catalog.Manifest) bool {
-	if r.Size > cluster.SmallDatabase || b.Revision >= Bump || r.HashKV.CompactRevision != b.HashKV.CompactRevision {
-		return false
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	then, err := dbfile.CheckInChild(ctx, f, dbfile.CheckOptions{Unhashed: true, Revision: b.Revision})
-	result, _ := cluster.Hash(then.HashKV).Compare(cluster.Hash(b.HashKV))
-	return err == nil && result == cluster.Different
 }
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone
