@@ -15,13 +15,13 @@ import (
 
 // The tests of this file show that a restore compares contents, and looks again before it changes anything.
 
-// ask begins a restore on a terminal, and waits for its question. The returned function answers it.
-func (s *site) ask(flags string) (answer func() command.Result) {
+// ask begins a command on a terminal, and waits for its question. The returned function answers it.
+func (s *site) ask(args string) (answer func() command.Result) {
 	s.t.Helper()
 	needs(s.t, "script")
 	begun := command.Start(s.t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=dumb")}, "sh", "-c", fmt.Sprintf(
 		`(for i in $(seq 1200); do [ -e answer ] && break; sleep 0.1; done; echo dcs) | `+
-			`script -qec "exec %s restore dcs %s" /dev/null`, program, flags))
+			`script -qec "exec %s %s" /dev/null`, program, args))
 	begun.WaitStdout(s.t, "Type dcs to continue")
 	return func() command.Result {
 		s.file("answer", "")
@@ -38,7 +38,7 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 			s.put(1, 5)
 			s.backup()
 			s.Kill(t)
-			answer := s.ask("--from store")
+			answer := s.ask("restore dcs --from store")
 			s.Start(t)
 			s.put(6, 8)
 			want := s.rows()
@@ -69,7 +69,7 @@ func TestEffectOnAServingCluster(t *testing.T) {
 	const effect = "undoes 23 changes: removes 20 keys, resets 1 key, brings back 1 key, changes 1 user"
 	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitRefused, effect,
 		"--at "+stored.ID)
-	answer := s.ask("--replace-healthy dcs --at " + stored.ID)
+	answer := s.ask("restore dcs --replace-healthy dcs --at " + stored.ID)
 	s.put(31, 31)
 	answer().Exits(t, command.ExitOK, effect+"; and what was written after the plan")
 }
@@ -203,4 +203,64 @@ func TestEndedLeasesAreNoLoss(t *testing.T) {
 	s.backup()
 	s.lose()
 	s.restore()
+}
+
+func TestWriteDuringTheQuestionOfARollback(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	stored := s.backup()
+	if _, err := s.Client(t).UserAdd(t.Context(), "undone", "secret"); err != nil {
+		t.Fatal(err)
+	}
+	before := s.rows()
+	s.restore("--at", stored.ID, "--replace-healthy", "dcs")
+	answer := s.ask("rollback dcs") // that it brings the user back needs no flag
+	s.put(6, 6)
+	want := s.rows()
+	answer().Exits(t, command.ExitRefused, "everything is put back", "--discard-writes")
+	etcdtest.MustEqual(t, want, s.rows())
+	s.run("rollback", "dcs", "--yes", "--discard-writes").Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, before, unleased(s.rows()))
+}
+
+func TestKeptLeasedKeysAreData(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    keep_leased: [/cache/]\n"})
+	s.put(1, 5)
+	s.backup()
+	etcdtest.Lease(t, s.Client(t), time.Hour, "/cache/a")
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitOK, "removes 1 key")
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitOK, "saved")
+}
+
+// A cluster was rebuilt by hand, has other keys at the revision of the backup, and is stopped.
+func TestDiskOfAnotherHistoryAtTheSameRevision(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	pause(s.backup())
+	s.restartEmpty()
+	s.put(11, 15)
+	s.Stop(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "removes 5 keys",
+		"--from survivor:"+s.Members[0].Name)
+}
+
+// Two members have restarted empty and serve. The third has a write that no backup has.
+func TestDiskBesideAnEmptyMajority(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 20)
+	s.backup()
+	s.put(21, 21)
+	want := s.rows()
+	s.Stop(t)
+	for _, m := range s.Members[:2] {
+		m.Wipe(t)
+		m.Start(t)
+	}
+	s.Members[0].WaitHealthy(t)
+	from := "survivor:" + s.Members[2].Name
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--from "+from+" --replace-healthy dcs")
+	s.restore("--from", from, "--replace-healthy", "dcs")
+	etcdtest.MustEqual(t, want, unleased(s.rows()))
 }

@@ -17,9 +17,9 @@ type overtakenError struct{ agents.Refusal }
 
 func (e overtakenError) Unwrap() error { return e.Refusal }
 
-// noteDisks writes into the plan of a restore what the old cluster had when it was planned.
+// noteDisks writes into a plan what the old cluster had when it was planned.
 func (r *restoration) noteDisks(ctx context.Context, plan *Plan, o *observation) error {
-	if plan.Kind != PlanRestore || r.Sandbox {
+	if r.Sandbox {
 		return nil
 	}
 	holder, _, err := r.watchedCluster(plan)
@@ -78,7 +78,7 @@ func (x *execution) stopUnlessServing(ctx context.Context) error {
 }
 
 // refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
-// since, it returns an overtakenError, or adds a note if the run may replace a cluster that serves.
+// since, it returns an overtakenError, or adds a note if a flag has given these writes up.
 func (x *execution) refuseOvertaken(ctx context.Context) error {
 	if x.plan.Disks == nil || x.plan.reverts() {
 		return nil
@@ -103,7 +103,11 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	s := found[i]
 	what := fmt.Sprintf("the cluster has taken writes since the plan: %s went on from revision %d to %d or more", s.Name,
 		x.plan.Disks[s.Name].DBRevision, s.revision)
-	if run != "" && x.ReplaceHealthy == x.Cluster {
+	flag, given := "--replace-healthy "+x.Cluster, x.ReplaceHealthy == x.Cluster
+	if x.plan.Kind == PlanRollback {
+		flag, given = "--discard-writes", x.DiscardWrites
+	}
+	if run != "" && given {
 		if e := x.plan.Effect; e != nil {
 			e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", s.revision)
 			e.Summarize()
@@ -113,7 +117,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	}
 	return overtakenError{agents.Refusal{What: what,
 		Risk: "these writes would be lost; see whether the cluster serves: " + x.commandLine("check"),
-		Flag: "the same command, which plans anew, or --replace-healthy " + x.Cluster}}
+		Flag: "the same command, which plans anew, or " + flag}}
 }
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
@@ -126,3 +130,6 @@ func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report
 	}
 	return Report{}, refusal.Refusal
 }
+
+// wasPutBack reports whether the plan is a rollback that has undone itself, so that its run is still to be rolled back.
+func (p *Plan) wasPutBack() bool { return p.Kind == PlanRollback && p.reverts() && !p.retires() }

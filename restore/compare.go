@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -28,10 +29,11 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		return nil, fmt.Errorf("open the database in the spool: %w", err)
 	}
 	defer file.Close()
-	found := &effect.Finding{}
-	known, keys, err := r.openKnown(ctx, g, dbfile.State{File: file}, db.Whole, found)
-	if err == nil && (known.File != file || g.src.Past) {
-		found.Effect, err = effect.Of(ctx, dbfile.State{File: file, Revision: db.State.Revision}, known)
+	c := comparison{restoration: r, groundwork: g, own: dbfile.State{File: file, Revision: db.Whole.Revision}}
+	known, err := c.findKnown(ctx, db.Whole)
+	found := &effect.Finding{Against: known.name}
+	if installed := (dbfile.State{File: file, Revision: db.State.Revision}); err == nil && known.State != installed {
+		found.Effect, err = effect.Of(ctx, installed, known.State, r.keeps(r.answers))
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		return nil, cause
@@ -39,65 +41,144 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	if err != nil {
 		found.Unknown = err.Error()
 	}
-	if len(g.o.healthy) == 0 {
-		found.Later = g.history.laterBackup(g.src, max(db.State.Revision, known.Revision))
-	}
+	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision))
 	plan.Effect = found.Summarize()
-	refusals := r.refuseAbandoned(g)
-	if remain := db.State.Keys - db.State.Index.Leased(); r.choosesState(g.src) && remain*2 < keys {
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("%s has %s, and %s has %d", g.src.describe(), catalog.Count(remain, "key"), found.Against,
-				keys),
-			Risk: "the restore " + found.Summary,
-			Flag: "--at " + state.Point{Source: g.src.from, Revision: db.State.Revision, Past: g.src.Past}.Ref(),
-		})
-	}
-	if plan.Kind == PlanRollback && found.ChangesAccess() && !r.DiscardWrites {
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("%s has other users or roles than the old data dirs", found.Against),
-			Risk: "the rollback " + found.Summary,
-			Flag: "--discard-writes",
-		})
-	}
-	return refusals, nil
+	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }
 
-// openKnown opens the cluster if it serves, else the best disk, and returns how many keys without a lease it has. If no
-// disk is ahead of the source's file, the result is that file, which own and whole describe.
-func (r *restoration) openKnown(ctx context.Context, g *groundwork, own dbfile.State, whole dbfile.Report,
-	found *effect.Finding) (known dbfile.State, keys int64, err error) {
-	isOwn := g.src.Kind == state.KindCluster
-	if len(g.o.healthy) == 0 {
-		disks, _, err := r.disks(ctx, g.o)
+// keeps returns whether a leased key is data, by the configuration and by the answers of a run.
+func (r *restoration) keeps(a Answers) func(key string) bool {
+	o := r.AgentOptions
+	o.KeepLeased, o.DropLeased = a.KeepLeased, a.DropLeased
+	return func(key string) bool {
+		_, kept := o.Keeps(key)
+		return kept
+	}
+}
+
+// A comparison finds the state with which a source is compared.
+type comparison struct {
+	*restoration
+	*groundwork
+	own dbfile.State // all that the source has
+}
+
+// A knownState is the newest state of the cluster that can be read.
+type knownState struct {
+	dbfile.State
+	name   string // for a person
+	report dbfile.Report
+	forked string // the member whose disk it is, if that has another history than the source
+}
+
+// findKnown opens the cluster if it serves, else the best disk if that is ahead of the source, else a disk that has
+// another history. Without any of them, the result is the source's own file, which whole describes.
+func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownState, error) {
+	own := knownState{State: c.own, name: c.src.from.String(), report: whole}
+	if c.src.Kind == state.KindCluster {
+		return own, nil
+	}
+	if len(c.o.healthy) > 0 {
+		live, err := c.liveSource(ctx, c.history, c.o)
 		if err != nil {
-			return known, 0, err
+			return knownState{}, err
 		}
-		isOwn = len(disks) == 0 || g.src.Kind == "survivor" && g.src.ID == disks[0].Name ||
-			g.src.from.Manifest != nil && disks[0].isIn(*g.src.from.Manifest)
+		return c.open(ctx, live)
 	}
-	if isOwn {
-		own.Revision, found.Against = whole.Revision, g.src.from.String()
-		return own, whole.Keys - whole.Index.Leased(), nil
-	}
-	live, err := r.liveSource(ctx, g.history, g.o)
+	disks, _, err := c.disks(ctx, c.o)
 	if err != nil {
-		return known, 0, err
+		return knownState{}, err
 	}
-	found.Against = live.from.String()
-	r.closeProbe()
-	f := r.newFinder(g.history, "")
-	f.Create, f.Progress, r.probe.finder = r.createProbe, oneStage{r.Options.Progress, "compare"}, f
-	if known.File, err = f.Open(ctx, live.from); err != nil {
-		return known, 0, err
+	for i, s := range disks {
+		m := c.src.from.Manifest
+		isAhead := i == 0 && (m == nil || s.isAheadOf(*m))
+		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
+		isLater := s.revision > 1 && s.log.Written.After(c.src.Time.Add(time.Second)) && (s.passed == "" ||
+			s.passed == lacking) && !slices.ContainsFunc(disks[:i], s.isPeer)
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isAhead && !isLater {
+			continue
+		}
+		known, err := c.open(ctx, c.survivorSource(c.history, s, disks))
+		if err != nil || isAhead {
+			return known, err
+		}
+		if known.Revision < whole.CompactRevision || known.Revision > whole.Revision {
+			continue
+		}
+		e, err := effect.Of(ctx, dbfile.State{File: c.own.File, Revision: known.Revision}, known.State, c.keeps(c.answers))
+		if err != nil || e.ChangesKeys() {
+			known.forked = s.Name
+			return known, err
+		}
 	}
-	whole = live.from.Report()
-	known.Revision = whole.Revision
-	return known, whole.Keys - whole.Index.Leased(), nil
+	return own, nil
 }
 
-// isIn reports whether a backup has all that the survivor has, as far as numbers and hashes can show.
-func (s survivor) isIn(m catalog.Manifest) bool {
-	return s.log.ClusterID == m.ClusterID && !s.isAheadOf(m) && (s.revision == m.Revision || s.log.Written.Before(m.Time))
+// open reads a source into the spool, in the place of the one that was opened before.
+func (c comparison) open(ctx context.Context, src *databaseSource) (known knownState, err error) {
+	c.closeProbe()
+	f := c.newFinder(c.history, "")
+	f.Create, f.Progress, c.probe.finder = c.createProbe, oneStage{c.Options.Progress, "compare"}, f
+	if known.File, err = f.Open(ctx, src.from); err == nil {
+		known.name, known.report = src.from.String(), src.from.Report()
+		known.Revision = known.report.Revision
+	}
+	return known, err
+}
+
+// findLater describes what has changes after a revision and was not compared, or returns "".
+func (c comparison) findLater(ctx context.Context, revision int64) string {
+	if len(c.o.healthy) == 0 {
+		return c.history.laterBackup(c.src, revision)
+	}
+	if s := c.findFullerDisk(ctx, c.o, revision); s != nil && s.Name != c.src.ID {
+		return fmt.Sprintf("what only the disk of %s has, up to revision %d", s.Name, s.revision)
+	}
+	return ""
+}
+
+// findFullerDisk returns a member that does not serve and has more than a revision, as after the others have restarted
+// empty, or nil.
+func (r *restoration) findFullerDisk(ctx context.Context, o *observation, revision int64) *survivor {
+	if len(o.healthy) == len(r.Members) {
+		return nil
+	}
+	disks, _, _ := r.disks(ctx, o) // no answer is unknown
+	for _, s := range disks {
+		if !slices.Contains(o.healthy, s.ClientURL) && s.revision > revision {
+			return &s
+		}
+	}
+	return nil
+}
+
+// refuseEffect returns the refusals for the effect of a plan that installs a state in the place of the known one.
+func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known knownState) (refusals []agents.Refusal) {
+	found := plan.Effect
+	if found.Unknown != "" {
+		return nil
+	}
+	refuse := func(flag, format string, args ...any) {
+		refusals = append(refusals, agents.Refusal{What: fmt.Sprintf(format, args...),
+			Risk: fmt.Sprintf("the %s %s", plan.Kind, found.Summary), Flag: flag})
+	}
+	named := "--at " + state.Point{Source: c.src.from, Revision: installed.Revision, Past: c.src.Past}.Ref()
+	remain, keys := installed.Keys-installed.Index.Leased(), known.report.Keys-known.report.Index.Leased()
+	switch {
+	case plan.Kind == PlanRollback:
+		if found.ChangesAccess() && known.report.AuthHash != c.src.undoneAuth && !c.DiscardWrites {
+			refuse("--discard-writes", "users or roles of %s have changed since the restore", known.name)
+		}
+	case known.forked != "" && c.At+c.From == "" && found.Removed+found.Reset > 0:
+		if c.src.Kind == "survivor" {
+			named = "--from survivor:" + c.src.ID
+		}
+		refuse(named+" or --from survivor:"+known.forked, "the data of %s is of another history than %s", known.forked,
+			c.src.from)
+	case c.choosesState(c.src) && remain*2 < keys:
+		refuse(named, "%s has %s, and %s has %d", c.src.describe(), catalog.Count(remain, "key"), known.name, keys)
+	}
+	return refusals
 }
 
 // isAheadOf reports whether the survivor can have changes that a backup lacks. Those of users have no revision.
@@ -123,8 +204,7 @@ func (h *storedHistory) laterBackup(src *databaseSource, revision int64) string 
 
 // choosesState reports whether the program has chosen the state, and not a person by an id, a revision or a moment.
 func (r *restoration) choosesState(src *databaseSource) bool {
-	return src.Kind != "before" && (r.From == "" || src.Kind == "store") &&
-		(r.At == "" || r.At == "latest" || strings.HasPrefix(r.At, BeforeKey))
+	return (r.From == "" || src.Kind == "store") && (r.At == "" || r.At == "latest" || strings.HasPrefix(r.At, BeforeKey))
 }
 
 // refuseAbandoned refuses to choose a backup from before the last restore, if that restore had installed another state:

@@ -29,6 +29,8 @@ type observation struct {
 	last *memberList
 	// history is that of a cluster that serves, if it was compared with the backups.
 	history identity.Continuity
+	// fuller is a member that does not serve, and has more than the backups of a cluster that went back; or nil.
+	fuller *survivor
 	// disks and unreadable are the result of [restoration.disks], once it was called.
 	disks      []survivor
 	unreadable []error

@@ -200,6 +200,10 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 	if r.ReplaceHealthy != r.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
 		o.history = r.compareHistory(ctx, o)
 	}
+	if o.history.WentBack != "" {
+		highest, _ := history.highestRevision()
+		o.fuller = r.findFullerDisk(ctx, o, highest)
+	}
 	alive := r.refuseQuorum(o, lists)
 	if plan.Kind == PlanRollback { // which expects that the new cluster serves
 		alive = refuseUnfenced(lists)

@@ -152,7 +152,7 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 	}
 	r.Progress.Done("edit", fmt.Sprintf("%s without its history, opens at revision %d", catalog.Size(result.Size),
 		result.Revision))
-	plan.Prepared = result
+	plan.Prepared, result.AuthHash = result, report.AuthHash
 	return nil
 }
 

@@ -87,10 +87,14 @@ func (r *restoration) refuseQuorum(o *observation, lists []voterList) []agents.R
 // refuseHealthy returns the refusal for a cluster that serves.
 func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 	if h := o.history; h.WentBack != "" {
+		flag := h.RestoreFlags(r.Cluster)
+		if o.fuller != nil {
+			flag = fmt.Sprintf("--from survivor:%s --replace-healthy %s", o.fuller.Name, r.Cluster)
+		}
 		return agents.Refusal{
 			What: fmt.Sprintf("cluster %s serves, but %s", r.Cluster, h.WentBack),
 			Risk: "what was written since it went back is lost; to keep that instead: " + r.acceptCommand(h),
-			Flag: h.RestoreFlags(r.Cluster),
+			Flag: flag,
 		}
 	}
 	risk := "everything written since the backup is lost, and its clients see a cut"

@@ -178,6 +178,9 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 			return nil, err
 		}
 	}
+	if last != nil && last.Ended && last.Plan.wasPutBack() && (run == "" || run == last.Plan.Of) {
+		run, last = last.Plan.Of, nil
+	}
 	if last != nil && (run == "" || run == last.Plan.Run || last.Ended && run == last.Plan.Of) {
 		return last, nil
 	}
@@ -257,7 +260,9 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		if err != nil {
 			return nil, err
 		}
-		src.undone = of.memberNames()
+		if src.undone = of.memberNames(); of.Prepared != nil {
+			src.undoneAuth = of.Prepared.AuthHash
+		}
 		return src, r.refuseDiscard(plan.Discards, of)
 	})
 	if err != nil {

@@ -22,6 +22,7 @@ type databaseSource struct {
 	serverVersion string   // of the servers it was taken from, empty if unknown
 	members       []string // voting members of the cluster it was taken from, if known
 	undone        []string // with a rollback: members of the cluster that it undoes
+	undoneAuth    string   // with a rollback: the hash of the users and roles that this cluster began with
 	// rival is the newest backup, if a survivor is preferred to it.
 	rival *catalog.Manifest
 }

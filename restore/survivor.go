@@ -269,7 +269,9 @@ func addSurvivorFlag(refused error, s survivor) error {
 // chooseSurvivor returns the survivor that --from names.
 func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory, o *observation,
 	name string) (*databaseSource, error) {
-	if len(o.healthy) > 0 {
+	if slices.ContainsFunc(r.Members, func(m Placed) bool {
+		return m.Name == name && slices.Contains(o.healthy, m.ClientURL)
+	}) {
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and so nothing of it needs to be "+
 			"recovered: take a backup with %q", name, r.Cluster, r.commandLine("backup"))
 	}

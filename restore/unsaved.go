@@ -120,7 +120,7 @@ func (d *dirSaver) open(ctx context.Context, src *state.Source) (db *state.Datab
 func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state.Database) dirCopy {
 	unsaved := ""
 	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
-		e, err := d.compare(ctx, snap, dir)
+		e, err := d.compare(ctx, snap, dir, d.r.keeps(of.Request.Answers))
 		switch {
 		case err != nil:
 			d.r.Log.Warn("a backup cannot be compared with an old data dir", "backup", snap.ID, "member", s.Name,
@@ -165,7 +165,8 @@ func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.
 
 // compare returns the effect of a backup in the place of a dir. It is also empty if the history of the backup has the
 // contents of the dir, at the revision of the dir.
-func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database) (effect.Effect, error) {
+func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database,
+	isKept func(string) bool) (effect.Effect, error) {
 	m, err := d.r.Repository.Manifest(ctx, snap)
 	if err != nil {
 		return effect.Effect{}, err
@@ -181,12 +182,12 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *stat
 	defer remove()
 	old := dbfile.State{File: dir.File, Revision: dir.Whole.Revision}
 	if old.Revision < m.Revision && old.Revision >= m.CompactRevision {
-		e, err := effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old)
+		e, err := effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
 		if err != nil || e.IsEmpty() {
 			return e, err
 		}
 	}
-	return effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old)
+	return effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
 }
 
 // describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".

@@ -25,9 +25,10 @@ type Effect struct {
 }
 
 // Of returns the effect of installing a state in the place of a known one. Both files must have passed the check.
-func Of(ctx context.Context, installed, known dbfile.State) (e Effect, err error) {
+// isKept reports whether a leased key is data, which a restore keeps.
+func Of(ctx context.Context, installed, known dbfile.State, isKept func(key string) bool) (e Effect, err error) {
 	for d, err := range history.CompareFiles(ctx, known, installed, dbfile.KeyRange{}) {
-		switch was, is := isData(d.Before), isData(d.After); {
+		switch was, is := isData(d.Before, isKept), isData(d.After, isKept); {
 		case err != nil:
 			return e, err
 		case !was && !is:
@@ -49,10 +50,10 @@ func Of(ctx context.Context, installed, known dbfile.State) (e Effect, err error
 	return e, err
 }
 
-// isData reports whether a key exists and is no noise. Noise are leased keys, Kubernetes' Leases and events, and the
-// position that the primary of a Patroni scope publishes.
-func isData(k *history.Key) bool {
-	if k == nil || k.Lease != 0 || strings.HasPrefix(k.Key, "/registry/leases/") ||
+// isData reports whether a key exists and is no noise. Noise are leased keys that are not kept, Kubernetes' Leases and
+// events, and the position that the primary of a Patroni scope publishes.
+func isData(k *history.Key, isKept func(string) bool) bool {
+	if k == nil || k.Lease != 0 && !isKept(k.Key) || strings.HasPrefix(k.Key, "/registry/leases/") ||
 		strings.HasPrefix(k.Key, "/registry/events/") || strings.HasSuffix(k.Key, "/optime/leader") {
 		return false
 	}
@@ -80,6 +81,9 @@ func countDifferent(a, b map[string]string) (n int64) {
 
 // IsEmpty reports whether both states have the same contents.
 func (e Effect) IsEmpty() bool { return e == Effect{} }
+
+// ChangesKeys reports whether a key changes.
+func (e Effect) ChangesKeys() bool { return e.Removed+e.Reset+e.Returned > 0 }
 
 // ChangesAccess reports whether users, roles or authentication change.
 func (e Effect) ChangesAccess() bool { return e.Users+e.Roles > 0 || e.Switched }

@@ -39,7 +39,7 @@ func TestNoiseIsNoChange(t *testing.T) {
 		"undoes 5 changes: removes 2 keys, resets 2 keys, brings back 1 key": installed,
 		"loses nothing that is known":                                        known,
 	} {
-		if e, err := Of(t.Context(), state, known); err != nil || e.String() != want {
+		if e, err := Of(t.Context(), state, known, nil); err != nil || e.String() != want {
 			t.Errorf("got %q, %v; want %q", e, err, want)
 		}
 	}
