@@ -202,8 +202,8 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	add := s.addPage
 	var earlier *earlierHash
 	if want := c.opts.Earlier; want.Revision > 0 && want.CompactRevision == s.compact {
-		earlier = &earlierHash{revision: want.Revision, compact: s.compact, covered: newSuffixCRC()}
-		add = func(g page, d *scannedPage) error { return cmp.Or(s.addPage(g, d), earlier.addPage(p, g, d)) }
+		earlier = &earlierHash{revision: want.Revision, covered: newSuffixCRC()}
+		add = func(g page, d *scannedPage) error { return cmp.Or(s.addPage(g, d), earlier.addPage(s, g, d)) }
 	}
 	if err := eachDecoded(p, key, descending, s.decodePage, add); err != nil {
 		return Report{}, nil, err
@@ -218,7 +218,7 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	}
 	r.CompactRevision = m.compactRevision()
 	if earlier != nil && earlier.revision <= r.Revision {
-		r.EarlierHashKV = earlier.hashKV()
+		r.EarlierHashKV = HashKV{hashOfBucket(earlier.covered), r.CompactRevision, earlier.revision}
 	}
 	if past := c.opts.Revision; past != 0 {
 		if first := max(1, r.CompactRevision); past < first || past > r.Revision {

@@ -26,6 +26,8 @@ func (r Report) CompareHistory(m catalog.Manifest) Continuity {
 		return Unknown
 	case r.Revision > want.Revision && r.CompactRevision < want.CompactRevision: // no history loses a compaction
 		return Contradicts
+	case m.Keys == 0 && want.CompactRevision >= 0: // HashKV covers other rows then
+		return Unknown
 	case r.EarlierHashKV.Revision != want.Revision || r.EarlierHashKV.CompactRevision != want.CompactRevision:
 		return Unknown
 	case r.EarlierHashKV.Hash != want.Hash:
@@ -34,38 +36,30 @@ func (r Report) CompareHistory(m catalog.Manifest) Continuity {
 	return Continues
 }
 
-// earlierHash computes HashKV at an earlier revision from the pages that a [scan] has decoded.
+// earlierHash computes HashKV at an earlier revision from the pages that a [scan] has decoded. Up to the compacted
+// revision, it covers the rows that are live now, and those that were replaced only after the earlier revision.
 type earlierHash struct {
-	revision, compact int64
-	seen              keyset // as in scan, but only for rows up to the revision
-	anyLive           bool
-	covered           suffixCRC
-	inCovered         []bool // for each row of the current page
+	revision int64
+	changed  keyset // keys with a row after the revision
+	passed   keyset // those of them whose last row up to the revision was seen
+	covered  suffixCRC
+	inPage   []bool // the covered rows of the current page
 }
 
-// addPage adds a decoded page. Every page must be older than the page before.
-func (e *earlierHash) addPage(p *pages, g page, d *scannedPage) error {
-	e.inCovered = slices.Grow(e.inCovered[:0], g.count)[:g.count]
+// addPage adds the page that s has just added.
+func (e *earlierHash) addPage(s *scan, g page, d *scannedPage) error {
+	e.inPage = slices.Grow(e.inPage[:0], g.count)[:g.count]
 	for i := g.count - 1; i >= 0; i-- {
 		r := &d.rows[i]
-		if e.inCovered[i] = r.main <= e.revision; e.inCovered[i] && e.compact >= 0 {
-			live := !e.seen.hasHash(r.hash, !r.created) && !r.tombstone
-			e.inCovered[i], e.anyLive = r.main > e.compact || live, e.anyLive || live
-		}
+		later := r.main > e.revision
+		wasLive := s.compact >= 0 && e.changed.hasHash(r.hash, later) && !later && !e.passed.hasHash(r.hash, true)
+		e.inPage[i] = !later && (s.inCovered[i] || wasLive && !r.tombstone)
 	}
 	switch {
-	case !slices.Contains(e.inCovered, false):
+	case !slices.Contains(e.inPage, false):
 		e.covered.prepend(d.all)
-	case slices.Contains(e.inCovered, true):
-		return p.withBytes(g, func(g page) { e.covered.prepend(checksumRows(g, e.inCovered)) })
+	case slices.Contains(e.inPage, true):
+		return s.pages.withBytes(g, func(g page) { e.covered.prepend(checksumRows(g, e.inPage)) })
 	}
 	return nil
-}
-
-// hashKV returns the result, or zero for a compacted history without a live key, in which HashKV covers other rows.
-func (e *earlierHash) hashKV() HashKV {
-	if e.compact >= 0 && !e.anyLive {
-		return HashKV{}
-	}
-	return HashKV{Hash: hashOfBucket(e.covered), CompactRevision: e.compact, Revision: e.revision}
 }
