@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 // result is one check of one sample.
@@ -56,6 +58,9 @@ func (p *proof) checkLeader(s *sample) result {
 	var wrong findings
 	leader := s.scope.keys["leader"]
 	name := string(s.scope.value("leader"))
+	if leader != nil && p.base.Holds { // a node takes a reserved key over, so the key is older than its registration
+		leader = &mvccpb.KeyValue{CreateRevision: leader.ModRevision, Lease: leader.Lease}
+	}
 	switch why, ok := p.done.Anew(leader); {
 	case !ok && leader == nil && p.release.waits != "":
 		wrong.addFollowing("no leader while the scope is held")

@@ -41,7 +41,7 @@ func (t *scopeEdits) sorted() []agents.Edit {
 	return slices.SortedFunc(slices.Values(t.edits), func(a, b agents.Edit) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// removeGhosts decides about all keys except config, initialize, status and sync.
+// removeGhosts decides about all keys except config, status and sync.
 func (t *scopeEdits) removeGhosts() {
 	for rel, k := range t.keys {
 		switch rel {
@@ -53,11 +53,20 @@ func (t *scopeEdits) removeGhosts() {
 		case "failsafe":
 			t.remove(rel, "Patroni never promotes a node that is missing there, and others may have joined "+
 				"since; the next primary writes it anew")
+		case "initialize":
+			if id := t.systemID(); id != "" {
+				t.keep(rel, "system identifier %s; an agent with another one would refuse to run", id)
+			} else {
+				t.keep(rel, "it holds no system identifier: the scope was being initialized then")
+			}
 		case "history":
 			t.keep(rel, "timelines up to %d; the next primary writes it anew", t.timeline())
 		case "optime/leader":
 			t.keep(rel, "the next primary writes it anew")
 		}
+	}
+	if t.reserved != nil {
+		t.remove("leader", "the hold of an earlier restore")
 	}
 	for name := range t.members {
 		t.remove("members/"+name, "a registration: the agent registers anew if it still lives")
@@ -108,32 +117,20 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")
-	if known.Complete && !slices.ContainsFunc(known.Agents, known.isBehind) {
-		t.keepInitialize()
-	} else {
-		t.write("initialize", []byte(fence+t.systemID()), "no primary that runs takes the leader key before "+
-			"requorum has seen that no other node has replaced it")
+	if !known.Complete || slices.ContainsFunc(known.Agents, known.isBehind) {
+		name := noNode
+		if last, ok := known.primary(); ok && last.isPrimary() && last.Name != "" &&
+			last.Position.Timeline >= known.Then.Timeline {
+			name = last.Name
+		}
+		t.edits = slices.DeleteFunc(t.edits, func(e agents.Edit) bool { return e.Key == t.dir+"leader" })
+		t.write("leader", []byte(name), "reserved, so that no primary takes it that was replaced and still runs")
 	}
 }
 
-// keepInitialize keeps the key initialize, without the fence of an earlier restore.
-func (t *scopeEdits) keepInitialize() {
-	switch id := t.systemID(); {
-	case t.isFenced() && id == "":
-		t.remove("initialize", "the hold of an earlier restore")
-	case t.isFenced():
-		t.write("initialize", []byte(id), "the system identifier, without the hold of an earlier restore")
-	case id != "":
-		t.keep("initialize", "system identifier %s; an agent with another one would refuse to run", id)
-	case t.keys["initialize"] != nil:
-		t.keep("initialize", "it holds no system identifier: the scope was being initialized then")
-	}
-}
-
-// keepSettings keeps config, initialize and status of a scope whose nodes are not asked. If the backup was taken during
-// a hold, it removes the hold.
+// keepSettings keeps config and status of a scope whose nodes are not asked. If the backup was taken during a hold, it
+// removes the hold.
 func (t *scopeEdits) keepSettings() {
-	t.keepInitialize()
 	config := withoutHold(t.value("config"))
 	_, held := holdOf(t.value("config"))
 	switch {

@@ -307,7 +307,8 @@ func (b *baseline) describe(answers []answer) string {
 	for _, w := range answers {
 		switch one := w.nodeState(b.node(w.base).Name); {
 		case w.err != nil:
-			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(b.Names[w.base], w.base), w.err))
+			said = append(said, fmt.Sprintf("%s did not answer (%v): if it was a primary before, stop its PostgreSQL and "+
+				"copy its data directory first, because Patroni will rewind it", cmp.Or(b.Names[w.base], w.base), w.err))
 		case !one.Position.isKnown():
 			said = append(said, fmt.Sprintf("%s: %s, %s, position unknown", one.label(), one.Role, one.State))
 		case b.isBehind(one) && (w.isPrimary() || w.endsOwnWAL()):

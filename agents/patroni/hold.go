@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,11 +18,8 @@ const (
 	holdSetting = "requorum_hold"
 	// unreachable is a WAL position behind which every node lags too far to be promoted.
 	unreachable = 1 << 62
-	// noNode is the leader in the key sync while PostgreSQL may start, and no node may be promoted.
+	// noNode is the leader in the keys sync and leader while no node may lead.
 	noNode = "(nobody: requorum waits until PostgreSQL runs on every node)"
-	// fence precedes the system identifier in the key initialize. In a pause, a running primary then cannot take the
-	// leader key. Patroni does not take such a value for another cluster's identifier, so it does not end.
-	fence = "held by requorum: "
 )
 
 // A hold is the value of holdSetting. It contains all that another process needs to end the hold.
@@ -42,8 +38,8 @@ type hold struct {
 	Primaries []string `json:"primaries,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split string `json:"split,omitempty"`
-	// Unseen names a node that may have rows of an earlier timeline which the primary lacks, or is "".
-	Unseen string `json:"unseen,omitempty"`
+	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.
+	Seen []string `json:"seen,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".
 	GivenUp string `json:"given_up,omitempty"`
 }
@@ -103,29 +99,12 @@ func (s *scope) ownOptime() uint64 {
 	return lsn
 }
 
-// isFenced reports whether initialize keeps a running primary from taking the leader key.
-func (s *scope) isFenced() bool { return bytes.HasPrefix(s.value("initialize"), []byte(fence)) }
-
-// ownInitialize returns the value of initialize without the fence, or nil if it has no other.
-func (s *scope) ownInitialize() []byte {
-	if id := bytes.TrimPrefix(s.value("initialize"), []byte(fence)); len(id) > 0 {
-		return id
+// reserveFor returns the change that gives a reserved leader key to another node.
+func (s *scope) reserveFor(name string) []agents.Change {
+	if s.reserved == nil || string(s.reserved.Value) == name {
+		return nil
 	}
-	return nil
-}
-
-// historyUpTo returns the value of history with this timeline as the latest. Patroni 4 gives the leader key to no
-// primary on an earlier one. The next primary corrects the entry.
-func (s *scope) historyUpTo(timeline int64) []byte {
-	history, _ := parseHistory(s.value("history"))
-	if timeline == 0 || timeline == max(1, lastPromotion(history).Timeline) {
-		return s.value("history")
-	}
-	var rows []json.RawMessage
-	_ = json.Unmarshal(s.value("history"), &rows) // without a history, there are none
-	rows = rows[:len(slices.DeleteFunc(history, func(c change) bool { return c.Timeline >= timeline-1 }))]
-	value, _ := json.Marshal(append(rows, fmt.Appendf(nil, `[%d,%d,"held by requorum"]`, timeline-1, unreachable)))
-	return value
+	return []agents.Change{s.change("leader", []byte(name))}
 }
 
 // admit returns the changes after which PostgreSQL starts on every node, and only the named node can be promoted. It
@@ -136,19 +115,25 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 	sync, _ := json.Marshal(map[string]any{"leader": name, "sync_standby": nil}) // strings always marshal
 	keys := map[string][]byte{
 		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
-		"initialize": s.ownInitialize(), "history": s.historyUpTo(at.Timeline),
 		"failsafe": nil, // Patroni promotes no node that is missing there
 	}
+	if history, _ := parseHistory(s.value("history")); at.Timeline > 0 && at.Timeline < lastPromotion(history).Timeline {
+		keys["history"] = nil // with check_timeline, it would exclude the node
+	}
 	changes := s.changesTo(keys)
-	if len(changes) == 0 {
+	if len(changes)+len(s.reserveFor(name)) == 0 {
 		return nil
 	}
-	return append(changes, s.change("leader", nil)) // they fail if a node has taken the leader key meanwhile
+	var leader []byte
+	if s.reserved != nil {
+		leader = []byte(name)
+	}
+	return append(changes, s.change("leader", leader)) // they fail if a node has taken the leader key meanwhile
 }
 
 // endHold returns the changes that give the scope back to Patroni. lsn replaces the unreachable position.
 func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
-	keys := map[string][]byte{"config": withoutHold(h.mark(s.value("config"))), "initialize": s.ownInitialize()}
+	keys := map[string][]byte{"config": withoutHold(h.mark(s.value("config")))}
 	if at, _ := optime(s.value("status")); at == unreachable {
 		keys["status"] = s.statusAt(lsn)
 	}
@@ -156,6 +141,9 @@ func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
 	sync, _ := parseSync(s.value("sync"))
 	if leader := string(s.value("leader")); sync.Leader == noNode || leader != "" && sync.Leader != leader {
 		keys["sync"] = nil
+	}
+	if s.reserved != nil {
+		return append(s.changesTo(keys), s.change("leader", nil))
 	}
 	return s.changesTo(keys)
 }
@@ -179,6 +167,8 @@ func (s *scope) change(rel string, value []byte) agents.Change {
 	c := agents.Change{Key: s.dir + rel, Value: value}
 	if k := s.keys[rel]; k != nil {
 		c.ModRevision = k.ModRevision
+	} else if rel == "leader" && s.reserved != nil {
+		c.ModRevision = s.reserved.ModRevision
 	}
 	return c
 }

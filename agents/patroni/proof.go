@@ -111,11 +111,12 @@ func (p *proof) isComparable() bool { return p.done.Revision > 0 && p.whyIncompa
 func (p *proof) whyIncomparable() string {
 	last, known := p.base.primary()
 	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
+	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool { return p.base.Holds && !p.release.hasSeen(w.base) })
 	switch {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp
-	case p.release.last.Unseen != "":
-		return p.release.last.Unseen + " may have been a primary, with rows that " + leader + " lacks"
+	case unseen >= 0:
+		return p.now.label(p.now.answers[unseen]) + " may have been a primary, with rows that " + leader + " lacks"
 	case seen && p.release.primary != leader:
 		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
 	case len(p.absent) > 0 && !seen && known && last.Name != leader:

@@ -93,7 +93,11 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	registered, led := r.contenders(s, h, true), s.scope.keys["leader"] != nil
 	if old, split, lost := findSplit(registered, r.base.Then); split != "" {
 		if h.Split = cmp.Or(h.Split, split); !accepted || !lost && !led {
-			return s.scope.remember(h), fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and "+
+			changes = s.scope.remember(h)
+			if !led && s.scope.reserved == nil {
+				changes = append(changes, s.scope.change("leader", []byte(noNode)))
+			}
+			return changes, fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and "+
 				"then PostgreSQL on %s, copy its data directory, and start its Patroni again. Or, to keep %[2]s and "+
 				"give up the rows of the others, stop Patroni on them and add --accept-unverified %s", split, old,
 				s.scope.name())
@@ -121,7 +125,9 @@ func (r *release) unfence(
 ) ([]agents.Change, string) {
 	for _, n := range nodes {
 		switch {
-		case !s.scope.isFenced(), r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
+		case primary.Name == "":
+			return nil, "waits for " + primary.label + " to register"
+		case s.scope.reserved == nil, r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
 		case s.at.Sub(r.done.HealthyAt) < r.wait:
 			return nil, "waits a moment for the position of " + n.label
 		case n.err == nil && !accepted:
@@ -133,22 +139,27 @@ func (r *release) unfence(
 		}
 	}
 	h.addPrimary(primary.URL)
-	h.Unseen = r.findUnseen(nodes, primary)
-	lift := s.scope.changesTo(map[string][]byte{"initialize": s.scope.ownInitialize()})
-	return append(s.scope.remember(h), lift...), "waits for " + primary.label + ", which runs as the primary, to " +
-		"take the leader key"
+	h.Seen = r.findSeen(nodes, primary)
+	return append(s.scope.remember(h), s.scope.reserveFor(primary.Name)...), "waits for " + primary.label +
+		", which runs as the primary, to take the leader key"
 }
 
-// findUnseen returns a node that may have been a primary of another timeline than that of the released one, or "".
-// Patroni rewinds such a node as soon as it follows, and no later answer shows which rows it had.
-func (r *release) findUnseen(nodes []contender, released contender) string {
+// findSeen returns the nodes that cannot have been a primary of another timeline than that of the released one. Patroni
+// rewinds such a primary as soon as it follows, and no later answer shows which rows it had.
+func (r *release) findSeen(nodes []contender, released contender) (urls []string) {
 	for _, n := range nodes {
 		silent := !n.tells() && !n.lastSeen.isKnown() && !r.base.excludes(n.URL)
-		if n.lastSeen.Timeline < released.Position.Timeline && !n.isEmpty() && (silent || n.evidence > noEvidence) {
-			return n.label
+		if n.lastSeen.Timeline >= released.Position.Timeline || n.isEmpty() || !silent && n.evidence == noEvidence {
+			urls = append(urls, n.URL)
 		}
 	}
-	return ""
+	return urls
+}
+
+// hasSeen reports whether the rows of a node were accounted for before another one led.
+func (r *release) hasSeen(url string) bool {
+	gate := r.base.node(url)
+	return slices.Contains(r.last.Seen, url) || r.last.Seen == nil && gate.URL != "" && !r.base.isBehind(gate)
 }
 
 // describePause returns what to do about a scope that the operator has paused, and that has no primary.
@@ -175,7 +186,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
-		h.Unseen = r.findUnseen(nodes, *c.best)
+		h.Seen = r.findSeen(nodes, *c.best)
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that requorum does not know"
@@ -201,7 +212,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		return remember, waits
 	}
 	h.GivenUp = ""
-	return s.scope.admit(h, noNode, position{max(r.furthest.Timeline, r.base.Then.Timeline), unreachable}), waits
+	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
@@ -324,8 +335,7 @@ func (s *sample) identify(accepted bool) (changes []agents.Change, waits string)
 			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.name())
 	}
 	id := slices.Collect(maps.Keys(ids))[0]
-	value := strings.TrimSuffix(string(s.scope.value("initialize")), string(s.scope.ownInitialize())) + id
-	return s.scope.changesTo(map[string][]byte{"initialize": []byte(value), "history": nil}),
+	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),
 		"writes the system identifier " + id
 }
 

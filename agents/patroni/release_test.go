@@ -137,8 +137,6 @@ func (w *world) state() string {
 	s := w.scope()
 	sync, _ := parseSync(s.value("sync"))
 	switch at, _ := optime(s.value("status")); {
-	case s.isFenced() && !s.config.isPaused() && at != unreachable:
-		return "fenced without a pause"
 	case !s.isHeld() && at != unreachable:
 		return "open"
 	case s.config.isPaused() && at == unreachable:
@@ -168,7 +166,7 @@ func (w *world) expect(seconds int, state string, waits ...string) {
 func (w *world) lead(name string, timeline int64, config string) {
 	w.t.Helper()
 	w.nodes[name] = primaryAt(timeline, 0x9000)
-	w.etcd.Put(dir+"leader", name, 0)
+	w.etcd.Put(dir+"leader", name, 7)
 	w.expect(2, "open")
 	got, want := w.scope().config.settings(), parseConfig([]byte(config)).settings()
 	if !reflect.DeepEqual(got, want) || w.r.waits != "" {
@@ -279,8 +277,8 @@ func TestGivesThePrimaryUp(t *testing.T) {
 	}
 }
 
-// isFenced reports whether a primary that runs is kept from the leader key.
-func (w *world) isFenced() bool { return w.scope().isFenced() && w.scope().config.isPaused() }
+// isFenced reports whether no node can take the leader key.
+func (w *world) isFenced() bool { return string(w.scope().reserved.GetValue()) == noNode }
 
 // A primary that was replaced and still runs gets no leader key, whenever it is seen, and with any flag.
 func TestReplacedPrimaryIsFenced(t *testing.T) {
@@ -295,9 +293,8 @@ func TestReplacedPrimaryIsFenced(t *testing.T) {
 		w.nodes["db1"] = downAs("demoted", "stopped")
 		w.again() // the next process knows that rows were given up
 		w.expect(1, "db2")
-		history, _ := parseHistory(w.scope().value("history"))
-		if got := lastPromotion(history).Timeline; got != 4 {
-			t.Errorf("history ends with timeline %d, so db1 could take the leader key after the pause", got)
+		if got := string(w.scope().reserved.GetValue()); got != "db2" {
+			t.Errorf("the leader key is reserved for %q", got)
 		}
 		if w.lead("db2", 5, dynamic); !strings.Contains(w.r.last.Split, "db1 was found running") {
 			t.Errorf("split: %q", w.r.last.Split)
@@ -330,7 +327,7 @@ func TestFenceIsLiftedForTheLastPrimary(t *testing.T) {
 		t.Error("a primary is fenced although every node has answered")
 	}
 	w := newWorld(t, agents.Options{}, primaryAt(3, 0x5000), nil)
-	if w.pass(1); w.isFenced() {
+	if string(w.scope().reserved.GetValue()) != "db1" {
 		t.Error("a missing replica delays the primary")
 	}
 
@@ -506,8 +503,8 @@ func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
 		w.expect(1, "db2")
 		w.again()
 		w.nodes["db1"] = replicaAt(5, 0x9000)
-		if w.lead("db2", 5, dynamic); (w.r.last.Unseen != "") != test.unseen {
-			t.Errorf("db1 was %+v: unseen is %q", test.db1, w.r.last.Unseen)
+		if w.lead("db2", 5, dynamic); w.r.hasSeen("http://db1") == test.unseen || w.r.hasSeen("http://unknown") {
+			t.Errorf("db1 was %+v: seen are %q", test.db1, w.r.last.Seen)
 		}
 	}
 }

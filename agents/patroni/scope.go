@@ -26,6 +26,9 @@ type scope struct {
 	members map[string]*mvccpb.KeyValue // by name
 	others  map[string]*mvccpb.KeyValue // keys in the directory itself that no known Patroni has
 	config  config                      // nil when it is absent or no JSON object
+	// reserved is the leader key of a held scope while it has no lease: requorum has written it, and no node leads. It is
+	// not in keys then.
+	reserved *mvccpb.KeyValue
 }
 
 // name returns the directory of the scope without the last slash, as people write it.
@@ -44,6 +47,10 @@ func readScope(dir string, keys iter.Seq[*mvccpb.KeyValue]) *scope {
 	s := newScope(dir)
 	for k := range keys {
 		s.add(k)
+	}
+	if k := s.keys["leader"]; k != nil && k.Lease == 0 && s.isHeld() {
+		s.reserved = k
+		delete(s.keys, "leader")
 	}
 	return s
 }
@@ -85,7 +92,7 @@ func (s *scope) value(rel string) []byte {
 
 // systemID returns the identifier in the key initialize, or "".
 func (s *scope) systemID() string {
-	id, _ := parseSystemID(s.ownInitialize())
+	id, _ := parseSystemID(s.value("initialize"))
 	return id
 }
 

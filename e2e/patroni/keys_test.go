@@ -65,8 +65,6 @@ func (l *lab) leftovers(settings string) (wrong string) {
 			wrong = fmt.Sprintf("sync is %s, want the leader %q", l.get("sync"), want)
 		case status.Optime > uint64(r.Xlog.Location):
 			wrong = fmt.Sprintf("status is %s, which is ahead of the primary: %s", l.get("status"), r)
-		case strings.Contains(l.get("initialize")+l.get("history"), "requorum"):
-			wrong = fmt.Sprintf("initialize is %s, history %s", l.get("initialize"), l.get("history"))
 		case strings.Trim(l.get("failover"), "{}") != "":
 			wrong = "failover is " + l.get("failover")
 		default:

@@ -141,7 +141,7 @@ func (p *play) advance() {
 	// The lag lasts until the choice is made, and the chosen node has begun its promotion.
 	switch {
 	case len(p.behind) == 0:
-	case p.lockedAt.IsZero() && p.peek("leader") != "":
+	case p.lockedAt.IsZero() && p.peek("leader") != "" && !strings.Contains(p.peek("leader"), "requorum"):
 		p.lockedAt = time.Now()
 	case !p.lockedAt.IsZero() && time.Since(p.lockedAt) > 2*time.Second:
 		p.endLag()

@@ -43,7 +43,7 @@ func TestReplacedPrimaryInThePause(t *testing.T) {
 	l.etcd.Start(t)
 	a.killPatroni()
 	l.pausedEverywhere(true)
-	if within(3*loopWait*time.Second, func() bool { return l.get("leader") != "" }) {
+	if within(3*loopWait*time.Second, func() bool { return l.get("leader") == "a" }) {
 		t.Fatalf("%s has taken the leader key", l.get("leader"))
 	}
 	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "8s").Exits(t, command.ExitAgents, "PostgreSQL on a,")
@@ -65,9 +65,6 @@ func TestReplacedPrimaryAfterThePause(t *testing.T) {
 	inLab(t)
 	t.Parallel()
 	l, a, b := replacedPrimary(t)
-	if r, _ := b.ask("/patroni"); strings.HasPrefix(r.Patroni.Version, "3.") {
-		t.Skip("Patroni 3.0.2 does not compare the timeline of a running primary")
-	}
 	l.block(starting)
 	begun := l.begin("restore", "dcs", "--yes")
 	l.reach(starting)
@@ -80,6 +77,41 @@ func TestReplacedPrimaryAfterThePause(t *testing.T) {
 	l.demoted("a")
 	repair()
 	begun.Wait(t)
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}
+
+// The Patroni of the replaced primary hangs in the middle of its loop, and wakes when etcd opens. It renews its lock
+// without reading any other key.
+func TestReplacedPrimaryWakes(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true})
+	a, b := l.node("a"), l.node("b")
+	if r, _ := b.ask("/patroni"); strings.HasPrefix(r.Patroni.Version, "3.") {
+		t.Skip("Patroni 3.0.2 overwrites the leader key")
+	}
+	l.backup()
+	l.writer.stop()
+	l.streaming("a")
+	a.signal(syscall.SIGSTOP, isPostgres) // Patroni waits for its next query
+	l.until("b to be promoted", b.leads)
+	b.mustSQL("INSERT INTO acked VALUES (0)")
+	l.lose()
+	l.demoted("b")
+	l.block(starting)
+	begun := l.begin("restore", "dcs", "--yes")
+	l.reach(starting)
+	begun.Kill(t)
+	l.unblock(starting)
+	l.etcd.Start(t)
+	a.signal(syscall.SIGCONT, isPostgres)
+	if within(5*loopWait*time.Second, func() bool { return l.get("leader") == "a" }) {
+		t.Fatal("a has taken the leader key")
+	}
+	a.kill()
+	l.requorum("restore", "dcs", "--yes")
 	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
 		t.Error("b was rewound")
 	}
