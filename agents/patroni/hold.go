@@ -37,7 +37,8 @@ type hold struct {
 	// Primaries are the URLs of the nodes that had the data directory of a primary. A start may hide that.
 	Primaries []string `json:"primaries,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
-	Split string `json:"split,omitempty"`
+	Split    string `json:"split,omitempty"`
+	Replaced string `json:"replaced,omitempty"` // the name of this primary
 	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.
 	Seen []string `json:"seen,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".

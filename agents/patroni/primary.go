@@ -144,18 +144,18 @@ func choose(nodes []contender, then promotion) (c choice) {
 	return c
 }
 
-// findSplit describes a primary that runs although another node has replaced it. split is "" if there is none. old is
-// the label of this primary, and lost reports that no node of the other side answers.
-func findSplit(nodes []contender, then promotion) (old, split string, lost bool) {
+// findSplit reports whether a primary runs although another node has replaced it, and records that in h. lost reports
+// that no node of the other side answers.
+func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
 	nodes = slices.Clone(nodes)
 	slices.SortStableFunc(nodes, func(a, b contender) int {
 		return cmp.Or(cmp.Compare(a.lastSeen.Timeline, b.lastSeen.Timeline), cmp.Compare(a.evidence, b.evidence))
 	})
 	i := slices.IndexFunc(nodes, contender.isPrimary)
 	if i < 0 {
-		return "", "", false
+		return false, false
 	}
-	primary, lost := nodes[i], true
+	primary, lost, split := nodes[i], true, ""
 	if then.isUnaccounted(primary.Position, nodes) {
 		split = fmt.Sprintf("%s was promoted to timeline %d", cmp.Or(then.Leader, "another node"), then.Timeline)
 	}
@@ -164,11 +164,11 @@ func findSplit(nodes []contender, then promotion) (old, split string, lost bool)
 			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
 		}
 	}
-	if split == "" {
-		return "", "", false
+	if split != "" {
+		h.Replaced, h.Split = primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s",
+			primary.label, primary.Position.Timeline, split)
 	}
-	return primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s", primary.label,
-		primary.Position.Timeline, split), lost
+	return split != "", lost
 }
 
 // isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a

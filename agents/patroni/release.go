@@ -91,17 +91,17 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	}
 	// A primary that requorum cannot ask must not be demoted either.
 	registered, led := r.contenders(s, h, true), s.scope.keys["leader"] != nil
-	if old, split, lost := findSplit(registered, r.base.Then); split != "" {
-		if h.Split = cmp.Or(h.Split, split); !accepted || !lost && !led {
-			changes = s.scope.remember(h)
-			if !led && s.scope.reserved == nil {
-				changes = append(changes, s.scope.change("leader", []byte(noNode)))
-			}
-			return changes, fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and "+
-				"then PostgreSQL on %s, copy its data directory, and start its Patroni again. Or, to keep %[2]s and "+
-				"give up the rows of the others, stop Patroni on them and add --accept-unverified %s", split, old,
-				s.scope.name())
+	split, lost := findSplit(registered, r.base.Then, &h)
+	// A replaced primary that has demoted itself meanwhile would still be rewound.
+	answers := slices.ContainsFunc(nodes, func(n contender) bool { return n.label == h.Replaced && n.err == nil })
+	if split && (!accepted || !lost && !led) || answers && !accepted && !led {
+		if changes = s.scope.remember(h); !led && s.scope.reserved == nil {
+			changes = append(changes, s.scope.change("leader", []byte(noNode)))
 		}
+		return changes, fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and then PostgreSQL "+
+			"on %s, copy its data directory, and leave it off until the restore has ended. Or give rows up with "+
+			"--accept-unverified %s: those of %[2]s once it is no primary, or else those of nodes whose Patroni you "+
+			"stop", h.Split, h.Replaced, s.scope.name())
 	}
 	if led {
 		return r.end(s, h, nodes)

@@ -290,7 +290,10 @@ func TestReplacedPrimaryIsFenced(t *testing.T) {
 		if w.expect(60, "paused", "PostgreSQL on db1"); !w.isFenced() {
 			t.Fatal("db1 can take the leader key")
 		}
-		w.nodes["db1"] = downAs("demoted", "stopped")
+		w.nodes["db1"] = demotedAt(3, 0x9000)
+		w.again()
+		w.expect(60, "paused", "copy its data directory")
+		w.nodes["db1"] = nil
 		w.again() // the next process knows that rows were given up
 		w.expect(1, "db2")
 		if got := string(w.scope().reserved.GetValue()); got != "db2" {

@@ -75,6 +75,7 @@ func TestReplacedPrimaryAfterThePause(t *testing.T) {
 	l.until("the pause to end", func() bool { return l.get("sync") != "" })
 	a.killPatroni()
 	l.demoted("a")
+	a.kill() // as the restore advises, if it has seen a as a primary
 	repair()
 	begun.Wait(t)
 	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
@@ -92,6 +93,7 @@ func TestReplacedPrimaryWakes(t *testing.T) {
 	if r, _ := b.ask("/patroni"); strings.HasPrefix(r.Patroni.Version, "3.") {
 		t.Skip("Patroni 3.0.2 overwrites the leader key")
 	}
+	l.writer.more(50)
 	l.backup()
 	l.writer.stop()
 	l.streaming("a")
