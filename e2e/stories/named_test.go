@@ -42,6 +42,8 @@ func (s *site) named(c *call, v view) naming {
 		return s.namedByRevision(c, v, revision)
 	}
 	switch {
+	case strings.HasPrefix(at, "b") && strings.Contains(at, "@"):
+		return s.namedInBackup(v, at)
 	case strings.HasPrefix(at, "b"):
 		return naming{how: "--at ID", states: statesOf(filter(v.backups, func(b replica) bool { return b.id == at }))}
 	case at != "" && at != "latest":
@@ -122,6 +124,26 @@ func (s *site) namedByRevision(c *call, v view, revision int64) naming {
 	case !exact || len(n.states) != 1:
 		earlier := filter(v.backups, func(b replica) bool { return b.revision <= revision })
 		n.states = append(n.states, statesOf(earlier)...)
+	}
+	return n
+}
+
+// namedInBackup returns the state that ID@REVISION names. Only refusals print this form.
+func (s *site) namedInBackup(v view, at string) naming {
+	id, number, _ := strings.Cut(at, "@")
+	revision, _ := strconv.ParseInt(number, 10, 64)
+	n := naming{how: "--at ID@REVISION", keysOnly: true}
+	for _, b := range filter(v.backups, func(b replica) bool { return b.id == id }) {
+		if b.revision == revision {
+			n.states = append(n.states, b.state)
+		} else if !s.knows(b.state) {
+			return naming{} // the ledger has no past of this backup
+		}
+		for _, h := range s.histories {
+			if st := h.at(revision); st != nil && h.index(b) >= 0 {
+				n.states = append(n.states, st)
+			}
+		}
 	}
 	return n
 }
