@@ -272,6 +272,32 @@ func TestMajorityStartedEmpty(t *testing.T) {
 	s.healthy()
 }
 
+// After a restore, members that start empty have another cluster id than the one that runs on with the data.
+func TestMajorityStartedEmptyAfterRestore(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 10)
+	want := s.rows()
+	s.backup()
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitOK)
+	emptied, left := s.Members[:2], s.Members[2]
+	for _, m := range emptied {
+		m.Kill(t)
+		m.Wipe(t)
+	}
+	for _, m := range emptied {
+		m.Start(t)
+	}
+	for _, m := range emptied {
+		m.WaitHealthy(t)
+	}
+	until(t, "the third member has no leader", func() bool { return left.Status(t).Leader == 0 })
+	advice, _ := s.critical("went_back")
+	s.run("replace-member", "dcs", left.Name, "--yes").Exits(t, command.ExitError, "started empty")
+	s.paste(advice, "restore", "--yes")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
 // An empty history can be accepted before its first backup, also if it has passed the revision of the last one.
 func TestEmptyHistoryIsAccepted(t *testing.T) {
 	t.Parallel()

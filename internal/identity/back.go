@@ -47,6 +47,8 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	if err != nil || len(lines) == 0 {
 		return Continuity{Unknown: linesErr != nil || snapsErr != nil}
 	}
+	// A member without a leader may be what is left of the cluster that was replaced.
+	statuses = slices.DeleteFunc(slices.Clone(statuses), func(s cluster.MemberStatus) bool { return s.Leader == 0 })
 	serving := c.Serving(ctx, statuses) // after the listing, so that no backup is newer than the answers
 	if len(serving) == 0 {
 		return Continuity{Unknown: true}
@@ -160,7 +162,12 @@ func (r running) replaces(ctx context.Context, lines []catalog.Line, backup cata
 	}) {
 		return true
 	}
-	members, _ := r.client.Members(ctx) // without them, the relation is unknown
+	var members []cluster.Member // without them, the relation is unknown
+	for _, listed := range r.client.Memberships(ctx) {
+		if listed.Endpoint == r.Endpoint {
+			members = listed.Members
+		}
+	}
 	relation := Lookup(ctx).Relate(Live("", r.ClusterID, members), Stored(m))
 	return relation == Same || relation == Rebuilt
 }
