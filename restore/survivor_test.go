@@ -510,3 +510,40 @@ func TestPruneKeepsLogWithoutDatabase(t *testing.T) {
 		t.Errorf("with --discard-writes, pruned %v, %v", kept, err)
 	}
 }
+
+// A run has started its member, whose raft log is then damaged. The same command plans anew, and loses no write.
+func TestDamageAfterTheStart(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(10)
+	b.backup()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := b.restorer(func(at string) {
+		if at == "done:start" {
+			cancel()
+		}
+	}, overHealthy).Run(ctx)
+	if !errors.As(err, new(*restore.Stopped)) {
+		t.Fatalf("cut off after the start: %v", err)
+	}
+	m := b.Members()[0]
+	m.WaitHealthy(t)
+	etcdtest.Put(t, b.Client(t), "/late", "acknowledged")
+	b.backup()
+	want := b.rows()
+	m.Kill(t)
+	logs, _ := filepath.Glob(m.DataDir + "/member/wal/*.wal")
+	f, err := os.OpenFile(logs[0], os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt([]byte(strings.Repeat("x", 64)), 256); err != nil {
+		t.Fatal(err)
+	}
+	if report := b.run(); report.Resumed {
+		t.Errorf("the run was resumed: %+v", report)
+	}
+	etcdtest.MustEqual(t, want, b.rows())
+}

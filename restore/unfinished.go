@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -63,7 +64,9 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	}
 	u := &outdatedRun{plan: plan, opened: plan.opened(states)}
 	if u.opened {
-		u.why = r.findObstacle(plan, states)
+		if u.why = r.findObstacle(plan, states); u.why == "" {
+			u.why = r.findDamage(ctx, plan, states)
+		}
 		if u.why == "" {
 			return nil, nil
 		}
@@ -116,6 +119,18 @@ func (r *restoration) findObstacle(plan Plan, states map[string]State) string {
 	}
 	if plan.Kind == PlanRestore && (!r.asksFor(plan) || plan.step(StepProve).Done.IsZero()) {
 		return r.findDifference(plan) // after the proof, another version of etcd is only rejected
+	}
+	return ""
+}
+
+// findDamage returns which stopped member of a started cluster cannot start again, or "". No answer is no damage.
+func (r *restoration) findDamage(ctx context.Context, plan Plan, states map[string]State) string {
+	stopped := slices.DeleteFunc(plan.memberNames(), func(name string) bool { return !states[name].Stopped() })
+	disks, _, _ := inspectMembers(ctx, r.on(stopped...).targets(), InspectRequest{Log: true})
+	for _, name := range stopped {
+		if l := disks[name].Log; l != nil && l.Problem+l.Damage != "" {
+			return fmt.Sprintf("the data dir of %s is damaged (%s)", name, cmp.Or(l.Problem, l.Damage))
+		}
 	}
 	return ""
 }
