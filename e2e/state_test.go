@@ -422,8 +422,10 @@ func TestEarlierStateIsInTheFirstLine(t *testing.T) {
 	firstLineHas(t, r.Stdout, "BEFORE the one that was asked for")
 
 	for _, words := range []string{"restore dcs --at", "restore dcs --from", "restore dcs --before", "get dcs /a --at",
-		"export dcs -f x --at", "drill dcs --at", "verify dcs --at", "open dcs --at", "restore-keys dcs --key /a --at"} {
+		"export dcs -f x --at", "drill dcs --at", "verify dcs --at", "open dcs --at", "restore-keys dcs --key /a --at",
+		"diff dcs latest", "export -f x dcs", "keep --release dcs", "runs prune --discard-writes dcs"} {
 		s.run(append(strings.Fields(words), "")...).Exits(t, command.ExitUsage, "is empty")
+		s.run(append(strings.Fields(words), " ")...).Exits(t, command.ExitUsage, "is empty")
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
@@ -26,6 +27,12 @@ func (t *target) finderIn(ctx context.Context, repo *repository.Repository) (*st
 	}
 	if f.Unlisted != nil {
 		t.printNote("warning: not all backups are known: %v", f.Unlisted)
+	}
+	for _, store := range repo.Stores() {
+		has := func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }
+		if f.Unlisted == nil && len(f.Snaps) > 0 && !slices.ContainsFunc(f.Snaps, has) {
+			t.printNote("warning: store %s is empty; if it is only not mounted, it may have newer backups", store)
+		}
 	}
 	f.Create, f.Progress, f.Say = t.spool().Create, barsOnly{t.reporter}, t.printNote
 	f.Live = func(ctx context.Context) (*state.Source, error) {

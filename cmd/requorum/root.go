@@ -46,14 +46,12 @@ func newRoot(a *app) *cobra.Command {
 		Version:       thisVersion().Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{"table", "json"}, a.output) {
 				return usage("-o %s: the output is table or json", a.output)
 			}
-			for _, name := range []string{"at", "before", "from"} { // an unset variable must not mean the default
-				if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
-					return usage("--%s is empty", name)
-				}
+			if err := rejectBlank(cmd, args); err != nil {
+				return err
 			}
 			a.startReporter()
 			return nil
@@ -66,6 +64,22 @@ func newRoot(a *app) *cobra.Command {
 	a.addCommands(root)
 	a.addCompletion(root)
 	return root
+}
+
+// rejectBlank rejects blank arguments and states, so that an unset variable does not mean the default, or "all".
+func rejectBlank(cmd *cobra.Command, args []string) error {
+	isBlank := func(text string) bool { return strings.TrimSpace(text) == "" }
+	for _, name := range []string{"at", "before", "from"} {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && isBlank(f.Value.String()) {
+			return usage("--%s is empty", name)
+		}
+	}
+	// These take a prefix of keys, or the words of another program.
+	takesBlank := slices.Contains([]string{"get", "log", "open", cobra.ShellCompRequestCmd}, cmd.Name())
+	if i := slices.IndexFunc(args, isBlank); i >= 0 && !takesBlank {
+		return usage("argument %d is empty", i+1)
+	}
+	return nil
 }
 
 func (a *app) addGlobalFlags(root *cobra.Command) {
