@@ -137,6 +137,9 @@ func TestMemberWithOtherData(t *testing.T) {
 			if strings.Contains(all, "went_back") {
 				t.Errorf("one member makes the cluster go back: %s", all)
 			}
+			if name == "writes" {
+				s.run("restore-keys", "dcs", "--prefix", "/data/", "--yes").Exits(t, command.ExitError, "different data")
+			}
 			b := s.backup()
 			if b.Member.Name == bad.Name || b.Keys != good.Keys || b.Line != good.Line || len(b.Alerts) != 1 {
 				t.Errorf("the backup is %+v; want %d keys, not of %s, and an alert", b, good.Keys, bad.Name)

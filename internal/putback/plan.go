@@ -89,6 +89,9 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 	if err := refuseForeign(ctx, f, client, r); err != nil {
 		return nil, err
 	}
+	if err := refuseDiverged(ctx, client, r); err != nil {
+		return nil, err
+	}
 	differences, err := compare(ctx, f, client, r)
 	if err != nil {
 		return nil, adviseRights(err)

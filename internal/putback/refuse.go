@@ -42,6 +42,20 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 	return nil
 }
 
+// refuseDiverged returns an error if members have other revisions at the same raft index. Each member decides the
+// conditions of a transaction by itself, so only some would write the keys.
+func refuseDiverged(ctx context.Context, client *cluster.Client, r Request) error {
+	all, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if d := client.CompareRevisions(ctx, all); d.What != "" {
+		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
+			d.What, r.Cluster)
+	}
+	return nil
+}
+
 // refuseQuota returns a refusal if the writes can bring a member to its quota. Free pages in its database do not count,
 // because they can be too scattered for the new rows.
 func refuseQuota(ctx context.Context, client *cluster.Client, r Request, steps []Step) error {
