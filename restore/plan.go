@@ -195,7 +195,7 @@ type Prepared struct {
 	HashCompactRev int64             `json:"hash_compact_revision"` // 0 until then
 	Keys           int64             `json:"keys"`
 	Leases         []int64           `json:"leases,omitempty"`    // that are left in the file
-	AuthHash       string            `json:"auth_hash,omitempty"` // of the users and roles in the source; empty in earlier plans
+	AuthHash       string            `json:"auth_hash,omitempty"` // of the source; empty in earlier plans
 	// RestHash identifies all contents except the keys. It is empty in the plans of earlier programs.
 	RestHash string `json:"rest_hash,omitempty"`
 }

@@ -33,8 +33,8 @@ type survivor struct {
 	gap      *string               // if set, recoverCopy adds why its result may lack acknowledged writes
 }
 
-// survivors returns the members with data, as [rankSurvivors] orders them. With a run, it returns those whose dirs it has
-// kept or not changed. Members that cannot be read are errors in unreadable.
+// survivors returns the members with data, as [rankSurvivors] orders them. With a run, it returns those whose dirs the
+// run has kept or not changed. Members that cannot be read are errors in unreadable.
 func (r *restoration) survivors(ctx context.Context, statuses []cluster.MemberStatus, run string) (found []survivor,
 	unreadable []error, err error) {
 	states, errs, err := inspectMembers(ctx, r.targets(), InspectRequest{Run: run, Log: true})

@@ -15,7 +15,7 @@ func (p *proof) next(v agents.Verdict) string {
 	}
 	if v.Verdict == agents.DataLossSuspected {
 		return "`patronictl pause`, before more is rewound, and keep the data directory of the node that was " +
-			"further, or your copy of it: it has the rows"
+			"further. If Patroni has rewound it already, only an earlier copy has the rows"
 	}
 	s := p.now.scope
 	var silent []string

@@ -132,8 +132,8 @@ func (r *release) unfence(
 			return nil, "waits a moment for the position of " + n.label
 		case n.err == nil && !accepted:
 			return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Stop Patroni and then "+
-				"PostgreSQL on %[1]s, and start its Patroni again: the most advanced node is promoted. Or keep it "+
-				"with --accept-unverified %[3]s", primary.label, n, s.scope.name())
+				"PostgreSQL on %[1]s, copy its data directory, and start its Patroni again: the most advanced node is "+
+				"promoted. Or keep it with --accept-unverified %[3]s", primary.label, n, s.scope.name())
 		case n.err == nil:
 			h.GivenUp = "it may have been replaced by " + n.String()
 		}

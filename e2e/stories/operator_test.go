@@ -97,7 +97,8 @@ func (s *site) operate(args ...string) *call {
 	default:
 		s.finish(s.start(c))
 	}
-	if answer := c.answer(func(offers []string) string { return pick(s.random, offers...) }); answer != nil && s.chance(60) {
+	answer := c.answer(func(offers []string) string { return pick(s.random, offers...) })
+	if answer != nil && s.chance(60) {
 		return s.run(answer...)
 	}
 	if s.chance(7) {
