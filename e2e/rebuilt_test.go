@@ -98,3 +98,18 @@ func TestDiffReadsTheNamedBackups(t *testing.T) {
 	s.run("diff", "dcs", old.ID, fresh.ID).Exits(t, command.ExitOK, "6 added, 0 changed, 4 deleted")
 	s.run("diff", "dcs", old.ID+"@4", fresh.ID+"@4").Exits(t, command.ExitOK, "3 added, 0 changed, 3 deleted")
 }
+
+// The rebuilt cluster has one early backup, on a line that no one has accepted, and has continued.
+func TestRebuiltClusterContinuesAfterItsBackup(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 6)
+	old := s.backup()
+	pause(old)
+	s.rebuild(1)
+	fresh := s.backup()
+	pause(fresh)
+	s.put(11, 14)
+	restore := []string{"restore-keys", "dcs", "--prefix", "/", "--yes", "--at"}
+	s.run(append(restore, "5")...).Exits(t, command.ExitRefused, "--at "+old.ID+"@5", "line "+fresh.Line)
+	s.run(append(restore, "0s ago")...).Exits(t, command.ExitRefused, "--at "+fresh.ID)
+}

@@ -155,6 +155,8 @@ func TestRestoreKeysAtUncertainMoment(t *testing.T) {
 	etcdtest.Delete(t, client, "/app/02")
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", at, "--yes").
 		Exits(t, command.ExitPartly, "leave      /app/01  (may have changed", "create     /app/02", "1 of 1 keys")
+	s.put(1, 1) // as in the state that is found, which may be older than its deletion
+	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitPartly, "is not known")
 }
 
 // A cluster that is rebuilt by hand has the same cluster ID and the same revisions as the abandoned one.

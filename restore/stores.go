@@ -28,6 +28,7 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 	if !named {
 		return nil
 	}
+	catalog.Mark(history.snaps, history.lines)
 	unanswered := map[string]bool{}
 	for _, e := range repository.StoreErrors(history.err) {
 		unanswered[e.Store] = true
@@ -35,7 +36,7 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 	for _, name := range repo.Stores() {
 		s := storeState{name: name, unanswered: unanswered[name]}
 		for _, snap := range history.snaps {
-			if !slices.Contains(snap.Stores, name) {
+			if !slices.Contains(snap.Stores, name) || snap.SavedFor != "" {
 				continue
 			}
 			s.backups++

@@ -28,9 +28,10 @@ func (t *target) finderIn(ctx context.Context, repo *repository.Repository) (*st
 	if f.Unlisted != nil {
 		t.printNote("warning: not all backups are known: %v", f.Unlisted)
 	}
+	catalog.Mark(f.Snaps, f.Lines)
 	for _, store := range repo.Stores() {
-		has := func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }
-		if f.Unlisted == nil && len(f.Snaps) > 0 && !slices.ContainsFunc(f.Snaps, has) {
+		has := func(s catalog.Snapshot) bool { return !s.Imported && slices.Contains(s.Stores, store) }
+		if f.Unlisted == nil && len(repo.Stores()) > 1 && len(f.Snaps) > 0 && !slices.ContainsFunc(f.Snaps, has) {
 			t.printNote("warning: store %s is empty; if it is only not mounted, it may have newer backups", store)
 		}
 	}

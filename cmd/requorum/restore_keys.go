@@ -108,7 +108,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 			r.Scopes = append(r.Scopes, agent.Name()+"/")
 		}
 	}
-	steps, err := putback.Plan(ctx, finder, client, r)
+	steps, unseen, err := putback.Plan(ctx, finder, client, r)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	if err != nil && done.Saved != "" {
 		a.printNote("to continue, repeat the command%s", r.Repeat(f.at, finder.Now))
 	}
-	doubts := slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain })
+	doubts := unseen || slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain })
 	if doubts && !r.Undo {
 		a.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
 			"for the earlier state, give --at %s", t.cluster.Name, point.Ref())

@@ -81,44 +81,55 @@ func Show(out io.Writer, steps []Step) error {
 // Plan compares the past state with the running cluster, and decides for each key that differs. The steps are valid
 // until f is closed. The error is an [agents.Refusal] if the state is of another cluster, if an object of Kubernetes
 // would be written, or if the writes do not fit into the quota.
-func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) ([]Step, error) {
+//
+// unseen reports that keys without a step may have been different in the state that was asked for.
+func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Request) (steps []Step, unseen bool,
+	err error) {
 	if r.Undo && (!r.Point.Partial() || r.Point.Past) {
-		return nil, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which requorum list also shows; "+
+		return nil, false, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which requorum list also shows; "+
 			"for other states, give --at", catalog.ErrReference)
 	}
 	if err := refuseForeign(ctx, f, client, r); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if err := refuseDiverged(ctx, client, r); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	differences, err := compare(ctx, f, client, r)
 	if err != nil {
-		return nil, adviseRights(err)
+		return nil, false, adviseRights(err)
 	}
 	rules := Rules{Overwrite: r.Overwrite, Exact: r.Exact}
 	if rules.Protected, err = patroniKeys(ctx, f, client, r, differences); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if r.Undo {
 		rules.Untouched, err = findUntouched(ctx, f, r.Point.Source, differences)
-	} else if !r.Point.Exact() && len(differences) > 0 {
-		rules.Uncertain, err = findUncertain(ctx, f, r)
+	} else if !r.Point.Exact() {
+		var changed map[string]bool
+		changed, err = findUncertain(ctx, f, r)
+		rules.Uncertain = func(key string) bool { return changed == nil || changed[key] }
+		differing := 0
+		for _, d := range differences {
+			if changed[d.Key()] {
+				differing++
+			}
+		}
+		unseen = changed == nil || differing < len(changed)
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	var steps []Step
 	for _, d := range differences {
 		s := rules.Decide(d)
 		if s.Skip == "" {
 			if err := refuseKubernetes(d); err != nil {
-				return nil, err
+				return nil, false, err
 			}
 		}
 		steps = append(steps, s)
 	}
-	return steps, refuseQuota(ctx, client, r, steps)
+	return steps, unseen, refuseQuota(ctx, client, r, steps)
 }
 
 // compare returns the selected keys that differ, each once. Their values are in files.
@@ -160,17 +171,16 @@ func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Req
 	return differences, nil
 }
 
-// findUncertain returns a function that reports whether a key may have changed between the point and the state that
-// was asked for. This is true of every key unless all revisions in between can be read.
-func findUncertain(ctx context.Context, f *state.Finder, r Request) (func(key string) bool, error) {
-	all := func(string) bool { return true }
+// findUncertain returns the keys that may have changed between the point and the state that was asked for, or nil if
+// any key may have.
+func findUncertain(ctx context.Context, f *state.Finder, r Request) (map[string]bool, error) {
 	if r.Point.Until <= r.Point.Revision {
-		return all, nil
+		return nil, nil
 	}
 	parts, err := f.Parts(ctx, r.Point.Revision+1, r.Point.Until)
 	if err != nil || len(parts) == 0 || parts[len(parts)-1].Last != r.Point.Until ||
 		slices.ContainsFunc(parts, func(p state.Part) bool { return p.IsGap() || p.Source.Line != r.Point.Line }) {
-		return all, err
+		return nil, err
 	}
 	changed := map[string]bool{}
 	for _, part := range parts {
@@ -183,7 +193,7 @@ func findUncertain(ctx context.Context, f *state.Finder, r Request) (func(key st
 			}
 		}
 	}
-	return func(key string) bool { return changed[key] }, nil
+	return changed, nil
 }
 
 // refuseKubernetes returns a refusal if a key has an object of Kubernetes.

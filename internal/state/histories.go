@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/storage/catalog"
@@ -39,6 +41,9 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 	for _, l := range f.Lines {
 		t := f.timeline(l.Line)
 		i := t.FirstWith(revision)
+		if i == len(t) && f.isRebuiltAfter(l, line) { // it may have got there since its last backup
+			flags = append(flags, fmt.Sprintf("--at ID@%d with the ID of a new backup for line %s", revision, l.Line))
+		}
 		if l.Line == line || l.Source == catalog.LineImport || i == len(t) || f.restoredAbove(l.Line, revision) {
 			continue
 		}
@@ -52,6 +57,38 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 		flags = append(flags, adviseLive(f.live, revision))
 	}
 	return flags
+}
+
+// isRebuiltAfter reports whether l is the newest line, and began on the members of another line without a restore.
+func (f *Finder) isRebuiltAfter(l catalog.Line, line string) bool {
+	own := slices.DeleteFunc(slices.Clone(f.Lines), func(o catalog.Line) bool {
+		return o.Source == catalog.LineImport || o.Elsewhere
+	})
+	return len(own) > 1 && own[len(own)-1].Line == l.Line && l.Line != line && l.Run == ""
+}
+
+// nameLaterHistory returns p, the point for a moment. If a history that no one has accepted has a backup between both,
+// the note of p names it, or the request is refused.
+func (f *Finder) nameLaterHistory(r Request, p Point, at time.Time) (Point, error) {
+	var later catalog.Snapshot
+	for _, l := range f.Lines {
+		for _, s := range f.timeline(l.Line) {
+			if l.Line != p.Line && l.Source != catalog.LineImport && !l.Elsewhere && l.Run == "" &&
+				s.Time.After(p.Backup.Time) && !s.Time.After(at) && s.Time.After(later.Time) {
+				later = s
+			}
+		}
+	}
+	if later.ID == "" {
+		return p, nil
+	}
+	what := fmt.Sprintf("backup %s is nearer to this moment, and of another history, line %s", later.ID, later.Line)
+	if !r.Replaces && !r.Writes {
+		p.Note = JoinNotes(what, p.Note)
+		return p, nil
+	}
+	return Point{}, agents.Refusal{What: what, Risk: "the same moment means another state in each history",
+		Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), later.ID)}
 }
 
 // adviseLive returns how a person names a revision that only the live source has.

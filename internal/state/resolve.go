@@ -50,7 +50,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	case r.Whole:
 		p, err = f.whole(ctx, r, ref)
 	case !ref.Moment.IsZero():
-		p, err = f.atMoment(ctx, ref.Moment)
+		if p, err = f.atMoment(ctx, ref.Moment); err == nil {
+			p, err = f.nameLaterHistory(r, p, ref.Moment)
+		}
 	case ref.Name == "":
 		p, err = f.atRevision(ctx, r, ref.Revision)
 	default:
