@@ -39,7 +39,8 @@ func TestEmptyStoreIsAskedAbout(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run("export", "dcs", "-f", "older.db").Exits(t, command.ExitOK, "store main is empty")
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "store main is empty", "--at "+older.ID)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "warning: store main is empty",
+		"--at "+older.ID)
 	s.run("restore", "dcs", "--plan", "--at", older.ID).Exits(t, command.ExitOK, "store main is empty (is it mounted")
 	s.restore("--at", older.ID)
 	etcdtest.MustEqual(t, want, s.rows())

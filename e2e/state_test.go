@@ -150,6 +150,7 @@ func TestRestoreKeysAtUncertainMoment(t *testing.T) {
 	first := s.backup()
 	pause(first)
 	at := time.Now().UTC().Format(time.RFC3339)
+	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", at, "--yes").Exits(t, command.ExitOK) // it is idle
 	etcdtest.Delete(t, client, "/app/01")
 	s.backup()
 	etcdtest.Delete(t, client, "/app/02")

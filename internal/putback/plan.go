@@ -92,7 +92,11 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 	if err := refuseForeign(ctx, f, client, r); err != nil {
 		return nil, false, err
 	}
-	if err := refuseDiverged(ctx, client, r); err != nil {
+	members, err := client.Status(ctx)
+	if err == nil {
+		err = refuseDiverged(ctx, client, members, r)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	differences, err := compare(ctx, f, client, r)
@@ -115,7 +119,8 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 				differing++
 			}
 		}
-		unseen = changed == nil || differing < len(changed)
+		wentOn := func(m cluster.MemberStatus) bool { return m.Revision != r.Point.Revision }
+		unseen = changed == nil && slices.ContainsFunc(members, wentOn) || differing < len(changed)
 	}
 	if err != nil {
 		return nil, false, err
