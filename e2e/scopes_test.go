@@ -42,12 +42,13 @@ func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// register writes the node's keys, unless they exist.
+// register writes the node's keys, unless the leader key has a lease or is reserved for another node.
 func (p *lonePrimary) register(ctx context.Context, client *clientv3.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	dir := "/service/" + p.scope + "/"
-	if found, err := client.Get(ctx, dir+"leader"); err != nil || found.Count > 0 {
+	found, err := client.Get(ctx, dir+"leader")
+	if err != nil || found.Count > 0 && (found.Kvs[0].Lease != 0 || string(found.Kvs[0].Value) != "a") {
 		return err
 	}
 	lease, err := client.Grant(ctx, 600)
