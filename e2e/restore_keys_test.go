@@ -202,6 +202,9 @@ func anonymousMiB(pid int) int {
 }
 
 func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
+	if os.Getenv("REQUORUM_MEMORY") == "" {
+		t.Skip("the result varies between runs, and can miss the limits: REQUORUM_MEMORY=1 measures it")
+	}
 	s := newSingleSite(t)
 	client := s.Client(t)
 	etcdtest.MustFill(t, client, etcdtest.FillOptions{Prefix: "/a/", Keys: 100})

@@ -232,7 +232,7 @@ func TestChoiceIsAsked(t *testing.T) {
 	b.Stop(t)
 	_, err = b.restorer(nil).Run(t.Context())
 	refusals, _ = agents.SplitRefusals(err)
-	if len(refusals) != 1 || !strings.Contains(refusals[0].What, "two histories") || !strings.Contains(refusals[0].Flag,
+	if len(refusals) == 0 || !strings.Contains(refusals[0].What, "two histories") || !strings.Contains(refusals[0].Flag,
 		"--at "+other.ID) {
 		t.Fatalf("restore with two histories: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -55,7 +56,8 @@ func TestStoreChecks(t *testing.T) {
 		{"there is no backup", storedHistory{}, "", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := newRestoration(&Options{Repository: twoStores{}, At: tc.at, Now: func() time.Time { return now }})
+			r := newRestoration(&Options{Repository: twoStores{}, At: tc.at, Progress: progress.Discard{},
+				Now: func() time.Time { return now }})
 			var src *databaseSource
 			if n := len(tc.known.snaps); n > 0 {
 				src = &databaseSource{Source: Source{Kind: "store", ID: tc.known.snaps[n-1].ID}}

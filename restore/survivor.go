@@ -269,9 +269,13 @@ func addSurvivorFlag(refused error, s survivor) error {
 // chooseSurvivor returns the survivor that --from names.
 func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory, o *observation,
 	name string) (*databaseSource, error) {
-	if slices.ContainsFunc(r.Members, func(m Placed) bool {
-		return m.Name == name && slices.Contains(o.healthy, m.ClientURL)
-	}) {
+	var served int64
+	for _, s := range o.statuses {
+		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
+			served = max(served, s.Revision)
+		}
+	}
+	if len(o.healthy) > 0 && (served == 0 || r.findFullerDisk(ctx, o, served) == nil) {
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and so nothing of it needs to be "+
 			"recovered: take a backup with %q", name, r.Cluster, r.commandLine("backup"))
 	}
