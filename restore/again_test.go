@@ -65,7 +65,8 @@ func TestPreparedAgainWithOtherBytes(t *testing.T) {
 func TestPreparedAgainWithOtherContents(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 2})
-	c := b.fill(50)
+	b.fill(50)
+	c := b.Client(t, b.Members()[0].ClientURL) // the other member may not have the user yet
 	var files [2][]byte
 	for i := range files {
 		if _, err := c.UserAdd(t.Context(), fmt.Sprint("user", i), "secret"); err != nil {
