@@ -232,9 +232,9 @@ func TestChoiceIsAsked(t *testing.T) {
 	b.Stop(t)
 	_, err = b.restorer(nil).Run(t.Context())
 	refusals, _ = agents.SplitRefusals(err)
-	if len(refusals) == 0 || !strings.Contains(refusals[0].What, "two histories") || !strings.Contains(refusals[0].Flag,
-		"--at "+other.ID) {
-		t.Fatalf("restore with two histories: %v", err)
+	if len(refusals) != 2 || !strings.Contains(refusals[0].What, "two histories") ||
+		!strings.Contains(refusals[0].Flag, "--at "+other.ID) || !strings.Contains(refusals[1].What, "keys") {
+		t.Fatalf("restore with two histories, one of them with few keys: %v", err)
 	}
 }
 

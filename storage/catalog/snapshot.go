@@ -380,7 +380,9 @@ func Merge(copies iter.Seq2[string, []Snapshot]) []Snapshot {
 			all[i] = join(all[i], s)
 		}
 	}
-	slices.SortFunc(all, func(a, b Snapshot) int { return cmp.Or(a.Time.Compare(b.Time), compareKeys(a, b)) })
+	slices.SortFunc(all, func(a, b Snapshot) int { // a restore and its backup can take less than a second
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Revision, b.Revision), compareKeys(a, b))
+	})
 	return all
 }
 
