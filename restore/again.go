@@ -123,9 +123,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
 	x.Progress.Say("the cluster has served since the plan, so everything is put back")
-	plan := *x.plan
-	plan.Abandoned, plan.Steps = true, x.planSteps(&revertRun)
-	if report, err := x.executeRevert(ctx, plan, true, x.begun); err != nil {
+	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); err != nil {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
 	}
 	return Report{}, refusal.Refusal

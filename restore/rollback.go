@@ -221,14 +221,14 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	if !plan.reverts() {
-		plan.Abandoned, plan.Steps = true, r.planSteps(&revertRun)
-	}
 	return r.executeRevert(ctx, plan, resumed, begun)
 }
 
-// executeRevert asks for confirmation and executes a plan that puts old dirs back.
+// executeRevert asks for confirmation, and puts the old dirs of a run back.
 func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
+	if !plan.reverts() {
+		plan.Abandoned, plan.Steps = true, r.planSteps(&revertRun)
+	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {
 		asked := r.Now()
