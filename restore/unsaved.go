@@ -116,15 +116,24 @@ func (d *dirSaver) open(ctx context.Context, src *state.Source) (db *state.Datab
 	return db, remove, nil
 }
 
-// findCopy looks for a backup with the contents of a dir. A backup that cannot be read has nothing.
+// findCopy looks for a backup with the contents of a dir, and with the values that the dir had since the backup before.
+// A backup that cannot be read has nothing.
 func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state.Database) dirCopy {
-	unsaved := ""
-	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
-		e, err := d.compare(ctx, snap, dir, d.r.keeps(of.Request.Answers))
+	unsaved, isKept := "", d.r.keeps(of.Request.Answers)
+	candidates, covered := d.selectBackups(of, s, dir.Whole.Revision)
+	for _, snap := range candidates {
+		e, hasHistory, err := d.compare(ctx, snap, dir, isKept)
+		var replaced int64
+		if err == nil && e.IsEmpty() && !hasHistory {
+			replaced, err = effect.CountReplaced(ctx, dbfile.State{File: dir.File, Revision: dir.Whole.Revision},
+				max(covered, dir.Whole.CompactRevision), isKept)
+		}
 		switch {
 		case err != nil:
 			d.r.Log.Warn("a backup cannot be compared with an old data dir", "backup", snap.ID, "member", s.Name,
 				"error", err)
+		case replaced > 0:
+			unsaved = fmt.Sprintf(" (with %s, overwritten or deleted since)", catalog.Count(replaced, "earlier value"))
 		case e.IsEmpty() && snap.SavedFor != "":
 			return dirCopy{saved: snap.ID}
 		case e.IsEmpty():
@@ -137,8 +146,9 @@ func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state
 }
 
 // selectBackups returns the good backups that can have the contents of a dir at a revision: those of its cluster id
-// around this revision, the first one since the run, and imports of this revision or this run.
-func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.Snapshot {
+// around this revision, the first one since the run, and imports of this revision or this run. covered is
+// the revision of the last backup before the dir, or 0.
+func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) (snaps []catalog.Snapshot, covered int64) {
 	var before, after, since catalog.Snapshot
 	var imports []catalog.Snapshot
 	for _, b := range d.history.snaps { // oldest first
@@ -160,34 +170,35 @@ func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.
 		}
 	}
 	return slices.DeleteFunc(append([]catalog.Snapshot{before, after, since}, imports...),
-		func(b catalog.Snapshot) bool { return b.ID == "" })
+		func(b catalog.Snapshot) bool { return b.ID == "" }), before.Revision
 }
 
 // compare returns the effect of a backup in the place of a dir. It is also empty if the history of the backup has the
-// contents of the dir, at the revision of the dir.
+// contents of the dir, at the revision of the dir. hasHistory reports that.
 func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database,
-	isKept func(string) bool) (effect.Effect, error) {
+	isKept func(string) bool) (e effect.Effect, hasHistory bool, err error) {
 	m, err := d.r.Repository.Manifest(ctx, snap)
 	if err != nil {
-		return effect.Effect{}, err
+		return e, false, err
 	}
 	// What was saved needs no key to be recognized, so a machine that cannot decrypt does not save it again.
 	if snap.SavedFor != "" && dbfile.HashKV(m.HashKV) == dir.Whole.HashKV && m.AuthHash == dir.Whole.AuthHash {
-		return effect.Effect{}, nil
+		return e, true, nil
 	}
 	stored, remove, err := d.open(ctx, state.Stored(d.r.Repository, snap, m))
 	if err != nil {
-		return effect.Effect{}, err
+		return e, false, err
 	}
 	defer remove()
 	old := dbfile.State{File: dir.File, Revision: dir.Whole.Revision}
-	if old.Revision < m.Revision && old.Revision >= m.CompactRevision {
-		e, err := effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
-		if err != nil || e.IsEmpty() {
-			return e, err
+	if old.Revision <= m.Revision && old.Revision >= m.CompactRevision {
+		e, err = effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
+		if err != nil || e.IsEmpty() || old.Revision == m.Revision {
+			return e, true, err
 		}
 	}
-	return effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
+	e, err = effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
+	return e, false, err
 }
 
 // describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".

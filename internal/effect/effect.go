@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/requorum/requorum/internal/dbfile"
@@ -48,6 +49,31 @@ func Of(ctx context.Context, installed, known dbfile.State, isKept func(key stri
 	e.Users, e.Roles = countDifferent(was.Users, is.Users), countDifferent(was.Roles, is.Roles)
 	e.Switched = was.Enabled != is.Enabled
 	return e, err
+}
+
+// CountReplaced returns how many values that were written after a revision are only in the history of a state, because
+// they were overwritten or deleted. The file must have all changes after this revision.
+func CountReplaced(ctx context.Context, s dbfile.State, after int64, isKept func(key string) bool) (int64, error) {
+	if after >= s.Revision {
+		return 0, nil
+	}
+	count := func(versions iter.Seq2[dbfile.Version, error]) (n int64, err error) {
+		for k, err := range history.InFile(versions, s.File) {
+			if err != nil {
+				return 0, err
+			}
+			if !k.Deleted && k.ModRevision > after && isData(&k, isKept) {
+				n++
+			}
+		}
+		return n, nil
+	}
+	written, err := count(dbfile.ReadHistory(ctx, s.File, after+1, s.Revision, dbfile.HistoryOptions{}))
+	if err != nil || written == 0 {
+		return 0, err
+	}
+	remain, err := count(dbfile.ReadState(ctx, s.File, s.Revision, dbfile.HistoryOptions{}))
+	return written - remain, err
 }
 
 // isData reports whether a key exists and is no noise. Noise are leased keys that are not kept, Kubernetes' Leases and
@@ -117,6 +143,7 @@ type Finding struct {
 	Against string `json:"against,omitempty"` // the newest state that is known and could be read
 	Unknown string `json:"unknown,omitempty"` // why there is no comparison
 	Later   string `json:"later,omitempty"`   // further changes that are undone, and were not counted
+	Doubt   string `json:"doubt,omitempty"`   // why there can be a newer state than the one that was compared
 	Summary string `json:"summary"`
 }
 
@@ -129,6 +156,9 @@ func (f *Finding) Summarize() *Finding {
 		f.Summary = "undoes " + f.Later
 	case f.Later != "":
 		f.Summary += "; and " + f.Later
+	}
+	if f.Doubt != "" {
+		f.Summary += "; but " + f.Doubt
 	}
 	return f
 }

@@ -49,7 +49,7 @@ func Keys(ctx context.Context, f *state.Finder, p state.Point, keys dbfile.KeyRa
 	if err != nil {
 		return nil, err
 	}
-	return inFile(dbfile.ReadState(ctx, file, p.Revision, dbfile.HistoryOptions{Keys: keys}), file), nil
+	return InFile(dbfile.ReadState(ctx, file, p.Revision, dbfile.HistoryOptions{Keys: keys}), file), nil
 }
 
 // Changes yields the puts and deletions of a range of keys in a part of the history, the oldest first. A gap has no
@@ -64,11 +64,12 @@ func Changes(ctx context.Context, f *state.Finder, p state.Part, keys dbfile.Key
 			yield(Key{}, err)
 			return
 		}
-		inFile(dbfile.ReadHistory(ctx, file, p.First, p.Last, dbfile.HistoryOptions{Keys: keys}), file)(yield)
+		InFile(dbfile.ReadHistory(ctx, file, p.First, p.Last, dbfile.HistoryOptions{Keys: keys}), file)(yield)
 	}
 }
 
-func inFile(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq2[Key, error] {
+// InFile returns versions that were read from a database file as keys.
+func InFile(versions iter.Seq2[dbfile.Version, error], f io.ReaderAt) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
 		for v, err := range versions {
 			if !yield(Key{Version: v, file: f}, err) {

@@ -35,7 +35,7 @@ func TestSavedImportIsNeverLatestAndExpiresAfter30Days(t *testing.T) {
 			repo, err := repository.New(repository.Options{
 				Cluster: "dcs", Stores: []repository.Named{{Name: "main", Store: memory.New(nil)}}})
 			must(t, err)
-			r, err := saved.Store(ctx, db, "data dir of m3", backup.TakeOptions{
+			r, err := saved.StoreAnywhere(ctx, db, "data dir of m3", backup.TakeOptions{
 				Cluster: "dcs", Repository: repo, Spool: backup.Spool{Dir: t.TempDir(), AllowMemory: true}})
 			must(t, err)
 			if s, _, err := repo.Find(ctx, "latest", start); !errors.Is(err, catalog.ErrNothingToRestore) {

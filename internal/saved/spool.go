@@ -28,11 +28,11 @@ func spoolStore(spool string) string { return filepath.Join(spool, "saved") }
 
 // inSpool returns a repository like that of o, in the spool.
 func inSpool(spool string, o repository.Options) (*repository.Repository, error) {
-	store, err := file.New(file.Options{Dir: spoolStore(spool)})
+	dir, err := file.New(file.Options{Dir: spoolStore(spool)})
 	if err != nil {
 		return nil, err
 	}
-	o.Path, o.Stores = "", []repository.Named{{Name: spoolStore(spool), Store: store}}
+	o.Path, o.Stores = "", []repository.Named{{Name: spoolStore(spool), Store: dir}}
 	return repository.New(o)
 }
 
@@ -58,7 +58,7 @@ func (p Places) Store(ctx context.Context, db *os.File, reason string) (result b
 		}
 	}
 	if p.Take.Repository, err = inSpool(p.Take.Spool.Dir, p.Stores); err == nil {
-		result, err = Store(ctx, db, reason, p.Take)
+		result, err = store(ctx, db, reason, p.Take)
 	}
 	if err != nil {
 		return result, errors.Join(refused, err)
