@@ -42,6 +42,8 @@ func TestEmptyStoreIsAskedAbout(t *testing.T) {
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "warning: store main is empty",
 		"--at "+older.ID)
 	s.run("restore", "dcs", "--plan", "--at", older.ID).Exits(t, command.ExitOK, "store main is empty (is it mounted")
+	s.run("restore", "dcs", "--plan", "--at", "latest").Exits(t, command.ExitOK, "is known; but store main is empty")
+	s.run("drill", "dcs").Exits(t, command.ExitOK, "store main is empty")
 	s.restore("--at", older.ID)
 	etcdtest.MustEqual(t, want, s.rows())
 }

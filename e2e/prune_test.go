@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -100,6 +101,30 @@ func TestPruneComparesContents(t *testing.T) {
 	if dirs := s.prune(0, "--discard-writes"); !strings.Contains(dirs[0].Unsaved, "/orders/") {
 		t.Errorf("discarded %+v, without a word about the write", dirs)
 	}
+}
+
+// A value that was written and deleted since the backup is only in the history of the dir. An empty store can be the
+// mount point of a missing disk, so nothing is saved there.
+func TestPruneSavesEarlierValues(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	b := s.backup()
+	at := fmt.Sprint(etcdtest.Put(t, s.Client(t), "/orders/late", "paid"))
+	etcdtest.Delete(t, s.Client(t), "/orders/late")
+	s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	s.run("runs", "prune", "dcs", "--dry-run").Exits(t, command.ExitOK, "1 earlier value")
+
+	mounted := s.storeDir() + ".mounted"
+	if err := os.Rename(s.storeDir(), mounted); err != nil {
+		t.Fatal(err)
+	}
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "mount the store", "--discard-writes")
+	if err := os.Rename(mounted, s.storeDir()); err != nil {
+		t.Fatal(err)
+	}
+	ref := s.prune(1)[0].Saved + "@" + at
+	firstLineHas(t, s.run("get", "dcs", "/orders/late", "--at", at).Exits(t, command.ExitOK).Stderr, "--at "+ref)
+	s.run("get", "dcs", "/orders/late", "--at", ref).Exits(t, command.ExitOK, "paid")
 }
 
 // A member that a restore left out has the only copy of writes, in its raft log. They can still be read after

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -104,7 +105,7 @@ func TestRebuiltClusterContinuesAfterItsBackup(t *testing.T) {
 	s := newSingleSite(t)
 	s.put(1, 6)
 	old := s.backup()
-	pause(old)
+	until(t, "2 s after the backup", func() bool { return time.Since(old.Time) > 2*time.Second })
 	s.rebuild(1)
 	fresh := s.backup()
 	pause(fresh)
@@ -112,4 +113,9 @@ func TestRebuiltClusterContinuesAfterItsBackup(t *testing.T) {
 	restore := []string{"restore-keys", "dcs", "--prefix", "/", "--yes", "--at"}
 	s.run(append(restore, "5")...).Exits(t, command.ExitRefused, "--at "+old.ID+"@5", "line "+fresh.Line)
 	s.run(append(restore, "0s ago")...).Exits(t, command.ExitRefused, "--at "+fresh.ID)
+	s.run(append(restore, "7")...).Exits(t, command.ExitOK) // the running cluster is at revision 6
+	between := old.Time.Add(time.Second).Format(time.RFC3339)
+	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", between).Exits(t, command.ExitOK).Stderr,
+		"another history, which began at some time before backup "+fresh.ID)
+	firstLineHas(t, s.run("drill", "dcs", "--at", "2").Exits(t, command.ExitOK).Stdout, "more than one history")
 }

@@ -160,6 +160,22 @@ func TestRestoreKeysAtUncertainMoment(t *testing.T) {
 	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitPartly, "is not known")
 }
 
+// The revision is compacted, and the next backup shows which keys have not changed since the backup before.
+func TestRestoreKeysInGap(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	at := fmt.Sprint(s.put(2, 3))
+	etcdtest.Compact(t, s.Client(t), s.put(4, 5))
+	s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/", prefix)
+	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitOK, "1 of 1 keys")
+	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", at, "--yes").
+		Exits(t, command.ExitPartly, "leave      /app/02  (may have changed", "nothing to write")
+	s.run("restore-keys", "dcs", "--key", "/app/03", "--at", at, "--yes").Exits(t, command.ExitPartly, "is not known")
+	s.run("verify", "dcs", "--deep", "--at", at).Exits(t, command.ExitOK, "the last known state BEFORE "+at)
+}
+
 // A cluster that is rebuilt by hand has the same cluster ID and the same revisions as the abandoned one.
 func TestBeforeStaysInItsHistory(t *testing.T) {
 	s := newSingleSite(t)
@@ -325,7 +341,7 @@ func TestRevisionOfTheOldHistory(t *testing.T) {
 		Exits(t, command.ExitOK, fmt.Sprintf("revision %d, from backup %s", old.Revision, old.ID), "2 revisions before")
 	// The key has kept its revision, which belongs to the line that was restored.
 	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/app/10").
-		Exits(t, command.ExitOK, fmt.Sprintf("exactly revision %d", old.Revision-1))
+		Exits(t, command.ExitOK, fmt.Sprintf("exactly revision %d", old.Revision-1), "/app/10 was CREATED")
 }
 
 func TestBackupInTheSameSecond(t *testing.T) {

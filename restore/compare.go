@@ -42,6 +42,10 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		found.Unknown = err.Error()
 	}
 	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision))
+	if repo, named := r.backupRepository().(interface{ Stores() []string }); named && known.File == file &&
+		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
+		found.Doubt = strings.Join(r.newFinder(g.history, "").Doubts(repo.Stores()), ", and ")
+	}
 	plan.Effect = found.Summarize()
 	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }

@@ -32,7 +32,8 @@ func (r *restoration) newFinder(history *storedHistory, store string) *state.Fin
 	if drill, ok := backups.(interface{ FetchesFrom() Backups }); ok {
 		backups = drill.FetchesFrom()
 	}
-	return &state.Finder{Backups: backups, Lines: history.lines, Snaps: history.backupsIn(store), Now: r.asked}
+	return &state.Finder{Backups: backups, Lines: history.lines, Snaps: history.backupsIn(store), Unlisted: history.err,
+		Now: r.asked}
 }
 
 // resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that
@@ -60,7 +61,7 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
 	}
 	if err != nil {
-		return nil, errors.Join(err, history.err)
+		return nil, err
 	}
 	if !p.Exact() {
 		r.Progress.Say("the state is the last known one before %s: %s", r.At, p)
@@ -178,7 +179,7 @@ func (r *restoration) reloadBackup(ctx context.Context, id, store string) (*data
 	}
 	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: id})
 	if err != nil {
-		return nil, errors.Join(err, history.err)
+		return nil, err
 	}
 	return storedSource(p.Source), nil
 }

@@ -26,8 +26,10 @@ func (t *target) showDrill(r drills.Report) {
 	if asked, _ := state.ParseRef(r.Source.Asked, now()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision, r.Source.Asked)
 	} else if asked.Revision > r.Source.Revision {
-		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d, which no backup contains", r.Source.Revision,
-			asked.Revision)
+		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d", r.Source.Revision, asked.Revision)
+	}
+	if r.Source.Asked != "" && r.Source.Note != "" {
+		verdict += " (" + r.Source.Note + ")"
 	}
 	w.line("drill %s of %s: %s", r.ID, r.Cluster, verdict)
 	if r.Source.ID != "" {

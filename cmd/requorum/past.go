@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
@@ -27,14 +26,12 @@ func (t *target) finderIn(ctx context.Context, repo *repository.Repository) (*st
 	}
 	if f.Unlisted != nil {
 		t.printNote("warning: not all backups are known: %v", f.Unlisted)
-	}
-	catalog.Mark(f.Snaps, f.Lines)
-	for _, store := range repo.Stores() {
-		has := func(s catalog.Snapshot) bool { return !s.Imported && slices.Contains(s.Stores, store) }
-		if f.Unlisted == nil && len(repo.Stores()) > 1 && len(f.Snaps) > 0 && !slices.ContainsFunc(f.Snaps, has) {
-			t.printNote("warning: store %s is empty; if it is only not mounted, it may have newer backups", store)
+	} else {
+		for _, doubt := range f.Doubts(repo.Stores()) {
+			t.printNote("warning: %s", doubt)
 		}
 	}
+	catalog.Mark(f.Snaps, f.Lines)
 	f.Create, f.Progress, f.Say = t.spool().Create, barsOnly{t.reporter}, t.printNote
 	f.Live = func(ctx context.Context) (*state.Source, error) {
 		if len(t.cluster.Endpoints) == 0 {

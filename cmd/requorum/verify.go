@@ -71,6 +71,9 @@ func (a *app) verify(ctx context.Context, from sourceFlags, args []string, f ver
 	case len(results) == 0 && len(chosen.backups) > 0:
 		return context.Cause(ctx)
 	case !a.json():
+		if chosen.earlier {
+			fmt.Fprintf(a.out, "this is revision %d, the last known state BEFORE %s\n", chosen.past, f.at)
+		}
 		return err
 	case f.all:
 		return a.printResult(results, err)
@@ -82,6 +85,7 @@ func (a *app) verify(ctx context.Context, from sourceFlags, args []string, f ver
 type toVerify struct {
 	backups []catalog.Snapshot // the oldest first
 	past    int64              // the revision that --at names, or 0
+	earlier bool               // past is only the last known state before that of --at
 	listErr error              // why further backups or copies may exist
 }
 
@@ -104,7 +108,7 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 	}
 	finder.Close()
 	one := point.Backup
-	c.backups, c.past = []catalog.Snapshot{one}, point.Revision
+	c.backups, c.past, c.earlier = []catalog.Snapshot{one}, point.Revision, !point.Exact()
 	if len(one.Stores) < len(repo.Stores()) { // the others do not have it, or do not answer
 		c.listErr = finder.Unlisted
 	}

@@ -110,17 +110,10 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 	if r.Undo {
 		rules.Untouched, err = findUntouched(ctx, f, r.Point.Source, differences)
 	} else if !r.Point.Exact() {
-		var changed map[string]bool
-		changed, err = findUncertain(ctx, f, r)
-		rules.Uncertain = func(key string) bool { return changed == nil || changed[key] }
-		differing := 0
-		for _, d := range differences {
-			if changed[d.Key()] {
-				differing++
-			}
-		}
+		var d doubt
+		d, err = findDoubt(ctx, f, r, differences)
 		wentOn := func(m cluster.MemberStatus) bool { return m.Revision != r.Point.Revision }
-		unseen = changed == nil && slices.ContainsFunc(members, wentOn) || differing < len(changed)
+		rules.Uncertain, unseen = d.covers, d.unseen && slices.ContainsFunc(members, wentOn)
 	}
 	if err != nil {
 		return nil, false, err
@@ -174,31 +167,6 @@ func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Req
 		}
 	}
 	return differences, nil
-}
-
-// findUncertain returns the keys that may have changed between the point and the state that was asked for, or nil if
-// any key may have.
-func findUncertain(ctx context.Context, f *state.Finder, r Request) (map[string]bool, error) {
-	if r.Point.Until <= r.Point.Revision {
-		return nil, nil
-	}
-	parts, err := f.Parts(ctx, r.Point.Revision+1, r.Point.Until)
-	if err != nil || len(parts) == 0 || parts[len(parts)-1].Last != r.Point.Until ||
-		slices.ContainsFunc(parts, func(p state.Part) bool { return p.IsGap() || p.Source.Line != r.Point.Line }) {
-		return nil, err
-	}
-	changed := map[string]bool{}
-	for _, part := range parts {
-		for _, keys := range r.Ranges {
-			for k, err := range history.Changes(ctx, f, part, keys) {
-				if err != nil {
-					return nil, err
-				}
-				changed[k.Key] = true
-			}
-		}
-	}
-	return changed, nil
 }
 
 // refuseKubernetes returns a refusal if a key has an object of Kubernetes.

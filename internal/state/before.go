@@ -86,6 +86,9 @@ func (f *Finder) findChange(ctx context.Context, r Request) (c change, err error
 		}
 		c.in, c.before = s, v.ModRevision-1
 		c.text = fmt.Sprintf("%s was changed at revision %d", key, v.ModRevision)
+		if v.Version == 1 {
+			c.text = fmt.Sprintf("%s was CREATED at revision %d, and does not exist before", key, v.ModRevision)
+		}
 		if i > 0 && sources[0].compacted > s.Last {
 			c.doubt = fmt.Sprintf("revisions %d to %d are compacted, and in no backup", s.Last+1, sources[0].compacted)
 		}
@@ -114,10 +117,14 @@ func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt st
 	live, liveErr := f.liveAfter(ctx, stored.Source)
 	switch {
 	case errors.Is(liveErr, errOtherHistory):
+		own := "if the running cluster is meant, take a backup and confirm its line with requorum lines accept"
+		if f.live.Kind != KindCluster {
+			own = fmt.Sprintf("add --from %s:%s", f.live.Kind, f.live.ID)
+		}
 		return nil, "", agents.Refusal{
 			What: liveErr.Error(),
 			Risk: "the same key and revision can mean another state in each history",
-			Flag: "name the source with --from, or a state with --at instead of --before",
+			Flag: "--at instead of --before; or " + own,
 		}
 	case liveErr != nil && err != nil:
 		return nil, "", fmt.Errorf("%w; %v", err, liveErr) //nolint:errorlint // the exit code is that of err

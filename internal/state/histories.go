@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 	for _, l := range f.Lines {
 		t := f.timeline(l.Line)
 		i := t.FirstWith(revision)
-		if i == len(t) && f.isRebuiltAfter(l, line) { // it may have got there since its last backup
+		if i == len(t) && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
 			flags = append(flags, fmt.Sprintf("--at ID@%d with the ID of a new backup for line %s", revision, l.Line))
 		}
 		if l.Line == line || l.Source == catalog.LineImport || i == len(t) || f.restoredAbove(l.Line, revision) {
@@ -67,28 +68,56 @@ func (f *Finder) isRebuiltAfter(l catalog.Line, line string) bool {
 	return len(own) > 1 && own[len(own)-1].Line == l.Line && l.Line != line && l.Run == ""
 }
 
-// nameLaterHistory returns p, the point for a moment. If a history that no one has accepted has a backup between both,
-// the note of p names it, or the request is refused.
-func (f *Finder) nameLaterHistory(r Request, p Point, at time.Time) (Point, error) {
-	var later catalog.Snapshot
-	for _, l := range f.Lines {
-		for _, s := range f.timeline(l.Line) {
-			if l.Line != p.Line && l.Source != catalog.LineImport && !l.Elsewhere && l.Run == "" &&
-				s.Time.After(p.Backup.Time) && !s.Time.After(at) && s.Time.After(later.Time) {
-				later = s
+// mayHaveReached reports whether the running cluster has a revision, or cannot be asked.
+func (f *Finder) mayHaveReached(ctx context.Context, revision int64) bool {
+	live, _ := f.liveFrom(ctx, math.MaxInt64) // another history is expected
+	return live == nil || live.Kind != KindCluster || live.Last >= revision
+}
+
+// nameLaterHistory returns p, the point for a moment. If the cluster was rebuilt by hand after the backup of p, the
+// moment can belong to the new history, which the note of p then names. If that history is known to have begun by then,
+// a request that writes is refused.
+func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at time.Time) (Point, error) {
+	for _, l := range slices.Backward(f.Lines) {
+		t := f.timeline(l.Line)
+		if l.Line == p.Line || l.Source == catalog.LineImport || l.Elsewhere || l.Run != "" || len(t) == 0 ||
+			!t[len(t)-1].Time.After(p.Backup.Time) {
+			continue
+		}
+		later, err := f.choose(ctx, []catalog.Line{{Line: l.Line}}, t, Ref{Moment: at})
+		if err != nil || !later.Backup.Time.After(p.Backup.Time) {
+			if p.Until == 0 {
+				p.Note = JoinNotes(fmt.Sprintf("this moment can also be in another history, which began at some time "+
+					"before backup %s", t[0].ID), p.Note)
 			}
+			continue
+		}
+		what := fmt.Sprintf("revision %d of backup %s is nearer to this moment, and of another history, line %s",
+			later.Revision, later.ID, later.Line)
+		if r.Replaces || r.Writes {
+			return Point{}, agents.Refusal{What: what, Risk: "the same moment means another state in each history",
+				Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), later.Ref())}
+		}
+		p.Note = JoinNotes(what+": --at "+later.Ref(), p.Note)
+		break
+	}
+	return p, nil
+}
+
+// nameSaved returns a note about the newest saved data dir that has a revision, or "". Its history is unknown, so only
+// a person can choose it.
+func (f *Finder) nameSaved(ctx context.Context, revision int64) string {
+	snaps := slices.Clone(f.Snaps)
+	catalog.Mark(snaps, f.Lines)
+	for _, snap := range slices.Backward(snaps) {
+		if snap.SavedFor == "" || snap.Failed() || snap.Revision < revision {
+			continue
+		}
+		if s, err := f.backup(ctx, snap); err == nil && !s.Partial() && s.contains(revision) {
+			return fmt.Sprintf("the saved %s has revision %d: --at %s@%[2]d", snap.SavedFor, revision, s.ID)
 		}
 	}
-	if later.ID == "" {
-		return p, nil
-	}
-	what := fmt.Sprintf("backup %s is nearer to this moment, and of another history, line %s", later.ID, later.Line)
-	if !r.Replaces && !r.Writes {
-		p.Note = JoinNotes(what, p.Note)
-		return p, nil
-	}
-	return Point{}, agents.Refusal{What: what, Risk: "the same moment means another state in each history",
-		Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), later.ID)}
+	return ""
 }
 
 // adviseLive returns how a person names a revision that only the live source has.

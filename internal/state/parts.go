@@ -246,6 +246,21 @@ func (f *Finder) After(ctx context.Context, text string, earlier *Point) (revisi
 	return revision, src.At(max(revision, src.compacted)), nil
 }
 
+// Later returns the first backup in the history of p that is not older than the state that was asked for, if one can be
+// read.
+func (f *Finder) Later(ctx context.Context, p Point) (later Point, found bool) {
+	t := f.timeline(p.Line)
+	i := t.FirstWith(p.Until)
+	if p.Until == 0 || i == len(t) {
+		return later, false
+	}
+	s, err := f.backup(ctx, t[i])
+	if err != nil {
+		return later, false
+	}
+	return s.At(max(p.Until, s.compacted)), true
+}
+
 // firstRevision returns the revision at which a line was opened, or 1 if no other history came before it. Lower
 // revisions belong to the earlier history, in which the keys may have had other values.
 func (f *Finder) firstRevision(line string) int64 {

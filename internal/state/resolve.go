@@ -51,7 +51,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 		p, err = f.whole(ctx, r, ref)
 	case !ref.Moment.IsZero():
 		if p, err = f.atMoment(ctx, ref.Moment); err == nil {
-			p, err = f.nameLaterHistory(r, p, ref.Moment)
+			p, err = f.nameLaterHistory(ctx, r, p, ref.Moment)
 		}
 	case ref.Name == "":
 		p, err = f.atRevision(ctx, r, ref.Revision)
@@ -212,6 +212,13 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 	if errors.Is(err, catalog.ErrNothingToRestore) { // a cluster that was rebuilt by hand counts from 1 again
 		p, err = f.choose(ctx, f.Lines, f.Snaps, Ref{Revision: revision})
 		p.Until = 0
+	}
+	if err != nil || !p.Exact() {
+		if saved := f.nameSaved(ctx, revision); saved != "" && err != nil {
+			err = fmt.Errorf("%w; %s", err, saved)
+		} else {
+			p.Note = JoinNotes(p.Note, saved)
+		}
 	}
 	if err != nil {
 		return p, err
