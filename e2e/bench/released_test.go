@@ -32,4 +32,5 @@ func compareWith(b *testing.B, commit string) {
 	})
 	compare("read a backup", func(r restoreSite) execution { return r.export(b, r.taken.ID) })
 	compare("restore", func(r restoreSite) execution { return r.restore(b, r.taken.ID) })
+	compare("restore from disks", func(r restoreSite) execution { return r.restoreFromDisks(b) })
 }

@@ -76,17 +76,23 @@ func loseMembers(b *testing.B, servers *etcdtest.Cluster) {
 	b.Helper()
 	servers.Kill(b)
 	for _, m := range servers.Members {
-		leftovers, err := filepath.Glob(m.DataDir + "*")
-		if err != nil {
-			b.Fatal(err)
-		}
-		for _, path := range leftovers {
-			if err := os.RemoveAll(path); err != nil {
-				b.Fatal(err)
-			}
-		}
+		removeAll(b, m.DataDir+"*")
 	}
 	settle(b)
+}
+
+// removeAll removes the files and directories that match a pattern.
+func removeAll(b *testing.B, pattern string) {
+	b.Helper()
+	paths, err := filepath.Glob(pattern)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for _, path := range paths {
+		if err := os.RemoveAll(path); err != nil {
+			b.Fatal(err)
+		}
+	}
 }
 
 // store backs the database up and returns the id of the backup.
@@ -125,7 +131,26 @@ func (to backupStore) configure(b *testing.B, servers *etcdtest.Cluster, dir str
 func (r restoreSite) restore(b *testing.B, at string) execution {
 	b.Helper()
 	loseMembers(b, r.servers)
-	t := newTask(b, r.program, "-c", r.config, "-q", "-o", "json", "restore", "dcs", "--yes", "--at", at)
+	return r.runRestore(b, "--at", at)
+}
+
+// restoreFromDisks is restore after a crash in which all disks remain, with a write that no backup has.
+func (r restoreSite) restoreFromDisks(b *testing.B) execution {
+	b.Helper()
+	etcdtest.Put(b, r.servers.Client(b), "/late", "x")
+	time.Sleep(time.Second) // etcd writes its database ten times a second, and reports that nowhere
+	r.servers.Kill(b)
+	for _, m := range r.servers.Members {
+		removeAll(b, m.DataDir+".before-*")
+	}
+	settle(b)
+	return r.runRestore(b)
+}
+
+func (r restoreSite) runRestore(b *testing.B, flags ...string) execution {
+	b.Helper()
+	args := []string{r.program, "-c", r.config, "-q", "-o", "json", "restore", "dcs", "--yes"}
+	t := newTask(b, append(args, flags...)...)
 	t.watch = true
 	begun, healthy := time.Now(), make(chan time.Duration, 1)
 	go func() {
