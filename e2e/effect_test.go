@@ -54,6 +54,25 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 	}
 }
 
+// Revisions do not show which of two clusters is ahead, nor which history a disk below a compaction has.
+func TestEffectOnAnotherHistory(t *testing.T) {
+	s := newSingleSite(t)
+	other := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	other.store, other.key = s.store, s.key
+	other.file("age.key", s.key.String()+"\n")
+	other.configure()
+	other.putEach("/other/", 3)
+	other.Stop(t)
+	etcdtest.Compact(t, s.Client(t), s.put(1, 10))
+	stored := s.backup()
+	other.run("restore", "dcs", "--plan", "--other-cluster", "--at", stored.ID).Exits(t, command.ExitOK, "removes 3 keys")
+
+	until(t, "2 s after the backup", func() bool { return time.Since(stored.Time) > 2*time.Second })
+	s.rebuild(3)
+	s.Stop(t)
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "its revision 4 cannot be compared")
+}
+
 func TestEffectOnAServingCluster(t *testing.T) {
 	s := newSingleSite(t)
 	s.put(1, 10)

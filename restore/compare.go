@@ -42,10 +42,12 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		found.Unknown = err.Error()
 	}
 	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision))
+	var doubts []string
 	if repo, named := r.backupRepository().(interface{ Stores() []string }); named && known.File == file &&
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
-		found.Doubt = strings.Join(r.newFinder(g.history, "").Doubts(repo.Stores()), ", and ")
+		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
 	}
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt)...)
 	plan.Effect = found.Summarize()
 	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }
@@ -73,10 +75,12 @@ type knownState struct {
 	name   string // for a person
 	report dbfile.Report
 	forked string // the member whose disk it is, if that has another history than the source
+	doubt  string // why a disk may have another history, or ""
 }
 
-// findKnown opens the cluster if it serves, else the best disk if that is ahead of the source, else a disk that has
-// another history. Without any of them, the result is the source's own file, which whole describes.
+// findKnown opens the cluster if it serves, else the best disk if that is ahead of the source or of another cluster,
+// else a disk that has another history. Without any of them, the result is the source's own file, which whole
+// describes.
 func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownState, error) {
 	own := knownState{State: c.own, name: c.src.from.String(), report: whole}
 	if c.src.Kind == state.KindCluster {
@@ -95,7 +99,7 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	}
 	for i, s := range disks {
 		m := c.src.from.Manifest
-		isAhead := i == 0 && (m == nil || s.isAheadOf(*m))
+		isAhead := i == 0 && (m == nil || s.isAheadOf(*m) || !c.history.descendsFrom(*m, s))
 		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
 		isLater := s.revision > 1 && s.log.Written.After(c.src.Time.Add(time.Second)) && (s.passed == "" ||
 			s.passed == lacking) && !slices.ContainsFunc(disks[:i], s.isPeer)
@@ -107,6 +111,8 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 			return known, err
 		}
 		if known.Revision < whole.CompactRevision || known.Revision > whole.Revision {
+			own.doubt = fmt.Sprintf("the disk of %s was written later, and its revision %d cannot be compared", s.Name,
+				known.Revision)
 			continue
 		}
 		e, err := effect.Of(ctx, dbfile.State{File: c.own.File, Revision: known.Revision}, known.State, c.keeps(c.answers))
@@ -188,6 +194,20 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 // isAheadOf reports whether the survivor can have changes that a backup lacks. Those of users have no revision.
 func (s survivor) isAheadOf(m catalog.Manifest) bool {
 	return s.maxRevision() > m.Revision || s.maxRevision() == m.Revision && s.log.DBAuth != m.AuthHash
+}
+
+// descendsFrom reports whether a backup is of the cluster of a disk, or of a cluster that restores have made from it.
+// Only then do their revisions show which is earlier.
+func (h *storedHistory) descendsFrom(m catalog.Manifest, s survivor) bool {
+	ids, line := []string{"", m.ClusterID}, m.Line // a disk without a readable log has no id
+	for _, l := range slices.Backward(h.lines) {
+		if l.Line == line {
+			if ids = append(ids, l.ClusterID); l.Run != "" {
+				line = l.Parent
+			}
+		}
+	}
+	return slices.Contains(ids, s.log.ClusterID)
 }
 
 // laterBackup describes the newest backup if it has changes that a state at a revision of the source lacks, or returns
