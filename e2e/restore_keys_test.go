@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -193,40 +192,27 @@ func TestRestoreKeysHalvesBatches(t *testing.T) {
 	}
 }
 
-// anonymousMiB returns the memory of a process without mapped files, or 0 after its end.
-func anonymousMiB(pid int) int {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, rest, _ := strings.Cut(string(status), "RssAnon:")
-	kB, _ := strconv.Atoi(strings.Fields(rest + " 0")[0])
-	return kB >> 10
-}
-
+// The test measures the live heap, because the resident memory is a multiple of it that depends on GOGC and on timing.
+// TestScanBoundsResponses of internal/cluster checks the side of the server.
 func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
-	if os.Getenv("REQUORUM_MEMORY") == "" {
-		t.Skip("the result varies between runs, and can miss the limits: REQUORUM_MEMORY=1 measures it")
-	}
 	s := newSingleSite(t)
 	client := s.Client(t)
 	etcdtest.MustFill(t, client, etcdtest.FillOptions{Prefix: "/a/", Keys: 100})
 	s.backup()
-	for i := range 300 {
+	for i := range 64 {
 		etcdtest.Put(t, client, fmt.Sprint("/b/", i), strings.Repeat("v", 1<<20))
 	}
-	s.Stop(t) // frees the memory of these writes
-	s.Start(t)
-	idle, own, server := anonymousMiB(s.Members[0].PID()), 0, 0
-	c := s.start("restore-keys", "dcs", "--prefix", "/", "--exact", "--dry-run")
-	for running := true; running; {
-		own, server = max(own, anonymousMiB(c.PID())), max(server, anonymousMiB(s.Members[0].PID())-idle)
-		select {
-		case <-c.Ended():
-			running = false
-		case <-time.After(5 * time.Millisecond):
-		}
+	// Frequent collections that stop the program find the peak, and count no garbage.
+	s.env = append(s.env, "GOGC=25", "GODEBUG=gctrace=1,gcstoptheworld=1")
+	r := s.run("restore-keys", "dcs", "--prefix", "/", "--exact", "--dry-run").
+		Exits(t, command.ExitOK, "would write 64 keys")
+	peak := 0
+	for _, found := range regexp.MustCompile(`\d+->\d+->(\d+) MB`).FindAllStringSubmatch(r.Stderr, -1) {
+		live, _ := strconv.Atoi(found[1])
+		peak = max(peak, live)
 	}
-	c.Wait(t).Exits(t, command.ExitOK, "would write 300 keys")
-	if t.Logf("requorum used %d MiB, etcd grew by %d MiB", own, server); own > 200 || server > 250 {
-		t.Error("300 MiB of values were in memory at once")
+	if t.Logf("largest live heap: %d MiB", peak); peak == 0 || peak > 32 {
+		t.Error("want 1 to 32 MiB for 64 MiB of values")
 	}
 }
 

@@ -15,8 +15,10 @@ import (
 const (
 	// etcd limits a response only by its number of keys, and the keys before do not show how large the next values are.
 	// So scanKeys bounds the memory of the server: 96 MiB with the largest values that etcd accepts by default.
-	scanKeys  = 64
-	scanBytes = 8 << 20 // after large values, fewer keys are requested
+	scanKeys = 64
+	// After large values, Scan asks for about scanBytes. This bounds the memory of the client, where gRPC keeps each
+	// response three times: as frames, as one buffer, and decoded.
+	scanBytes = 2 << 20
 	// etcd counts all keys of the requested range, whatever the limit. Scan narrows a range with more keys than this.
 	scanCounted = 2000
 )
@@ -38,7 +40,7 @@ func (c *Client) Scan(ctx context.Context, from, to string) (int64, iter.Seq2[*m
 		for {
 			size := int64(1)
 			for _, kv := range page.Kvs {
-				size += int64(len(kv.Value))
+				size += int64(len(kv.Key) + len(kv.Value))
 				if !yield(kv, nil) {
 					return
 				}
@@ -47,7 +49,8 @@ func (c *Client) Scan(ctx context.Context, from, to string) (int64, iter.Seq2[*m
 			switch {
 			case page.More && n > 0:
 				next = string(page.Kvs[n-1].Key) + "\x00"
-				request.Limit = min(scanKeys, max(1, n*scanBytes/size))
+				// The limit at most doubles, because the server also builds each response that readRange rejects.
+				request.Limit = min(scanKeys, 2*n, max(1, n*scanBytes/size))
 				if page.Count > scanCounted {
 					depth++
 				}
