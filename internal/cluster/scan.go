@@ -34,7 +34,8 @@ func (c *Client) Scan(ctx context.Context, from, to string) (int64, iter.Seq2[*m
 	if err != nil {
 		return 0, nil, err
 	}
-	request.Revision = page.Header.Revision
+	// A revision is the same on every member that has it, so the later requests need no round trip to the quorum.
+	request.Revision, request.Serializable = page.Header.Revision, true
 	return request.Revision, func(yield func(*mvccpb.KeyValue, error) bool) {
 		depth := 0 // a request covers the keys that share so many bytes with its first key
 		for {
@@ -81,7 +82,8 @@ func (c *Client) GetKey(ctx context.Context, key string) (*mvccpb.KeyValue, erro
 	return answer.Kvs[0], nil
 }
 
-// readRange returns a response of at most twice scanBytes, or with one key. It can lower the limit of the request.
+// readRange returns a response of at most twice scanBytes, or with one key. It can lower the limit of the request,
+// and make the request linearizable.
 func (c *Client) readRange(ctx context.Context, request *pb.RangeRequest) (answer *pb.RangeResponse, err error) {
 	for {
 		var options []grpc.CallOption
@@ -92,9 +94,13 @@ func (c *Client) readRange(ctx context.Context, request *pb.RangeRequest) (answe
 			answer, err = pb.NewKVClient(e.conn).Range(ctx, request, options...)
 			return err
 		})
-		if request.Limit <= 1 || !errors.Is(err, ErrTooLarge) {
+		switch {
+		case request.Limit > 1 && errors.Is(err, ErrTooLarge):
+			request.Limit = max(1, request.Limit/8)
+		case request.Serializable && errors.Is(err, ErrFutureRevision):
+			request.Serializable = false // another member took over, and must catch up first
+		default:
 			return answer, err
 		}
-		request.Limit = max(1, request.Limit/8)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
 	"github.com/requorum/requorum/internal/cluster"
@@ -60,9 +61,10 @@ func TestScanYieldsEveryKey(t *testing.T) {
 type rangeServer struct {
 	pb.UnimplementedKVServer
 	keys []*mvccpb.KeyValue // in key order
+	lags bool               // only a linearizable request finds the revision
 
 	mu             sync.Mutex
-	requests       int
+	linearizable   int // requests
 	largest, total int // bytes of values in one response, and in all responses
 }
 
@@ -77,6 +79,11 @@ func (s *rangeServer) add(n, valueSize int) {
 func (s *rangeServer) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !r.Serializable {
+		s.linearizable++
+	} else if s.lags {
+		return nil, rpctypes.ErrGRPCFutureRev
+	}
 	page, size := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: 7}}, 0
 	for _, kv := range s.keys {
 		if key, end := string(kv.Key), string(r.RangeEnd); key < string(r.Key) || end != "\x00" && key >= end {
@@ -87,7 +94,7 @@ func (s *rangeServer) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeRes
 			page.Kvs, size = append(page.Kvs, kv), size+len(kv.Value)
 		}
 	}
-	s.requests, s.largest, s.total = s.requests+1, max(s.largest, size), s.total+size
+	s.largest, s.total = max(s.largest, size), s.total+size
 	return page, nil
 }
 
@@ -139,4 +146,19 @@ func TestScanBoundsResponses(t *testing.T) {
 			t.Error("want at most 64 MiB in a response, and 100 MiB in rejected ones")
 		}
 	}
+}
+
+func TestScanAsksTheQuorumOnce(t *testing.T) {
+	var s rangeServer
+	s.add(200, 10)
+	if s.scan(t); s.linearizable != 1 {
+		t.Errorf("got %d linearizable requests, want only the first", s.linearizable)
+	}
+}
+
+// A scan can continue on a member that has not applied its revision yet. It must still yield every key.
+func TestScanWaitsForLaggingMember(t *testing.T) {
+	s := rangeServer{lags: true}
+	s.add(200, 10)
+	s.scan(t)
 }
