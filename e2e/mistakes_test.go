@@ -43,6 +43,7 @@ func TestEmptyStoreIsAskedAbout(t *testing.T) {
 		"--at "+older.ID)
 	s.run("restore", "dcs", "--plan", "--at", older.ID).Exits(t, command.ExitOK, "store main is empty (is it mounted")
 	s.run("restore", "dcs", "--plan", "--at", "latest").Exits(t, command.ExitOK, "is known; but store main is empty")
+	s.run("keep", "dcs", older.ID).Exits(t, command.ExitPartly, "store main is empty")
 	s.run("drill", "dcs").Exits(t, command.ExitOK, "store main is empty")
 	s.restore("--at", older.ID)
 	etcdtest.MustEqual(t, want, s.rows())
@@ -86,4 +87,19 @@ func TestWrongDataDir(t *testing.T) {
 	s.run("replace-member", "dcs", m.Name, "--yes").Exits(t, command.ExitOK)
 	s.WaitHealthy(t)
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// A backup whose database has disappeared from the store displaces no good one.
+func TestExpireCountsOnlyBackupsWithData(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    retention: {last: 1, minimum: 1}\n"})
+	s.put(1, 1)
+	good := s.backup()
+	s.put(2, 2)
+	files, err := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*"+s.backup().ID+"/db.*"))
+	if err != nil || len(files) != 1 || os.Remove(files[0]) != nil {
+		t.Fatalf("databases %q, %v", files, err)
+	}
+	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitOK, "its database is missing")
+	s.run("verify", "dcs", good.ID).Exits(t, command.ExitOK)
 }

@@ -44,16 +44,20 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	if err != nil {
 		return err
 	}
-	snap, err := t.findBackup(ctx, repo, state.Request{At: ref, Damaged: true})
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: ref, Whole: true, Damaged: true})
 	if err != nil {
 		return err
 	}
+	snap := point.Backup
 	message := t.protected(snap.ID)
 	if release {
 		err = backup.Release(ctx, repo, snap, describeAction("released"))
 		message = fmt.Sprintf("backup %s is released: the retention decides about it again", snap.ID)
 	} else {
 		err = backup.Protect(ctx, repo, snap, describeAction("protected"))
+		if doubts := finder.Doubts(repo.Stores()); err == nil && len(doubts) > 0 {
+			err = fmt.Errorf("%w: %s; repeat this when it is back, or after requorum copy", backup.ErrPartial, doubts[0])
+		}
 	}
 	if err != nil && !errors.Is(err, backup.ErrPartial) {
 		return err

@@ -84,24 +84,6 @@ func (t *target) findPointIn(ctx context.Context, repo *repository.Repository, r
 	return f, point, nil
 }
 
-// findBackup returns the whole backup that a request names, and prints how it was chosen.
-func (t *target) findBackup(ctx context.Context, repo *repository.Repository, r state.Request) (catalog.Snapshot,
-	error) {
-	f, err := t.finderIn(ctx, repo)
-	if err != nil {
-		return catalog.Snapshot{}, err
-	}
-	r.Whole = true
-	point, err := t.resolve(ctx, f, r)
-	if err != nil {
-		return catalog.Snapshot{}, err
-	}
-	if point.Note != "" {
-		t.printNote("%s", point.Note)
-	}
-	return point.Backup, nil
-}
-
 // notInBackups is the error of a command that reads backups and restores nothing.
 type notInBackups struct{ error }
 

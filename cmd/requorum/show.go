@@ -44,10 +44,11 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 	if err != nil {
 		return err
 	}
-	snap, err := t.findBackup(ctx, repo, state.Request{At: ref})
+	_, point, err := t.findPointIn(ctx, repo, state.Request{At: ref, Whole: true})
 	if err != nil {
 		return err
 	}
+	snap := point.Backup
 	m, err := repo.Manifest(ctx, snap)
 	if err != nil {
 		return err

@@ -45,6 +45,9 @@ type Snapshot struct {
 	FailedTwice []string
 	failedAgain bool // the same of one copy, before [Merge]
 
+	withoutData []string // the stores whose listing has the manifest and no database
+	lacksData   bool     // the same of one copy, before [Merge]
+
 	// Protected and DeleteAt are set by [Marks.Apply]: the backup is never deleted; or no rule keeps it, and the last
 	// copy is deleted from that moment on. Zero: not marked.
 	Protected bool
@@ -96,6 +99,12 @@ func (s Snapshot) Check() error {
 
 // Failed reports whether the newest verdict is failed.
 func (s Snapshot) Failed() bool { return !s.FailedAt.IsZero() && !s.FailedAt.Before(s.VerifiedAt) }
+
+// isHollow reports whether no store of s lists its database, and no verification has reported that yet.
+func (s Snapshot) isHollow() bool {
+	hasData := func(store string) bool { return !slices.Contains(s.withoutData, store) }
+	return len(s.withoutData) > 0 && !slices.ContainsFunc(s.Stores, hasData) && !s.Failed()
+}
 
 // In returns s with only the named stores, to read or judge one copy.
 func (s Snapshot) In(stores ...string) Snapshot {
@@ -347,7 +356,7 @@ func (g *partialSnapshot) snapshot() Snapshot {
 		s.Revision, s.Prefix = g.any, g.anyPrefix
 	}
 	if !g.hasData {
-		s.DataRevision = s.Revision
+		s.DataRevision, s.lacksData = s.Revision, g.hasManifest
 	}
 	return s
 }
@@ -370,6 +379,9 @@ func Merge(copies iter.Seq2[string, []Snapshot]) []Snapshot {
 				if s.failedAgain {
 					s.FailedTwice = name
 				}
+			}
+			if s.lacksData {
+				s.withoutData = name
 			}
 			i, seen := at[s.Prefix]
 			if !seen {
@@ -404,6 +416,7 @@ func join(a, b Snapshot) Snapshot {
 	a.Stores = append(a.Stores, b.Stores...)
 	a.Damaged = append(a.Damaged, b.Damaged...)
 	a.FailedTwice = append(a.FailedTwice, b.FailedTwice...)
+	a.withoutData = append(a.withoutData, b.withoutData...)
 	a.Protected = a.Protected || b.Protected
 	return a
 }
