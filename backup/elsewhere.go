@@ -42,8 +42,8 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 // raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those about the line.
 func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []cluster.MemberStatus,
 	alerts []string) []string {
-	if !s.newLine && s.usable[0].DBSizeInUse > cluster.SmallDatabase {
-		return alerts // only numbers can be compared
+	if !s.newLine && len(alerts) == 0 && s.usable[0].DBSizeInUse > cluster.SmallDatabase {
+		return alerts // only numbers can be compared, and they fit
 	}
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
 	if h.New && !s.newLine {

@@ -72,6 +72,9 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	switch {
 	case r.Revision < latest.Revision:
 		lacks = fmt.Sprintf("it is at revision %d", r.Revision)
+		if !h.New && !h.Line.Unconfirmed() { // it has the id of a line that has ended
+			h.open(lines, seen, fmt.Sprintf("revision %d is below that of backup %s", r.Revision, latest.ID))
+		}
 	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal:
 		h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
 		return h
@@ -191,6 +194,11 @@ func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Compar
 	hash, err := r.client.HashKV(ctx, r.Endpoint, m.HashKV.Revision)
 	if err != nil {
 		return cluster.Incomparable
+	}
+	if hash.CompactRevision < m.HashKV.CompactRevision { // no history loses a compaction, but that hash can be cached
+		if now, err := r.client.HashKV(ctx, r.Endpoint, 0); err == nil && now.CompactRevision < m.HashKV.CompactRevision {
+			return cluster.Different
+		}
 	}
 	result, _ := cluster.Hash(m.HashKV).Compare(hash)
 	return result
