@@ -101,8 +101,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 		return nil
 	}
 	s := found[i]
-	what := fmt.Sprintf("the cluster has taken writes since the plan: %s went on from revision %d to %d or more", s.Name,
-		x.plan.Disks[s.Name].DBRevision, s.revision)
+	what := fmt.Sprintf("the cluster has taken writes since the plan: the raft log of %s has new changes", s.Name)
 	flag, given := "--replace-healthy "+x.Cluster, x.ReplaceHealthy == x.Cluster
 	if x.plan.Kind == PlanRollback {
 		flag, given = "--discard-writes", x.DiscardWrites

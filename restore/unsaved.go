@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -116,17 +117,17 @@ func (d *dirSaver) open(ctx context.Context, src *state.Source) (db *state.Datab
 	return db, remove, nil
 }
 
-// findCopy looks for a backup with the contents of a dir, and with the values that the dir had since the backup before.
-// A backup that cannot be read has nothing.
+// findCopy looks for a backup with the contents of a dir. The earlier values in the history of the dir must be in
+// backups, too. A backup that cannot be read has nothing.
 func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state.Database) dirCopy {
 	unsaved, isKept := "", d.r.keeps(of.Request.Answers)
-	candidates, covered := d.selectBackups(of, s, dir.Whole.Revision)
-	for _, snap := range candidates {
-		e, hasHistory, err := d.compare(ctx, snap, dir, isKept)
+	var covered int64 // backups have the history of the dir up to this revision
+	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
+		e, err := d.compare(ctx, snap, dir, &covered, isKept)
 		var replaced int64
-		if err == nil && e.IsEmpty() && !hasHistory {
+		if err == nil && e.IsEmpty() {
 			replaced, err = effect.CountReplaced(ctx, dbfile.State{File: dir.File, Revision: dir.Whole.Revision},
-				max(covered, dir.Whole.CompactRevision), isKept)
+				dir.Whole.CompactRevision, covered, isKept)
 		}
 		switch {
 		case err != nil:
@@ -146,9 +147,8 @@ func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state
 }
 
 // selectBackups returns the good backups that can have the contents of a dir at a revision: those of its cluster id
-// around this revision, the first one since the run, and imports of this revision or this run. covered is
-// the revision of the last backup before the dir, or 0.
-func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) (snaps []catalog.Snapshot, covered int64) {
+// around this revision, the first one since the run, and imports of this revision or this run.
+func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.Snapshot {
 	var before, after, since catalog.Snapshot
 	var imports []catalog.Snapshot
 	for _, b := range d.history.snaps { // oldest first
@@ -170,35 +170,45 @@ func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) (snaps []c
 		}
 	}
 	return slices.DeleteFunc(append([]catalog.Snapshot{before, after, since}, imports...),
-		func(b catalog.Snapshot) bool { return b.ID == "" }), before.Revision
+		func(b catalog.Snapshot) bool { return b.ID == "" })
 }
 
 // compare returns the effect of a backup in the place of a dir. It is also empty if the history of the backup has the
-// contents of the dir, at the revision of the dir. hasHistory reports that.
-func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database,
-	isKept func(string) bool) (e effect.Effect, hasHistory bool, err error) {
+// contents of the dir, at the revision of the dir. If the backup has the changes of the dir after the revision covered,
+// compare raises this revision.
+func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *state.Database, covered *int64,
+	isKept func(string) bool) (e effect.Effect, err error) {
 	m, err := d.r.Repository.Manifest(ctx, snap)
 	if err != nil {
-		return e, false, err
+		return e, err
 	}
+	old := dbfile.State{File: dir.File, Revision: dir.Whole.Revision}
 	// What was saved needs no key to be recognized, so a machine that cannot decrypt does not save it again.
 	if snap.SavedFor != "" && dbfile.HashKV(m.HashKV) == dir.Whole.HashKV && m.AuthHash == dir.Whole.AuthHash {
-		return e, true, nil
+		*covered = old.Revision
+		return e, nil
 	}
 	stored, remove, err := d.open(ctx, state.Stored(d.r.Repository, snap, m))
 	if err != nil {
-		return e, false, err
+		return e, err
 	}
 	defer remove()
-	old := dbfile.State{File: dir.File, Revision: dir.Whole.Revision}
-	if old.Revision <= m.Revision && old.Revision >= m.CompactRevision {
-		e, err = effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
-		if err != nil || e.IsEmpty() || old.Revision == m.Revision {
-			return e, true, err
+	if from, last := max(*covered, dir.Whole.CompactRevision), min(m.Revision, old.Revision); m.CompactRevision <= from {
+		same, err := history.SameChanges(ctx, dir.File, stored.File, from+1, last)
+		if err != nil {
+			return e, err
+		}
+		if same {
+			*covered = max(*covered, last)
 		}
 	}
-	e, err = effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
-	return e, false, err
+	if old.Revision < m.Revision && old.Revision >= m.CompactRevision {
+		e, err := effect.Of(ctx, dbfile.State{File: stored.File, Revision: old.Revision}, old, isKept)
+		if err != nil || e.IsEmpty() {
+			return e, err
+		}
+	}
+	return effect.Of(ctx, dbfile.State{File: stored.File, Revision: m.Revision}, old, isKept)
 }
 
 // describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".

@@ -3,6 +3,7 @@
 package effect
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -52,28 +53,28 @@ func Of(ctx context.Context, installed, known dbfile.State, isKept func(key stri
 }
 
 // CountReplaced returns how many values that were written after a revision are only in the history of a state, because
-// they were overwritten or deleted. The file must have all changes after this revision.
-func CountReplaced(ctx context.Context, s dbfile.State, after int64, isKept func(key string) bool) (int64, error) {
-	if after >= s.Revision {
-		return 0, nil
-	}
-	count := func(versions iter.Seq2[dbfile.Version, error]) (n int64, err error) {
-		for k, err := range history.InFile(versions, s.File) {
-			if err != nil {
-				return 0, err
+// they were overwritten or deleted. compacted is the compacted revision of the file.
+func CountReplaced(ctx context.Context, s dbfile.State, compacted, after int64, isKept func(key string) bool) (
+	replaced int64, err error) {
+	count := func(sign int64, versions iter.Seq2[dbfile.Version, error]) {
+		for k, readErr := range history.InFile(versions, s.File) {
+			if err = cmp.Or(err, readErr); err != nil {
+				return
 			}
 			if !k.Deleted && k.ModRevision > after && isData(&k, isKept) {
-				n++
+				replaced += sign
 			}
 		}
-		return n, nil
 	}
-	written, err := count(dbfile.ReadHistory(ctx, s.File, after+1, s.Revision, dbfile.HistoryOptions{}))
-	if err != nil || written == 0 {
-		return 0, err
+	if max(compacted, after) >= s.Revision {
+		return 0, nil
 	}
-	remain, err := count(dbfile.ReadState(ctx, s.File, s.Revision, dbfile.HistoryOptions{}))
-	return written - remain, err
+	if compacted > after {
+		count(+1, dbfile.ReadState(ctx, s.File, compacted, dbfile.HistoryOptions{}))
+	}
+	count(+1, dbfile.ReadHistory(ctx, s.File, max(compacted, after)+1, s.Revision, dbfile.HistoryOptions{}))
+	count(-1, dbfile.ReadState(ctx, s.File, s.Revision, dbfile.HistoryOptions{}))
+	return replaced, err
 }
 
 // isData reports whether a key exists and is no noise. Noise are leased keys that are not kept, Kubernetes' Leases and

@@ -149,13 +149,34 @@ func CompareFiles(ctx context.Context, before, after dbfile.State, keys dbfile.K
 	})
 }
 
+// SameChanges reports whether two database files have the same changes from revision first to revision last.
+func SameChanges(ctx context.Context, a, b *os.File, first, last int64) (bool, error) {
+	if first > last {
+		return true, nil
+	}
+	next, stop := iter.Pull2(InFile(dbfile.ReadHistory(ctx, b, first, last, dbfile.HistoryOptions{}), b))
+	defer stop()
+	for k, err := range InFile(dbfile.ReadHistory(ctx, a, first, last, dbfile.HistoryOptions{}), a) {
+		other, otherErr, _ := next()
+		if err := cmp.Or(err, otherErr); err != nil || k.Key != other.Key || k.ModRevision != other.ModRevision ||
+			k.Deleted != other.Deleted {
+			return false, err
+		}
+		if same, err := SameValue(k, other); !same {
+			return false, err
+		}
+	}
+	_, err, more := next()
+	return !more, err
+}
+
 // withoutEqual leaves out the keys that have the same value in both states.
 func withoutEqual(all iter.Seq2[Difference, error]) iter.Seq2[Difference, error] {
 	return func(yield func(Difference, error) bool) {
 		for pair, err := range all {
 			same := false
 			if pair.Before != nil && pair.After != nil {
-				same, err = sameValue(*pair.Before, *pair.After)
+				same, err = SameValue(*pair.Before, *pair.After)
 			}
 			if !same && !yield(pair, err) || err != nil {
 				return
@@ -208,8 +229,8 @@ func difference(before, after Key, order int) (d Difference) {
 	return d
 }
 
-// sameValue reports whether a key has the same value in two states.
-func sameValue(a, b Key) (bool, error) {
+// SameValue reports whether a key has the same value in two states.
+func SameValue(a, b Key) (bool, error) {
 	if a.ValueSize != b.ValueSize {
 		return false, nil
 	}
