@@ -54,6 +54,12 @@ func TestRebuiltClusterPassesItsBackup(t *testing.T) {
 	if strings.Contains(log.Stdout, old.Time.Format("2006-01-02T15:04:05Z")) {
 		t.Errorf("changes of the new history have the time of the old backup:\n%s", log)
 	}
+	log.Exits(t, command.ExitOK, "another history, and is not read: name its backup "+old.ID)
+	log = s.run("log", "dcs", "--since", old.ID+"@3").Exits(t, command.ExitOK, "/app/04", "not of the current history")
+	if strings.Contains(log.Stdout, "/new/") {
+		t.Errorf("changes of the new history follow a backup of the old one:\n%s", log)
+	}
+	s.run("log", "dcs", "--since", old.ID, "--until", fresh.ID).Exits(t, command.ExitUsage, "two histories")
 }
 
 func TestRebuiltDiskIsNotChosenSilently(t *testing.T) {
@@ -118,4 +124,67 @@ func TestRebuiltClusterContinuesAfterItsBackup(t *testing.T) {
 	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", between).Exits(t, command.ExitOK).Stderr,
 		"another history, which began at some time before backup "+fresh.ID)
 	firstLineHas(t, s.run("drill", "dcs", "--at", "2").Exits(t, command.ExitOK).Stdout, "more than one history")
+}
+
+// No history loses a compaction, so the same revision without it is another history.
+func TestRebuiltClusterLacksTheCompaction(t *testing.T) {
+	s := newSingleSite(t)
+	etcdtest.Compact(t, s.Client(t), s.put(1, 3))
+	old := s.backup()
+	s.healthy()
+	s.rebuild(3)
+	s.critical("went_back")
+	if fresh := s.backup(); fresh.Line == old.Line || fresh.Revision != old.Revision {
+		t.Errorf("backup %+v follows %+v, want the same revision in another line", fresh, old)
+	}
+}
+
+// After a restore, an empty restart has the cluster ID of the line before the restore.
+func TestRebuiltAfterRestore(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	first := s.backup()
+	s.lose()
+	s.restore()
+	s.put(3, 4)
+	latest := s.backup()
+	s.rebuild(5)
+	fresh := s.backup()
+	if alerts := strings.Join(fresh.Alerts, "\n"); !strings.Contains(alerts, "--at "+latest.ID) || fresh.Line == first.Line {
+		t.Fatalf("line %s after %s, alerts %q; want the advice to restore %s", fresh.Line, first.Line, alerts, latest.ID)
+	}
+	s.run("lines", "accept", "dcs", fresh.Line).Exits(t, command.ExitOK)
+	s.healthy()
+	revision := fmt.Sprint(latest.Revision)
+	s.run("get", "dcs", "/app/04", "--at", revision).Exits(t, command.ExitUsage, "--at "+latest.ID+"@"+revision)
+}
+
+// The cluster is rebuilt while the question is open, and the key has the same revision again.
+func TestRebuiltDuringRestoreKeys(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/app/01", "shown")
+	answer := s.ask("restore-keys dcs --key /app/01 --overwrite")
+	s.rebuild(1)
+	etcdtest.Put(t, s.Client(t), "/app/01", "never shown")
+	want := s.rows()
+	answer().Exits(t, command.ExitRefused, "was replaced since the plan")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// The rebuilt cluster ends with the revision and the keys of the backup, after other values.
+func TestPruneComparesHistories(t *testing.T) {
+	s := newSingleSite(t)
+	write := func(value string) {
+		s.put(1, 1)
+		etcdtest.Put(t, s.Client(t), "/orders/1", value)
+		etcdtest.Delete(t, s.Client(t), "/orders/1")
+	}
+	write("first")
+	b := s.backup()
+	s.restartEmpty()
+	write("other")
+	s.restore("--at", b.ID, "--replace-healthy", "dcs")
+	s.run("get", "dcs", "/orders/1", "--at", s.prune(1)[0].Saved+"@3").Exits(t, command.ExitOK, "other")
 }

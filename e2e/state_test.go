@@ -442,7 +442,8 @@ func TestEarlierStateIsInTheFirstLine(t *testing.T) {
 
 	for _, words := range []string{"restore dcs --at", "restore dcs --from", "restore dcs --before", "get dcs /a --at",
 		"export dcs -f x --at", "drill dcs --at", "verify dcs --at", "open dcs --at", "restore-keys dcs --key /a --at",
-		"diff dcs latest", "export -f x dcs", "keep --release dcs", "runs prune --discard-writes dcs"} {
+		"restore-keys dcs --key /a --undo", "diff dcs latest",
+		"export -f x dcs", "keep --release dcs", "runs prune --discard-writes dcs"} {
 		s.run(append(strings.Fields(words), "")...).Exits(t, command.ExitUsage, "is empty")
 		s.run(append(strings.Fields(words), " ")...).Exits(t, command.ExitUsage, "is empty")
 	}
@@ -456,5 +457,6 @@ func TestBeforeAfterRollback(t *testing.T) {
 	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", old.ID).Exits(t, command.ExitOK)
 	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
 	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--before", "/app/05").
-		Exits(t, command.ExitRefused, "--at "+old.ID+" for revision 3")
+		Exits(t, command.ExitRefused, "no backup is known to have the history", "--at ID@5")
+	s.run("export", "dcs", "--before", "/app/02", "-f", "before.db").Exits(t, command.ExitRefused)
 }

@@ -153,8 +153,8 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 // findParts returns the parts of the history between --since and --until.
 func (t *target) findParts(ctx context.Context, finder *state.Finder, f changesFlags) ([]state.Part, error) {
 	var first, last int64
-	var err error
-	if f.since != "" {
+	err := finder.Focus(f.since, f.until)
+	if f.since != "" && err == nil {
 		first, err = finder.FirstChange(ctx, f.since)
 	}
 	if f.until != "" && err == nil {

@@ -69,7 +69,7 @@ func newRoot(a *app) *cobra.Command {
 // rejectBlank rejects blank arguments and states, so that an unset variable does not mean the default, or "all".
 func rejectBlank(cmd *cobra.Command, args []string) error {
 	isBlank := func(text string) bool { return strings.TrimSpace(text) == "" }
-	for _, name := range []string{"at", "before", "from", "since", "until"} {
+	for _, name := range []string{"at", "before", "from", "since", "until", "undo", "lost-at", "as"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && isBlank(f.Value.String()) {
 			return usage("--%s is empty", name)
 		}

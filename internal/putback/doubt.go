@@ -26,8 +26,11 @@ func findDoubt(ctx context.Context, f *state.Finder, r Request, differences []hi
 	}
 	var parts []state.Part
 	if r.Point.Until > r.Point.Revision {
-		var err error
-		if parts, err = f.Parts(ctx, r.Point.Revision+1, r.Point.Until); err != nil {
+		err := f.Focus(r.Point.Backup.ID)
+		if err == nil {
+			parts, err = f.Parts(ctx, r.Point.Revision+1, r.Point.Until)
+		}
+		if err != nil {
 			return d, err
 		}
 	}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -48,6 +51,35 @@ func refuseDiverged(ctx context.Context, client *cluster.Client, all []cluster.M
 	if d := client.CompareRevisions(ctx, all); d.What != "" {
 		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
 			d.What, r.Cluster)
+	}
+	return nil
+}
+
+// refuseReplaced looks again at the last moment. The transactions compare only revisions, and a cluster that was
+// rebuilt since the plan can have another value at the same revision.
+func refuseReplaced(ctx context.Context, client *cluster.Client, steps []Step) error {
+	seen := map[string]*history.Key{}
+	for _, s := range steps {
+		if s.After != nil {
+			seen[s.Key()] = s.After
+		}
+	}
+	for now, err := range readEach(ctx, client, slices.Collect(maps.Keys(seen))) {
+		same := true
+		if err == nil && now.ModRevision == seen[now.Key].ModRevision {
+			same, err = history.SameValue(now, *seen[now.Key])
+		}
+		if err != nil {
+			return err
+		}
+		if !same {
+			return agents.Refusal{
+				What: fmt.Sprintf("the cluster was replaced since the plan: %s has another value at revision %d",
+					state.ShowKey(now.Key), now.ModRevision),
+				Risk: "values would be overwritten that were neither shown nor saved",
+				Flag: "the same command, which plans anew",
+			}
+		}
 	}
 	return nil
 }

@@ -95,6 +95,11 @@ func currentOfPartial(ctx context.Context, f *state.Finder, client *cluster.Clie
 		}
 		known = append(known, k.Key)
 	}
+	return readEach(ctx, client, known), nil
+}
+
+// readEach returns those of some keys that the running cluster has, in key order. It sorts known.
+func readEach(ctx context.Context, client *cluster.Client, known []string) iter.Seq2[history.Key, error] {
 	slices.Sort(known)
 	return history.Running(func(yield func(*mvccpb.KeyValue, error) bool) {
 		const readsAtOnce = 16
@@ -117,7 +122,7 @@ func currentOfPartial(ctx context.Context, f *state.Finder, client *cluster.Clie
 				}
 			}
 		}
-	}), nil
+	})
 }
 
 // findUntouched returns the differing keys that still are as restore-keys wrote them after it saved a partial database.

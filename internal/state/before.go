@@ -27,9 +27,15 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		p, err = f.within(ctx, c.in, Ref{Revision: c.before})
 	}
 	if r.From == nil && errors.Is(err, catalog.ErrNothingToRestore) && f.restoredAbove(line, c.before) {
-		// A rollback, or a restore of a file, does not record from which line its keys are.
-		p, err = f.inLine(ctx, f.lineOf(c.before), c.before)
-		c.doubt = JoinNotes(c.doubt, "the change is from before the restore or rollback that opened line "+line)
+		return p, agents.Refusal{ // a rollback, or a restore of a file, does not record from which line its keys are
+			What: fmt.Sprintf("%s, before the restore or rollback that opened line %s; no backup is known to have the "+
+				"history of its source", c.text, line),
+			Risk: "the same key and revision can mean another state in each history",
+			Flag: fmt.Sprintf("instead of --before, --at ID@%d with a backup of that history", c.before),
+		}
+	}
+	if c.doubt != "" {
+		c.text = "as far as is known, " + c.text
 	}
 	if err == nil && (c.doubt != "" || !p.Exact()) && !r.Replaces {
 		c.text = fmt.Sprintf("revision %d can be EARLIER than the state that was asked for: %s", p.Revision, c.text)

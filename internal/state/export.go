@@ -20,6 +20,9 @@ import (
 // Export writes a point to path, as a checked etcd snapshot. The file appears when it is complete and synced, with mode
 // 0600. If path exists, the error is fs.ErrExist. For a past revision, the disk needs space for two databases.
 func Export(ctx context.Context, p Point, path string, progress Progress) error {
+	if p.Partial() {
+		return p.refusePartial()
+	}
 	exists := fmt.Errorf("%s exists already (choose another name, or remove it): %w", path, fs.ErrExist)
 	if _, err := os.Lstat(path); err == nil {
 		return exists

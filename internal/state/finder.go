@@ -40,6 +40,7 @@ type Finder struct {
 	// Say, if set, reports to a person what was found on the way.
 	Say func(format string, args ...any)
 
+	focus   string             // see [Finder.Focus]
 	stored  map[string]*Source // by the ID of the backup
 	live    *Source
 	liveErr error
@@ -154,11 +155,6 @@ func (f *Finder) manifests(ctx context.Context) func(catalog.Snapshot) (catalog.
 		}
 		return *s.Manifest, nil
 	}
-}
-
-// timelines returns the lines that have good backups, the current one first.
-func (f *Finder) timelines() []catalog.Timeline {
-	return slices.DeleteFunc(catalog.Timelines(f.Lines, f.Snaps), func(t catalog.Timeline) bool { return len(t) == 0 })
 }
 
 // timeline returns the good backups of a line.

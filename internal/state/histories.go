@@ -37,12 +37,12 @@ func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision i
 	}
 }
 
-// otherHistories returns how a person names a revision in each history that has it, except a line.
+// otherHistories returns how a person names a revision in each history that has it, except a line, which can be "".
 func (f *Finder) otherHistories(ctx context.Context, line string, revision int64) (flags []string) {
 	for _, l := range f.Lines {
 		t := f.timeline(l.Line)
 		i := t.FirstWith(revision)
-		if i == len(t) && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
+		if i == len(t) && line != "" && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
 			flags = append(flags, fmt.Sprintf("--at ID@%d with the ID of a new backup for line %s", revision, l.Line))
 		}
 		if l.Line == line || l.Source == catalog.LineImport || i == len(t) || f.restoredAbove(l.Line, revision) {

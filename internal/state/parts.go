@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -47,7 +48,7 @@ func (p Part) Written(revision int64) (after, before time.Time) {
 func (f *Finder) Parts(ctx context.Context, first, last int64) (parts []Part, err error) {
 	timelines := f.timelines()
 	if len(timelines) == 0 {
-		return nil, fmt.Errorf("%w: there is no good backup", catalog.ErrNothingToRestore)
+		return nil, fmt.Errorf("%w: this history has no good backup", catalog.ErrNothingToRestore)
 	}
 	if t := timelines[0]; last == 0 || last > newest(t) {
 		if parts, err = f.liveParts(ctx, t, max(first, newest(t)+1), last); err != nil {
@@ -86,7 +87,10 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 	if err != nil {
 		return nil, err
 	}
-	live, err := f.liveAfter(ctx, stored)
+	var live *Source
+	if err = errors.New("it is not of the current history"); f.isCurrent(f.lastOfHistory(stored.Line)) {
+		live, err = f.liveAfter(ctx, stored)
+	}
 	if err != nil {
 		f.say("%s", unknownSince(t[len(t)-1], err))
 		return nil, context.Cause(ctx)
@@ -223,9 +227,9 @@ func (f *Finder) bound(text string, afterBackup int64, ofMoment func(time.Time) 
 // that did not change in between are exact there. earlier is what [Finder.Resolve] has returned for text, or nil. The
 // revision is 0 if no later backup can add anything to earlier.
 func (f *Finder) After(ctx context.Context, text string, earlier *Point) (revision int64, later Point, err error) {
-	timelines := f.timelines()
+	timelines := catalog.Timelines(f.Lines, f.Snaps)
 	line := slices.IndexFunc(timelines, func(t catalog.Timeline) bool {
-		return earlier == nil || t[0].Line == earlier.Line
+		return len(t) > 0 && (earlier == nil || t[0].Line == earlier.Line)
 	})
 	ref, err := ParseRef(text, f.Now)
 	if err != nil || line < 0 || ref.Name != "" {

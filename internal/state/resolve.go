@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
@@ -61,9 +62,11 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		err = errors.Join(err, f.Unlisted)
 	}
-	if err == nil && r.Replaces && p.Partial() {
-		return Point{}, badRef("backup %s has only the keys that restore-keys changed: put them back with "+
-			"restore-keys --undo %[1]s", p.ID)
+	if err == nil && p.Partial() {
+		p.Note = JoinNotes("it has ONLY the keys that restore-keys changed, with revisions of its own", p.Note)
+		if r.Replaces {
+			return Point{}, p.refusePartial()
+		}
 	}
 	return p, cmp.Or(context.Cause(ctx), err)
 }
@@ -119,7 +122,7 @@ func (f *Finder) whole(ctx context.Context, r Request, ref Ref) (Point, error) {
 	}
 	p := s.Whole()
 	p.Note = note
-	return p, f.refuseRemote(ref.Revision, snap.Revision)
+	return p, f.refuseRemote(ctx, ref.Revision, snap.Revision)
 }
 
 // named returns the backup with an ID, or a revision in its history.
@@ -203,7 +206,7 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 		case live.contains(revision):
 			return f.within(ctx, live, Ref{Revision: revision})
 		case revision > live.Last && live.Kind == KindCluster:
-			return p, f.neverHad(revision, fmt.Sprintf("the running cluster is at revision %d", live.Last))
+			return p, f.neverHad(ctx, revision, fmt.Sprintf("the running cluster is at revision %d", live.Last))
 		case revision > live.Last && (err != nil || live.Last > p.Revision): // other members may have had more
 			p, err = f.within(ctx, live, Ref{Revision: live.Last})
 			p.Until, p.Note = revision, fmt.Sprintf("it is %d revisions before the one asked for", revision-live.Last)
@@ -223,7 +226,7 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 	if err != nil {
 		return p, err
 	}
-	if err := f.refuseRemote(revision, p.Revision); err != nil {
+	if err := f.refuseRemote(ctx, revision, p.Revision); err != nil {
 		return p, err
 	}
 	p.anySource = true
@@ -250,14 +253,18 @@ const (
 )
 
 // refuseRemote returns an error if a revision is too far after the last state before it to be meant as a revision.
-func (f *Finder) refuseRemote(revision, found int64) error {
+func (f *Finder) refuseRemote(ctx context.Context, revision, found int64) error {
 	if _, isTime := f.asTime(revision); revision-found > tooMany || isTime && revision-found > many {
-		return f.neverHad(revision, fmt.Sprintf("the last known revision before it is %d", found))
+		return f.neverHad(ctx, revision, fmt.Sprintf("the last known revision before it is %d", found))
 	}
 	return nil
 }
 
-func (f *Finder) neverHad(revision int64, why string) error {
+func (f *Finder) neverHad(ctx context.Context, revision int64, why string) error {
+	if others := f.otherHistories(ctx, "", revision); len(others) > 0 {
+		return badRef("revision %d is not in the current history: %s; give %s", revision, why,
+			strings.Join(others, ", or "))
+	}
 	if at, ok := f.asTime(revision); ok {
 		why += "; if the number is a Unix time, write " + at.UTC().Format(time.RFC3339)
 	}

@@ -128,6 +128,12 @@ func (s *Source) Report() dbfile.Report { return s.opened.Whole }
 // Partial reports whether the source has only some keys of its cluster. See [catalog.Manifest.Partial].
 func (s *Source) Partial() bool { return s.Manifest != nil && s.Manifest.Partial }
 
+// refusePartial returns the error for a partial source where the state of a whole cluster is needed.
+func (s *Source) refusePartial() error {
+	return badRef("backup %s has only the keys that restore-keys changed: put them back with restore-keys --undo %[1]s",
+		s.ID)
+}
+
 // contains reports whether the source is known to contain the state at a revision.
 func (s *Source) contains(revision int64) bool {
 	return revision >= max(1, s.compacted) && revision <= s.Last
