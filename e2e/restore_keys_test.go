@@ -63,7 +63,7 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 	s.runLine(undo).Exits(t, command.ExitPartly, "3 of 3 keys written", "leave      /app/01  (changed since",
 		"leave      /app/03  (changed since", "leave      /app/06  (changed since")
 	var out struct{ Undo, Saved string }
-	s.run("-o", "json", "restore-keys", "dcs", "--at", id, "--all-keys", "--exact", "--yes").
+	s.run("-o", "json", "restore-keys", "dcs", "--undo", id, "--exact", "--yes").
 		Exits(t, command.ExitOK).Decode(t, &out)
 	etcdtest.MustEqual(t, before, onlyValues(s.rows())) // also the keys that were never saved
 	if out.Saved == "" || !strings.Contains(out.Undo, "--undo "+out.Saved) {
@@ -71,9 +71,11 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 	}
 
 	s.run("list", "dcs").Exits(t, command.ExitOK, "saved until", id+" was saved: 6 keys before restore-keys")
-	s.run("get", "dcs", "/app/02", "--at", id).Exits(t, command.ExitOK, "the only copy")
+	s.run("get", "dcs", "/app/02", "--at", id).Exits(t, command.ExitOK, "the only copy", "ONLY the keys")
 	s.run("verify", "dcs", id, "--deep").Exits(t, command.ExitOK)
 	s.run("restore", "dcs", "--at", id, "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitUsage, "--undo "+id)
+	s.run("restore-keys", "dcs", "--at", id, "--all-keys", "--yes").Exits(t, command.ExitUsage, "--undo "+id)
+	s.run("export", "dcs", id, "-f", "saved.db").Exits(t, command.ExitUsage, "--undo "+id)
 	s.run("restore-keys", "dcs", "--undo", "latest", "--yes").Exits(t, command.ExitUsage, "--undo needs")
 	if plain, _ := filepath.Glob(s.storeDir() + "/dcs/snapshots/*/*/db.zst"); len(plain) > 0 {
 		t.Errorf("not encrypted: %q", plain)

@@ -91,7 +91,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	if places.Stores, err = t.repositoryOptions(ctx); err != nil {
 		return err
 	}
-	repo, err := places.Containing(ctx, cmp.Or(f.undo, f.at))
+	repo, err := places.Containing(ctx, f.undo)
 	if err != nil {
 		return err
 	}

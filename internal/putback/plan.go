@@ -89,6 +89,9 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 		return nil, false, fmt.Errorf("%w: --undo needs the ID that restore-keys printed, which requorum list also shows; "+
 			"for other states, give --at", catalog.ErrReference)
 	}
+	if !r.Undo && r.Point.Partial() { // it does not know the other keys
+		return nil, false, r.Point.RefusePartial()
+	}
 	if err := refuseForeign(ctx, f, client, r); err != nil {
 		return nil, false, err
 	}

@@ -21,7 +21,7 @@ import (
 // 0600. If path exists, the error is fs.ErrExist. For a past revision, the disk needs space for two databases.
 func Export(ctx context.Context, p Point, path string, progress Progress) error {
 	if p.Partial() {
-		return p.refusePartial()
+		return p.RefusePartial()
 	}
 	exists := fmt.Errorf("%s exists already (choose another name, or remove it): %w", path, fs.ErrExist)
 	if _, err := os.Lstat(path); err == nil {

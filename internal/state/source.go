@@ -128,8 +128,8 @@ func (s *Source) Report() dbfile.Report { return s.opened.Whole }
 // Partial reports whether the source has only some keys of its cluster. See [catalog.Manifest.Partial].
 func (s *Source) Partial() bool { return s.Manifest != nil && s.Manifest.Partial }
 
-// refusePartial returns the error for a partial source where the state of a whole cluster is needed.
-func (s *Source) refusePartial() error {
+// RefusePartial returns the error for a partial source where the state of a whole cluster is needed.
+func (s *Source) RefusePartial() error {
 	return badRef("backup %s has only the keys that restore-keys changed: put them back with restore-keys --undo %[1]s",
 		s.ID)
 }
