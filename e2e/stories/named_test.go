@@ -133,6 +133,9 @@ func (s *site) namedInBackup(v view, at string) naming {
 	id, number, _ := strings.Cut(at, "@")
 	revision, _ := strconv.ParseInt(number, 10, 64)
 	n := naming{how: "--at ID@REVISION", keysOnly: true}
+	if revision == 1 { // every history begins empty
+		n.states = append(n.states, state{})
+	}
 	for _, b := range filter(v.backups, func(b replica) bool { return b.id == id }) {
 		if b.revision == revision {
 			n.states = append(n.states, b.state)
