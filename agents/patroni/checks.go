@@ -94,16 +94,10 @@ func (p *proof) checkMembers(s *sample) result {
 			back = append(back, name)
 		}
 	}
-	silent := 0
-	for _, w := range s.answers {
-		if w.err != nil {
-			silent++
-		}
-	}
 	expected := len(p.rest) - len(p.absent)
 	if n := len(s.scope.members); n < expected {
 		say := wrong.add
-		if n+silent >= expected {
+		if n+len(s.silent()) >= expected {
 			say = wrong.addFollowing
 		}
 		say("%d of %d expected members are registered%s", n, expected, p.missingMembers(s))
@@ -131,7 +125,7 @@ func (p *proof) missingMembers(s *sample) string {
 func (p *proof) checkAgents(s *sample) result {
 	var wrong findings
 	for _, w := range s.answers {
-		who := p.base.label(s, w)
+		who := p.base.label(w)
 		if w.err != nil {
 			wrong.add("%s does not answer: %v", who, w.err)
 			continue
@@ -162,7 +156,7 @@ func (p *proof) checkIdentity(s *sample) result {
 	}
 	for _, w := range s.answers {
 		if w.err == nil && w.SystemID != "" && id != "" && w.SystemID != id {
-			wrong.add("%s runs %s, not %s", s.label(w), w.SystemID, id)
+			wrong.add("%s runs %s, not %s", w.label(), w.SystemID, id)
 		}
 	}
 	return wrong.result(reconnected, "system identifier", id)
@@ -177,7 +171,7 @@ func (p *proof) checkPrimary(s *sample) result {
 		if w.err != nil {
 			continue // checkAgents names it
 		}
-		who := s.label(w)
+		who := w.label()
 		runs := w.isPrimary() && !standby || w.Role == "standby_leader" && w.State == "running" && standby
 		switch l := w.lock; {
 		case l.err != nil:
@@ -257,8 +251,8 @@ func (p *proof) checkTimelines(s *sample) result {
 	}
 	for _, w := range s.answers {
 		// which learns of a new timeline with the next WAL file
-		if w.err == nil && w.Timeline != leader.Timeline && !s.isArchived(s.label(w)) {
-			wrong.add("%s is on timeline %d, the leader on %d", s.label(w), w.Timeline, leader.Timeline)
+		if w.err == nil && w.Timeline != leader.Timeline && !s.isArchived(w.label()) {
+			wrong.add("%s is on timeline %d, the leader on %d", w.label(), w.Timeline, leader.Timeline)
 		}
 	}
 	return wrong.result(converged, "one timeline", fmt.Sprint(leader.Timeline))
@@ -290,7 +284,7 @@ func (p *proof) checkProgress(then, now *sample, l level) []result {
 		}
 		for _, w := range now.answers {
 			if w.DCSLastSeen <= seen[w.base] {
-				wrong.add("%s has not seen etcd again since %s", now.label(w),
+				wrong.add("%s has not seen etcd again since %s", w.label(),
 					time.Unix(w.DCSLastSeen, 0).UTC().Format(time.RFC3339))
 			}
 		}

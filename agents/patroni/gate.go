@@ -125,9 +125,9 @@ func (b baseline) excludes(url string) bool {
 }
 
 // label names a node for a person, also one that is not registered.
-func (b baseline) label(s *sample, w answer) string {
-	if name := s.label(w); name != w.base || b.Names[w.base] == "" {
-		return name
+func (b baseline) label(w answer) string {
+	if w.name != "" || b.Names[w.base] == "" {
+		return w.label()
 	}
 	return b.Names[w.base] + " (" + w.base + ")"
 }
@@ -143,9 +143,12 @@ func parseBaseline(b agents.Baseline) (known baseline, err error) {
 type answer struct {
 	*endpoint
 	status
+	name string // of the member, as the agent reports it or as it has registered; "" if unknown
 	err  error
 	lock lock // only in a sample
 }
+
+func (w answer) label() string { return cmp.Or(w.name, w.base) }
 
 // askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
 func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
@@ -171,9 +174,9 @@ func (a *Scope) ask(ctx context.Context) []answer {
 		defer cancel()
 		s, err := a.client.status(ctx, e)
 		if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
-			err = fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
+			s, err = status{}, fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
 		}
-		return answer{endpoint: e, status: s, err: err}
+		return answer{endpoint: e, status: s, name: s.Patroni.Name, err: err}
 	})
 }
 
@@ -202,7 +205,8 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
-		known, answers, leader = a.withAgentsOf(baseline{Asked: s.restURLs()}).findNodes(ctx, s)
+		registered := slices.Sorted(maps.Values(s.registered()))
+		known, answers, leader = a.withAgentsOf(baseline{Asked: registered}).findNodes(ctx, s)
 	}
 	if err := ctx.Err(); err != nil {
 		return base, err
@@ -223,8 +227,8 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	answers = a.ask(ctx)
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.remembers, TTL: s.config.ttl(),
-		Keyless: s.config == nil,
-		Unused:  !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
+		Keyless: s.config == nil, Names: map[string]string{},
+		Unused: !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
 	}
@@ -233,16 +237,14 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	}
 	registered := s.registered()
 	maps.Copy(registered, now.members)
-	known.Names = nameAgents(ctx, answers, registered)
-	joined := Scope{dir: a.dir, client: a.client}
-	for _, name := range unmatched(answers, known.Names, now.members) {
-		if e, err := parseEndpoint(now.members[name]); err == nil {
-			joined.rest = append(joined.rest, e)
-			known.Joined = append(known.Joined, joinedNode{Name: name, URL: e.base})
-			known.Names[e.base] = name
-		}
+	nameAgents(ctx, answers, registered)
+	for _, w := range a.askJoined(ctx, answers, now.members) {
+		answers, known.Joined = append(answers, w), append(known.Joined, joinedNode{Name: w.name, URL: w.base})
 	}
-	return known, append(answers, joined.ask(ctx)...), leader
+	for _, w := range answers {
+		known.Names[w.base] = w.name
+	}
+	return known, answers, leader
 }
 
 // addAnswers adds the answers to the baseline, and returns the URLs of the nodes that did not answer. served reports
@@ -264,7 +266,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			missing = append(missing, w.base)
 		} else {
 			earlier := one
-			one = w.nodeState(cmp.Or(w.Patroni.Name, b.Names[w.base], earlier.Name))
+			one = w.nodeState(cmp.Or(w.name, b.Names[w.base], earlier.Name))
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)

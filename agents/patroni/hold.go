@@ -118,7 +118,7 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
 		"failsafe": nil, // Patroni promotes no node that is missing there
 	}
-	if history, _ := parseHistory(s.value("history")); at.Timeline > 0 && at.Timeline < lastPromotion(history).Timeline {
+	if at.Timeline > 0 && at.Timeline < lastPromotion(s.history()).Timeline {
 		keys["history"] = nil // with check_timeline, it would exclude the node
 	}
 	changes := s.changesTo(keys)

@@ -18,49 +18,45 @@ func baseOf(api string) string {
 	return ""
 }
 
-// nameAgents returns the member names of the answers, by URL: as the agent reports it, or else by the address that the
-// member registered. registered are base URLs by name.
-func nameAgents(ctx context.Context, answers []answer, registered map[string]string) map[string]string {
-	names := map[string]string{}
-	taken := map[string]bool{}
-	name := func(w answer, is string) { names[w.base], taken[is] = is, true }
-	var left []answer
-	for _, w := range answers {
-		if w.err == nil && w.Patroni.Name != "" {
-			name(w, w.Patroni.Name)
-			continue
-		}
-		left = append(left, w)
-	}
+// nameAgents names the answers of agents that have not reported a name, by the address that a member registered.
+// registered are base URLs by name.
+func nameAgents(ctx context.Context, answers []answer, registered map[string]string) {
 	for _, same := range []func(a, b string) bool{
 		func(a, b string) bool { return a == b },
 		func(a, b string) bool { return sameAddress(ctx, a, b) },
 	} {
-		left = slices.DeleteFunc(left, func(w answer) bool {
-			for _, member := range slices.Sorted(maps.Keys(registered)) {
-				if _, host, _ := strings.Cut(registered[member], "://"); !taken[member] && same(host, w.host) {
-					name(w, member)
-					return true
-				}
+		for _, member := range slices.Sorted(maps.Keys(registered)) {
+			_, host, _ := strings.Cut(registered[member], "://")
+			if slices.ContainsFunc(answers, func(w answer) bool { return w.name == member }) {
+				continue
 			}
-			return false
-		})
+			if i := slices.IndexFunc(answers, func(w answer) bool { return w.name == "" && same(host, w.host) }); i >= 0 {
+				answers[i].name = member
+			}
+		}
 	}
-	return names
 }
 
-// unmatched returns the names of registered members to which no answer belongs. If an agent that answered has no name,
-// the result is empty, because it may be any of them.
-func unmatched(answers []answer, names, registered map[string]string) []string {
-	is := map[string]bool{}
-	for _, w := range answers {
-		name := names[w.base]
-		if name == "" && w.err == nil {
-			return nil
+// unmatched returns the names to which no answer belongs. If an agent that answered has no name, the result is empty,
+// because it may be any of them.
+func unmatched(answers []answer, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(answers, func(w answer) bool { return w.name == name || w.name == "" && w.err == nil })
+	})
+}
+
+// askJoined asks the members to which no answer belongs. members are base URLs by name.
+func (a *Scope) askJoined(ctx context.Context, answers []answer, members map[string]string) []answer {
+	joined := *a
+	joined.rest = nil
+	for _, name := range unmatched(answers, slices.Sorted(maps.Keys(members))) {
+		if e, err := parseEndpoint(members[name]); err == nil {
+			joined.rest = append(joined.rest, e)
 		}
-		is[name] = true
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(registered)), func(name string) bool { return is[name] })
+	more := joined.ask(ctx)
+	nameAgents(ctx, more, members)
+	return more
 }
 
 // sameAddress reports whether two host:port name one place.

@@ -21,7 +21,7 @@ func (p *proof) next(v agents.Verdict) string {
 	var silent []string
 	for _, w := range p.now.answers {
 		if w.err != nil {
-			silent = append(silent, p.base.label(p.now, w))
+			silent = append(silent, p.base.label(w))
 		}
 	}
 	switch {

@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -100,18 +99,6 @@ func (s *scope) registered() map[string]string {
 		m, _ := parseMember(k.Value)
 		if base := baseOf(m.APIURL); base != "" {
 			found[name] = base
-		}
-	}
-	return found
-}
-
-// restURLs returns the base URLs of the REST APIs that the members had registered.
-func (s *scope) restURLs() []string {
-	registered := s.registered()
-	var found []string
-	for _, name := range slices.Sorted(maps.Keys(registered)) {
-		if !slices.Contains(found, registered[name]) {
-			found = append(found, registered[name])
 		}
 	}
 	return found

@@ -2,8 +2,10 @@ package patroni
 
 import (
 	"encoding/json"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -201,7 +203,7 @@ func TestObserve(t *testing.T) {
 
 func TestDiscover(t *testing.T) {
 	kv := running(agentstest.NewBackup(), dir, 1).Put(dir+"members/db3", `{"conn_url":"postgres://h/"}`, 1)
-	got := strings.Join(readScope(dir, kv.Keys(dir)).restURLs(), " ")
+	got := strings.Join(slices.Sorted(maps.Values(readScope(dir, kv.Keys(dir)).registered())), " ")
 	if got != "http://127.0.0.1:8008 http://127.0.0.1:8009" {
 		t.Errorf("got %s", got)
 	}

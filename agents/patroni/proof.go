@@ -116,7 +116,7 @@ func (p *proof) whyIncomparable() string {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp
 	case unseen >= 0:
-		return p.now.label(p.now.answers[unseen]) + " may have been a primary, with rows that " + leader + " lacks"
+		return p.now.answers[unseen].label() + " may have been a primary, with rows that " + leader + " lacks"
 	case seen && p.release.primary != leader:
 		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
 	case len(p.absent) > 0 && !seen && known && last.Name != leader:
@@ -134,7 +134,7 @@ func (p *proof) whyIncomparable() string {
 func (p *proof) absenceCheck() agents.Check {
 	var names []string
 	for _, w := range p.absent {
-		names = append(names, p.base.label(p.now, w))
+		names = append(names, p.base.label(w))
 	}
 	advice := "start Patroni there"
 	if !p.isComparable() {
@@ -335,12 +335,11 @@ func (p *proof) loss(s *sample) lossVerdict {
 	}
 	leader := s.names[string(s.scope.value("leader"))]
 	final := position{Timeline: leader.Timeline, LSN: leader.lsn()}
-	history, _ := parseHistory(s.scope.value("history"))
 	told := final.Timeline == want.Timeline
-	if told && p.wasOlder(s.label(leader)) {
-		return p.describeFork(s.label(leader))
+	if told && p.wasOlder(leader.label()) {
+		return p.describeFork(leader.label())
 	}
-	for _, c := range history {
+	for _, c := range s.scope.history() {
 		if at := p.written[c.Timeline]; c.Timeline < final.Timeline && c.LSN < at {
 			return lossOf(agents.DataLossSuspected, "timeline %d ended at LSN %s, but its primary was seen at %s",
 				c.Timeline, formatLSN(c.LSN), formatLSN(at))
@@ -359,7 +358,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 	}
 	if final.less(want) {
 		return lossOf(agents.DataLossSuspected, "%s is at %s, but at the gate an agent was at %s",
-			s.label(leader), final, want)
+			leader.label(), final, want)
 	}
 	if !told {
 		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss "+

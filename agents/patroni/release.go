@@ -259,11 +259,11 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool
 // contenders returns the nodes of a sample. If the operator has accepted what cannot be verified, the registration of a
 // node replaces a missing answer.
 func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
-	names, leader := s.byURL(), string(s.scope.value("leader"))
+	leader := string(s.scope.value("leader"))
 	for _, w := range s.answers {
-		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(s, w), err: w.err}
+		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(w), err: w.err}
 		if w.err == nil {
-			n.nodeState = w.nodeState(cmp.Or(names[w.base], r.base.Names[w.base]))
+			n.nodeState = w.nodeState(cmp.Or(w.name, r.base.Names[w.base]))
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
 			r.notice(w, h)
 			if w.endsOwnWAL() {

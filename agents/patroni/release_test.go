@@ -103,6 +103,9 @@ func (w *world) answers() (all []answer) {
 		if n := w.nodes[name]; n != nil {
 			a.status, a.err, a.lock.holds = *n, nil, string(w.scope().value("leader")) == name
 		}
+		if a.err == nil || w.scope().members[name] != nil {
+			a.name = name
+		}
 		all = append(all, a)
 	}
 	return all

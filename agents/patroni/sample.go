@@ -3,6 +3,7 @@ package patroni
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -35,65 +36,52 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 		return nil, fmt.Errorf("get %s: %w", a.dir, err)
 	}
 	s := &sample{scope: readScope(a.dir, slices.Values(kvs)), names: map[string]answer{}}
-	standby := s.scope.config.isStandby()
-	s.answers = a.askWithLocks(ctx, standby)
+	s.answers = a.ask(ctx)
 	registered := s.scope.registered()
-	names := nameAgents(ctx, s.answers, registered)
-	joined := *a
-	joined.rest = nil
-	for _, name := range unmatched(s.answers, names, registered) {
-		if _, anew := done.Anew(s.scope.members[name]); !anew {
-			continue
-		}
-		if e, err := parseEndpoint(registered[name]); err == nil {
-			joined.rest = append(joined.rest, e)
-			names[e.base] = name
-		}
-	}
-	s.answers = append(s.answers, joined.askWithLocks(ctx, standby)...)
+	nameAgents(ctx, s.answers, registered)
+	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
+	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
+	a.askLocks(ctx, s)
 	s.at = time.Now()
 	for _, w := range s.answers {
-		if name := names[w.base]; name != "" && w.err == nil {
-			s.names[name] = w
+		if w.name != "" && w.err == nil {
+			s.names[w.name] = w
 		}
 	}
 	return s, nil
 }
 
-// askWithLocks asks every agent for its status, and whether it has the leader lock. /primary reports only this. The
-// leader of a standby cluster reports it at another path.
-func (a *Scope) askWithLocks(ctx context.Context, standby bool) []answer {
+// askLocks asks every agent of a sample whether it has the leader lock. /primary reports only this. The leader of a
+// standby cluster reports it at another path.
+func (a *Scope) askLocks(ctx context.Context, s *sample) {
 	path := "/primary"
-	if standby {
+	if s.scope.config.isStandby() {
 		path = "/standby-leader"
 	}
-	answers := a.ask(ctx)
 	var wait sync.WaitGroup
-	for i := range answers {
-		if w := &answers[i]; w.err == nil {
+	for i := range s.answers {
+		if w := &s.answers[i]; w.err == nil {
 			wait.Go(func() { w.lock.holds, w.lock.err = a.client.isOK(ctx, w.endpoint, path) })
 		}
 	}
 	wait.Wait()
-	return answers
+}
+
+// silent returns the agents that did not answer.
+func (s *sample) silent() []answer {
+	return slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return w.err == nil })
 }
 
 // removeAbsent removes the nodes from the sample that neither answer nor are registered, and returns them.
-func (s *sample) removeAbsent() (absent []answer) {
-	s.answers = slices.DeleteFunc(s.answers, func(w answer) bool {
-		if w.err == nil || s.label(w) != w.base {
-			return false
-		}
-		absent = append(absent, w)
-		return true
-	})
+func (s *sample) removeAbsent() []answer {
+	absent := slices.DeleteFunc(s.silent(), func(w answer) bool { return w.name != "" })
+	s.answers = slices.DeleteFunc(s.answers, func(w answer) bool { return w.err != nil && w.name == "" })
 	return absent
 }
 
 // isSilent reports whether a registered member's agent was asked and did not answer.
 func (s *sample) isSilent(name string) bool {
-	base := s.scope.registered()[name]
-	return slices.ContainsFunc(s.answers, func(w answer) bool { return w.err != nil && w.base == base })
+	return name != "" && slices.ContainsFunc(s.silent(), func(w answer) bool { return w.name == name })
 }
 
 // tags returns the tags of a member: as its agent reports them, or else as it registered.
@@ -121,26 +109,4 @@ func (s *sample) isArchived(name string) bool {
 		}
 	}
 	return false
-}
-
-// label names an agent for a person, also one that is registered and does not answer.
-func (s *sample) label(w answer) string {
-	if name := s.byURL()[w.base]; name != "" {
-		return name
-	}
-	for name, base := range s.scope.registered() {
-		if base == w.base {
-			return name
-		}
-	}
-	return w.base
-}
-
-// byURL returns the names of the agents that answered, by URL.
-func (s *sample) byURL() map[string]string {
-	names := map[string]string{}
-	for name, w := range s.names {
-		names[w.base] = name
-	}
-	return names
 }

@@ -96,25 +96,26 @@ func (s *scope) systemID() string {
 	return id
 }
 
+// history returns the ends of earlier timelines, or nil.
+func (s *scope) history() []change {
+	changes, _ := parseHistory(s.value("history"))
+	return changes
+}
+
 // timeline returns the newest timeline in the keys, or 0.
 func (s *scope) timeline() int64 {
-	var newest int64
+	newest := lastPromotion(s.history()).Timeline
 	for _, k := range s.members {
 		if m, ok := parseMember(k.Value); ok {
 			newest = max(newest, m.Timeline)
 		}
-	}
-	history, _ := parseHistory(s.value("history"))
-	for _, c := range history {
-		newest = max(newest, c.Timeline+1)
 	}
 	return newest
 }
 
 // lastPromotion returns the last promotion in the keys.
 func (s *scope) lastPromotion() promotion {
-	history, _ := parseHistory(s.value("history"))
-	last := lastPromotion(history)
+	last := lastPromotion(s.history())
 	if at := s.timeline(); at > last.Timeline {
 		last = promotion{Timeline: at}
 	}

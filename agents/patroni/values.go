@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -161,9 +160,7 @@ func parseMember(value []byte) (m member, ok bool) {
 	if json.Unmarshal(value, &m) != nil {
 		return member{}, false
 	}
-	api, err := url.Parse(m.APIURL)
-	hasAPI := err == nil && (api.Scheme == "http" || api.Scheme == "https") && m.State != ""
-	return m, isPostgresURL(m.ConnURL) || hasAPI
+	return m, isPostgresURL(m.ConnURL) || baseOf(m.APIURL) != "" && m.State != ""
 }
 
 func isPostgresURL(s string) bool {
