@@ -80,3 +80,14 @@ func (l *lab) reach(s step) {
 		return l.reached(s)
 	})
 }
+
+// openWithoutRequorum kills a restore at etcd's start, and then starts etcd. The scope stays in the pause of its hold.
+func (l *lab) openWithoutRequorum() {
+	l.t.Helper()
+	l.block(starting)
+	begun := l.begin("restore", "dcs", "--yes")
+	l.reach(starting)
+	begun.Kill(l.t)
+	l.unblock(starting)
+	l.etcd.Start(l.t)
+}
