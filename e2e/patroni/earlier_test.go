@@ -12,18 +12,26 @@ import (
 // racingCommit is the last version that lets the nodes race for the leader key, unless its plan pauses the scope.
 const racingCommit = "06bab32"
 
+// firstCommit is the first release.
+const firstCommit = "5948e9d"
+
 // The earlier program has left a run unfinished, and this one finishes it with the same flags.
 func TestFinishesEarlierRun(t *testing.T) {
 	inLab(t)
 	t.Parallel()
-	for name, leave := range map[string]func(*lab) (flags []string){
-		"opened paused":              leavePaused,
-		"killed in its hold":         leaveHeld,
-		"killed before the exchange": leavePlanned,
+	for _, test := range []struct {
+		name, commit string
+		leave        func(*lab) (flags []string)
+	}{
+		{"opened paused", racingCommit, leavePaused},
+		{"killed in its hold", racingCommit, leaveHeld},
+		{"killed before the exchange", racingCommit, leavePlanned},
+		{"first release opened paused", firstCommit, leavePaused},
+		{"first release killed before the exchange", firstCommit, leavePlanned},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			earlier := command.AtCommit(t, racingCommit)
+			earlier := command.AtCommit(t, test.commit)
 			l := newLab(t, labOptions{twoNodes: true})
 			present := l.program
 			l.program = earlier
@@ -33,7 +41,7 @@ func TestFinishesEarlierRun(t *testing.T) {
 			l.shutOut("a")
 			l.writer.more(150)
 			settings := l.get("config")
-			flags := leave(l)
+			flags := test.leave(l)
 			l.program = present
 			l.finishes(settings, flags...)
 		})
