@@ -24,24 +24,19 @@ const oneLeader = "one leader" // the check that loss is judged by
 // findings are what is wrong in one check. Without findings, the check is true.
 type findings struct {
 	wrong   []string
-	follows []string // from what is wrong with another check
+	follows bool // something else is wrong, whose cause another check names
 }
 
 func (f *findings) add(format string, args ...any) {
 	f.wrong = append(f.wrong, fmt.Sprintf(format, args...))
 }
 
-// addFollowing adds a finding whose cause another check names.
-func (f *findings) addFollowing(format string, args ...any) {
-	f.follows = append(f.follows, fmt.Sprintf(format, args...))
-}
-
 func (f *findings) result(l level, name, fine string) result {
 	switch {
 	case len(f.wrong) > 0:
 		return result{level: l, name: name, detail: strings.Join(f.wrong, "; ")}
-	case len(f.follows) > 0:
-		return result{level: l, name: name, detail: strings.Join(f.follows, "; "), follows: true}
+	case f.follows:
+		return result{level: l, name: name, follows: true}
 	}
 	return result{level: l, name: name, ok: true, detail: fine}
 }
@@ -63,7 +58,7 @@ func (p *proof) checkLeader(s *sample) result {
 	}
 	switch why, ok := p.done.Anew(leader); {
 	case !ok && leader == nil && p.release.waits != "":
-		wrong.addFollowing("no leader while the scope is held")
+		wrong.follows = true
 	case !ok && leader == nil && s.scope.config.isPaused():
 		wrong.add("no leader yet, and the scope is paused: `patronictl resume` when all its agents are back " +
 			"and run PostgreSQL")
@@ -95,31 +90,17 @@ func (p *proof) checkMembers(s *sample) result {
 		}
 	}
 	expected := len(p.rest) - len(p.absent)
-	if n := len(s.scope.members); n < expected {
-		say := wrong.add
-		if n+len(s.silent()) >= expected {
-			say = wrong.addFollowing
+	n := len(s.scope.members)
+	if wrong.follows = n < expected; n+len(s.silent()) < expected {
+		var absent []string
+		for _, w := range s.answers {
+			if s.scope.members[w.name] == nil {
+				absent = append(absent, p.base.label(w))
+			}
 		}
-		say("%d of %d expected members are registered%s", n, expected, p.missingMembers(s))
+		wrong.add("%d of %d expected members are registered; absent: %s", n, expected, strings.Join(absent, ", "))
 	}
 	return wrong.result(reconnected, "members registered anew", strings.Join(back, ", "))
-}
-
-// missingMembers returns the members of the backup that are not registered, for the end of a sentence.
-func (p *proof) missingMembers(s *sample) string {
-	if p.done.Backup == nil {
-		return ""
-	}
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(readScope(p.dir, p.done.Backup.Keys(p.dir)).members)) {
-		if s.scope.members[name] == nil {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return "; of the backup's, absent: " + strings.Join(names, ", ")
 }
 
 func (p *proof) checkAgents(s *sample) result {
@@ -134,7 +115,7 @@ func (p *proof) checkAgents(s *sample) result {
 			wrong.add("%s last saw etcd at %s, before it opened", who, seen.UTC().Format(time.RFC3339))
 		}
 		if w.Unlocked && s.scope.keys["leader"] == nil {
-			wrong.addFollowing("%s sees no leader", who)
+			wrong.follows = true
 		} else if w.Unlocked {
 			wrong.add("%s sees no leader", who)
 		}
@@ -155,7 +136,7 @@ func (p *proof) checkIdentity(s *sample) result {
 		wrong.add("initialize holds no system identifier")
 	}
 	for _, w := range s.answers {
-		if w.err == nil && w.SystemID != "" && id != "" && w.SystemID != id {
+		if w.SystemID != "" && id != "" && w.SystemID != id {
 			wrong.add("%s runs %s, not %s", w.label(), w.SystemID, id)
 		}
 	}
@@ -185,10 +166,8 @@ func (p *proof) checkPrimary(s *sample) result {
 		}
 	}
 	switch {
-	case len(holders) == 0 && leader == "":
-		wrong.addFollowing("no agent leads")
-	case len(holders) == 0 && s.isSilent(leader):
-		wrong.addFollowing("%s does not answer", leader)
+	case len(holders) == 0 && (leader == "" || s.isSilent(leader)):
+		wrong.follows = true
 	case len(holders) == 0:
 		wrong.add("no agent leads")
 	case len(holders) > 1:
@@ -219,21 +198,19 @@ func (p *proof) checkStreaming(s *sample) result {
 		}
 		w, told := s.names[name]
 		switch {
-		case leader == "":
-			wrong.addFollowing("nobody leads yet")
-		case s.isSilent(name):
-			wrong.addFollowing("%s does not answer", name)
+		case leader == "", s.isSilent(name):
+			wrong.follows = true
 		case !told:
 			wrong.add("no answer can be matched to %s: give its api_url in rest", name)
 		case s.tags(name).nostream():
 			archived = append(archived, name+" (from the archive)")
 		case states[name] == "" && s.isSilent(leader):
-			wrong.addFollowing("%s does not answer", leader)
+			wrong.follows = true
 		case states[name] == "":
 			wrong.add("nobody streams to %s", name)
 		case states[name] != "streaming":
 			wrong.add("%s is in state %s", name, states[name])
-		case w.major() >= 4 && w.ReplicationState != "streaming":
+		case w.Patroni.Version != "" && !isVersionBelow(w.Patroni.Version, 4) && w.ReplicationState != "streaming":
 			wrong.add("%s says of itself %q, not streaming", name, w.ReplicationState)
 		default:
 			streaming = append(streaming, name)

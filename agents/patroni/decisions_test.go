@@ -116,7 +116,7 @@ func TestFailoverDuringTheProof(t *testing.T) {
 		s.scope.add(k)
 	}
 	for seen, want := range map[uint64]string{0x6000: agents.Converged, 0x7000: agents.DataLossSuspected} {
-		p := &proof{now: s, written: map[int64]uint64{3: seen},
+		p := &proof{now: s, written: map[int64]nodeState{3: {Name: "db1", Position: position{LSN: seen}}},
 			release: &release{primary: "db1", furthest: position{Timeline: 3, LSN: 0x5000}}}
 		if got := p.loss(s); got.verdict != want {
 			t.Errorf("the old primary was seen at %x: %+v, want %s", seen, got, want)

@@ -114,6 +114,9 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	} else {
 		whose += "; the scope is paused, and stays so"
 	}
+	if h.Unused {
+		whose += fmt.Sprintf("; the hold ends if no node answers within %s", registerTime)
+	}
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")

@@ -86,6 +86,10 @@ type baseline struct {
 	Keyless   bool              `json:"keyless,omitempty"`   // the backup has no settings
 	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
 	TTL       time.Duration     `json:"ttl,omitempty"`
+	// Unasked are the nodes of which only the name is known.
+	Unasked []string `json:"unasked,omitempty"`
+	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
+	Overwrites bool `json:"overwrites,omitempty"`
 }
 
 // isPaused reports whether the scope was paused when the agents were asked.
@@ -158,7 +162,9 @@ func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 			all.then, all.leads = t.then, t.leads
 		}
 		maps.Copy(all.members, t.members)
-		all.remembers = all.remembers || t.remembers
+		if all.config == nil {
+			all.config = t.config
+		}
 	}
 	return all
 }
@@ -205,8 +211,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
-		registered := slices.Sorted(maps.Values(s.registered()))
-		known, answers, leader = a.withAgentsOf(baseline{Asked: registered}).findNodes(ctx, s)
+		known, answers, leader = a.findNodes(ctx, s)
 	}
 	if err := ctx.Err(); err != nil {
 		return base, err
@@ -221,12 +226,19 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 // findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
 // has the leader key as far as the nodes still know, or "".
 func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answers []answer, leader string) {
+	var leaders []string
+	if len(a.rest) == 0 { // history never forgets a node, so rest is the only way to declare it removed
+		for _, c := range s.history() {
+			leaders = append(leaders, c.Leader)
+		}
+	}
+	a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	var wait sync.WaitGroup
 	var now scopeInfo
 	wait.Go(func() { now = a.askScopeInfo(ctx) })
 	answers = a.ask(ctx)
 	wait.Wait()
-	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.remembers, TTL: s.config.ttl(),
+	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
 		Keyless: s.config == nil, Names: map[string]string{},
 		Unused: !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
@@ -243,7 +255,12 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	}
 	for _, w := range answers {
 		known.Names[w.base] = w.name
+		known.Overwrites = known.Overwrites || isVersionBelow(w.Patroni.Version, 3, 0, 3)
 	}
+	for _, m := range s.facts().Members {
+		known.Overwrites = known.Overwrites || isVersionBelow(m.Version, 3, 0, 3)
+	}
+	known.Unasked = unmatched(answers, s.nodeNames(append(leaders, known.Then.Leader)...))
 	return known, answers, leader
 }
 
@@ -297,28 +314,28 @@ func (w answer) nodeState(name string) nodeState {
 	}
 }
 
-// describe returns what the agents answered, for a person.
+// describe returns what the agents answered, for a person. Each warning follows in a line of its own.
 func (b *baseline) describe(answers []answer) string {
-	if b.Unused {
-		return "the backup has no member of it, and no node answers: the restore does not wait for it"
-	}
 	said := []string{"the last primary is not known yet, so no node is promoted before all report their positions"}
 	if last, ok := b.primary(); ok {
 		said[0] = last.label() + " was the primary, and will be again"
+	} else if b.Unused {
+		said[0] = "the backup has no member of it, and no node answers"
 	}
 	for _, w := range answers {
 		switch one := w.nodeState(b.node(w.base).Name); {
 		case w.err != nil:
-			said = append(said, fmt.Sprintf("%s did not answer (%v): if it was a primary before, stop its PostgreSQL and "+
-				"copy its data directory first, because Patroni will rewind it", cmp.Or(b.Names[w.base], w.base), w.err))
+			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(b.Names[w.base], w.base), w.err))
 		case !one.Position.isKnown():
 			said = append(said, fmt.Sprintf("%s: %s, %s, position unknown", one.label(), one.Role, one.State))
 		case b.isBehind(one) && (w.isPrimary() || w.endsOwnWAL()):
-			said = append(said, fmt.Sprintf("%s was REPLACED as the primary, at %s: Patroni deletes the rows that only "+
-				"it has, so first stop it and copy its data directory", one.label(), one.Position))
+			said = append(said, fmt.Sprintf("%s was REPLACED as the primary, at %s", one.label(), one.Position))
 		default:
 			said = append(said, fmt.Sprintf("%s: %s, %s, %s", one.label(), one.Role, one.State, one.Position))
 		}
 	}
-	return strings.Join(said, "; ")
+	for _, name := range b.Unasked {
+		said = append(said, name+" is a node of the scope that was not asked")
+	}
+	return strings.Join(slices.Insert(b.warnings(answers), 0, strings.Join(said, "; ")), "\n")
 }

@@ -39,6 +39,8 @@ type hold struct {
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split    string `json:"split,omitempty"`
 	Replaced string `json:"replaced,omitempty"` // the name of this primary
+	// Successor is the node that had replaced it.
+	Successor string `json:"successor,omitempty"`
 	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.
 	Seen []string `json:"seen,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".

@@ -2,9 +2,12 @@ package patroni
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -37,12 +40,45 @@ func nameAgents(ctx context.Context, answers []answer, registered map[string]str
 	}
 }
 
-// unmatched returns the names to which no answer belongs. If an agent that answered has no name, the result is empty,
-// because it may be any of them.
+// unmatched returns the names of members or of their slots to which no answer belongs. If an agent that answered has no
+// name, the result is empty, because it may be any of them.
 func unmatched(answers []answer, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return slices.ContainsFunc(answers, func(w answer) bool { return w.name == name || w.name == "" && w.err == nil })
+		return slices.ContainsFunc(answers, func(w answer) bool {
+			return slotName(w.name) == slotName(name) || w.name == "" && w.err == nil
+		})
 	})
+}
+
+// slotName returns the name of a member's replication slot, as Patroni's slot_name_from_member_name does.
+func slotName(member string) string {
+	name := notInSlotName.ReplaceAllStringFunc(strings.ToLower(member), func(c string) string {
+		if c == "-" || c == "." {
+			return "_"
+		}
+		return fmt.Sprintf("u%04d", []rune(c)[0])
+	})
+	return name[:min(len(name), 63)]
+}
+
+var notInSlotName = regexp.MustCompile(`[^a-z0-9_]`)
+
+// nodeNames returns the given names, and those of all nodes that the keys show. Patroni 4 retains the slot of a node
+// for member_slots_ttl after its registration has ended.
+func (s *scope) nodeNames(given ...string) []string {
+	var status struct {
+		RetainSlots []string `json:"retain_slots"`
+	}
+	_ = json.Unmarshal(s.value("status"), &status) // any other value names no node
+	sync, _ := parseSync(s.value("sync"))
+	bySlot := map[string]string{}
+	for _, name := range slices.Concat(status.RetainSlots, sync.standbys(), []string{sync.Leader}, given,
+		slices.Collect(maps.Keys(parseConfig(s.value("failsafe")))), slices.Collect(maps.Keys(s.members))) {
+		if name != "" && name != "*" && name != noNode {
+			bySlot[slotName(name)] = name
+		}
+	}
+	return slices.Sorted(maps.Values(bySlot))
 }
 
 // askJoined asks the members to which no answer belongs. members are base URLs by name.

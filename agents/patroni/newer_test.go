@@ -169,7 +169,7 @@ func TestLonePrimaryIsNoProof(t *testing.T) {
 		}
 		l.do(func() { l.nodes[0].extra = "" })
 		r := <-l.verify(base, l.restored()).result
-		if !r.OK || r.Verdict.Verdict != want || strings.Contains(list(r.Verdict), "BEFORE you start") != (extra == "") {
+		if !r.OK || r.Verdict.Verdict != want || strings.Contains(list(r.Verdict), "FIRST stop") != (extra == "") {
 			t.Errorf("with %q: %s, %v\n%s", extra, r.Verdict.Verdict, r.err, list(r.Verdict))
 		}
 	}

@@ -157,11 +157,13 @@ func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
 	}
 	primary, lost, split := nodes[i], true, ""
 	if then.isUnaccounted(primary.Position, nodes) {
-		split = fmt.Sprintf("%s was promoted to timeline %d", cmp.Or(then.Leader, "another node"), then.Timeline)
+		h.Successor = cmp.Or(then.Leader, "another node")
+		split = fmt.Sprintf("%s was promoted to timeline %d", h.Successor, then.Timeline)
 	}
 	for _, n := range nodes[i+1:] {
 		if n.isPrimary() || n.lastSeen.Timeline > primary.Position.Timeline && primary.Position.Timeline > 0 {
 			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
+			h.Successor = n.label
 		}
 	}
 	if split != "" {

@@ -38,10 +38,10 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		known.Then = readScope(a.dir, done.Backup.Keys(a.dir)).lastPromotion()
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
-		written: map[int64]uint64{}, release: a.newRelease(known, done)}
+		written: map[int64]nodeState{}, release: a.newRelease(known, done)}
 	for _, n := range known.Agents {
 		if n.isPrimary() {
-			p.written[n.Position.Timeline] = n.Position.LSN
+			p.written[n.Position.Timeline] = n
 		}
 	}
 	tick := time.NewTicker(a.poll)
@@ -132,17 +132,14 @@ func (p *proof) whyIncomparable() string {
 // absenceCheck names the nodes that are left out of the checks. Patroni rewinds a node that has other rows than the
 // primary, so it advises a start only if that is excluded.
 func (p *proof) absenceCheck() agents.Check {
-	var names []string
+	names, advice := slices.Clone(p.unasked), "Start Patroni there"
 	for _, w := range p.absent {
 		names = append(names, p.base.label(w))
 	}
-	advice := "start Patroni there"
-	if !p.isComparable() {
-		advice = "BEFORE you start Patroni there, stop PostgreSQL, which can run without it, and copy its data " +
-			"directory: Patroni deletes the rows that the primary lacks"
+	if len(p.unasked) > 0 || !p.isComparable() {
+		advice = adviseCopy(names) + ". Then start Patroni there"
 	}
-	return agents.Check{Name: "all nodes are back",
-		Detail: "no answer from " + strings.Join(names, ", ") + ": " + advice}
+	return agents.Check{Name: "all nodes are back", Detail: "no answer from " + strings.Join(names, ", ") + ". " + advice}
 }
 
 // level is the part of the proof that is true.
@@ -162,14 +159,15 @@ type proof struct {
 	release *release
 
 	now      *sample
-	results  []result           // of now, in the order of the checks
-	first    map[string]float64 // when a check became true, for as long as it stays so
-	etcdErr  error              // of the last sample, if etcd did not answer
-	held     [3]*sample         // the first sample since which a level's checks hold
-	reached  level              // what two samples prove
-	absent   []answer           // nodes that are left out of the checks
-	written  map[int64]uint64   // by timeline, the highest LSN that a primary has reported
-	writable *float64           // seconds from healthy etcd since which a primary accepts writes, nil if unknown
+	results  []result            // of now, in the order of the checks
+	first    map[string]float64  // when a check became true, for as long as it stays so
+	etcdErr  error               // of the last sample, if etcd did not answer
+	held     [3]*sample          // the first sample since which a level's checks hold
+	reached  level               // what two samples prove
+	absent   []answer            // nodes that are left out of the checks
+	unasked  []string            // and those of which only the name is known
+	written  map[int64]nodeState // by timeline, the furthest answer of a primary
+	writable *float64            // seconds from healthy etcd since which a primary accepts writes, nil if unknown
 }
 
 // addSample compares a sample with those before.
@@ -179,16 +177,17 @@ func (p *proof) addSample(s *sample, err error) {
 		p.held, p.reached = [3]*sample{}, notBack
 		return
 	}
-	p.now, p.absent = s, nil
+	p.now, p.absent, p.unasked = s, nil, nil
 	if p.release.ended {
 		p.hurried = nil
 	}
 	if p.release.ended && p.done.Revision > 0 && s.names[string(s.scope.value("leader"))].lock.holds {
-		p.absent = s.removeAbsent()
+		p.absent, p.unasked = s.removeAbsent(), unmatched(s.answers, p.base.Unasked)
 	}
 	for _, w := range s.answers {
-		if w.isPrimary() || w.endsOwnWAL() && s.scope.keys["leader"] == nil {
-			p.written[w.Timeline] = max(p.written[w.Timeline], w.lsn())
+		wrote := w.isPrimary() || w.endsOwnWAL() && s.scope.keys["leader"] == nil
+		if wrote && w.lsn() > p.written[w.Timeline].Position.LSN {
+			p.written[w.Timeline] = w.nodeState(w.name)
 		}
 	}
 	p.noteWritable(s)
@@ -242,7 +241,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	if p.etcdErr != nil {
 		v.Checks = append(v.Checks, agents.Check{Name: "etcd answers", Detail: p.etcdErr.Error()})
 	}
-	if len(p.absent) > 0 {
+	if len(p.absent)+len(p.unasked) > 0 {
 		v.Checks = append(v.Checks, p.absenceCheck())
 	}
 	v.Unfinished = p.release.waits
@@ -253,31 +252,23 @@ func (p *proof) verdict() (v agents.Verdict) {
 	switch p.reached {
 	case reconnected:
 		v.Verdict, v.OK = agents.Reconnected, p.isIdle()
-		// A node that was ahead of the leader may never converge, because its history differs. So the loss is reported
-		// as soon as a node leads.
-		led := slices.ContainsFunc(p.results, func(r result) bool { return r.name == oneLeader && r.ok })
-		if !led || p.done.Revision == 0 {
-			break
-		}
-		loss := p.loss(p.now)
-		if loss.verdict == agents.DataLossSuspected {
-			v.Verdict, v.OK = loss.verdict, false
-		}
-		// an idle scope may have lost data too
-		if loss.verdict != agents.NoLoss && (v.OK || loss.verdict == agents.DataLossSuspected) {
-			v.Checks = append(v.Checks, agents.Check{Name: agents.CheckBaseline, Detail: loss.detail})
-		}
 	case converged:
 		v.Verdict, v.OK = agents.Converged, true
-		if p.done.Revision == 0 {
-			break
-		}
-		loss := p.loss(p.now)
-		v.Verdict, v.OK = loss.verdict, loss.verdict != agents.DataLossSuspected
-		c := agents.Check{Name: agents.CheckBaseline, OK: loss.verdict == agents.NoLoss, Detail: loss.detail}
-		if c.OK {
-			c.Seconds = p.now.at.Sub(p.done.HealthyAt).Seconds()
-		}
+	}
+	// A node that was ahead of the leader may never converge, because its history differs. So the loss is reported as
+	// soon as a node leads.
+	led := slices.ContainsFunc(p.results, func(r result) bool { return r.name == oneLeader && r.ok })
+	if p.reached == notBack || !led || p.done.Revision == 0 {
+		return v
+	}
+	loss := p.loss(p.now)
+	c := agents.Check{Name: agents.CheckBaseline, OK: loss.verdict == agents.NoLoss, Detail: loss.detail}
+	if c.OK {
+		c.Seconds = p.now.at.Sub(p.done.HealthyAt).Seconds()
+	}
+	if lost := loss.verdict == agents.DataLossSuspected; lost || p.reached == converged {
+		v.Verdict, v.OK, v.Checks = loss.verdict, !lost, append(v.Checks, c)
+	} else if v.OK && !c.OK { // the loss of an idle scope can be unknown too
 		v.Checks = append(v.Checks, c)
 	}
 	return v
@@ -303,10 +294,16 @@ func (p *proof) isIdle() bool {
 type lossVerdict struct {
 	verdict string
 	detail  string
+	node    string // that had the missing WAL, or ""
 }
 
 func lossOf(verdict, format string, args ...any) lossVerdict {
 	return lossVerdict{verdict: verdict, detail: fmt.Sprintf(format, args...)}
+}
+
+// lossOn returns the verdict that WAL of a node is missing.
+func lossOn(node, format string, args ...any) lossVerdict {
+	return lossVerdict{verdict: agents.DataLossSuspected, detail: fmt.Sprintf(format, args...), node: node}
 }
 
 // wasOlder reports whether a node was on an older timeline than the most advanced agent at the gate.
@@ -316,19 +313,22 @@ func (p *proof) wasOlder(name string) bool {
 	})
 }
 
-// describeFork returns the loss after such a node began a timeline with the number of the most advanced agent's. The
-// two histories differ, so their LSNs cannot be compared.
-func (p *proof) describeFork(name string) lossVerdict {
-	return lossOf(agents.DataLossSuspected, "%s began another timeline %d, and at the gate an agent was "+
-		"at %s", name, p.release.furthest.Timeline, p.release.furthest)
-}
-
 // loss compares a converged scope with the baseline. If a timeline ended below the baseline, or the last position is
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
-	want := p.release.furthest
-	if p.release.last.Split != "" {
-		return lossOf(agents.DataLossSuspected, "%s", p.release.last.Split)
+	want, further := p.release.furthest, "an agent"
+	if i := slices.IndexFunc(p.base.Agents, func(a nodeState) bool { return a.Position == want }); i >= 0 {
+		further = p.base.Agents[i].label()
+	}
+	// A node that was behind can begin a timeline with the same number. The LSNs of the two cannot be compared.
+	fork := func(name string) lossVerdict {
+		return lossOn(further, "%s began another timeline %d, and at the gate %s was at %s", name, want.Timeline,
+			further, want)
+	}
+	if h := p.release.last; h.Split != "" && h.Replaced == string(s.scope.value("leader")) {
+		return lossOn(h.Successor, "%s", h.Split)
+	} else if h.Split != "" {
+		return lossOn(h.Replaced, "%s", h.Split)
 	}
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no agent told its position at the gate: loss is unknown")
@@ -336,29 +336,28 @@ func (p *proof) loss(s *sample) lossVerdict {
 	leader := s.names[string(s.scope.value("leader"))]
 	final := position{Timeline: leader.Timeline, LSN: leader.lsn()}
 	told := final.Timeline == want.Timeline
-	if told && p.wasOlder(leader.label()) {
-		return p.describeFork(leader.label())
+	if told && p.wasOlder(leader.name) {
+		return fork(leader.name)
 	}
 	for _, c := range s.scope.history() {
-		if at := p.written[c.Timeline]; c.Timeline < final.Timeline && c.LSN < at {
-			return lossOf(agents.DataLossSuspected, "timeline %d ended at LSN %s, but its primary was seen at %s",
-				c.Timeline, formatLSN(c.LSN), formatLSN(at))
+		if n := p.written[c.Timeline]; c.Timeline < final.Timeline && c.LSN < n.Position.LSN {
+			return lossOn(n.label(), "timeline %d ended at LSN %s, but its primary %s was seen at %s",
+				c.Timeline, formatLSN(c.LSN), n.label(), formatLSN(n.Position.LSN))
 		}
 		if c.Timeline+1 == want.Timeline && p.wasOlder(c.Leader) {
-			return p.describeFork(c.Leader)
+			return fork(c.Leader)
 		}
 		if c.Timeline < want.Timeline {
 			continue
 		}
 		told = told || c.Timeline == want.Timeline
 		if c.LSN < want.LSN {
-			return lossOf(agents.DataLossSuspected,
-				"timeline %d ended at LSN %s, but at the gate an agent was at %s", c.Timeline, formatLSN(c.LSN), want)
+			return lossOn(further, "timeline %d ended at LSN %s, but at the gate %s was at %s", c.Timeline,
+				formatLSN(c.LSN), further, want)
 		}
 	}
 	if final.less(want) {
-		return lossOf(agents.DataLossSuspected, "%s is at %s, but at the gate an agent was at %s",
-			leader.label(), final, want)
+		return lossOn(further, "%s is at %s, but at the gate %s was at %s", leader.name, final, further, want)
 	}
 	if !told {
 		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss "+

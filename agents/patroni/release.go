@@ -82,40 +82,48 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	later := r.done.Later != nil && accepts(*r.done.Later, s.scope.name())
 	accepted, waited := h.Accepted || later, s.at.Sub(r.done.HealthyAt)
 	nodes := r.contenders(s, h, accepted)
-	answering := slices.ContainsFunc(nodes, func(n contender) bool { return n.err == nil })
-	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !answering || later) {
+	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !s.isAnswered() || later) {
 		return s.scope.endHold(h, h.Optime), "no node has registered"
 	}
 	if changes, waits = s.identify(accepted); waits != "" {
 		return changes, waits
 	}
 	// A primary that requorum cannot ask must not be demoted either.
-	registered, led := r.contenders(s, h, true), s.scope.keys["leader"] != nil
-	split, lost := findSplit(registered, r.base.Then, &h)
+	led := s.scope.keys["leader"] != nil
+	split, lost := findSplit(r.contenders(s, h, true), r.base.Then, &h)
 	// A replaced primary that has demoted itself meanwhile would still be rewound.
 	answers := slices.ContainsFunc(nodes, func(n contender) bool { return n.label == h.Replaced && n.err == nil })
 	if split && (!accepted || !lost && !led) || answers && !accepted && !led {
 		if changes = s.scope.remember(h); !led && s.scope.reserved == nil {
 			changes = append(changes, s.scope.change("leader", []byte(noNode)))
 		}
-		return changes, fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and then PostgreSQL "+
-			"on %s, copy its data directory, and leave it off until the restore has ended. Or give rows up with "+
-			"--accept-unverified %s: those of %[2]s once it is no primary, or else those of nodes whose Patroni you "+
-			"stop", h.Split, h.Replaced, s.scope.name())
+		return changes, h.adviseSplit(s.scope)
 	}
-	if led {
+	changes, waits = r.lead(s, h, nodes, accepted)
+	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest)); advice != "" {
+		waits += ". " + advice
+	}
+	return changes, waits
+}
+
+// lead returns the next changes on the way to a primary with the leader key, and what the scope waits for.
+func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+	if s.scope.keys["leader"] != nil {
 		return r.end(s, h, nodes)
 	}
+	registered := r.contenders(s, h, true)
 	if i := slices.IndexFunc(registered, contender.isPrimary); i >= 0 {
 		return r.unfence(s, h, registered[i], nodes, accepted)
 	}
-	if s.scope.config.isStandby() && answering {
+	if s.scope.config.isStandby() && s.isAnswered() {
 		return r.endStandby(s, h, nodes, accepted)
 	}
 	if s.scope.config.isPaused() && !h.Pauses {
 		return nil, r.describePause()
 	}
-	return r.admit(s, h, nodes, accepted)
+	// A replaced primary was to be copied and to stay off, so it is not waited for.
+	isOff := func(n contender) bool { return n.err != nil && cmp.Or(r.base.Names[n.URL], n.label) == h.Replaced }
+	return r.admit(s, h, slices.DeleteFunc(nodes, isOff), accepted)
 }
 
 // unfence lets a primary that runs take the leader key. The other nodes then follow it, and lose the rows that it
@@ -312,7 +320,7 @@ func (r *release) notice(w answer, h hold) {
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
 	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
 		seen = proven
-	case w.wasPrimary(), w.Role == "demoted":
+	case w.hasPrimaryData():
 		seen = primaryData
 	}
 	r.evidence[w.base] = max(r.evidence[w.base], seen)

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -43,7 +44,7 @@ func parseEndpoint(raw string) (*endpoint, error) {
 }
 
 // askAll asks all agents at once, and returns their answers in the same order.
-func askAll[T any](rest []*endpoint, ask func(*endpoint) T) []T {
+func askAll[E, T any](rest []E, ask func(E) T) []T {
 	answers := make([]T, len(rest))
 	var wait sync.WaitGroup
 	for i, e := range rest {
@@ -126,6 +127,9 @@ func (s status) isPrimary() bool { return s.wasPrimary() && s.State == "running"
 // wasPrimary reports whether PostgreSQL is a primary, or was one when it stopped.
 func (s status) wasPrimary() bool { return s.Role == "master" || s.Role == "primary" }
 
+// hasPrimaryData reports whether the data directory is that of a primary, which may have been demoted.
+func (s status) hasPrimaryData() bool { return s.wasPrimary() || s.Role == "demoted" }
+
 // startTime returns when PostgreSQL was started, or the zero time if that is unknown.
 func (s status) startTime() time.Time {
 	at, _ := time.Parse("2006-01-02 15:04:05-07:00", s.Started) // the zero time if this fails
@@ -135,11 +139,11 @@ func (s status) startTime() time.Time {
 // lsn returns the end of the node's WAL, or 0 if that is unknown.
 func (s status) lsn() uint64 { return max(s.Xlog.Location, s.Xlog.Received, s.Xlog.Replayed) }
 
-// major returns the major version of Patroni, or 0 if that is unknown.
-func (s status) major() int {
-	n, _, _ := strings.Cut(s.Patroni.Version, ".")
-	major, _ := strconv.Atoi(n)
-	return major
+// isVersionBelow reports whether a version of Patroni is known, and is earlier than the given one.
+func isVersionBelow(version string, than ...int) bool {
+	var v [3]int
+	n, _ := fmt.Sscanf(version, "%d.%d.%d", &v[0], &v[1], &v[2]) // n shows how much was read
+	return n > 0 && slices.Compare(v[:], than) < 0
 }
 
 // status asks an agent for its status. Any other answer is an error, because another program may listen there.
@@ -157,11 +161,9 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 		return status{}, fmt.Errorf("GET %s/patroni: %d: is this Patroni's REST API?", e.base, code)
 	}
 	var s status
-	if err := json.Unmarshal(body, &s); err != nil {
-		return status{}, fmt.Errorf("GET %s/patroni: %w: is this Patroni's REST API?", e.base, err)
-	}
-	if s.State == "" {
-		return status{}, fmt.Errorf("GET %s/patroni: no state in the answer: is this Patroni's REST API?", e.base)
+	if err := json.Unmarshal(body, &s); err != nil || s.State == "" {
+		return status{}, fmt.Errorf("GET %s/patroni: %w: is this Patroni's REST API?", e.base,
+			cmp.Or(err, errors.New("no state in the answer")))
 	}
 	return s, nil
 }
@@ -169,10 +171,10 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 // scopeInfo is what an agent knows of its scope. Without etcd, it knows the settings and the history only for a moment,
 // and the members only in failsafe mode.
 type scopeInfo struct {
-	remembers bool              // it answers with its settings
-	then      promotion         // the last promotion
-	leads     bool              // the promoted node has the leader key
-	members   map[string]string // the base URLs of their REST APIs by name
+	config  []byte            // its settings, or nil
+	then    promotion         // the last promotion
+	leads   bool              // the promoted node has the leader key
+	members map[string]string // the base URLs of their REST APIs by name
 }
 
 // scopeInfo asks an agent for what it knows of its scope.
@@ -183,51 +185,41 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 			t.members[name] = base
 		}
 	}
-	if body, ok := c.tryGet(ctx, e, "/failsafe"); ok {
-		var members map[string]string
-		if json.Unmarshal(body, &members) == nil {
-			for name, api := range members {
-				take(name, api)
-			}
-		}
+	var failsafe map[string]string
+	_ = json.Unmarshal(c.tryGet(ctx, e, "/failsafe"), &failsafe) // it stays empty without an answer
+	for name, api := range failsafe {
+		take(name, api)
 	}
-	if _, t.remembers = c.tryGet(ctx, e, "/config"); !t.remembers { // and it would not answer what follows either
+	config := c.tryGet(ctx, e, "/config")
+	if len(parseConfig(config)) == 0 { // and it would not answer what follows either
 		return t
 	}
-	if body, ok := c.tryGet(ctx, e, "/history"); ok {
-		changes, _ := parseHistory(body)
-		t.then = lastPromotion(changes)
+	changes, _ := parseHistory(c.tryGet(ctx, e, "/history"))
+	t.config, t.then = config, lastPromotion(changes)
+	var cluster struct {
+		Members []struct {
+			member
+			Name string `json:"name"`
+		} `json:"members"`
 	}
-	if body, ok := c.tryGet(ctx, e, "/cluster"); ok {
-		var cluster struct {
-			Members []struct {
-				Name     string `json:"name"`
-				Role     string `json:"role"`
-				API      string `json:"api_url"`
-				Timeline int64  `json:"timeline"`
-			} `json:"members"`
-		}
-		if json.Unmarshal(body, &cluster) == nil {
-			for _, m := range cluster.Members {
-				take(m.Name, m.API)
-				if m.Role == "leader" && m.Timeline >= t.then.Timeline {
-					t.then, t.leads = promotion{Timeline: m.Timeline, Leader: m.Name}, true
-				}
-			}
+	_ = json.Unmarshal(c.tryGet(ctx, e, "/cluster"), &cluster) // as above
+	for _, m := range cluster.Members {
+		take(m.Name, m.APIURL)
+		if m.Role == "leader" && m.Timeline >= t.then.Timeline {
+			t.then, t.leads = promotion{Timeline: m.Timeline, Leader: m.Name}, true
 		}
 	}
 	return t
 }
 
-// tryGet asks a question that the agent may not answer. Then ok is false.
-func (c *client) tryGet(ctx context.Context, e *endpoint, path string) (body []byte, ok bool) {
+// tryGet asks a question that the agent may not answer. Then it returns nil.
+func (c *client) tryGet(ctx context.Context, e *endpoint, path string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, c.tryPatience)
 	defer cancel()
-	code, body, err := c.get(ctx, e, path)
-	if err != nil || code != http.StatusOK {
-		return nil, false
+	if code, body, err := c.get(ctx, e, path); err == nil && code == http.StatusOK {
+		return body
 	}
-	return body, true
+	return nil
 }
 
 // isOK asks one of the health checks that answer only with a status code.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -58,19 +57,21 @@ func (a *Scope) askLocks(ctx context.Context, s *sample) {
 	if s.scope.config.isStandby() {
 		path = "/standby-leader"
 	}
-	var wait sync.WaitGroup
-	for i := range s.answers {
-		if w := &s.answers[i]; w.err == nil {
-			wait.Go(func() { w.lock.holds, w.lock.err = a.client.isOK(ctx, w.endpoint, path) })
+	s.answers = askAll(s.answers, func(w answer) answer {
+		if w.err == nil {
+			w.lock.holds, w.lock.err = a.client.isOK(ctx, w.endpoint, path)
 		}
-	}
-	wait.Wait()
+		return w
+	})
 }
 
 // silent returns the agents that did not answer.
 func (s *sample) silent() []answer {
 	return slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return w.err == nil })
 }
+
+// isAnswered reports whether any agent has answered.
+func (s *sample) isAnswered() bool { return len(s.silent()) < len(s.answers) }
 
 // removeAbsent removes the nodes from the sample that neither answer nor are registered, and returns them.
 func (s *sample) removeAbsent() []answer {

@@ -131,18 +131,12 @@ func (s *scope) lastPromotion() promotion {
 // config, initialize and history.
 func findScopes(kv agents.Reader) []*scope {
 	candidates := map[string]*scope{}
-	consider := func(dir string, k *mvccpb.KeyValue) {
-		s, ok := candidates[dir]
-		if !ok {
-			s = newScope(dir)
-			candidates[dir] = s
-		}
-		s.add(k)
-	}
 	for k := range kv.Keys("") {
-		key := string(k.Key)
-		for _, dir := range dirsOf(key) {
-			consider(dir, k)
+		for _, dir := range dirsOf(string(k.Key)) {
+			if candidates[dir] == nil {
+				candidates[dir] = newScope(dir)
+			}
+			candidates[dir].add(k)
 		}
 	}
 	var found []*scope

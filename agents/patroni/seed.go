@@ -52,7 +52,7 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	var wait sync.WaitGroup
 	wait.Go(func() { answers = a.ask(ctx) })
 	if config == nil {
-		config = a.remembered(ctx)
+		config = a.askScopeInfo(ctx).config
 	}
 	wait.Wait()
 	if config == nil && opt.PatroniNodes != nil {
@@ -106,7 +106,7 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		nodes.rest = slices.DeleteFunc(nodes.rest, func(e *endpoint) bool { return known.node(e.base).URL == "" })
 	}
 	if config == nil && known.Remembers {
-		config = nodes.remembered(ctx)
+		config = nodes.askScopeInfo(ctx).config
 	}
 	if config == nil && opt.PatroniNodes != nil {
 		reading, cancel := context.WithTimeout(ctx, diskTime)
@@ -147,19 +147,6 @@ func givenConfig(opt agents.Options, name string) ([]byte, error) {
 	return nil, nil
 }
 
-// remembered returns the settings that the nodes remember, or nil.
-func (a *Scope) remembered(ctx context.Context) []byte {
-	for _, config := range askAll(a.rest, func(e *endpoint) []byte {
-		body, _ := a.client.tryGet(ctx, e, "/config")
-		return body
-	}) {
-		if len(parseConfig(config)) > 0 {
-			return config
-		}
-	}
-	return nil
-}
-
 // nodesByID are nodes by their PostgreSQL's system identifier.
 type nodesByID map[string][]string
 
@@ -173,9 +160,7 @@ func (n nodesByID) add(id, node string) {
 // addAnswers adds the nodes that answered.
 func (n nodesByID) addAnswers(answers []answer) {
 	for _, w := range answers {
-		if w.err == nil {
-			n.add(w.SystemID, w.base)
-		}
+		n.add(w.SystemID, w.base)
 	}
 }
 

@@ -189,14 +189,12 @@ func (u *Unconfigured) Verify(ctx context.Context, _ agents.Baseline, done agent
 	defer tick.Stop()
 	checks := make([]agents.Check, len(scopes))
 	for {
-		all := true
 		for i, s := range scopes {
 			if !checks[i].OK {
 				checks[i] = s.registeredAnew(waiting, done, checks[i])
 			}
-			all = all && checks[i].OK
 		}
-		if all {
+		if !slices.ContainsFunc(checks, func(c agents.Check) bool { return !c.OK }) {
 			break
 		}
 		select {

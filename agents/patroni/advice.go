@@ -1,0 +1,80 @@
+package patroni
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// adviseCopy returns the advice for nodes that may have rows which the primary lacks, or "" without nodes.
+func adviseCopy(nodes []string) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "After a failover, " + strings.Join(nodes, ", ") + " may have rows that no other node has, and Patroni " +
+		"deletes them. Unless you can exclude that, FIRST stop Patroni and PostgreSQL there, and copy the data directory"
+}
+
+// atRisk returns the nodes that may have rows which the last primary lacks: they are silent, cannot be asked, are on an
+// earlier timeline than newest, or were a primary and report no position. answers are those of all nodes.
+func (b baseline) atRisk(answers []answer, newest position) (nodes []string) {
+	last, known := b.primary()
+	for _, w := range answers {
+		behind := w.Timeline > 0 && w.Timeline < max(newest.Timeline, b.Then.Timeline)
+		former := known && w.base != last.URL && w.Timeline == 0 && w.hasPrimaryData()
+		if w.err != nil || behind || former {
+			nodes = append(nodes, cmp.Or(w.name, b.Names[w.base], w.base))
+		}
+	}
+	return append(nodes, unmatched(answers, b.Unasked)...)
+}
+
+// warnings returns what the operator must do before etcd opens, because Patroni rewinds a node within seconds.
+func (b baseline) warnings(answers []answer) (all []string) {
+	if nodes := b.atRisk(answers, b.Furthest); len(nodes) > 0 {
+		all = append(all, adviseCopy(nodes))
+	}
+	if b.Overwrites && (len(b.Unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
+		all = append(all, "Patroni before 3.0.3 takes the leader key when it wakes from a hang, and the true primary "+
+			"is then rewound. Before you continue, stop or kill Patroni and PostgreSQL on each node that does not answer")
+	}
+	return all
+}
+
+// adviseSplit returns what to do about a primary that runs although another node has replaced it.
+func (h hold) adviseSplit(s *scope) string {
+	if string(s.value("leader")) == h.Replaced {
+		return fmt.Sprintf("%s. %s has the leader key, so Patroni rewinds %s, which has the rows of the later "+
+			"timeline. Stop Patroni and PostgreSQL on %[3]s AT ONCE, and copy its data directory; if it is rewound "+
+			"already, only an earlier copy has these rows. Then keep %[2]s with --accept-unverified %[4]s, or stop and "+
+			"copy it too, and start Patroni on %[3]s", h.Split, h.Replaced, h.Successor, s.name())
+	}
+	return fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and then PostgreSQL on %s, copy its "+
+		"data directory, and leave it off until the restore has ended. Or give rows up with --accept-unverified %s: "+
+		"those of %[2]s once it is no primary, or else those of nodes whose Patroni you stop",
+		h.Split, h.Replaced, s.name())
+}
+
+// next returns what to do about a verdict, or "" if it is OK or contains the advice.
+func (p *proof) next(v agents.Verdict) string {
+	if v.OK || p.now == nil || v.Unfinished != "" {
+		return ""
+	}
+	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest); {
+	case v.Verdict == agents.DataLossSuspected:
+		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If you have no copy "+
+			"of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound "+
+			"it already. Start PostgreSQL on the copy, with another port and archive_mode=off, and compare its newest "+
+			"rows with the primary's", cmp.Or(p.loss(p.now).node, "the node that was further"))
+	case len(p.now.silent()) > 0:
+		return adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
+			", or see why it cannot be asked: `systemctl status patroni` there"
+	case s.keys["leader"] == nil && s.config.isPaused():
+		return "`patronictl resume`, when PostgreSQL runs on every node"
+	}
+	return fmt.Sprintf("`patronictl list %s`, and Patroni's log on the nodes that the checks name", path.Base(p.dir))
+}
