@@ -129,18 +129,18 @@ func nameSome(names []string) string {
 }
 
 // describeAgents writes what the plan does with leased keys and with the keys of agents. Of many agents, it describes
-// only those whose programs do not all answer.
+// only those whose programs do not all answer, and those with warnings: the lines of Baseline.Detail after the first.
 func (p Plan) describeAgents(line lineWriter) {
-	var answered, silent []string
+	var answered, doubtful []string
 	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
-		if b := p.Gate[name]; len(b.Missing) > 0 {
-			silent = append(silent, name)
+		if b := p.Gate[name]; len(b.Missing) > 0 || strings.Contains(b.Detail, "\n") {
+			doubtful = append(doubtful, name)
 		} else if b.Detail != "" {
 			answered = append(answered, name)
 		}
 	}
 	brief := map[string]bool{}
-	if all := slices.Concat(answered, silent); len(all) > fewAgents {
+	if all := slices.Concat(answered, doubtful); len(all) > fewAgents {
 		for _, name := range all {
 			brief[name] = true
 		}
@@ -164,8 +164,12 @@ func (p Plan) describeAgents(line lineWriter) {
 			line(e.Action, "%s: %s", e.Key, e.Reason)
 		}
 	}
-	for _, name := range slices.Concat(answered, silent) {
-		line("agent", "%s: %s", name, p.Gate[name].Detail)
+	for _, name := range slices.Concat(answered, doubtful) {
+		lines := strings.Split(p.Gate[name].Detail, "\n")
+		line("agent", "%s: %s", name, lines[0])
+		for _, warning := range lines[1:] {
+			line("warning", "%s: %s", name, warning)
+		}
 	}
 }
 
