@@ -167,6 +167,8 @@ type Baseline struct {
 	Missing []string        `json:"missing,omitempty"` // expected programs that did not answer
 	Detail  string          `json:"detail,omitempty"`  // a sentence for a person, or ""
 	Data    json.RawMessage `json:"data,omitempty"`    // what the kind needs in Verify
+	// Warnings are what a person must do before etcd opens.
+	Warnings []string `json:"warnings,omitempty"`
 	// Served reports that etcd served until the restore stopped it. The restore sets it.
 	Served bool `json:"served,omitempty"`
 }

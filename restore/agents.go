@@ -129,11 +129,11 @@ func nameSome(names []string) string {
 }
 
 // describeAgents writes what the plan does with leased keys and with the keys of agents. Of many agents, it describes
-// only those whose programs do not all answer, and those with warnings: the lines of Baseline.Detail after the first.
+// only those whose programs do not all answer, and those with warnings.
 func (p Plan) describeAgents(line lineWriter) {
 	var answered, doubtful []string
 	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
-		if b := p.Gate[name]; len(b.Missing) > 0 || strings.Contains(b.Detail, "\n") {
+		if b := p.Gate[name]; len(b.Missing)+len(b.Warnings) > 0 {
 			doubtful = append(doubtful, name)
 		} else if b.Detail != "" {
 			answered = append(answered, name)
@@ -165,9 +165,8 @@ func (p Plan) describeAgents(line lineWriter) {
 		}
 	}
 	for _, name := range slices.Concat(answered, doubtful) {
-		lines := strings.Split(p.Gate[name].Detail, "\n")
-		line("agent", "%s: %s", name, lines[0])
-		for _, warning := range lines[1:] {
+		line("agent", "%s: %s", name, p.Gate[name].Detail)
+		for _, warning := range p.Gate[name].Warnings {
 			line("warning", "%s: %s", name, warning)
 		}
 	}

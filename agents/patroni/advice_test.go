@@ -58,7 +58,7 @@ func TestPlanAdvisesACopy(t *testing.T) {
 				a = l.agent(Options{})
 			}
 			base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})
-			_, warnings, _ := strings.Cut(base.Detail, "\n")
+			warnings := strings.Join(base.Warnings, "\n")
 			if err != nil || (warnings == "") != (test.copy == "") || strings.Contains(warnings, "3.0.3") != test.stop ||
 				test.copy != "" && !strings.HasPrefix(warnings, "After a failover, "+test.copy) ||
 				strings.Contains(base.Detail, "does not wait") {

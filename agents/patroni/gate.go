@@ -217,7 +217,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		return base, err
 	}
 	base.Missing = known.addAnswers(answers, leader, base.Served)
-	base.Detail = known.describe(answers)
+	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
 	var err error
 	base.Data, err = json.Marshal(known)
 	return base, err
@@ -314,7 +314,7 @@ func (w answer) nodeState(name string) nodeState {
 	}
 }
 
-// describe returns what the agents answered, for a person. Each warning follows in a line of its own.
+// describe returns what the agents answered, for a person.
 func (b *baseline) describe(answers []answer) string {
 	said := []string{"the last primary is not known yet, so no node is promoted before all report their positions"}
 	if last, ok := b.primary(); ok {
@@ -337,5 +337,5 @@ func (b *baseline) describe(answers []answer) string {
 	for _, name := range b.Unasked {
 		said = append(said, name+" is a node of the scope that was not asked")
 	}
-	return strings.Join(slices.Insert(b.warnings(answers), 0, strings.Join(said, "; ")), "\n")
+	return strings.Join(said, "; ")
 }
