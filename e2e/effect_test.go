@@ -73,6 +73,28 @@ func TestEffectOnAnotherHistory(t *testing.T) {
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "its revision 4 cannot be compared")
 }
 
+// A member that was split off has writes of its own, at revisions that the majority has passed.
+func TestMemberThatWasSplitOff(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 2)
+	s.backup()
+	s.Stop(t)
+	alone := s.Members[2]
+	alone.Args = append(alone.Args, "--force-new-cluster")
+	alone.Start(t)
+	etcdtest.Put(t, s.Client(t, alone.ClientURL), "/alone", "x")
+	alone.Stop(t)
+	alone.Args = alone.Args[:len(alone.Args)-1]
+	s.Members[0].Start(t)
+	s.Members[1].Start(t)
+	for i := range 5 {
+		etcdtest.Put(t, s.Client(t, s.Members[0].ClientURL), fmt.Sprint("/majority/", i), "x")
+	}
+	s.Stop(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from survivor:"+alone.Name)
+}
+
 func TestEffectOnAServingCluster(t *testing.T) {
 	s := newSingleSite(t)
 	s.put(1, 10)

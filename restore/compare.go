@@ -101,9 +101,10 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		m := c.src.from.Manifest
 		isAhead := i == 0 && (m == nil || s.isAheadOf(*m) || !c.history.descendsFrom(*m, s))
 		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
-		isLater := s.revision > 1 && s.log.Written.After(c.src.Time.Add(time.Second)) && (s.passed == "" ||
-			s.passed == lacking) && !slices.ContainsFunc(disks[:i], s.isPeer)
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isAhead && !isLater {
+		isLater := s.log.Written.After(c.src.Time.Add(time.Second))
+		mayFork := s.revision > 1 && (isLater || c.o.isSplitOff(s, disks[0])) && (s.passed == "" || s.passed == lacking) &&
+			!slices.ContainsFunc(disks[:i], s.isPeer)
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isAhead && !mayFork {
 			continue
 		}
 		known, err := c.open(ctx, c.survivorSource(c.history, s, disks))
@@ -111,8 +112,8 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 			return known, err
 		}
 		if known.Revision < whole.CompactRevision || known.Revision > whole.Revision {
-			own.doubt = fmt.Sprintf("the disk of %s was written later, and its revision %d cannot be compared", s.Name,
-				known.Revision)
+			own.doubt = fmt.Sprintf("the disk of %s may have another history, and its revision %d cannot be compared",
+				s.Name, known.Revision)
 			continue
 		}
 		e, err := effect.Of(ctx, dbfile.State{File: c.own.File, Revision: known.Revision}, known.State, c.keeps(c.answers))
@@ -122,6 +123,13 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		}
 	}
 	return own, nil
+}
+
+// isSplitOff reports whether two disks of one cluster list different numbers of members, as after --force-new-cluster.
+// Their raft logs cannot be compared then.
+func (o *observation) isSplitOff(s, other survivor) bool {
+	a, b := len(o.states[s.Name].Listed), len(o.states[other.Name].Listed)
+	return s.sharesHistory(other) && a != b && min(a, b) > 0
 }
 
 // open reads a source into the spool, in the place of the one that was opened before.
