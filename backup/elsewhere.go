@@ -48,7 +48,7 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-		alerts = append(alerts, "a new line was opened that no requorum run opened: "+h.Line.Reason)
+		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
 	if !s.newLine || h.WentBack == "" || !h.Line.Empty {
 		return alerts

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -211,6 +212,12 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (err error) {
 	if r.out.Unusual, err = findUnusual(ctx, r.Repository, r.out.Verdicts, r.marks, r.now); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(r.out.Verdicts, func(v Verdict) bool { return !v.Keep }) {
+		for _, store := range state.EmptyStores(r.Repository.Stores(), r.snaps) {
+			r.out.Unusual = append(r.out.Unusual, fmt.Sprintf("store %s is empty, so the others may have the last copies: "+
+				"mount it, or fill it with: requorum copy %s --to %[1]s", store, r.Repository.Cluster()))
+		}
 	}
 	loss, err := findUnmarkedLoss(ctx, r.Repository, r.out.Verdicts, own, r.marks)
 	if err != nil {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,7 +44,10 @@ func TestEmptyStoreIsAskedAbout(t *testing.T) {
 		"--at "+older.ID)
 	s.run("restore", "dcs", "--plan", "--at", older.ID).Exits(t, command.ExitOK, "store main is empty (is it mounted")
 	s.run("restore", "dcs", "--plan", "--at", "latest").Exits(t, command.ExitOK, "is known; but store main is empty")
-	s.run("keep", "dcs", older.ID).Exits(t, command.ExitPartly, "store main is empty")
+	for _, words := range []string{"keep dcs " + older.ID, "keep --release dcs " + older.ID,
+		"lines withdraw dcs " + older.Line} {
+		s.run(strings.Fields(words)...).Exits(t, command.ExitPartly, "repeat this when it is")
+	}
 	s.run("drill", "dcs").Exits(t, command.ExitOK, "store main is empty")
 	s.restore("--at", older.ID)
 	etcdtest.MustEqual(t, want, s.rows())
@@ -89,7 +93,7 @@ func TestWrongDataDir(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
-// A backup whose database has disappeared from the store displaces no good one.
+// A backup whose database has disappeared from the store displaces no good one, and neither does a store that has.
 func TestExpireCountsOnlyBackupsWithData(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    retention: {last: 1, minimum: 1}\n"})
@@ -97,9 +101,15 @@ func TestExpireCountsOnlyBackupsWithData(t *testing.T) {
 	good := s.backup()
 	s.put(2, 2)
 	files, err := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*"+s.backup().ID+"/db.*"))
-	if err != nil || len(files) != 1 || os.Remove(files[0]) != nil {
+	if err != nil || len(files) != 1 || os.Truncate(files[0], 0) != nil {
 		t.Fatalf("databases %q, %v", files, err)
 	}
 	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitOK, "its database is missing")
 	s.run("verify", "dcs", good.ID).Exits(t, command.ExitOK)
+
+	s.put(3, 3)
+	s.backup()
+	s.second = "{file: {path: " + filepath.Join(s.dir, "unmounted") + "}}"
+	s.configure()
+	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "is empty, so the others may have the last")
 }

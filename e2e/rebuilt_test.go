@@ -188,3 +188,15 @@ func TestPruneComparesHistories(t *testing.T) {
 	s.restore("--at", b.ID, "--replace-healthy", "dcs")
 	s.run("get", "dcs", "/orders/1", "--at", s.prune(1)[0].Saved+"@3").Exits(t, command.ExitOK, "other")
 }
+
+// One history has compacted the revision, and the other one has it.
+func TestGapInOneOfTwoHistories(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	etcdtest.Compact(t, s.Client(t), s.put(2, 5))
+	s.backup()
+	s.rebuild(3)
+	ref := s.backup().ID + "@4"
+	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", "4").Exits(t, command.ExitOK).Stderr, "--at "+ref)
+}

@@ -75,6 +75,7 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 	s.run("verify", "dcs", id, "--deep").Exits(t, command.ExitOK)
 	s.run("restore", "dcs", "--at", id, "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitUsage, "--undo "+id)
 	s.run("restore-keys", "dcs", "--at", id, "--all-keys", "--yes").Exits(t, command.ExitUsage, "--undo "+id)
+	s.run("log", "dcs", "--until", id).Exits(t, command.ExitUsage, "--undo "+id)
 	s.run("export", "dcs", id, "-f", "saved.db").Exits(t, command.ExitUsage, "--undo "+id)
 	s.run("restore-keys", "dcs", "--undo", "latest", "--yes").Exits(t, command.ExitUsage, "--undo needs")
 	if plain, _ := filepath.Glob(s.storeDir() + "/dcs/snapshots/*/*/db.zst"); len(plain) > 0 {

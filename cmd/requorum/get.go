@@ -82,10 +82,10 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if err != nil {
 		return err
 	}
+	a.printNote("%s", point)
 	if done, err := a.getInGap(ctx, f, finder, &point, selected); done {
 		return err
 	}
-	a.printNote("%s", point)
 	keys, err := history.Keys(ctx, finder, point, selected)
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	if err != nil {
 		return err
 	}
-	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: ref, Whole: true, Damaged: true})
+	_, point, err := t.findPointIn(ctx, repo, state.Request{At: ref, Whole: true, Damaged: true})
 	if err != nil {
 		return err
 	}
@@ -55,9 +55,9 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 		message = fmt.Sprintf("backup %s is released: the retention decides about it again", snap.ID)
 	} else {
 		err = backup.Protect(ctx, repo, snap, describeAction("protected"))
-		if doubts := finder.Doubts(repo.Stores()); err == nil && len(doubts) > 0 {
-			err = fmt.Errorf("%w: %s; repeat this when it is back, or after requorum copy", backup.ErrPartial, doubts[0])
-		}
+	}
+	if err == nil {
+		err = t.reportEmptyStores(ctx)
 	}
 	if err != nil && !errors.Is(err, backup.ErrPartial) {
 		return err
@@ -67,6 +67,19 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	}
 	fmt.Fprintln(a.out, message)
 	return err
+}
+
+// reportEmptyStores returns an error after a decision was stored, if a store that is not mounted may lack it.
+func (t *target) reportEmptyStores(ctx context.Context) error {
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return err
+	}
+	snaps, _ := repo.Marked(ctx) // storing has reported the stores that do not answer
+	if empty := state.EmptyStores(repo.Stores(), snaps); len(empty) > 0 {
+		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is", backup.ErrPartial, empty[0])
+	}
+	return nil
 }
 
 func (t *target) protected(id string) string {

@@ -98,6 +98,7 @@ func (a *app) changeLine(change func(check.Target, context.Context, string) (str
 		}
 		if err == nil {
 			fmt.Fprintln(a.out, result)
+			err = t.reportEmptyStores(cmd.Context())
 		}
 		return err
 	}

@@ -153,7 +153,7 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 // findParts returns the parts of the history between --since and --until.
 func (t *target) findParts(ctx context.Context, finder *state.Finder, f changesFlags) ([]state.Part, error) {
 	var first, last int64
-	err := finder.Focus(f.since, f.until)
+	err := finder.Focus(ctx, f.since, f.until)
 	if f.since != "" && err == nil {
 		first, err = finder.FirstChange(ctx, f.since)
 	}

@@ -91,5 +91,9 @@ func (e notInBackups) Unwrap() error { return e.error }
 
 // pointJSON returns the fields of a point in JSON. backup is empty if the state is from the running cluster.
 func pointJSON(p state.Point) map[string]any {
-	return map[string]any{"revision": p.Revision, "backup": p.Backup.ID, "exact": p.Exact()}
+	fields := map[string]any{"revision": p.Revision, "backup": p.Backup.ID, "exact": p.Exact()}
+	if p.Partial() {
+		fields["partial"] = true
+	}
+	return fields
 }

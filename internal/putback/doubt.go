@@ -26,7 +26,7 @@ func findDoubt(ctx context.Context, f *state.Finder, r Request, differences []hi
 	}
 	var parts []state.Part
 	if r.Point.Until > r.Point.Revision {
-		err := f.Focus(r.Point.Backup.ID)
+		err := f.Focus(ctx, r.Point.Backup.ID)
 		if err == nil {
 			parts, err = f.Parts(ctx, r.Point.Revision+1, r.Point.Until)
 		}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		return p, fmt.Errorf("the state before the last change of %s: %w", ShowKey(r.Before), err)
 	}
 	if !p.Exact() {
-		c.doubt = JoinNotes(c.doubt, fmt.Sprintf("no backup contains revision %d", c.before))
+		c.doubt = JoinNotes(c.doubt, cmp.Or(f.nameSaved(ctx, c.before),
+			fmt.Sprintf("no backup contains revision %d", c.before)))
 	}
 	if c.doubt == "" {
 		return p, nil

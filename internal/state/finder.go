@@ -10,7 +10,6 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // Backups are the stored backups of a cluster. *repository.Repository implements it.
@@ -53,23 +52,6 @@ func Load(ctx context.Context, backups Backups, now time.Time) *Finder {
 	snaps, listErr := backups.Snapshots(ctx)
 	lines, lineErr := backups.Lines(ctx)
 	return &Finder{Backups: backups, Lines: lines, Snaps: snaps, Unlisted: errors.Join(listErr, lineErr), Now: now}
-}
-
-// Doubts returns why there can be newer backups than those that are listed, for each of the stores that is the reason.
-func (f *Finder) Doubts(stores []string) (doubts []string) {
-	snaps := slices.Clone(f.Snaps)
-	catalog.Mark(snaps, f.Lines)
-	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.SavedFor != "" })
-	for _, store := range stores {
-		isSilent := func(e *repository.StoreError) bool { return e.Store == store }
-		has := func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }
-		if slices.ContainsFunc(repository.StoreErrors(f.Unlisted), isSilent) {
-			doubts = append(doubts, fmt.Sprintf("store %s does not answer, and may have newer backups", store))
-		} else if len(snaps) > 0 && !slices.ContainsFunc(snaps, has) {
-			doubts = append(doubts, fmt.Sprintf("store %s is empty, and may have newer backups if it is not mounted", store))
-		}
-	}
-	return doubts
 }
 
 // Open returns the checked file of a source, which has all of its points. The file stays open until Close.

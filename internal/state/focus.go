@@ -1,6 +1,7 @@
 package state
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -9,7 +10,7 @@ import (
 
 // Focus chooses the history for Parts, FirstChange and LastChange: that of the backups which the texts name, or else
 // the current one. It reports if the stores have other histories, in which a revision or a moment can be meant, too.
-func (f *Finder) Focus(texts ...string) error {
+func (f *Finder) Focus(ctx context.Context, texts ...string) error {
 	isOpen := false
 	for _, text := range texts {
 		ref, err := ParseRef(text, f.Now)
@@ -20,6 +21,9 @@ func (f *Finder) Focus(texts ...string) error {
 		snap, _, err := catalog.Find(f.Lines, f.Snaps, ref.Name, f.Now)
 		if err != nil {
 			return err
+		}
+		if s, err := f.backup(ctx, snap); err == nil && s.Partial() { // Parts reports the error
+			return s.RefusePartial()
 		}
 		last := f.lastOfHistory(snap.Line)
 		if f.focus != "" && f.focus != last {

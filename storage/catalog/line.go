@@ -239,7 +239,7 @@ func rivalAlerts(lines []Line, newest map[string]Seen, own Line) (alerts []strin
 			alerts = append(alerts, fmt.Sprintf("line %s of cluster id %s grows although line %s of cluster id %s "+
 				"was opened after it, at %s: two clusters share one name, or an old one came back",
 				own.Line, own.ClusterID, l.Line, l.ClusterID, l.Time.Format(time.RFC3339)))
-		case newest[l.Line].Time.After(newest[own.Line].Time) && newest[l.Line].Time.After(own.Time):
+		case newest[l.Line].Time.After(newest[own.Line].Time) && newest[l.Line].Time.Sub(own.Time) >= time.Second:
 			alerts = append(alerts, fmt.Sprintf("line %s of cluster id %s and line %s of cluster id %s both grow, "+
 				"the latter last at %s: two clusters share one name",
 				own.Line, own.ClusterID, l.Line, l.ClusterID, newest[l.Line].Time.Format(time.RFC3339)))

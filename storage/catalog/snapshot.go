@@ -301,7 +301,7 @@ type partialSnapshot struct {
 	manifest, data, any          int64  // revisions
 	manifestPrefix, anyPrefix    string // the folders of the first and the last of these
 	hasManifest, hasData, sealed bool
-	bytes                        int64
+	bytes, dataBytes             int64
 	committed, newest            time.Time
 	verified, failed             time.Time
 	failures                     []time.Time
@@ -323,7 +323,7 @@ func (g *partialSnapshot) add(o object, e Entry) {
 		g.manifestPrefix = strings.TrimSuffix(e.Key, o.name)
 		return
 	case dataName:
-		g.data, g.hasData = o.revision, true
+		g.data, g.hasData, g.dataBytes = o.revision, true, e.Size
 		g.sealed = g.sealed || sealed
 		return
 	case factsName:
@@ -356,8 +356,9 @@ func (g *partialSnapshot) snapshot() Snapshot {
 		s.Revision, s.Prefix = g.any, g.anyPrefix
 	}
 	if !g.hasData {
-		s.DataRevision, s.lacksData = s.Revision, g.hasManifest
+		s.DataRevision = s.Revision
 	}
+	s.lacksData = g.hasManifest && g.dataBytes == 0
 	return s
 }
 
