@@ -305,3 +305,24 @@ func TestDiskBesideAnEmptyMajority(t *testing.T) {
 	s.restore("--from", from, "--replace-healthy", "dcs")
 	etcdtest.MustEqual(t, want, unleased(s.rows()))
 }
+
+// A new data dir is lost before its member has started. The journal beside it remains.
+func TestNewDirIsLostBeforeTheStart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 3)
+	b := s.backup()
+	s.put(4, 5)
+	want := s.rows()
+	for _, args := range [][]string{
+		{"restore", "dcs", "--yes", "--at", b.ID, "--replace-healthy", "dcs"}, {"rollback", "dcs", "--yes"},
+	} {
+		s.killed("exchange", args...)
+		if err := os.RemoveAll(s.Members[1].DataDir); err != nil {
+			t.Fatal(err)
+		}
+		s.run(args...).Exits(t, command.ExitOK)
+	}
+	etcdtest.MustEqual(t, want, s.rows())
+	s.settled()
+}

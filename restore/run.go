@@ -169,7 +169,11 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	defer beats.Wait()
 	defer cancel(nil)
 	x.createHolds(ctx)
-	if err := x.holdLate(ctx); err != nil {
+	err := x.reclaimLostDirs(ctx)
+	if err == nil {
+		err = x.holdLate(ctx)
+	}
+	if err != nil {
 		cancel(nil)
 		beats.Wait()
 		return x.reportStop(ctx, StepPrepare, err)

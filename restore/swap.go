@@ -151,6 +151,26 @@ func (x *execution) exchange(ctx context.Context) error {
 		"who does, and run the same command again")
 }
 
+// reclaimLostDirs puts the old dirs back on members that have lost their new ones before the cluster was opened. A
+// resumed run then stages and exchanges these members again.
+func (x *execution) reclaimLostDirs(ctx context.Context) error {
+	if !x.resumed || x.plan.reverts() || x.plan.Replace != nil {
+		return nil
+	}
+	if err := x.refresh(ctx); err != nil || x.plan.opened(x.states) {
+		return err
+	}
+	lost := slices.DeleteFunc(x.targets(), func(m Placed) bool {
+		s := x.states[m.Name]
+		return s.Place != PlaceUnknown || s.Exists
+	})
+	if len(lost) == 0 {
+		return nil
+	}
+	x.states = nil
+	return x.applyTo(ctx, lost, ActRevert)
+}
+
 // start starts every member. It notes members that others have started already on their new dirs.
 func (x *execution) start(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(x.states)) {
