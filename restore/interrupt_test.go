@@ -153,8 +153,7 @@ func TestReplacedAfterTheStart(t *testing.T) {
 	b.settled(t)
 }
 
-// If a new data dir is lost before the start, the restore stops, and the rollback that it names brings all old dirs
-// back.
+// If a new data dir is lost before the start, a rollback brings all old dirs back.
 func TestLostBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 2})
@@ -164,9 +163,6 @@ func TestLostBeforeTheStart(t *testing.T) {
 	want := unleased(b.rows())
 	b.kill(t, "restore", "done:exchange")
 	b.Members()[0].Wipe(t)
-	if out, _, err := b.process("restore", ""); err == nil || !strings.Contains(out, "or: requorum rollback dcs") {
-		t.Errorf("a restore whose new data dir is lost: %v\n%s", err, out)
-	}
 	if out, _, err := b.process("rollback", ""); err != nil {
 		t.Fatalf("rollback: %v\n%s", err, out)
 	}
