@@ -120,6 +120,7 @@ linters:
             - github.com/requorum/requorum/internal/setting$
             - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/internal/effect$
+            - github.com/requorum/requorum/internal/history$
             - go.etcd.io/etcd/api
             - github.com/requorum/requorum/internal/clock$
             - github.com/requorum/requorum/internal/disk$

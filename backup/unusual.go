@@ -160,8 +160,8 @@ func keepFailedOnce(policy catalog.Policy, now time.Time, current, store string,
 	for i := range decisions {
 		if d := &decisions[i]; !d.Keep && once(d.Snapshot) && kept[d.Snapshot.ID] {
 			d.Keep = true
-			d.Reasons = []string{"failed its verification on one day only: it is given up if it fails again on " +
-				"another day"}
+			d.Reasons = []string{"its database is missing, or failed its verification on one day only: it is given " +
+				"up when it has failed on two days"}
 		}
 	}
 }

@@ -88,9 +88,13 @@ func TestMemberThatWasSplitOff(t *testing.T) {
 	alone.Args = alone.Args[:len(alone.Args)-1]
 	s.Members[0].Start(t)
 	s.Members[1].Start(t)
+	s.endpoints = s.Endpoints()[:2]
+	s.configure()
 	for i := range 5 {
 		etcdtest.Put(t, s.Client(t, s.Members[0].ClientURL), fmt.Sprint("/majority/", i), "x")
 	}
+	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--at", s.backup().ID).
+		Exits(t, command.ExitOK, alone.Name+" was a cluster of its own")
 	s.Stop(t)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from survivor:"+alone.Name)
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,4 +113,39 @@ func TestExpireCountsOnlyBackupsWithData(t *testing.T) {
 	s.second = "{file: {path: " + filepath.Join(s.dir, "unmounted") + "}}"
 	s.configure()
 	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "is empty, so the others may have the last")
+}
+
+// No store has accepted the record of a restore, so only the hosts know that it has given the newest backup up.
+func TestRestoreThatNoStoreKnows(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	good := s.backup()
+	s.put(4, 4)
+	bad := s.backup()
+	pause(bad)
+	before := s.objects()
+	s.restore("--at", good.ID, "--replace-healthy", "dcs")
+	for _, key := range s.objects() {
+		if !slices.Contains(before, key) && os.Remove(filepath.Join(s.storeDir(), key)) != nil {
+			t.Fatal("cannot remove " + key)
+		}
+	}
+	s.Kill(t)
+	if err := os.RemoveAll(s.Members[0].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "is from before restore", "--at "+good.ID)
+}
+
+func TestCopyReportsADamagedCopy(t *testing.T) {
+	s := newSingleSite(t)
+	far := filepath.Join(s.dir, "far")
+	s.second = "{file: {path: " + far + "}}"
+	s.configure()
+	b := s.backup()
+	files, err := filepath.Glob(filepath.Join(far, "dcs/snapshots/*/*/db.*"))
+	if err != nil || len(files) != 1 || os.Remove(files[0]) != nil {
+		t.Fatalf("databases %q, %v", files, err)
+	}
+	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitPartly, b.ID, "is damaged")
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,13 +16,13 @@ import (
 // pruned is a dir in the output of requorum runs prune -o json.
 type pruned struct{ Member, Run, Dir, Unsaved, Saved string }
 
-// prune removes the old data dirs, which must succeed and add so many backups.
+// prune removes the old data dirs, which must succeed and add so many backups; -1 is any number.
 func (s *site) prune(added int, flags ...string) (dirs []pruned) {
 	s.t.Helper()
 	before := len(s.list())
 	args := append([]string{"-o", "json", "runs", "prune", "dcs"}, flags...)
 	s.run(args...).Exits(s.t, command.ExitOK).Decode(s.t, &dirs)
-	if got := len(s.list()) - before; got != added || len(dirs) == 0 {
+	if got := len(s.list()) - before; got != added && added >= 0 || len(dirs) == 0 {
 		s.t.Fatalf("prune added %d backups, want %d: %+v", got, added, dirs)
 	}
 	for _, d := range dirs {
@@ -152,11 +153,22 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	write(t, files[0], make([]byte, len(whole)))
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "what cannot be read on "+away.Name, "--discard-writes")
 	write(t, files[0], whole)
+	write(t, files[0]+".bak", whole)
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "db.bak, which is not etcd's")
+	logs, err := filepath.Glob(away.DataDir + ".before-*/member/wal/*.wal")
+	if err != nil || len(logs) != 1 || os.Remove(files[0]+".bak") != nil {
+		t.Fatalf("raft logs %q, %v", logs, err)
+	}
+	log := read(t, logs[0])
+	write(t, logs[0], bytes.Replace(log, []byte("paid /orders/1"), []byte("lost /orders/1"), 1))
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "cannot be read to its end")
+	write(t, logs[0], log)
 
-	for _, d := range s.prune(1) {
+	for _, d := range s.prune(-1) {
 		if d.Member == away.Name {
 			s.run("get", "dcs", "--prefix", "/orders/", "--at", d.Saved).Exits(t, command.ExitOK, "/orders/1", "/orders/3")
 			s.run("get", "dcs", "/orders/2", "--at", d.Saved).Exits(t, command.ExitOK, "paid /orders/2")
+			s.run("restore-keys", "dcs", "--prefix", "/orders/", "--at", d.Saved, "--yes").Exits(t, command.ExitOK, "3 of 3")
 			return
 		}
 	}

@@ -150,7 +150,8 @@ func TestRebuiltAfterRestore(t *testing.T) {
 	latest := s.backup()
 	s.rebuild(5)
 	fresh := s.backup()
-	if alerts := strings.Join(fresh.Alerts, "\n"); !strings.Contains(alerts, "--at "+latest.ID) || fresh.Line == first.Line {
+	alerts := strings.Join(fresh.Alerts, "\n")
+	if !strings.Contains(alerts, "--at "+latest.ID) || fresh.Line == first.Line {
 		t.Fatalf("line %s after %s, alerts %q; want the advice to restore %s", fresh.Line, first.Line, alerts, latest.ID)
 	}
 	s.run("lines", "accept", "dcs", fresh.Line).Exits(t, command.ExitOK)

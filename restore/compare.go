@@ -47,7 +47,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
 	}
-	found.Doubt = state.JoinNotes(append(doubts, known.doubt)...)
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked))...)
 	plan.Effect = found.Summarize()
 	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }
@@ -102,7 +102,8 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		isAhead := i == 0 && (m == nil || s.isAheadOf(*m) || !c.history.descendsFrom(*m, s))
 		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
 		isLater := s.log.Written.After(c.src.Time.Add(time.Second))
-		mayFork := s.revision > 1 && (isLater || c.o.isSplitOff(s, disks[0])) && (s.passed == "" || s.passed == lacking) &&
+		isSplit := c.o.isSplitOff(s.Name) || c.o.isSplitOff(disks[0].Name)
+		mayFork := s.revision > 1 && (isLater || isSplit) && (s.passed == "" || s.passed == lacking) &&
 			!slices.ContainsFunc(disks[:i], s.isPeer)
 		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isAhead && !mayFork {
 			continue
@@ -125,11 +126,24 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	return own, nil
 }
 
-// isSplitOff reports whether two disks of one cluster list different numbers of members, as after --force-new-cluster.
-// Their raft logs cannot be compared then.
-func (o *observation) isSplitOff(s, other survivor) bool {
-	a, b := len(o.states[s.Name].Listed), len(o.states[other.Name].Listed)
-	return s.sharesHistory(other) && a != b && min(a, b) > 0
+// isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after
+// --force-new-cluster. Its raft log cannot be compared with the others then.
+func (o *observation) isSplitOff(name string) bool {
+	members := len(o.healthy)
+	for _, s := range o.states {
+		members = max(members, len(s.Listed))
+	}
+	return len(o.states[name].Listed) == 1 && members > 1
+}
+
+// describeSplit returns a doubt about a member that was split off, unless it is the source or was compared, or "".
+func (c comparison) describeSplit(compared string) string {
+	for _, m := range c.targets() {
+		if c.o.isSplitOff(m.Name) && m.Name != compared && m.Name != c.src.ID {
+			return m.Name + " was a cluster of its own, and may have changes that only its disk has"
+		}
+	}
+	return ""
 }
 
 // open reads a source into the spool, in the place of the one that was opened before.
@@ -242,21 +256,15 @@ func (r *restoration) choosesState(src *databaseSource) bool {
 // refuseAbandoned refuses to choose a backup from before the last restore, if that restore had installed another state:
 // an earlier one, on purpose, or a later one that the old data dirs still have.
 func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
-	var last catalog.Run
-	for _, run := range g.history.runs {
-		if run.Kind == catalog.RestoreRecords && run.Seen != nil && run.Started.After(last.Started) {
-			last = run
-		}
-	}
-	var report Report
+	last := findLastRestore(g)
 	if g.src.Kind != "store" || g.src.Past || !r.choosesState(g.src) || !last.Started.After(g.src.Time) ||
-		json.Unmarshal(last.Detail, &report) != nil || g.src.Revision >= report.TargetRevision {
+		g.src.Revision >= last.TargetRevision {
 		return nil
 	}
-	was, other := report.Source, r.commandLine("rollback", last.ID)
+	was, other := last.Source, r.commandLine("rollback", last.Run)
 	isKept := false
 	for _, s := range g.o.states {
-		isKept = isKept || slices.Contains(s.Kept, last.ID)
+		isKept = isKept || slices.Contains(s.Kept, last.Run)
 	}
 	switch {
 	case was.Kind == "store" && was.Revision != g.src.Revision:
@@ -266,10 +274,29 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 	}
 	return []agents.Refusal{{
 		What: fmt.Sprintf("backup %s with revision %d is from before restore %s, which installed revision %d of %s %s",
-			g.src.ID, g.src.Revision, last.ID, was.Revision, was.Kind, was.ID),
+			g.src.ID, g.src.Revision, last.Run, was.Revision, was.Kind, was.ID),
 		Risk: "that restore is undone",
 		Flag: other + " or --at " + g.src.ID,
 	}}
+}
+
+// findLastRestore returns the last restore that has opened a cluster, or a zero report. Only the hosts know of a
+// restore whose record no store has accepted.
+func findLastRestore(g *groundwork) (last Report) {
+	for _, run := range g.history.runs {
+		var report Report
+		if run.Kind == catalog.RestoreRecords && run.Seen != nil && run.Started.After(last.Started) &&
+			json.Unmarshal(run.Detail, &report) == nil {
+			last, last.Run, last.Started = report, run.ID, run.Started
+		}
+	}
+	if h := latest(g.o.states); h != nil && h.Ended && h.Plan.Kind == PlanRestore && h.Plan.proven() &&
+		h.Plan.Started.After(last.Started) {
+		s := h.Plan.Source
+		last = Report{Run: h.Plan.Run, Started: h.Plan.Started, TargetRevision: h.Plan.TargetRevision,
+			Source: ReportSource{Kind: s.Kind, ID: s.ID, Revision: s.Revision}}
+	}
+	return last
 }
 
 // hasFewKeys reports whether less than half of the keys of a backup remain. Leased keys come and go, and do not count

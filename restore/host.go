@@ -209,8 +209,8 @@ type State struct {
 	AtomicSwaps bool      `json:"atomic_swaps"`           // the file system can exchange two dirs at once
 	MaxDatabase int64     `json:"max_database,omitempty"` // the largest, in bytes, that requorum can open there; 0: any
 	Log         *RaftLog  `json:"log,omitempty"`          // with Log, unless there is no member
-	// OnlyLog reports, with Log, that the kept dirs have no database, and a raft log that may have changes.
-	OnlyLog bool `json:"only_log,omitempty"`
+	// Unsavable describes, with Log, what the kept dirs have that no saved database would have; "" if there is nothing.
+	Unsavable string `json:"unsavable,omitempty"`
 	// Listed are the voting members that the member's database names, with Deep.
 	Listed []ListedMember `json:"listed,omitempty"`
 	Answer *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs

@@ -131,8 +131,10 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 // refusePrune refuses to remove old dirs that may still be needed.
 func (r *restoration) refusePrune(of Plan, unproven string, copies map[string]dirCopy) error {
 	var refusals []agents.Refusal
-	back := "there is no way back afterwards; as long as the dirs exist, this returns to them: " +
-		r.commandLine("rollback", of.Run)
+	back := "there is no way back afterwards"
+	if of.Kind != PlanReplace {
+		back += "; as long as the dirs exist, this returns to them: " + r.commandLine("rollback", of.Run)
+	}
 	if unproven != "" {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("run %s, whose old data dirs are to be removed, did not end well: %s", of.Run, unproven),

@@ -40,7 +40,7 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 				continue
 			}
 			s.backups++
-			if snap.Time.After(s.newest.Time) {
+			if !snap.Time.Before(s.newest.Time) { // they are sorted
 				s.newest = snap
 			}
 		}

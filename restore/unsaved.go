@@ -1,10 +1,10 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -53,11 +53,13 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			copies[s.Name] = d.saveDir(ctx, of, s, onlyCompare)
 		}
 	}
-	rest := except(d.r.targets(), slices.Collect(maps.Keys(copies)))
-	states, errs, err := inspectMembers(ctx, rest, InspectRequest{Run: of.Run, Log: true})
+	states, errs, err := inspectMembers(ctx, d.r.targets(), InspectRequest{Run: of.Run, Log: true})
 	for name, s := range states {
-		if s.OnlyLog {
-			copies[name] = dirCopy{unsaved: "a raft log", err: errors.New("its database is missing")}
+		if l := s.Log; l != nil && s.Before != "" && l.Problem+l.Damage != "" {
+			s.Unsavable = "a raft log that cannot be read to its end (" + cmp.Or(l.Problem, l.Damage) + ")"
+		}
+		if s.Unsavable != "" {
+			copies[name] = dirCopy{unsaved: "more than its database", err: errors.New(s.Unsavable)}
 		}
 	}
 	return copies, errors.Join(err, joinMap(errs))

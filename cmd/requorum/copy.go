@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -56,6 +57,13 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
+	var damaged error
+	for _, s := range snaps {
+		if slices.Contains(s.Damaged, to) && !s.Failed() {
+			damaged = errors.Join(damaged, fmt.Errorf("%w: the copy of %s in %s is damaged, and is never overwritten: "+
+				"take a new backup", backup.ErrPartial, s.ID, to))
+		}
+	}
 	missing := slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool {
 		return s.Failed() || slices.Contains(s.Stores, to)
 	})
@@ -63,7 +71,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	switch {
 	case !dryRun:
 		copied, err = t.copyEach(ctx, repo, missing, to)
-		err = errors.Join(err, copyProtection(ctx, repo, to))
+		err = errors.Join(err, copyProtection(ctx, repo, to), damaged)
 	case !a.json():
 		for _, s := range missing {
 			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
@@ -76,9 +84,9 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			"missing": len(missing) - len(copied)}); err != nil {
 			return err
 		}
-	case len(missing) == 0:
+	case len(missing) == 0 && damaged == nil:
 		fmt.Fprintf(a.out, "%s lacks no backup\n", to)
-	case !dryRun:
+	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
 			catalog.Count(len(missing), "backup"))
 	}

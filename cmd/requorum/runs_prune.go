@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // pruneFlags allow what may be removed.
@@ -54,6 +55,10 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 	o, err := t.importOptions(ctx)
 	if err != nil {
 		return err
+	}
+	for _, m := range t.cluster.Members { // the replay of a raft log leaves other members in the database
+		o.Saved.Members = append(o.Saved.Members, catalog.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)},
+			ClientURLs: []string{string(m.ClientURL)}})
 	}
 	r.PruneUnproven, r.Unproven, r.Save = f.unproven, t.unprovenBy, saved.StoreWith(o)
 	kept, err := r.Prune(ctx, run, f.dryRun)

@@ -152,7 +152,7 @@ type Finding struct {
 func (f *Finding) Summarize() *Finding {
 	switch f.Summary = f.String(); {
 	case f.Unknown != "":
-		f.Summary = "has an unknown effect: " + f.Unknown
+		f.Summary = "is not known: " + f.Unknown
 	case f.Later != "" && f.IsEmpty():
 		f.Summary = "undoes " + f.Later
 	case f.Later != "":

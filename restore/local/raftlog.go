@@ -7,9 +7,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,12 +37,15 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		if unit, wal, err = p.keptDirs(); err != nil {
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
+		s.Unsavable = findForeignFile(filepath.Dir(filepath.Dir(p.dbPath(unit))), wal)
 	case s.Place != restore.PlaceOld:
 		return nil // no member
 	}
 	info, err := os.Stat(p.dbPath(unit))
 	if isMissing(err) {
-		s.OnlyLog = s.Before != "" && mayHaveChanges(ctx, wal)
+		if s.Before != "" && mayHaveChanges(ctx, wal) {
+			s.Unsavable = "a raft log whose database is missing"
+		}
 		return nil
 	}
 	if err != nil {
@@ -73,6 +78,24 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 	s.Log = l
 	return nil
+}
+
+// etcdFiles matches the paths that etcd writes below its directory member.
+var etcdFiles = regexp.MustCompile(`^(snap|wal|wal\.tmp|wal\.broken\..*|snap/(db|db\.tmp.*|tmp.*|[0-9a-f-]+\.snap.*))$`)
+
+// findForeignFile describes a file in the directory member that etcd has not written, such as a copy of the database,
+// or returns "".
+func findForeignFile(member, wal string) string {
+	for _, dir := range []string{".", "snap"} {
+		entries, _ := os.ReadDir(filepath.Join(member, dir)) // reading the database reports the error
+		for _, e := range entries {
+			name := filepath.Join(dir, e.Name())
+			if !etcdFiles.MatchString(name) && !disk.IsInside(wal, filepath.Join(member, name)) {
+				return filepath.Join(member, name) + ", which is not etcd's: move it away"
+			}
+		}
+	}
+	return ""
 }
 
 // mayHaveChanges reports whether a raft log changes keys, users or roles, or cannot be read to its end.

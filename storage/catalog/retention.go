@@ -86,21 +86,15 @@ func day(t time.Time) time.Time {
 // line's, then those of other lines, at last failed ones. So neither a policy nor a mistake in one can empty a
 // repository.
 //
-// Backups without a database and saved imports come last, and count for no rule. The former are kept until they fail a
-// verification, the latter until [Snapshot.SavedUntil].
+// Saved imports come last. They count for no rule, and each is kept until its [Snapshot.SavedUntil].
 func (p Policy) Decide(now time.Time, current string, snaps []Snapshot) []Decision {
 	now = now.UTC()
-	var all, apart []Decision
-	for _, s := range snaps {
-		if s.isHollow() { // a listing during its upload can look the same
-			apart = append(apart, Decision{Snapshot: s, Keep: true, Reasons: []string{"its database is missing: verify it"}})
-		}
-	}
-	for _, line := range byLine(current, slices.DeleteFunc(slices.Clone(snaps), Snapshot.isHollow)) {
+	var all, saved []Decision
+	for _, line := range byLine(current, snaps) {
 		if until := line[0].SavedUntil; !until.IsZero() {
 			for _, s := range line {
 				why := []string{"saved until " + until.UTC().Format(time.RFC3339)}
-				apart = append(apart, Decision{Snapshot: s, Keep: now.Before(until), Reasons: why})
+				saved = append(saved, Decision{Snapshot: s, Keep: now.Before(until), Reasons: why})
 			}
 			continue
 		}
@@ -129,7 +123,7 @@ func (p Policy) Decide(now time.Time, current string, snaps []Snapshot) []Decisi
 			}
 		}
 	}
-	return append(all, apart...)
+	return append(all, saved...)
 }
 
 func (d *Decision) keep(reason string) {

@@ -39,14 +39,12 @@ type Snapshot struct {
 	// if there are any, else of the damaged ones.
 	VerifiedAt, FailedAt time.Time
 
-	Damaged []string // the stores whose own copy's newest verdict is failed
+	Damaged []string // the stores whose own copy has no database, or whose newest verdict is failed
 
 	// FailedTwice names those of Damaged whose copy failed on two days (UTC) or more since its last good verdict.
 	FailedTwice []string
 	failedAgain bool // the same of one copy, before [Merge]
-
-	withoutData []string // the stores whose listing has the manifest and no database
-	lacksData   bool     // the same of one copy, before [Merge]
+	lacksData   bool // one copy has a manifest and no database, before [Merge]
 
 	// Protected and DeleteAt are set by [Marks.Apply]: the backup is never deleted; or no rule keeps it, and the last
 	// copy is deleted from that moment on. Zero: not marked.
@@ -99,12 +97,6 @@ func (s Snapshot) Check() error {
 
 // Failed reports whether the newest verdict is failed.
 func (s Snapshot) Failed() bool { return !s.FailedAt.IsZero() && !s.FailedAt.Before(s.VerifiedAt) }
-
-// isHollow reports whether no store of s lists its database, and no verification has reported that yet.
-func (s Snapshot) isHollow() bool {
-	hasData := func(store string) bool { return !slices.Contains(s.withoutData, store) }
-	return len(s.withoutData) > 0 && !slices.ContainsFunc(s.Stores, hasData) && !s.Failed()
-}
 
 // In returns s with only the named stores, to read or judge one copy.
 func (s Snapshot) In(stores ...string) Snapshot {
@@ -375,14 +367,11 @@ func Merge(copies iter.Seq2[string, []Snapshot]) []Snapshot {
 				continue
 			}
 			s.Stores, s.Damaged, s.FailedTwice = name, nil, nil
-			if s.Failed() {
+			if s.Failed() || s.lacksData {
 				s.Damaged = name
 				if s.failedAgain {
 					s.FailedTwice = name
 				}
-			}
-			if s.lacksData {
-				s.withoutData = name
 			}
 			i, seen := at[s.Prefix]
 			if !seen {
@@ -417,7 +406,6 @@ func join(a, b Snapshot) Snapshot {
 	a.Stores = append(a.Stores, b.Stores...)
 	a.Damaged = append(a.Damaged, b.Damaged...)
 	a.FailedTwice = append(a.FailedTwice, b.FailedTwice...)
-	a.withoutData = append(a.withoutData, b.withoutData...)
 	a.Protected = a.Protected || b.Protected
 	return a
 }
