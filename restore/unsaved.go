@@ -58,7 +58,7 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 		if l := s.Log; l != nil && s.Before != "" && l.Problem+l.Damage != "" {
 			s.Unsavable = "a raft log that cannot be read to its end (" + cmp.Or(l.Problem, l.Damage) + ")"
 		}
-		if s.Unsavable != "" {
+		if s.Unsavable != "" && copies[name].err == nil {
 			copies[name] = dirCopy{unsaved: "more than its database", err: errors.New(s.Unsavable)}
 		}
 	}
