@@ -38,6 +38,9 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	if nodes := b.atRisk(answers, b.Furthest); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
 	}
+	if _, known := b.primary(); !known && !b.Unused && !b.Complete {
+		all = append(all, "A node that joined after the backup may be the last primary: start it, or add it to rest")
+	}
 	if b.Overwrites && (len(b.Unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
 		all = append(all, "Patroni before 3.0.3 takes the leader key when it wakes from a hang, and the true primary "+
 			"is then rewound. Before you continue, stop or kill Patroni and PostgreSQL on each node that does not answer")

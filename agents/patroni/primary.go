@@ -109,10 +109,12 @@ func choose(nodes []contender, then promotion) (c choice) {
 	if len(told) > 0 {
 		top = told[0].Position
 	}
-	most := noEvidence
+	most, primaries := noEvidence, []string{}
 	for _, n := range told {
 		if n.Position.Timeline == top.Timeline {
-			most = max(most, n.evidence)
+			if most = max(most, n.evidence); n.evidence >= primaryData {
+				primaries = append(primaries, n.label)
+			}
 		}
 	}
 	c.proven = most == proven
@@ -138,6 +140,9 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
+	case len(primaries) > 1 && top.Timeline > 0 && told[0].evidence != proven: // LSNs do not order two histories
+		c.doubt = fmt.Sprintf("%s may each have been the primary of a timeline %d, with rows of its own. Copy their data "+
+			"directories, and stop Patroni on every node except the one to keep", strings.Join(primaries, " and "), top.Timeline)
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}

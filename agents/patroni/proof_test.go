@@ -35,7 +35,7 @@ func TestVerify(t *testing.T) {
 		says    string
 	}{
 		{name: "all back, nothing lost", base: behind, verdict: agents.NoLoss, ok: true,
-			check: "nothing below the baseline", says: "at the gate the furthest was at timeline 3, LSN 0/2000000"},
+			check: "nothing below the baseline", says: "the furthest of the known nodes was at timeline 3, LSN 0/2000000"},
 		{name: "no baseline is no claim", verdict: agents.Converged, ok: true, check: "nothing below the baseline",
 			says: "loss is unknown"},
 		{name: "an incomplete baseline is no claim", base: baseline{Furthest: behind.Furthest},

@@ -157,7 +157,8 @@ func (r *release) unfence(
 func (r *release) findSeen(nodes []contender, released contender) (urls []string) {
 	for _, n := range nodes {
 		silent := !n.tells() && !n.lastSeen.isKnown() && !r.base.excludes(n.URL)
-		if n.lastSeen.Timeline >= released.Position.Timeline || n.isEmpty() || !silent && n.evidence == noEvidence {
+		follows := n.lastSeen.Timeline >= released.Position.Timeline && (n.evidence != primaryData || n.URL == released.URL)
+		if follows || n.isEmpty() || !silent && n.evidence == noEvidence {
 			urls = append(urls, n.URL)
 		}
 	}

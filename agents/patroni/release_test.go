@@ -233,6 +233,32 @@ func TestFormerPrimaryProvesNothing(t *testing.T) {
 	w.lead("db2", 5, dynamic)
 }
 
+// db1 has missed the promotion of db2, and was promoted to a timeline with the same number. Its LSN is lower.
+func TestTwoPrimariesOfOneTimeline(t *testing.T) {
+	for name, first := range map[string]*status{"db1 was demoted": demotedAt(4, 0x5000), "all were off": nil} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, first, nil, nil)
+			w.nodes["db2"], w.nodes["db3"] = downAs("primary", "stopped"), downAs("replica", "stopped")
+			if first == nil {
+				w.nodes["db1"] = downAs("primary", "stopped")
+			}
+			for _, n := range w.nodes {
+				n.Pause = true
+			}
+			if first != nil {
+				w.nodes["db1"] = nil // it finds etcd late
+			}
+			w.expect(12, "starting")
+			w.nodes["db1"], w.nodes["db2"] = demotedAt(4, 0x5000), demotedAt(4, 0x6000)
+			w.nodes["db3"] = replicaAt(4, 0x5800)
+			w.expect(20, "starting", "db2 and db1 may each have been the primary of a timeline 4")
+			w.nodes["db2"], w.nodes["db3"] = nil, nil
+			w.again("main")
+			w.expect(12, "db1")
+		})
+	}
+}
+
 func TestNoOtherNodeIsTakenForThePrimary(t *testing.T) {
 	restarted, cutOff, tagged := replicaAt(4, 0x4000), demotedAt(3, 0x4000), demotedAt(4, 0x5000)
 	restarted.Started = demotedAt(0, 0).Started
