@@ -51,6 +51,7 @@ func newPlay(t *testing.T, s story) *play {
 	if s.moved {
 		p.last = p.successor()
 		p.switchover(p.last.name)
+		p.successor() // Patroni 3.0.2 blocks all commits if a standby leaves while it is made synchronous
 	}
 	p.writer.more(10)
 	p.behind = p.replicas()[:s.lagging]
@@ -141,6 +142,8 @@ func (p *play) advance() {
 	// The lag lasts until the choice is made, and the chosen node has begun its promotion.
 	switch {
 	case len(p.behind) == 0:
+	case time.Since(p.openedAt) > time.Minute: // a PostgreSQL whose receiver is frozen cannot finish a restart
+		p.endLag()
 	case p.lockedAt.IsZero() && p.peek("leader") != "" && !strings.Contains(p.peek("leader"), "requorum"):
 		p.lockedAt = time.Now()
 	case !p.lockedAt.IsZero() && time.Since(p.lockedAt) > 2*time.Second:
