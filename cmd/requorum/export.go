@@ -78,7 +78,8 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 		return fmt.Errorf("export %s: %w", from, err)
 	}
 	if a.json() {
-		return a.printJSON(map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to})
+		return a.printJSON(map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to,
+			"exact": point.Exact()})
 	}
 	earlier := ""
 	if !point.Exact() {
