@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -162,6 +163,11 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	log := read(t, logs[0])
 	write(t, logs[0], bytes.Replace(log, []byte("paid /orders/1"), []byte("lost /orders/1"), 1))
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "cannot be read to its end")
+	hole := slices.Clone(log)
+	at := bytes.Index(log, []byte("/data/")) + 2048
+	clear(hole[at : at+2048])
+	write(t, logs[0], hole)
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "has zeros at byte")
 	write(t, logs[0], log)
 
 	for _, d := range s.prune(-1) {

@@ -2,6 +2,7 @@ package dbfile
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -234,7 +235,9 @@ func (r *logReader) readFile(path string) error {
 		switch err := d.Decode(&rec); {
 		case errors.Is(err, io.EOF):
 			r.crc = d.LastCRC()
-			return nil
+			return refuseHole(f, d.LastOffset())
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			return cmp.Or(refuseHole(f, d.LastOffset()), err)
 		case err != nil:
 			return err
 		}
@@ -250,6 +253,38 @@ func (r *logReader) readFile(path string) error {
 		}
 	}
 }
+
+// refuseHole returns an error if a log file continues after zeros, which etcd takes for its end. end is the offset
+// after the last whole record. A running member may have appended there meanwhile.
+func refuseHole(f *os.File, end int64) error {
+	const sector = 512
+	var zeros [sector]byte
+	hole := int64(-1)
+	chunk := make([]byte, 256<<10)
+	for at := end / sector * sector; ; {
+		n, err := f.ReadAt(chunk, at)
+		for b := range slices.Chunk(chunk[:n], sector) {
+			isZero := bytes.Equal(b, zeros[:len(b)])
+			if isZero && hole < 0 {
+				hole = at
+			} else if !isZero && hole >= 0 {
+				if _, err := f.ReadAt(b, hole); err != nil || !bytes.Equal(b, zeros[:len(b)]) {
+					return err
+				}
+				return fmt.Errorf("it has zeros at byte %d, and continues at byte %d", hole, at)
+			}
+			at += int64(len(b))
+		}
+		if err == io.EOF || hole >= 0 && at-hole > maxHole {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// maxHole is how far refuseHole searches, because etcd fills each file with 64 MB of zeros in advance.
+const maxHole = 8 << 20
 
 func (r *logReader) addRecord(rec *walpb.Record) error {
 	switch rec.GetType() {
