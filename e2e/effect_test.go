@@ -330,3 +330,24 @@ func TestNewDirIsLostBeforeTheStart(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 	s.settled()
 }
+
+func TestEffectNamesADamagedDisk(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 3)
+	s.backup()
+	s.Stop(t)
+	write(t, s.Members[0].DataDir+"/member/snap/db", make([]byte, 1<<15))
+	s.run("restore", "dcs", "--plan", "--from", "store").Exits(t, command.ExitOK, "may have had more")
+}
+
+// The run has started its cluster, which no line knows yet, and which has compacted all earlier revisions.
+func TestOtherRevisionAfterAnUnfinishedRun(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 1)
+	s.backup()
+	s.put(2, 4)
+	s.killed("start", "restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", "4")
+	s.WaitHealthy(t)
+	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--at", "3").
+		Exits(t, command.ExitOK, "the last known one before 3")
+}

@@ -47,7 +47,8 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
 	}
-	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked))...)
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked),
+		c.describeUnread())...)
 	plan.Effect = found.Summarize()
 	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }
@@ -142,6 +143,26 @@ func (c comparison) describeSplit(compared string) string {
 		if c.o.isSplitOff(m.Name) && m.Name != compared && m.Name != c.src.ID {
 			return m.Name + " was a cluster of its own, and may have changes that only its disk has"
 		}
+	}
+	return ""
+}
+
+// describeUnread returns a doubt about the disks that were not read to their ends, or "". It is for a stopped cluster
+// that is restored from a backup. A survivor has its own [Source.Gap].
+func (c comparison) describeUnread() string {
+	var names []string
+	for _, s := range c.o.disks {
+		if s.log.Problem+s.log.Damage+s.log.DBDamage != "" {
+			names = append(names, s.Name)
+		}
+	}
+	switch {
+	case len(c.o.healthy) > 0 || c.src.Kind != state.KindStore:
+		return ""
+	case len(names) > 0:
+		return "the damaged data of " + strings.Join(names, ", ") + " may have had more"
+	case len(c.o.unreadable) > 0:
+		return "not every member's disk could be read"
 	}
 	return ""
 }
@@ -257,7 +278,7 @@ func (r *restoration) choosesState(src *databaseSource) bool {
 // an earlier one, on purpose, or a later one that the old data dirs still have.
 func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 	last := findLastRestore(g)
-	if g.src.Kind != "store" || g.src.Past || !r.choosesState(g.src) || !last.Started.After(g.src.Time) ||
+	if g.src.Kind != "store" || g.src.Past || r.At != "" && r.At != "latest" || !last.Started.After(g.src.Time) ||
 		g.src.Revision >= last.TargetRevision {
 		return nil
 	}

@@ -59,7 +59,7 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 			s.Unsavable = "a raft log that cannot be read to its end (" + cmp.Or(l.Problem, l.Damage) + ")"
 		}
 		if s.Unsavable != "" && copies[name].err == nil {
-			copies[name] = dirCopy{unsaved: "more than its database", err: errors.New(s.Unsavable)}
+			copies[name] = dirCopy{unsaved: "data outside of the database", err: errors.New(s.Unsavable)}
 		}
 	}
 	return copies, errors.Join(err, joinMap(errs))

@@ -55,7 +55,9 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 		}
 	}
 	if len(flags) == 0 && errors.Is(f.liveErr, errOtherHistory) && f.live.contains(revision) {
-		flags = append(flags, adviseLive(f.live, revision))
+		if _, err := f.Open(ctx, f.live); err != nil || f.live.contains(revision) { // only its file shows the compaction
+			flags = append(flags, adviseLive(f.live, revision))
+		}
 	}
 	return flags
 }
@@ -74,13 +76,14 @@ func (f *Finder) mayHaveReached(ctx context.Context, revision int64) bool {
 	return live == nil || live.Kind != KindCluster || live.Last >= revision
 }
 
-// nameLaterHistory returns p, the point for a moment. If the cluster was rebuilt by hand after the backup of p, the
+// nameLaterHistory returns p, the point for a moment. If the cluster was rebuilt after the backup of p, the
 // moment can belong to the new history, which the note of p then names. If that history is known to have begun by then,
 // a request that writes is refused.
 func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at time.Time) (Point, error) {
 	for _, l := range slices.Backward(f.Lines) {
 		t := f.timeline(l.Line)
-		if l.Line == p.Line || l.Source == catalog.LineImport || l.Elsewhere || l.Run != "" || len(t) == 0 ||
+		beganLater := l.Source == catalog.LineRestore && l.Time.After(at) // only a restore records when it began
+		if l.Line == p.Line || l.Source == catalog.LineImport || l.Elsewhere || beganLater || len(t) == 0 ||
 			!t[len(t)-1].Time.After(p.Backup.Time) {
 			continue
 		}
