@@ -91,7 +91,7 @@ type choice struct {
 	best    *contender  // the most advanced node that can be promoted, or nil
 	proven  bool        // the last primary is known, and best has its rows
 	missing []contender // nodes that may have more rows than best, and do not report their positions
-	barred  bool        // the node with the newest rows answers, and cannot be promoted
+	barred  bool        // a node that answers is in the way, so no flag helps; doubt says what does
 	doubt   string      // another reason why rows may be missing, or ""
 }
 
@@ -109,11 +109,11 @@ func choose(nodes []contender, then promotion) (c choice) {
 	if len(told) > 0 {
 		top = told[0].Position
 	}
-	most, primaries := noEvidence, []string{}
+	most, outrun := noEvidence, []string{} // primaries of the newest timeline that another node is not behind
 	for _, n := range told {
 		if n.Position.Timeline == top.Timeline {
-			if most = max(most, n.evidence); n.evidence >= primaryData {
-				primaries = append(primaries, n.label)
+			if most = max(most, n.evidence); n.evidence >= ledTimeline && n.URL != told[0].URL {
+				outrun = append(outrun, n.label)
 			}
 		}
 	}
@@ -136,13 +136,15 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case len(told) == 0:
 		c.doubt = "no node reports its position"
 	case c.best == nil || c.best.Position.less(top):
-		c.barred, c.doubt = true, told[0].label+" has the newest rows, and its tags forbid a promotion"
+		c.barred, c.doubt = true, told[0].label+" has the newest rows, and its tags forbid a promotion. "+
+			"Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
+	case len(outrun) > 0 && top.Timeline > 0 && told[0].evidence != proven: // no replica outruns its own primary
+		c.barred, c.doubt = true, fmt.Sprintf("%s was the primary of a timeline %d, and %s may be on another timeline with "+
+			"this number, with rows of its own. Copy their data directories, stop Patroni on every node except the one to "+
+			"keep, and continue with --accept-unverified", strings.Join(outrun, " and "), top.Timeline, told[0].label)
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
-	case len(primaries) > 1 && top.Timeline > 0 && told[0].evidence != proven: // LSNs do not order two histories
-		c.doubt = fmt.Sprintf("%s may each have been the primary of a timeline %d, with rows of its own. Copy their data "+
-			"directories, and stop Patroni on every node except the one to keep", strings.Join(primaries, " and "), top.Timeline)
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}

@@ -207,7 +207,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"
 	case c.barred:
-		waits = c.doubt + ". Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
+		waits = c.doubt
 	case accepted:
 		waits = h.GivenUp + ". It may still start; to give it up, stop its Patroni"
 	case later != nil && len(later.AcceptUnverified) > 0:

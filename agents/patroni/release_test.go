@@ -251,12 +251,22 @@ func TestTwoPrimariesOfOneTimeline(t *testing.T) {
 			w.expect(12, "starting")
 			w.nodes["db1"], w.nodes["db2"] = demotedAt(4, 0x5000), demotedAt(4, 0x6000)
 			w.nodes["db3"] = replicaAt(4, 0x5800)
-			w.expect(20, "starting", "db2 and db1 may each have been the primary of a timeline 4")
+			w.expect(20, "starting", "db1 was the primary of a timeline 4, and db2 may be on another")
 			w.nodes["db2"], w.nodes["db3"] = nil, nil
 			w.again("main")
 			w.expect(12, "db1")
 		})
 	}
+}
+
+// db3 is a replica of the other timeline 4, whose primary is off. The flag does not promote it either.
+func TestReplicaAheadOfTheLastPrimary(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), nil, replicaAt(4, 0x5800))
+	w.expect(12, "paused", "db1 was the primary of a timeline 4, and db3 may be on another")
+	w.again("main")
+	w.expect(12, "paused", "stop Patroni on every node except the one to keep")
+	w.nodes["db3"] = nil
+	w.expect(12, "db1")
 }
 
 func TestNoOtherNodeIsTakenForThePrimary(t *testing.T) {
