@@ -254,33 +254,34 @@ func (r *logReader) readFile(path string) error {
 	}
 }
 
-// refuseHole returns an error if a log file continues after zeros, which etcd takes for its end. end is the offset
-// after the last whole record. A running member may have appended there meanwhile.
+// refuseHole returns an error if a log file continues after what etcd takes for its end: a record length or a sector
+// of zeros. end is the offset after the last whole record. A running member may have appended there meanwhile.
 func refuseHole(f *os.File, end int64) error {
-	const sector = 512
+	const sector, lengthField = 512, 8
 	var zeros [sector]byte
-	hole := int64(-1)
-	chunk := make([]byte, 256<<10)
-	for at := end / sector * sector; ; {
-		n, err := f.ReadAt(chunk, at)
-		for b := range slices.Chunk(chunk[:n], sector) {
-			isZero := bytes.Equal(b, zeros[:len(b)])
-			if isZero && hole < 0 {
-				hole = at
-			} else if !isZero && hole >= 0 {
-				if _, err := f.ReadAt(b, hole); err != nil || !bytes.Equal(b, zeros[:len(b)]) {
-					return err
-				}
-				return fmt.Errorf("it has zeros at byte %d, and continues at byte %d", hole, at)
-			}
-			at += int64(len(b))
-		}
-		if err == io.EOF || hole >= 0 && at-hole > maxHole {
-			return nil
-		} else if err != nil {
+	var hole []byte // the first zeros, at holeAt
+	var holeAt int64
+	r := bufio.NewReaderSize(io.NewSectionReader(f, end, math.MaxInt64-end), 256<<10)
+	for at, size := end, lengthField; hole == nil || at-holeAt <= maxHole; size = int(sector - at%sector) {
+		b, err := r.Peek(size)
+		if err != nil && err != io.EOF {
 			return err
 		}
+		switch isZero := bytes.Equal(b, zeros[:len(b)]); {
+		case len(b) == 0:
+			return nil
+		case isZero && hole == nil:
+			hole, holeAt = make([]byte, len(b)), at
+		case !isZero && hole != nil:
+			if _, err := f.ReadAt(hole, holeAt); err != nil || !bytes.Equal(hole, zeros[:len(hole)]) {
+				return err
+			}
+			return fmt.Errorf("it has zeros at byte %d, and continues at byte %d", holeAt, at)
+		}
+		n, _ := r.Discard(len(b)) // they are in the buffer
+		at += int64(n)
 	}
+	return nil
 }
 
 // maxHole is how far refuseHole searches, because etcd fills each file with 64 MB of zeros in advance.

@@ -3,6 +3,7 @@ package dbfile_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"io/fs"
@@ -223,6 +224,18 @@ func TestLogDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	middle := len(bytes.TrimRight(data, "\x00")) / 2
+	// etcd takes a record length of zero for the end. A length has the size of the padding in its highest byte.
+	zeroed, record := slices.Clone(data), 0
+	for record < middle {
+		record += 8 + int(binary.LittleEndian.Uint32(data[record:])) + int(data[record+7]&7)
+	}
+	clear(zeroed[record : record+8])
+	if err := os.WriteFile(file, zeroed, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, "has zeros at byte") {
+		t.Errorf("after a zeroed length in the middle: log %+v, error %v", hurt, err)
+	}
 	data[middle] ^= 0xff
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
