@@ -8,6 +8,7 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -52,6 +53,30 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 			etcdtest.MustEqual(t, want, unleased(s.rows()))
 		})
 	}
+}
+
+// A key was written again with the same value, and without its lease.
+func TestKeyThatLostItsLease(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	client := s.Client(t)
+	lease, err := client.Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	put := func(opts ...clientv3.OpOption) {
+		if _, err := client.Put(t.Context(), "/lock", "same", opts...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(clientv3.WithLease(lease.ID))
+	stored := s.backup()
+	put()
+	s.Stop(t)
+	restore := []string{"restore", "dcs", "--at", stored.ID}
+	s.run(append(restore, "--plan", "--keep-leased", "/lock")...).Exits(t, command.ExitOK, "resets 1 key")
+	s.run(append(restore, "--yes", "--drop-leased", "/lock")...).Exits(t, command.ExitOK, "removes 1 key")
+	s.prune(1)
 }
 
 // Revisions do not show which of two clusters is ahead, nor which history a disk below a compaction has.

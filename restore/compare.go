@@ -147,21 +147,22 @@ func (c comparison) describeSplit(compared string) string {
 	return ""
 }
 
-// describeUnread returns a doubt about the disks that were not read to their ends, or "". It is for a stopped cluster
-// that is restored from a backup. A survivor has its own [Source.Gap].
+// describeUnread returns a doubt about the disks of a stopped cluster that were not read to their ends, or "". If a
+// disk is the source, its [Source.Gap] describes the others.
 func (c comparison) describeUnread() string {
 	var names []string
+	isBackup := c.src.Kind == state.KindStore
 	for _, s := range c.o.disks {
-		if s.log.Problem+s.log.Damage+s.log.DBDamage != "" {
+		if s.log.Problem+s.log.Damage+s.log.DBDamage != "" && (isBackup || s.Name == c.src.ID) {
 			names = append(names, s.Name)
 		}
 	}
 	switch {
-	case len(c.o.healthy) > 0 || c.src.Kind != state.KindStore:
+	case len(c.o.healthy) > 0:
 		return ""
 	case len(names) > 0:
 		return "the damaged data of " + strings.Join(names, ", ") + " may have had more"
-	case len(c.o.unreadable) > 0:
+	case len(c.o.unreadable) > 0 && isBackup:
 		return "not every member's disk could be read"
 	}
 	return ""

@@ -18,7 +18,7 @@ import (
 // An Effect is what changes if one state is installed in the place of another one.
 type Effect struct {
 	Removed  int64 `json:"removed_keys"`  // that the installed state lacks
-	Reset    int64 `json:"reset_keys"`    // that have another value in it
+	Reset    int64 `json:"reset_keys"`    // that have another value in it, or a lease in only one of the states
 	Returned int64 `json:"returned_keys"` // that only it has
 	Users    int64 `json:"changed_users"`
 	Roles    int64 `json:"changed_roles"`
@@ -29,12 +29,16 @@ type Effect struct {
 // Of returns the effect of installing a state in the place of a known one. Both files must have passed the check.
 // isKept reports whether a leased key is data, which a restore keeps.
 func Of(ctx context.Context, installed, known dbfile.State, isKept func(key string) bool) (e Effect, err error) {
-	for d, err := range history.CompareFiles(ctx, known, installed, dbfile.KeyRange{}) {
-		switch was, is := isData(d.Before, isKept), isData(d.After, isKept); {
+	for d, err := range history.Rewritten(ctx, known, installed, dbfile.KeyRange{}) {
+		was, is, same := isData(d.Before, isKept), isData(d.After, isKept), false
+		if was && is && (d.Before.Lease == 0) == (d.After.Lease == 0) { // a key that expires is not the same data
+			same, err = history.SameValue(*d.Before, *d.After)
+		}
+		switch {
 		case err != nil:
 			return e, err
-		case !was && !is:
-		case d.After == nil:
+		case same, !was && !is:
+		case !is:
 			e.Removed++
 		case d.Before == nil:
 			e.Returned++

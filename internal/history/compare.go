@@ -124,7 +124,12 @@ func Compare(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
 
 // CompareFiles does the same as [Compare] for a range of keys in two database files.
 func CompareFiles(ctx context.Context, before, after dbfile.State, keys dbfile.KeyRange) iter.Seq2[Difference, error] {
-	return withoutEqual(func(yield func(Difference, error) bool) {
+	return withoutEqual(Rewritten(ctx, before, after, keys))
+}
+
+// Rewritten yields the keys whose last write is not the same in two database files, also if the values are equal.
+func Rewritten(ctx context.Context, before, after dbfile.State, keys dbfile.KeyRange) iter.Seq2[Difference, error] {
+	return func(yield func(Difference, error) bool) {
 		var pair, empty Difference
 		for v, err := range dbfile.ReadUnshared(ctx, before, after, dbfile.HistoryOptions{Keys: keys}) {
 			if err != nil {
@@ -146,7 +151,7 @@ func CompareFiles(ctx context.Context, before, after dbfile.State, keys dbfile.K
 		if pair != empty {
 			yield(pair, nil)
 		}
-	})
+	}
 }
 
 // SameChanges reports whether two database files have the same changes from revision first to revision last.
@@ -159,7 +164,7 @@ func SameChanges(ctx context.Context, a, b *os.File, first, last int64) (bool, e
 	for k, err := range InFile(dbfile.ReadHistory(ctx, a, first, last, dbfile.HistoryOptions{}), a) {
 		other, otherErr, _ := next()
 		if err := cmp.Or(err, otherErr); err != nil || k.Key != other.Key || k.ModRevision != other.ModRevision ||
-			k.Deleted != other.Deleted {
+			k.Deleted != other.Deleted || k.Lease != other.Lease {
 			return false, err
 		}
 		if same, err := SameValue(k, other); !same {
