@@ -66,10 +66,35 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
+// stateFlags choose the state that a command reads or installs.
+var stateFlags = []string{"at", "before", "from", "since", "until", "undo", "lost-at", "as"}
+
+// A singleValue rejects a second, different value of its flag, because the first one would be ignored.
+type singleValue struct {
+	pflag.Value
+	flag *pflag.Flag
+}
+
+func (v singleValue) Set(text string) error {
+	if first := v.String(); v.flag.Changed && first != text && first != "latest" { // latest is only the default
+		return fmt.Errorf("it takes one value, and %q was given before", first)
+	}
+	return v.Value.Set(text)
+}
+
+// rejectRepeats applies singleValue to the flags that choose a state or a range of keys.
+func rejectRepeats(cmd *cobra.Command) {
+	for _, name := range append([]string{"prefix"}, stateFlags...) {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Value.Type() == "string" {
+			f.Value = singleValue{f.Value, f}
+		}
+	}
+}
+
 // rejectBlank rejects blank arguments and states, so that an unset variable does not mean the default, or "all".
 func rejectBlank(cmd *cobra.Command, args []string) error {
 	isBlank := func(text string) bool { return strings.TrimSpace(text) == "" }
-	for _, name := range []string{"at", "before", "from", "since", "until", "undo", "lost-at", "as"} {
+	for _, name := range stateFlags {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && isBlank(f.Value.String()) {
 			return usage("--%s is empty", name)
 		}
@@ -115,6 +140,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {
 			c.GroupID = g.id
+			rejectRepeats(c)
 			root.AddCommand(c)
 		}
 	}
