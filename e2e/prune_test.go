@@ -180,3 +180,22 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	}
 	t.Errorf("the dir of %s was not pruned", away.Name)
 }
+
+// The configuration lacked wal_dir in a first restore. The old log then lies beside the restored database.
+func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	wal := filepath.Join(t.TempDir(), "wal")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1,
+		ExtraFlags: []string{"--backend-batch-interval=1h", "--wal-dir=" + wal}}})
+	s.put(1, 2)
+	s.backup()
+	s.put(3, 3)
+	s.Kill(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError)
+	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "was wal_dir not configured then?")
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused)
+	if kept, _ := filepath.Glob(wal + ".before-*/*.wal"); len(kept) == 0 {
+		t.Error("the old log was removed")
+	}
+}

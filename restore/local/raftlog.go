@@ -67,6 +67,9 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
 			log.Commit, log.Damage
 		l.Change = log.Change
+		if at != nil && at.IsRestoredAfter(log) {
+			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
+		}
 	default:
 		l.Problem = logErr.Error()
 		if at != nil {
