@@ -18,7 +18,7 @@ import (
 // An Effect is what changes if one state is installed in the place of another one.
 type Effect struct {
 	Removed  int64 `json:"removed_keys"`  // that the installed state lacks
-	Reset    int64 `json:"reset_keys"`    // that have another value in it, or a lease in only one of the states
+	Reset    int64 `json:"reset_keys"`    // that have another value in it, or another lease
 	Returned int64 `json:"returned_keys"` // that only it has
 	Users    int64 `json:"changed_users"`
 	Roles    int64 `json:"changed_roles"`
@@ -31,7 +31,7 @@ type Effect struct {
 func Of(ctx context.Context, installed, known dbfile.State, isKept func(key string) bool) (e Effect, err error) {
 	for d, err := range history.Rewritten(ctx, known, installed, dbfile.KeyRange{}) {
 		was, is, same := isData(d.Before, isKept), isData(d.After, isKept), false
-		if was && is && (d.Before.Lease == 0) == (d.After.Lease == 0) { // a key that expires is not the same data
+		if was && is && d.Before.Lease == d.After.Lease { // with another lease, it expires at another time
 			same, err = history.SameValue(*d.Before, *d.After)
 		}
 		switch {
