@@ -448,9 +448,10 @@ func TestEarlierStateIsInTheFirstLine(t *testing.T) {
 		s.run(append(strings.Fields(words), " ")...).Exits(t, command.ExitUsage, "is empty")
 	}
 	for _, words := range []string{"restore dcs --before /a --before /b", "get dcs /a --at 2 --at 3",
-		"diff dcs latest --prefix /a --prefix /b", "restore-keys dcs --undo a --undo b"} {
+		"diff dcs latest --prefix /a --prefix /b", "restore-keys dcs --undo a --undo b", "copy dcs --to a --to b"} {
 		s.run(strings.Fields(words)...).Exits(t, command.ExitUsage, "takes one value")
 	}
+	s.run("restore", "dcs", "--plan", "--dry-run=false", "--yes").Exits(t, command.ExitOK, "1. prepare")
 	s.run("get", "dcs", "/app/01", "--at", "latest", "--at", "3", "--at", "3").Exits(t, command.ExitOK)
 }
 

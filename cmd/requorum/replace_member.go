@@ -18,12 +18,13 @@ DIR.before-RUN. What the member's service says about the initial cluster does no
 It is refused (exit code 14) for a member that serves. Interrupted at any point, the same command continues.`,
 		Args: a.exactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.plan = f.plan || f.dryRun
 			return a.replaceMember(cmd.Context(), args[0], args[1], f)
 		},
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "the same as --plan")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
 	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")

@@ -29,6 +29,7 @@ none of these. Interrupted at any point, the same command continues, and "requor
 			return a.exactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.plan = f.plan || f.dryRun
 			return a.restore(cmd.Context(), args[0], f)
 		},
 	}
@@ -41,7 +42,7 @@ none of these. Interrupted at any point, the same command continues, and "requor
 		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
 			"(default the freshest of backups and, without a quorum, members' own data)")
 	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "the same as --plan")
 	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.replaceHealthy, "replace-healthy", "",
 		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")

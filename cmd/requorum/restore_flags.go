@@ -13,23 +13,23 @@ import (
 
 // restoreFlags are the flags of restore, rollback and replace-member.
 type restoreFlags struct {
-	at, before, from string
-	plan, yes        bool
-	resume           bool
-	takeOver         string
-	without          []string
-	fenced           []string
-	replaceHealthy   string
-	otherCluster     bool
-	discardWrites    bool
-	targetVersion    string
-	patroniSync      string
-	patroniConfig    []string
-	openPaused       bool
-	keepLeased       []string
-	dropLeased       []string
-	acceptUnverified []string
-	agentDeadline    time.Duration
+	at, before, from  string
+	plan, dryRun, yes bool
+	resume            bool
+	takeOver          string
+	without           []string
+	fenced            []string
+	replaceHealthy    string
+	otherCluster      bool
+	discardWrites     bool
+	targetVersion     string
+	patroniSync       string
+	patroniConfig     []string
+	openPaused        bool
+	keepLeased        []string
+	dropLeased        []string
+	acceptUnverified  []string
+	agentDeadline     time.Duration
 
 	emptyFlags
 

@@ -82,9 +82,9 @@ func (v singleValue) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// rejectRepeats applies singleValue to the flags that choose a state or a range of keys.
+// rejectRepeats applies singleValue to the flags that choose a state, a range of keys or a destination.
 func rejectRepeats(cmd *cobra.Command) {
-	for _, name := range append([]string{"prefix"}, stateFlags...) {
+	for _, name := range append([]string{"prefix", "to", "file"}, stateFlags...) {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Value.Type() == "string" {
 			f.Value = singleValue{f.Value, f}
 		}
