@@ -207,7 +207,8 @@ func (p *proof) checkStreaming(s *sample) result {
 		case states[name] == "" && s.isSilent(leader):
 			wrong.follows = true
 		case states[name] == "":
-			wrong.add("nobody streams to %s", name)
+			wrong.add("nobody streams to %s (if that lasts, copy its data directory before any reinit: it may have rows "+
+				"that the primary lacks)", name)
 		case states[name] != "streaming":
 			wrong.add("%s is in state %s", name, states[name])
 		case w.Patroni.Version != "" && !isVersionBelow(w.Patroni.Version, 4) && w.ReplicationState != "streaming":

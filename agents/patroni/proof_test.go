@@ -251,7 +251,7 @@ func TestVerify(t *testing.T) {
 		},
 		{
 			name: "a replica that does not stream", spoil: func(l *lab) { l.nodes[0].streams = []string{"db2"} },
-			verdict: agents.Reconnected, check: "replicas stream", says: "nobody streams to db3",
+			verdict: agents.Reconnected, check: "replicas stream", says: "nobody streams to db3 (if that lasts, copy",
 		},
 		{
 			name: "timelines differ", spoil: func(l *lab) { l.nodes[2].timeline = 2 },
