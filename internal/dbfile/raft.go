@@ -37,8 +37,8 @@ func (p position) newLogStart(revision int64) position {
 	}
 }
 
-// IsRestoredAfter reports whether a restore has built the database after the log was written. A restore of only the data
-// dir leaves such a pair, if the log has a directory of its own.
+// IsRestoredAfter reports whether a restore has built the database after the log was written. A restore of only the
+// data dir leaves such a pair, if the log has a directory of its own.
 func (p Position) IsRestoredAfter(log Log) bool { return p.Index > log.Index+raftBump/2 }
 
 // readPosition reads the position from the meta bucket. Missing values are 0: etcd 3.4 writes no term.
