@@ -199,3 +199,17 @@ func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
 		t.Error("the old log was removed")
 	}
 }
+
+// The disk of the data dir is lost, and that of the log is not.
+func TestPruneKeepsALogWithoutDataDir(t *testing.T) {
+	wal := filepath.Join(t.TempDir(), "wal")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, ExtraFlags: []string{"--wal-dir=" + wal}}})
+	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
+	s.put(1, 2)
+	s.backup()
+	s.put(3, 3)
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "may have had more")
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "a raft log whose database is missing")
+	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "removed "+wal+".before-")
+}

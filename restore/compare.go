@@ -157,6 +157,11 @@ func (c comparison) describeUnread() string {
 			names = append(names, s.Name)
 		}
 	}
+	for _, m := range c.targets() { // a log without its database
+		if s := c.o.states[m.Name]; isBackup && !s.Exists && s.LastWrite.After(c.src.Time) {
+			names = append(names, m.Name)
+		}
+	}
 	switch {
 	case len(c.o.healthy) > 0:
 		return ""

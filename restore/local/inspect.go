@@ -89,9 +89,9 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 	if here.Staged != nil {
 		s.Staged = here.Staged.Checksum
 	}
-	if len(here.Units) > 0 {
-		if id, err := identify(here.Units[0].Before); err == nil && id != "" {
-			s.Before = here.Units[0].Before
+	for _, u := range here.Units { // only the log is kept if the data dir was lost
+		if id, err := identify(u.Before); err == nil && id != "" && s.Before == "" {
+			s.Before = u.Before
 		}
 	}
 	if req.Verify && here.Staged != nil {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -132,13 +133,13 @@ func (p *memberDirs) units() []restore.Unit {
 
 // keptRuns returns the runs whose old dirs still exist.
 func (p *memberDirs) keptRuns() (runs []string, err error) {
-	for _, unit := range []string{p.data, filepath.Join(p.data, "member")} {
+	for _, unit := range []string{p.data, filepath.Join(p.data, "member"), p.wal} {
 		entries, err := os.ReadDir(filepath.Dir(unit))
 		if err != nil && !isMissing(err) {
 			return nil, fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 		for _, e := range entries {
-			if run, ok := strings.CutPrefix(e.Name(), filepath.Base(unit)+".before-"); ok {
+			if run, ok := strings.CutPrefix(e.Name(), filepath.Base(unit)+".before-"); ok && !slices.Contains(runs, run) {
 				runs = append(runs, run)
 			}
 		}
