@@ -104,5 +104,9 @@ func (r *restoration) retireOrphans(ctx context.Context, s *orphans, begun time.
 	if !resumed {
 		plan.Steps = r.planSteps(&retireRun)
 	}
-	return r.on(s.names...).executeRevert(ctx, plan, resumed, begun)
+	retiring := r.on(s.names...)
+	if o, err := r.probeMembers(ctx, "", false); err == nil { // it only selects the advice
+		retiring.lacksQuorum = quorumOf(r.configuredVoters(o)) == QuorumNo
+	}
+	return retiring.executeRevert(ctx, plan, resumed, begun)
 }

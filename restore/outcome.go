@@ -41,9 +41,12 @@ func (x *execution) describeLeftOut() (partly []omission) {
 		for _, m := range x.targets() {
 			names = append(names, m.Name)
 		}
+		next := "add it to the present one with " + x.addCommands(names)
+		if x.lacksQuorum {
+			next = "the present one has no quorum: " + x.commandLine("restore")
+		}
 		partly = append(partly, omit("other", "%s is out of the cluster that is no more: its old data dir is "+
-			"back, its etcd stopped, and starts are forbidden; add it to the present one with %s",
-			strings.Join(names, ", "), x.addCommands(names)))
+			"back, its etcd stopped, and starts are forbidden; %s", strings.Join(names, ", "), next))
 	case len(out) > 0:
 		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "),
 			x.addCommands(out)))

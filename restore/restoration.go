@@ -30,6 +30,8 @@ type restoration struct {
 
 	asked time.Time // when the call began; a relative moment counts from here
 	probe probe
+
+	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 
 func (r *Restorer) begin() *restoration {
