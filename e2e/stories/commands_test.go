@@ -167,5 +167,7 @@ func (s *site) moveStore() {
 	s.configure(append(s.stores, store)...)
 	if c := s.operate("copy", "dcs", "--to", store); c.Code == command.ExitOK && !c.disturbed && !s.storeMissing {
 		s.configure(store)
+	} else {
+		s.unusual = true // an empty store cannot be told from one that is not mounted
 	}
 }
