@@ -12,7 +12,9 @@ import (
 // A plan of many scopes leaves out those whose nodes all answer. It must still show the warning of a replaced primary.
 func TestPlanOfManyScopesShowsWarnings(t *testing.T) {
 	t.Parallel()
-	plan := restore.Plan{Gate: map[string]agents.Baseline{"replaced": {Detail: "b was the primary\ncopy a"}}}
+	plan := restore.Plan{Gate: map[string]agents.Baseline{
+		"replaced": {Detail: "b was the primary", Warnings: []string{"copy a"}},
+	}}
 	for i := range 5 {
 		plan.Gate[fmt.Sprint("fine", i)] = agents.Baseline{Detail: "a was the primary"}
 	}
