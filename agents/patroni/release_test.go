@@ -466,7 +466,11 @@ func TestLookingAtAHold(t *testing.T) {
 // Nodes come, go and crash at random, and so does requorum. No node is ever released but the last primary, and it is
 // released when all nodes run.
 func TestRandomOutages(t *testing.T) {
-	for seed := range uint64(300) {
+	seeds := uint64(300)
+	if testing.Short() { // as under the race detector, which makes it several times slower
+		seeds = 20
+	}
+	for seed := range seeds {
 		rnd := rand.New(rand.NewPCG(seed, seed))
 		timeline := int64(3 + rnd.IntN(2))
 		last := 0
