@@ -275,7 +275,7 @@ func TestExportThePast(t *testing.T) {
 		Exits(t, command.ExitOK, fmt.Sprintf("/leader was deleted at revision %d", revision+1),
 			fmt.Sprintf("%s at revision %d", newest.ID, revision))
 	s.run("export", "dcs", "--before", "kept", "-f", filepath.Join(s.dir, "early.db")).Exits(t, command.ExitOK,
-		fmt.Sprintf("kept was changed at revision %d", lost), fmt.Sprintf("%s at revision %d", first.ID, lost-1))
+		fmt.Sprintf("kept was CREATED at revision %d", lost), fmt.Sprintf("%s at revision %d", first.ID, lost-1))
 	s.run("export", "dcs", "--before", "/never", "-f", filepath.Join(s.dir, "never.db")).
 		Exits(t, command.ExitNothing, "there is no key /never")
 
