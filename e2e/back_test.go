@@ -138,6 +138,9 @@ func TestMemberWithOtherData(t *testing.T) {
 				t.Errorf("one member makes the cluster go back: %s", all)
 			}
 			if name == "writes" {
+				if r := s.run("log", "dcs").Exits(t, command.ExitOK); strings.Contains(r.Stderr, "are unknown") {
+					t.Errorf("log reads the outvoted member:\n%s", r.Stderr)
+				}
 				s.run("restore-keys", "dcs", "--prefix", "/data/", "--yes").Exits(t, command.ExitError, "different data")
 			}
 			b := s.backup()
@@ -383,10 +386,7 @@ func TestLaggingMemberIsHarmless(t *testing.T) {
 func TestAcceptedLineOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	staging := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	staging.store, staging.key = s.store, s.key
-	staging.file("age.key", s.key.String()+"\n")
-	staging.configure()
+	staging := s.newCopy()
 	s.fill(50, 200)
 	staging.fill(60, 200)
 	want := s.rows()

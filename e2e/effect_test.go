@@ -82,10 +82,7 @@ func TestKeyThatLostItsLease(t *testing.T) {
 // Revisions do not show which of two clusters is ahead, nor which history a disk below a compaction has.
 func TestEffectOnAnotherHistory(t *testing.T) {
 	s := newSingleSite(t)
-	other := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	other.store, other.key = s.store, s.key
-	other.file("age.key", s.key.String()+"\n")
-	other.configure()
+	other := s.newCopy()
 	other.putEach("/other/", 3)
 	other.Stop(t)
 	etcdtest.Compact(t, s.Client(t), s.put(1, 10))

@@ -48,10 +48,7 @@ func TestEndpointsOfAnotherCluster(t *testing.T) {
 func TestBackupOfCopiedConfiguration(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	staging := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	staging.store, staging.key = s.store, s.key
-	staging.file("age.key", s.key.String()+"\n")
-	staging.configure()
+	staging := s.newCopy()
 	s.fill(50, 200)
 	staging.fill(60, 200)
 	want := s.rows()

@@ -72,10 +72,7 @@ func TestRebuiltByHand(t *testing.T) {
 func TestTwoClustersUnderOneName(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	other := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	other.store, other.key = s.store, s.key
-	other.file("age.key", s.key.String()+"\n")
-	other.configure()
+	other := s.newCopy()
 	s.fill(50, 200)
 	other.fill(60, 200)
 

@@ -181,15 +181,22 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	t.Errorf("the dir of %s was not pruned", away.Name)
 }
 
-// The configuration lacked wal_dir in a first restore. The old log then lies beside the restored database.
-func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
+// newSiteWithWALDir returns a site whose only member has its raft log apart, with a write that no backup has.
+func newSiteWithWALDir(t *testing.T) (s *site, wal string) {
+	t.Helper()
 	t.Parallel()
-	wal := filepath.Join(t.TempDir(), "wal")
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1,
+	wal = filepath.Join(t.TempDir(), "wal")
+	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1,
 		ExtraFlags: []string{"--backend-batch-interval=1h", "--wal-dir=" + wal}}})
 	s.put(1, 2)
 	s.backup()
 	s.put(3, 3)
+	return s, wal
+}
+
+// The configuration lacked wal_dir in a first restore. The old log then lies beside the restored database.
+func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
+	s, wal := newSiteWithWALDir(t)
 	s.Kill(t)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError)
 	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
@@ -202,12 +209,8 @@ func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
 
 // The disk of the data dir is lost, and that of the log is not.
 func TestPruneKeepsALogWithoutDataDir(t *testing.T) {
-	wal := filepath.Join(t.TempDir(), "wal")
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, ExtraFlags: []string{"--wal-dir=" + wal}}})
+	s, wal := newSiteWithWALDir(t)
 	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
-	s.put(1, 2)
-	s.backup()
-	s.put(3, 3)
 	s.lose()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "may have had more")
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "a raft log whose database is missing")

@@ -134,10 +134,7 @@ func TestRestoreKeysRefusesOtherCluster(t *testing.T) {
 	first := newSingleSite(t)
 	first.mixUp()
 	_, id := undoOf(t, first.run("restore-keys", "dcs", "--prefix", "/", "--yes").Exits(t, command.ExitOK))
-	second := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	second.store, second.key = first.store, first.key
-	second.file("age.key", first.key.String()+"\n")
-	second.configure()
+	second := first.newCopy()
 	second.put(11, 19)
 	want := second.rows()
 	args := []string{"restore-keys", "dcs", "--prefix", "/", "--exact", "--yes"}
@@ -151,6 +148,7 @@ func TestRestoreKeysRefusesOtherCluster(t *testing.T) {
 }
 
 func TestRestoreKeysStaysBelowQuota(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{etcdtest.V34, etcdtest.Latest} {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: version, QuotaBytes: 6 << 20}})
@@ -174,6 +172,7 @@ func TestRestoreKeysStaysBelowQuota(t *testing.T) {
 }
 
 func TestRestoreKeysHalvesBatches(t *testing.T) {
+	t.Parallel()
 	const limit = 100_000 // a batch also exceeds the limit of gRPC, which is 512 KiB higher
 	for _, version := range []string{etcdtest.V34, etcdtest.Latest} {
 		t.Run(version, func(t *testing.T) {
@@ -220,6 +219,7 @@ func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
 }
 
 func TestRestoreKeysWithRightsToOneKey(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{etcdtest.V34, etcdtest.Latest} {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: version}})

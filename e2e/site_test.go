@@ -71,6 +71,16 @@ func newSite(t *testing.T, o siteOptions) *site {
 	return s
 }
 
+// newCopy returns a site with another cluster of one member, whose configuration has the same name, store and key.
+func (s *site) newCopy() *site {
+	s.t.Helper()
+	other := newSite(s.t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	other.store, other.key = s.store, s.key
+	other.file("age.key", s.key.String()+"\n")
+	other.configure()
+	return other
+}
+
 // storeDir is the directory of a directory store.
 func (s *site) storeDir() string { return filepath.Join(s.dir, "store") }
 

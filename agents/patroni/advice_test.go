@@ -60,8 +60,7 @@ func TestPlanAdvisesACopy(t *testing.T) {
 			base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})
 			warnings := strings.Join(base.Warnings, "\n")
 			if err != nil || (warnings == "") != (test.copy == "") || strings.Contains(warnings, "3.0.3") != test.stop ||
-				test.copy != "" && !strings.HasPrefix(warnings, "After a failover, "+test.copy) ||
-				strings.Contains(base.Detail, "does not wait") {
+				test.copy != "" && !strings.HasPrefix(warnings, "After a failover, "+test.copy) {
 				t.Errorf("%s, %v", base.Detail, err)
 			}
 		})

@@ -166,5 +166,3 @@ func keysOf(values map[string]string) iter.Seq2[history.Key, error] {
 		}
 	})
 }
-
-// TestCompare applies the differences between random states to the first one, and expects the second one.

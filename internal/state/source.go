@@ -83,7 +83,7 @@ func Running(ctx context.Context, connect func() (*cluster.Client, error)) (*Sou
 	if len(usable) == 0 {
 		return nil, &cluster.Unusable{Rejected: rejected}
 	}
-	m := usable[0]
+	m := c.CompareData(ctx, all).Agreeing(usable)[0]
 	write := func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		return WriteSnapshot(ctx, connect, m.Endpoint, dst, progress)
 	}

@@ -1,4 +1,4 @@
-package patroni
+package restore_test
 
 import (
 	"fmt"
