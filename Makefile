@@ -74,10 +74,10 @@ WITH      :=
 SHRINK    := yes
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes help build demo check test test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes help build demo check test test-thorough test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/requorum, one static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/requorum ./cmd/requorum
@@ -93,6 +93,9 @@ check test chaos stories: export GOGC := 400
 
 test: packages servers fmt lint ## everything: lint, and all tests on real etcd and S3 servers
 	@$(MAKE) --no-print-directory -j 2 race-short test-all
+
+test-thorough: ## the same, with kills at every step, more versions of etcd, and a 32-bit host
+	REQUORUM_THOROUGH=1 $(MAKE) --no-print-directory test
 
 test-all: $(GOTESTSUM)
 	$(RUNTESTS) --packages "$(SLOWEST) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOWEST))" | tr '\n' ' ')" \

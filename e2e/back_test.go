@@ -160,7 +160,7 @@ func TestMemberWithOtherData(t *testing.T) {
 // The repair in docs/alerts.md works if the alarm names no member, as that of etcd 3.5 does, or the damaged one.
 func TestCorruptAlarmIsRepaired(t *testing.T) {
 	t.Parallel()
-	for i, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.Variations([]string{etcdtest.V35, etcdtest.V37}, etcdtest.V34, etcdtest.V36) {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: version}})
 			s.putEach("/data/", 20)
@@ -169,7 +169,7 @@ func TestCorruptAlarmIsRepaired(t *testing.T) {
 			bad := s.Followers(t)[0]
 			s.damage(bad, changeValue)
 			alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT}
-			if i >= 2 {
+			if version >= etcdtest.V36 {
 				alarm.MemberID = bad.ID(t)
 			}
 			alarms := pb.NewMaintenanceClient(s.Client(t).ActiveConnection())

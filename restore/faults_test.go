@@ -31,8 +31,8 @@ func TestStartedBySomebodyElse(t *testing.T) {
 	b.fill(50)
 	b.backup()
 	want := unleased(b.rows())
-	for _, point := range []string{"after:inhibit:1", "after:stop:2", "before:exchange:1", "after:exchange:1",
-		"done:exchange", "after:allow:1", "before:start:2"} {
+	for _, point := range etcdtest.Variations([]string{"after:stop:2", "after:exchange:1", "before:start:2"},
+		"after:inhibit:1", "before:exchange:1", "done:exchange", "after:allow:1") {
 		t.Run(point, func(t *testing.T) {
 			etcdtest.Put(t, b.Client(t), "/data/late", point)
 			var once sync.Once

@@ -23,9 +23,9 @@ import (
 func killAtEachPoint(t *testing.T, f func(t *testing.T, b *bed, point string)) {
 	t.Helper()
 	for members, points := range map[int][]string{
-		1: {"done:edit", "done:predict", "done:stop", "done:exchange", "done:start"},
-		2: {"after:lock:1", "after:stage:1", "after:inhibit:1", "after:exchange:1", "after:allow:1", "before:start:1",
-			"after:start:1", "after:unlock:1"},
+		1: etcdtest.Variations([]string{"done:predict", "done:stop", "done:start"}, "done:edit", "done:exchange"),
+		2: etcdtest.Variations([]string{"after:stage:1", "after:exchange:1", "after:start:1", "after:unlock:1"},
+			"after:lock:1", "after:inhibit:1", "after:allow:1", "before:start:1"),
 	} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			t.Parallel()
@@ -216,10 +216,10 @@ func TestKilledRollback(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 2})
 	b.fill(50)
 	b.backup()
-	for _, c := range []struct{ restore, rollback string }{
-		{"done:exchange", "after:revert:1"}, {"done:exchange", "after:allow:1"}, // renames
-		{"done:start", "after:stage:1"}, {"done:start", "after:exchange:1"}, {"done:start", "done:start"}, // a restore
-	} {
+	type kills struct{ restore, rollback string }
+	const renames, restores = "done:exchange", "done:start" // what a rollback does after this point
+	for _, c := range etcdtest.Variations([]kills{{renames, "after:revert:1"}, {restores, "after:exchange:1"}},
+		kills{renames, "after:allow:1"}, kills{restores, "after:stage:1"}, kills{restores, "done:start"}) {
 		t.Run(c.restore+" "+c.rollback, func(t *testing.T) {
 			etcdtest.Put(t, b.Client(t), "/data/late", c.rollback)
 			want := unleased(b.rows())

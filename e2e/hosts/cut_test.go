@@ -118,7 +118,8 @@ func TestHostLost(t *testing.T) {
 	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
 	h3, rest := s.hosts[2], s.hosts[:2]
 
-	for _, step := range []string{"stage", "exchange", "allow"} { // TestSingleFailures loses a host after "stop"
+	// TestSingleFailures loses a host after "stop".
+	for _, step := range etcdtest.Variations([]string{"stage", "allow"}, "exchange") {
 		t.Run(step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", step)
 			want, id := s.rows(t, s.hosts...), clusterOf(t, s.client(t, s.hosts...))

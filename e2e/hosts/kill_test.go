@@ -67,7 +67,7 @@ func TestKilledCoordinator(t *testing.T) {
 	etcdtest.MustFill(t, s.found(t, s.hosts...), etcdtest.FillOptions{Keys: 300})
 	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
 	saved, first := s.rows(t, s.hosts...), firstBackup(t, d)
-	for _, step := range []string{"lock", "stage", "exchange", "start", "agents"} {
+	for _, step := range etcdtest.Variations([]string{"exchange", "start"}, "lock", "stage", "agents") {
 		t.Run("resumed after "+step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", step)
 			late := s.rows(t, s.hosts...)
@@ -90,10 +90,12 @@ func TestKilledCoordinator(t *testing.T) {
 			s.settled(t)
 		})
 	}
-	for _, c := range []struct {
+	type kill struct {
 		step    string
 		started bool // clients can have seen the new cluster
-	}{{"stop", false}, {"exchange", false}, {"start", true}, {"backup", true}} {
+	}
+	for _, c := range etcdtest.Variations([]kill{{"exchange", false}, {"start", true}}, kill{"stop", false},
+		kill{"backup", true}) {
 		t.Run("rolled back after "+c.step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", c.step)
 			want, id := s.rows(t, s.hosts...), clusterOf(t, s.client(t, s.hosts...))

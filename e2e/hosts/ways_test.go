@@ -136,8 +136,8 @@ func TestStrangeHosts(t *testing.T) {
 
 	// The machine that works dies in the middle: what it brought is removed without it.
 	d.top = "ssh: {binaries: [" + arm + ", " + program + "]}"
-	if err := exec.CommandContext(t.Context(), program, "version").Run(); errors.Is(err, syscall.ENOEXEC) {
-		t.Log("this kernel runs no 32-bit programs: h3 is restored with the program for this machine")
+	if !etcdtest.Thorough() || errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
+		t.Log("no 32-bit program runs here: h3 is restored with the program for this machine")
 		h3.off(t)
 		h3.under = ""
 		h3.on(t)
@@ -195,9 +195,12 @@ func (s *site) nothingBrought(t testing.TB) {
 }
 
 // build386 begins to build requorum for another architecture, programs for which run here all the same; what it returns
-// waits for it.
+// waits for it. That compiles every dependency again, so except in a thorough run only the header says 386.
 func build386(t testing.TB, dir string) func() string {
 	path := filepath.Join(dir, "for386")
+	if !etcdtest.Thorough() {
+		return func() string { return relabelled(t, requorum, path, 3) }
+	}
 	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o",
 		path, "../../cmd/requorum")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH=386")

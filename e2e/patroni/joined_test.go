@@ -38,6 +38,7 @@ func (l *lab) loseWithPrimary() {
 // The primary is down during the restore, and no configuration names it. All agents that the backup names answer, but
 // nothing shows that one of them led last. So no node is promoted before c is back.
 func TestJoinedPrimaryIsDown(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	l := joinedLab(t, labOptions{discover: true})
 	l.loseWithPrimary()

@@ -12,6 +12,7 @@ import (
 // After a power failure of all nodes, the one that lags behind is back first. The restore waits for the others, and
 // no node is promoted before all have reported their positions.
 func TestColdStart(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

@@ -12,6 +12,7 @@ import (
 // TestRestoreBeforeMistake restores a healthy etcd to the state before an operator overwrote the settings of Patroni.
 // In that state, a leads. Since then, b was promoted and a lags behind, so that a must not lead again.
 func TestRestoreBeforeMistake(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

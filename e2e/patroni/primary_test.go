@@ -40,6 +40,7 @@ func TestDemotionHangs(t *testing.T) {
 
 // The primary's Patroni answers, and its PostgreSQL is down.
 func TestPostgresKilledInFailsafeMode(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	keepsPrimary(t, story{nodes: 3, failsafe: true, synchronous: "false", lagging: 2, loss: disksLost,
 		delay: 2 * time.Second, events: []event{{action: postgresKilled, onPrimary: true, step: inOutage}}})
