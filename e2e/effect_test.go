@@ -55,6 +55,23 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 	}
 }
 
+// Only a backup is left of what the cluster took while the question was open.
+func TestBackupDuringTheQuestion(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	s.Kill(t)
+	answer := s.ask("restore dcs")
+	s.Start(t)
+	s.put(6, 8)
+	want, newer := s.rows(), s.backup()
+	s.Kill(t)
+	s.Members[0].Wipe(t)
+	answer().Exits(t, command.ExitRefused, "backup "+newer.ID+" has new changes")
+	s.restore()
+	etcdtest.MustEqual(t, want, unleased(s.rows()))
+}
+
 // A key was written again with the same value, and without its lease.
 func TestKeyThatLostItsLease(t *testing.T) {
 	s := newSingleSite(t)

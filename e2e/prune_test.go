@@ -154,11 +154,16 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	write(t, files[0], make([]byte, len(whole)))
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "what cannot be read on "+away.Name, "--discard-writes")
 	write(t, files[0], whole)
-	write(t, files[0]+".bak", whole)
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "db.bak, which is not etcd's")
 	logs, err := filepath.Glob(away.DataDir + ".before-*/member/wal/*.wal")
-	if err != nil || len(logs) != 1 || os.Remove(files[0]+".bak") != nil {
+	if err != nil || len(logs) != 1 {
 		t.Fatalf("raft logs %q, %v", logs, err)
+	}
+	for _, unread := range []string{files[0] + ".bak", logs[0] + ".broken", filepath.Join(files[0], "../../../my.db")} {
+		write(t, unread, whole)
+		s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, unread+", which is neither")
+		if err := os.Remove(unread); err != nil {
+			t.Fatal(err)
+		}
 	}
 	log := read(t, logs[0])
 	write(t, logs[0], bytes.Replace(log, []byte("paid /orders/1"), []byte("lost /orders/1"), 1))

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -94,29 +96,56 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("look once more at what the members hold: %w", err)
 	}
-	i := slices.IndexFunc(found, func(s survivor) bool {
-		return s.log.Change != 0 && s.log.Change != x.plan.Disks[s.Name].Change
-	})
-	if i < 0 {
-		return nil
+	witness, revision, err := x.findNewWrites(ctx, found)
+	if witness == "" {
+		return err
 	}
-	s := found[i]
-	what := fmt.Sprintf("the cluster has taken writes since the plan: the raft log of %s has new changes", s.Name)
+	what := "the cluster has taken writes since the plan: " + witness + " has new changes"
 	flag, given := "--replace-healthy "+x.Cluster, x.ReplaceHealthy == x.Cluster
 	if x.plan.Kind == PlanRollback {
 		flag, given = "--discard-writes", x.DiscardWrites
 	}
 	if run != "" && given {
 		if e := x.plan.Effect; e != nil {
-			e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", s.revision)
+			e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", revision)
 			e.Summarize()
 		}
-		x.addNote("%s; the old data dirs have them", what)
+		x.addNote("%s, and is kept", what)
 		return nil
 	}
 	return overtakenError{agents.Refusal{What: what,
 		Risk: "these writes would be lost; see whether the cluster serves: " + x.commandLine("check"),
 		Flag: "the same command, which plans anew, or " + flag}}
+}
+
+// findNewWrites returns what has changes that the plan has not seen, and its revision, or "". The backups stand in for
+// disks that were lost since the plan; for a resumed run, collectInterim has looked at them.
+func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witness string, revision int64, err error) {
+	lost, known := maps.Clone(x.plan.Disks), x.plan.Source.Revision
+	for _, s := range disks {
+		if s.log.Change != 0 && s.log.Change != x.plan.Disks[s.Name].Change {
+			return "the raft log of " + s.Name, s.revision, nil
+		}
+		if s.log.Change == x.plan.Disks[s.Name].Change {
+			delete(lost, s.Name)
+		}
+	}
+	if len(lost) == 0 || x.resumed || x.Elsewhere != nil {
+		return "", 0, nil
+	}
+	for _, log := range x.plan.Disks {
+		known = max(known, log.DBRevision)
+	}
+	history, err := x.loadStores(ctx)
+	if err != nil {
+		return "", 0, err
+	}
+	for _, b := range history.snaps {
+		if !b.Imported && b.Revision > known && !b.Time.Before(x.plan.Started.Truncate(time.Second)) {
+			return "backup " + b.ID, b.Revision, nil
+		}
+	}
+	return "", 0, nil
 }
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.

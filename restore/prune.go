@@ -131,11 +131,12 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 // refusePrune refuses to remove old dirs that may still be needed.
 func (r *restoration) refusePrune(of Plan, unproven string, copies map[string]dirCopy) error {
 	var refusals []agents.Refusal
-	back := "there is no way back afterwards"
-	if of.Kind != PlanReplace {
-		back += "; as long as the dirs exist, this returns to them: " + r.commandLine("rollback", of.Run)
-	}
+	const final = "there is no way back afterwards"
 	if unproven != "" {
+		back := final
+		if of.Kind != PlanReplace {
+			back += "; as long as the dirs exist, this returns to them: " + r.commandLine("rollback", of.Run)
+		}
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("run %s, whose old data dirs are to be removed, did not end well: %s", of.Run, unproven),
 			Risk: back,
@@ -152,7 +153,7 @@ func (r *restoration) refusePrune(of Plan, unproven string, copies map[string]di
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("the old data dirs of run %s may have writes that no backup has: %s", of.Run,
 				strings.Join(only, "; ")),
-			Risk: back,
+			Risk: final + "; if you can remove the cause, repeat the command without a flag",
 			Flag: "--discard-writes",
 		})
 	}

@@ -128,6 +128,7 @@ type logReader struct {
 	after   uint64
 	entries []*raftpb.Entry // entries above after, without entries that were replaced later
 	crc     uint32          // checksum at the end of the last file, with which the next file begins
+	end     int64           // offset after the last whole record of that file
 }
 
 func readLog(ctx context.Context, dir string, after uint64) (Log, []*raftpb.Entry, error) {
@@ -141,8 +142,8 @@ func readLog(ctx context.Context, dir string, after uint64) (Log, []*raftpb.Entr
 			return Log{}, nil, context.Cause(ctx)
 		}
 		err := r.readFile(filepath.Join(dir, name))
-		if errors.Is(err, io.ErrUnexpectedEOF) && i == len(names)-1 {
-			break // the last record is incomplete
+		if i == len(names)-1 && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) { // a crash can cut a record
+			err = refuseLostEnd(filepath.Join(dir, name), r.end)
 		}
 		if errors.Is(err, os.ErrNotExist) && i == 0 { // a running member removes old files
 			continue
@@ -232,12 +233,14 @@ func (r *logReader) readFile(path string) error {
 	d := wal.NewDecoder(fileutil.NewFileReader(f))
 	for {
 		var rec walpb.Record
-		switch err := d.Decode(&rec); {
+		err := d.Decode(&rec)
+		r.end = d.LastOffset()
+		switch {
 		case errors.Is(err, io.EOF):
 			r.crc = d.LastCRC()
-			return refuseHole(f, d.LastOffset())
+			return refuseHole(f, r.end)
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			return cmp.Or(refuseHole(f, d.LastOffset()), err)
+			return cmp.Or(refuseHole(f, r.end), err)
 		case err != nil:
 			return err
 		}
@@ -252,6 +255,23 @@ func (r *logReader) readFile(path string) error {
 			return err
 		}
 	}
+}
+
+// refuseLostEnd returns an error if the last file of a log does not look like one: etcd gives each file its whole size
+// in advance, and begins the next when the records reach that size. Only its own repair shortens a file, and leaves a
+// copy. end is the offset after the last whole record.
+func refuseLostEnd(path string, end int64) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	switch _, err := os.Stat(path + ".broken"); {
+	case end >= wal.SegmentSizeBytes:
+		return errors.New("it is full, so a later file may be missing")
+	case info.Size() < wal.SegmentSizeBytes && err != nil:
+		return fmt.Errorf("it was cut to %d bytes", info.Size())
+	}
+	return nil
 }
 
 // refuseHole returns an error if a log file continues after what etcd takes for its end: a record length or a sector

@@ -236,6 +236,14 @@ func TestLogDamage(t *testing.T) {
 	if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, "has zeros at byte") {
 		t.Errorf("after a zeroed length in the middle: log %+v, error %v", hurt, err)
 	}
+	for _, size := range []int{record, record + 12} { // between two records, and in one
+		if err := os.WriteFile(file, data[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, "was cut") {
+			t.Errorf("after a cut to %d bytes: log %+v, error %v", size, hurt, err)
+		}
+	}
 	data[middle] ^= 0xff
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
@@ -261,5 +269,23 @@ func TestLogDamage(t *testing.T) {
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d of %d bytes: %v", size, log.Len(), err)
 		}
+	}
+}
+
+func TestLastLogFileIsLost(t *testing.T) {
+	t.Parallel()
+	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
+	etcdtest.MustFill(t, c.Client(t), etcdtest.FillOptions{Keys: 64, ValueSize: 1 << 20})
+	c.Kill(t)
+	wal := filepath.Join(c.Members[0].DataDir, "member", "wal")
+	if log, err := dbfile.ReadLog(t.Context(), wal); err != nil || log.Damage != "" {
+		t.Fatalf("log %+v, error %v", log, err)
+	}
+	files, err := filepath.Glob(filepath.Join(wal, "*.wal"))
+	if err != nil || len(files) != 2 || os.Remove(files[1]) != nil {
+		t.Fatalf("files %q, error %v", files, err)
+	}
+	if log, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(log.Damage, "may be missing") {
+		t.Errorf("without the last file: log %+v, error %v", log, err)
 	}
 }

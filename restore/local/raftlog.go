@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -37,7 +38,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		if unit, wal, err = p.keptDirs(); err != nil {
 			return fmt.Errorf("%s: %w", p.member.Name, err)
 		}
-		s.Unsavable = findForeignFile(filepath.Dir(filepath.Dir(p.dbPath(unit))), wal)
+		s.Unsavable = p.findUnreadFile(filepath.Dir(filepath.Dir(p.dbPath(unit))), wal)
 	case s.Place != restore.PlaceOld:
 		return nil // no member
 	}
@@ -83,22 +84,41 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	return nil
 }
 
-// etcdFiles matches the paths that etcd writes below its directory member.
-var etcdFiles = regexp.MustCompile(`^(snap|wal|wal\.tmp|wal\.broken\..*|snap/(db|db\.tmp.*|tmp.*|[0-9a-f-]+\.snap.*))$`)
+// The files of etcd that are read, or have no data of their own: below its directory member, and in that of the log.
+var (
+	memberFiles = regexp.MustCompile(`^(wal\.(tmp|broken\.[0-9.]+)/(0{16}-0{16}\.wal|[01]\.tmp)|` +
+		`snap/(db|db\.tmp\.?[0-9]*|tmp[0-9]+|[0-9a-f-]{16,33}\.snap(\.db|\.broken)?))$`)
+	logFiles = regexp.MustCompile(`^([0-9a-f]{16}-[0-9a-f]{16}\.wal|[01]\.tmp)$`)
+)
 
-// findForeignFile describes a file in the directory member that etcd has not written, such as a copy of the database,
-// or returns "".
-func findForeignFile(member, wal string) string {
-	for _, dir := range []string{".", "snap"} {
-		entries, _ := os.ReadDir(filepath.Join(member, dir)) // reading the database reports the error
-		for _, e := range entries {
-			name := filepath.Join(dir, e.Name())
-			if !etcdFiles.MatchString(name) && !disk.IsInside(wal, filepath.Join(member, name)) {
-				return filepath.Join(member, name) + ", which is not etcd's: move it away"
-			}
-		}
+// findUnreadFile describes a file in the kept dirs that would be removed without being read, such as a copy of the
+// database, or a log that etcd has set aside as broken. It returns "" if there is none.
+func (p *memberDirs) findUnreadFile(member, wal string) (found string) {
+	matches := func(files *regexp.Regexp, dir, path string) bool {
+		name, ok := strings.CutPrefix(path, dir+string(filepath.Separator))
+		return ok && files.MatchString(filepath.ToSlash(name))
 	}
-	return ""
+	for _, u := range p.units() {
+		_ = filepath.WalkDir(u.Before, func(path string, e fs.DirEntry, err error) error { // it sets found instead
+			switch {
+			case isMissing(err):
+			case err != nil:
+				found = err.Error()
+			case !e.Type().IsRegular(), matches(memberFiles, member, path), matches(logFiles, wal, path):
+			case isSameFile(path, u.Live+strings.TrimPrefix(path, u.Before)): // see linkOtherFiles
+			default:
+				found = path + ", which is neither etcd's database nor its log: move it away"
+			}
+			return nil
+		})
+	}
+	return found
+}
+
+func isSameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 // mayHaveChanges reports whether a raft log changes keys, users or roles, or cannot be read to its end.
