@@ -112,6 +112,10 @@ func (p *proof) whyIncomparable() string {
 	last, known := p.base.primary()
 	leader, seen := string(p.now.scope.value("leader")), p.release.primary != "" // else an earlier call ended the hold
 	unseen := slices.IndexFunc(p.now.answers, func(w answer) bool { return p.base.Holds && !p.release.hasSeen(w.base) })
+	history := p.now.scope.history()
+	replaced := slices.IndexFunc(history, func(c change) bool {
+		return c.Timeline >= p.release.furthest.Timeline && c.Leader != "" && c.Leader != leader
+	})
 	switch {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp
@@ -119,7 +123,9 @@ func (p *proof) whyIncomparable() string {
 		return p.now.answers[unseen].label() + " may have been a primary, with rows that " + leader + " lacks"
 	case seen && p.release.primary != leader:
 		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
-	case len(p.absent) > 0 && !seen && known && last.Name != leader:
+	case replaced >= 0 && p.release.furthest.isKnown() && !p.now.scope.config.isStandby():
+		return fmt.Sprintf("Patroni has promoted %s since, and then replaced it by %s", history[replaced].Leader, leader)
+	case (len(p.absent) > 0 || p.base.Holds) && !seen && known && last.Name != leader:
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)

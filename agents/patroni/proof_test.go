@@ -92,6 +92,16 @@ func TestVerify(t *testing.T) {
 			},
 		},
 		{
+			name: "a failover that no process has seen", base: behind, verdict: agents.Converged, ok: true,
+			spoil: func(l *lab) {
+				l.etcd.Put(dir+"history", `[[3,50331648,"x","2026-11-22T08:00:00+00:00","db2"],[4,50331648,"x"]]`, 0)
+				for _, n := range l.nodes {
+					n.timeline = 5
+				}
+			},
+			check: "nothing below the baseline", says: "has promoted db2 since, and then replaced it by db1",
+		},
+		{
 			name: "history that does not reach the baseline", base: behind, verdict: agents.Converged, ok: true,
 			spoil: func(l *lab) {
 				for _, n := range l.nodes {

@@ -27,7 +27,7 @@ type release struct {
 
 	evidence map[string]evidence // by URL, what nodes have shown for a while only
 	lastSeen map[string]position // by URL, the furthest
-	failed   map[string]bool     // by URL, the nodes whose PostgreSQL could not start
+	answered map[string]bool     // by URL, the nodes that have answered since etcd opened
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -39,7 +39,7 @@ type release struct {
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
-		evidence: map[string]evidence{}, lastSeen: map[string]position{}, failed: map[string]bool{}}
+		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{}}
 	for _, n := range base.Agents {
 		r.lastSeen[n.URL] = n.Position
 		if n.Led != "" {
@@ -190,12 +190,12 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	remember := s.scope.remember(h)
 	h.GivenUp = c.risk()
-	mayCome := func(n contender) bool { return r.mayCome(n, waited, s.scope.config.ttl()) }
+	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }
 	switch {
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
-		h.Seen = r.findSeen(nodes, *c.best)
+		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that requorum does not know"
@@ -209,7 +209,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case c.barred:
 		waits = c.doubt
 	case accepted:
-		waits = h.GivenUp + ". It may still start; to give it up, stop its Patroni"
+		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni and copy its data directory"
 	case later != nil && len(later.AcceptUnverified) > 0:
 		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
 	}
@@ -225,9 +225,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
-// nodes, so a primary that recovers from a crash gets the time that it needs.
-func (r *release) mayCome(n contender, waited, ttl time.Duration) bool {
-	return n.err == nil && !n.tells() && !n.isEmpty() && !r.failed[n.URL] && (n.evidence >= primaryData || waited < ttl)
+// nodes, so a primary gets the time to recover from a crash, or to be repaired.
+func (c contender) mayCome(waited, ttl time.Duration) bool {
+	return c.err == nil && !c.tells() && !c.isEmpty() && (c.evidence >= primaryData || waited < ttl)
 }
 
 // end ends the hold when the node with the leader key is a primary.
@@ -240,6 +240,8 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 	leader := nodes[i]
 	if leader.err != nil {
 		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
+	} else if h.Released != "" && h.Released != leader.Name {
+		h.GivenUp = h.Released + " was released, and may have had more rows when Patroni replaced it"
 	}
 	for _, n := range nodes {
 		// After the pause, the primary drops the replication slots of nodes that are not registered.
@@ -293,8 +295,8 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.scope.members)) {
 		m, _ := parseMember(s.scope.members[name].Value)
-		if _, answered := s.names[name]; answered || m.XlogLocation <= 0 || s.isSilent(name) && r.hasAnswered(m) {
-			continue
+		if _, answered := s.names[name]; answered || m.XlogLocation <= 0 || s.isSilent(name) && r.answered[baseOf(m.APIURL)] {
+			continue // the registration of a node that has fallen silent is old
 		}
 		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
 			Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
@@ -303,12 +305,6 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		nodes = append(nodes, n)
 	}
 	return nodes
-}
-
-// hasAnswered reports whether a member has answered since etcd opened. If it is silent now, its registration is old.
-func (r *release) hasAnswered(m member) bool {
-	_, known := r.failed[baseOf(m.APIURL)]
-	return known
 }
 
 // notice remembers what an answer shows that later ones do not show.
@@ -325,7 +321,7 @@ func (r *release) notice(w answer, h hold) {
 		seen = primaryData
 	}
 	r.evidence[w.base] = max(r.evidence[w.base], seen)
-	r.failed[w.base] = r.failed[w.base] || w.State == "start failed"
+	r.answered[w.base] = true
 }
 
 // identify returns the change that gives the scope the system identifier of its nodes, because Patroni ends on a node

@@ -208,7 +208,7 @@ func TestRunningPrimaryIsLeftAlone(t *testing.T) {
 }
 
 func TestWaitsForThePositionOfThePrimary(t *testing.T) {
-	for state, want := range map[string]string{"stopping": "paused", "stopped": "starting"} {
+	for state, want := range map[string]string{"stopping": "paused", "stopped": "starting", "start failed": "starting"} {
 		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, replicaAt(4, 0x4000),
 			primaryAt(4, 0x4800), nil)
 		w.nodes["db2"] = downAs("primary", state)
@@ -295,8 +295,7 @@ func TestPrimaryOfThePlanMayBeOutdated(t *testing.T) {
 }
 
 func TestGivesThePrimaryUp(t *testing.T) {
-	for name, lost := range map[string]*status{"silent": nil, "broken": downAs("replica", "start failed"),
-		"empty": downAs("uninitialized", "stopped")} {
+	for name, lost := range map[string]*status{"silent": nil, "empty": downAs("uninitialized", "stopped")} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000), replicaAt(4, 0x4800))
 			w.nodes["db2"] = lost
@@ -313,6 +312,16 @@ func TestGivesThePrimaryUp(t *testing.T) {
 				t.Errorf("the report has %q", got)
 			}
 		})
+	}
+}
+
+// Once the released node leads, Patroni can replace it, also while no process is there to end the hold.
+func TestFailoverBeforeTheHoldEnds(t *testing.T) {
+	w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+	w.expect(1, "db2")
+	w.again()
+	if w.lead("db1", 6, dynamic); !strings.Contains(w.r.last.GivenUp, "db2 was released") {
+		t.Errorf("given up: %q", w.r.last.GivenUp)
 	}
 }
 
