@@ -72,6 +72,30 @@ func TestBackupDuringTheQuestion(t *testing.T) {
 	etcdtest.MustEqual(t, want, unleased(s.rows()))
 }
 
+// The plan knows of writes that it cannot read: in a damaged backup, in one that is gone, and on the lost majority.
+func TestUnreadableWritesAreNamed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 3)
+	s.backup()
+	s.Members[2].Stop(t)
+	etcdtest.Put(t, s.Client(t, s.Members[0].ClientURL), "/data/late", "x")
+	lost := s.backup()
+	s.Kill(t)
+	s.Members[0].Wipe(t)
+	s.Members[1].Wipe(t)
+	named := fmt.Sprintf("backup %s had revision %d, and is damaged or gone", lost.ID, lost.Revision)
+	data := filepath.Join(s.storeDir(), "dcs", lost.Data.Key)
+	write(t, data, []byte("damaged"))
+	s.run("verify", "dcs", "--all").Exits(t, command.ExitVerify)
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, named)
+	if err := os.RemoveAll(filepath.Dir(data)); err != nil {
+		t.Fatal(err)
+	}
+	s.run("restore", "dcs", "--yes", "--from", "store").Exits(t, command.ExitOK, named,
+		"the start of this run; the raft logs of only 1 of 3")
+}
+
 // A key was written again with the same value, and without its lease.
 func TestKeyThatLostItsLease(t *testing.T) {
 	s := newSingleSite(t)

@@ -47,8 +47,11 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
 	}
-	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked),
-		c.describeUnread())...)
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread(),
+		c.describeLostBackup(max(db.State.Revision, known.Revision)))...)
+	if g.src.Kind == state.KindStore && len(g.o.healthy) == 0 && len(g.o.disks) > 0 {
+		plan.Source.Gap = r.describeGap(g.o.disks)
+	}
 	plan.Effect = found.Summarize()
 	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
 }
@@ -171,6 +174,31 @@ func (c comparison) describeUnread() string {
 		return "not every member's disk could be read"
 	}
 	return ""
+}
+
+// describeLostBackup returns a doubt if a backup after the source had a later revision than the one that was compared,
+// and is damaged or gone, or "".
+func (c comparison) describeLostBackup(revision int64) (doubt string) {
+	if len(c.o.healthy) > 0 || c.history.laterBackup(c.src, revision) != "" {
+		return ""
+	}
+	note := func(id string, at time.Time, reached int64) {
+		if id != "" && id != c.src.ID && at.After(c.src.Time.Add(-time.Second)) && reached > revision {
+			revision, doubt = reached, fmt.Sprintf("backup %s had revision %d, and is damaged or gone", id, reached)
+		}
+	}
+	listed := map[string]bool{}
+	for _, s := range c.history.snaps {
+		if listed[s.ID] = true; s.Failed() && !s.Imported {
+			note(s.ID, s.Time, s.Revision)
+		}
+	}
+	for _, run := range c.history.runs {
+		if run.Kind == backupRun && run.Seen != nil && !listed[run.Snapshot] {
+			note(run.Snapshot, run.Seen.Time, run.Seen.Revision)
+		}
+	}
+	return doubt
 }
 
 // open reads a source into the spool, in the place of the one that was opened before.

@@ -123,7 +123,7 @@ type Source struct {
 	Note  string    `json:"note,omitempty"`  // how it was chosen, and how far off it is
 	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
 	Keys map[string][]byte `json:"keys,omitempty"`
-	Gap  string            `json:"gap,omitempty"` // why it may lack what was acknowledged before the end; with survivor
+	Gap  string            `json:"gap,omitempty"` // why the disks may lack what was acknowledged before the end
 	// Candidates are all that were considered, the best first, with a word on each that was passed over.
 	Candidates []Candidate `json:"candidates,omitempty"`
 }

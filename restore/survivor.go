@@ -333,13 +333,10 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 	if s.log.Damage != "" {
 		src.Note += "; its log is damaged (" + s.log.Damage + "), and what came after is lost"
 	}
-	whole, others := 0, []string{}
+	var others []string
 	for _, other := range all {
 		if other.Name != s.Name && kind == "survivor" {
 			others = append(others, "--from survivor:"+other.Name)
-		}
-		if other.log.Problem+other.log.Damage+other.log.DBDamage == "" {
-			whole++
 		}
 		src.serverVersion = cmp.Or(src.serverVersion, other.log.Version)
 		c := other.candidate(kind)
@@ -358,12 +355,7 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 		src.Candidates = append(src.Candidates, c)
 	}
 	others = append(others, "--from store")
-	// What was acknowledged is in the logs of a majority. The freshest log has all of it only if every majority has a
-	// member whose log was read.
-	if members := len(r.Members); whole <= (members-1)/2 {
-		src.Gap = fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
-			"acknowledged without them is lost", whole, members)
-	}
+	src.Gap = r.describeGap(all)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		s.gap = &src.Gap
 		replayed, err := r.recoverCopy(ctx, s, dst, progress)
@@ -565,4 +557,20 @@ func (r *restoration) reloadSurvivor(ctx context.Context, plan *Plan) (*database
 	return nil, errors.Join(fmt.Errorf("%s no longer holds what was to be restored, raft term %d, index %d; "+
 		"those that have data:%s", name, p.Term, p.Index, cmp.Or(survivorTable(found), " none")),
 		errors.Join(unreadable...))
+}
+
+// describeGap returns why these disks may lack acknowledged writes, or "". Such a write is in the logs of a majority,
+// so the disks have all of them only if every majority has a member whose log was read.
+func (r *restoration) describeGap(disks []survivor) string {
+	whole := 0
+	for _, s := range disks {
+		if s.log.Problem+s.log.Damage+s.log.DBDamage == "" {
+			whole++
+		}
+	}
+	if whole > (len(r.Members)-1)/2 {
+		return ""
+	}
+	return fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
+		"acknowledged without them is lost", whole, len(r.Members))
 }

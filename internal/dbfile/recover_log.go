@@ -156,6 +156,12 @@ func readLog(ctx context.Context, dir string, after uint64) (Log, []*raftpb.Entr
 			break
 		}
 	}
+	for _, name := range names { // etcd cuts a file where it cannot read on, and keeps the original
+		err := new(logReader{after: math.MaxUint64}).readFile(filepath.Join(dir, name+".broken"))
+		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			r.Damage = cmp.Or(r.Damage, fmt.Sprintf("%s.broken: %v", name, err))
+		}
+	}
 	if r.ClusterID == 0 {
 		return Log{}, nil, fmt.Errorf("read the write-ahead log in %s: it does not say which cluster it is of", dir)
 	}

@@ -236,6 +236,13 @@ func TestLogDamage(t *testing.T) {
 	if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, "has zeros at byte") {
 		t.Errorf("after a zeroed length in the middle: log %+v, error %v", hurt, err)
 	}
+	if os.Rename(file, file+".broken") != nil || os.WriteFile(file, data[:record], 0o600) != nil {
+		t.Fatal("cannot cut the log as etcd does")
+	}
+	if hurt, err := dbfile.ReadLog(t.Context(), wal); err != nil || !strings.Contains(hurt.Damage, ".broken: it has") ||
+		os.Remove(file+".broken") != nil {
+		t.Errorf("after etcd has cut the log there: log %+v, error %v", hurt, err)
+	}
 	for _, size := range []int{record, record + 12} { // between two records, and in one
 		if err := os.WriteFile(file, data[:size], 0o600); err != nil {
 			t.Fatal(err)
