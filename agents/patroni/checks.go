@@ -217,6 +217,10 @@ func (p *proof) checkStreaming(s *sample) result {
 			streaming = append(streaming, name)
 		}
 	}
+	if w := s.names[leader]; w.isPrimary() && s.scope.config.blockingSetting(w.status) != "" {
+		wrong.add("COMMITS HANG on %s until a synchronous standby streams: start one, or remove %s with "+
+			"`patronictl edit-config`", leader, s.scope.config.blockingSetting(w.status))
+	}
 	return wrong.result(converged, "replicas stream", strings.Join(append(streaming, archived...), ", "))
 }
 

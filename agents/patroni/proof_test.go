@@ -264,6 +264,11 @@ func TestVerify(t *testing.T) {
 			verdict: agents.Reconnected, check: "replicas stream", says: "nobody streams to db3 (if that lasts, copy",
 		},
 		{
+			name: "no synchronous standby", verdict: agents.Reconnected, spoil: func(l *lab) {
+				l.etcd.Put(dir+"config", `{"loop_wait":0.2,"postgresql":{"parameters":{"synchronous_standby_names":"a"}}}`, 0)
+			}, check: "replicas stream", says: "COMMITS HANG on db1",
+		},
+		{
 			name: "timelines differ", spoil: func(l *lab) { l.nodes[2].timeline = 2 },
 			verdict: agents.Reconnected, check: "one timeline", says: "db3 is on timeline 2, the leader on 3",
 		},

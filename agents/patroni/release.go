@@ -200,8 +200,8 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that requorum does not know"
 	}
-	waits := fmt.Sprintf("%s. Start what is down. If it is lost, --accept-unverified %s promotes the most advanced "+
-		"node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
+	waits := fmt.Sprintf("%s. Start what is down. If it is lost, and its Patroni is stopped, --accept-unverified %s "+
+		"promotes the most advanced node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
@@ -238,7 +238,9 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.name())
 	}
 	leader := nodes[i]
-	if leader.err != nil {
+	if leader.err != nil && s.at.Sub(r.done.HealthyAt) <= s.scope.config.ttl()+time.Second {
+		return nil, "waits whether " + leader.label + ", which does not answer, renews the leader key"
+	} else if leader.err != nil {
 		h.GivenUp = leader.label + " has the leader key and does not answer, so it may be lost with its newest rows"
 	} else if h.Released != "" && h.Released != leader.Name {
 		h.GivenUp = h.Released + " was released, and may have had more rows when Patroni replaced it"

@@ -325,6 +325,19 @@ func TestFailoverBeforeTheHoldEnds(t *testing.T) {
 	}
 }
 
+// The keys of a primary that has died stay for a ttl. If the hold ended then, no replica that lags would be promoted.
+func TestLeaderKeyOfALostPrimary(t *testing.T) {
+	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000))
+	w.nodes["db2"] = nil
+	w.etcd.Put(dir+"leader", "db2", 7)
+	w.etcd.Put(dir+"members/db2", `{"role":"primary","state":"running","timeline":4,"xlog_location":20480}`, 7)
+	w.again("main")
+	w.expect(25, "paused", "renews the leader key")
+	w.etcd.Delete(dir + "leader")
+	w.etcd.Delete(dir + "members/db2")
+	w.expect(1, "db1")
+}
+
 // isFenced reports whether no node can take the leader key.
 func (w *world) isFenced() bool { return string(w.scope().reserved.GetValue()) == noNode }
 

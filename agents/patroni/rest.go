@@ -103,22 +103,26 @@ type status struct {
 		// LastCommit is the time of the last commit that a replica has replayed since its start, or "".
 		LastCommit string `json:"replayed_timestamp"`
 	} `json:"xlog"`
-	Replication []struct {
-		ApplicationName string `json:"application_name"`
-		State           string `json:"state"`
-	} `json:"replication"`
-	ReplicationState string `json:"replication_state"` // from 4.x on
-	DCSLastSeen      int64  `json:"dcs_last_seen"`     // unix seconds
-	SystemID         string `json:"database_system_identifier"`
-	Unlocked         bool   `json:"cluster_unlocked"`
-	Pause            bool   `json:"pause"`
-	Failsafe         bool   `json:"failsafe_mode_is_active"`
-	Tags             tags   `json:"tags"`
+	Replication      []stream `json:"replication"`
+	ReplicationState string   `json:"replication_state"` // from 4.x on
+	DCSLastSeen      int64    `json:"dcs_last_seen"`     // unix seconds
+	SystemID         string   `json:"database_system_identifier"`
+	Unlocked         bool     `json:"cluster_unlocked"`
+	Pause            bool     `json:"pause"`
+	Failsafe         bool     `json:"failsafe_mode_is_active"`
+	Tags             tags     `json:"tags"`
 	Patroni          struct {
 		Version string `json:"version"`
 		Scope   string `json:"scope"`
 		Name    string `json:"name"` // newer 3.x and 4.x
 	} `json:"patroni"`
+}
+
+// A stream is a row of pg_stat_replication.
+type stream struct {
+	ApplicationName string `json:"application_name"`
+	State           string `json:"state"`
+	SyncState       string `json:"sync_state"`
 }
 
 // isPrimary reports whether PostgreSQL runs as a primary.

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -36,25 +37,26 @@ type node struct {
 	name   string
 	server *httptest.Server
 
-	version  string // of Patroni
-	role     string
-	state    string
-	timeline int64
-	lsn      uint64
-	writes   bool // the LSN moves from answer to answer
-	sees     bool // dcs_last_seen moves
-	seen     int64
-	lock     bool     // /primary answers 200
-	streams  []string // whom it replicates to
-	systemID string
-	extra    string // more fields of /patroni
-	scope    string
-	config   string // /config, "" to answer nothing; likewise:
-	failsafe string
-	history  string
-	cluster  string
-	user     string // basic auth it wants
-	says     string // answers this instead of a report
+	version   string // of Patroni
+	role      string
+	state     string
+	timeline  int64
+	lsn       uint64
+	writes    bool // the LSN moves from answer to answer
+	sees      bool // dcs_last_seen moves
+	seen      int64
+	lock      bool     // /primary answers 200
+	streams   []string // whom it replicates to
+	syncState string   // of these, if not async
+	systemID  string
+	extra     string // more fields of /patroni
+	scope     string
+	config    string // /config, "" to answer nothing; likewise:
+	failsafe  string
+	history   string
+	cluster   string
+	user      string // basic auth it wants
+	says      string // answers this instead of a report
 }
 
 const opened = 1_000_000_500
@@ -164,7 +166,7 @@ func (n *node) report() string {
 	for _, name := range n.streams {
 		streams = append(streams,
 			fmt.Sprintf(`{"usename":"replicator","application_name":%q,"client_addr":"127.0.0.1","state":"streaming",`+
-				`"sync_state":"async","sync_priority":0}`, name))
+				`"sync_state":%q,"sync_priority":0}`, name, cmp.Or(n.syncState, "async")))
 	}
 	own := ""
 	if strings.HasPrefix(n.version, "4.") {

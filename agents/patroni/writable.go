@@ -2,18 +2,28 @@ package patroni
 
 import "slices"
 
-// acknowledges reports whether a commit on the primary can end. In strict synchronous mode it waits for a standby.
-func (s *sample) acknowledges() bool {
-	if !s.scope.config.isSynchronous() || !s.scope.config.isOn("synchronous_mode_strict") {
-		return true
+// blockingSetting returns the setting for which commits on a primary wait, because no synchronous standby streams from
+// it, or "".
+func (c config) blockingSetting(primary status) string {
+	own := parseConfig(parseConfig(c["postgresql"])["parameters"])
+	switch {
+	case slices.Contains([]string{"off", "false", "local"}, own.word("synchronous_commit")),
+		slices.ContainsFunc(primary.Replication, func(r stream) bool {
+			return r.SyncState == "sync" || r.SyncState == "quorum"
+		}):
+	case c.isSynchronous() && c.isOn("synchronous_mode_strict"):
+		return "synchronous_mode_strict"
+	case !c.isSynchronous() && own.word("synchronous_standby_names") != "":
+		return "synchronous_standby_names"
 	}
-	state, _ := parseSync(s.scope.value("sync"))
-	return len(state.standbys()) > 0
+	return ""
 }
 
 // noteWritable remembers since when the primary accepts writes. A sample without an answer changes nothing.
 func (p *proof) noteWritable(s *sample) {
-	writes := func(w answer) bool { return w.lock.holds && w.isPrimary() && s.acknowledges() }
+	writes := func(w answer) bool {
+		return w.lock.holds && w.isPrimary() && s.scope.config.blockingSetting(w.status) == ""
+	}
 	silent := func(w answer) bool { return w.err != nil || w.lock.err != nil }
 	if writable := slices.ContainsFunc(s.answers, writes); writable && p.writable == nil {
 		p.writable = new(max(0, s.at.Sub(p.done.HealthyAt).Seconds()))

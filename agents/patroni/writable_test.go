@@ -27,7 +27,7 @@ func TestWritableSeconds(t *testing.T) {
 		}},
 		{name: "strict synchronous mode", writable: true, spoil: func(l *lab) {
 			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"synchronous_mode":true,"synchronous_mode_strict":true}`, 0)
-			l.etcd.Put(dir+"sync", `{"leader":"db1","sync_standby":"db2"}`, 0)
+			l.nodes[0].syncState = "sync"
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
