@@ -55,6 +55,18 @@ func TestClusterReturnsDuringTheQuestion(t *testing.T) {
 	}
 }
 
+func TestMajorityReturnsDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.Kill(t)
+	answer := s.ask("restore dcs --without " + s.Members[2].Name)
+	s.Start(t)
+	etcdtest.Put(t, s.Client(t), "/late", "x")
+	s.Kill(t)
+	answer().Exits(t, command.ExitRefused, "has taken writes since the plan")
+}
+
 // Only a backup is left of what the cluster took while the question was open.
 func TestBackupDuringTheQuestion(t *testing.T) {
 	s := newSingleSite(t)

@@ -151,7 +151,7 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
 	x.Progress.Say("the cluster has served since the plan, so everything is put back")
-	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); err != nil {
+	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); err != nil && !errors.Is(err, ErrPartly) {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
 	}
 	return Report{}, refusal.Refusal

@@ -293,7 +293,7 @@ func (h *storedHistory) laterBackup(src *databaseSource, revision int64) string 
 	current, _ := catalog.Current(h.lines)
 	var last catalog.Snapshot
 	for _, s := range h.snaps {
-		if (s.Line == src.Line || s.Line == current.Line) && s.Time.After(last.Time) && !s.Failed() {
+		if (s.Line == src.Line || s.Line == current.Line) && isNewer(s, last) && !s.Failed() {
 			last = s
 		}
 	}

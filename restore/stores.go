@@ -22,6 +22,11 @@ type storeState struct {
 	newest     catalog.Snapshot
 }
 
+// isNewer reports whether backup a was taken after b. Their times are whole seconds.
+func isNewer(a, b catalog.Snapshot) bool {
+	return a.Time.After(b.Time) || a.Time.Equal(b.Time) && a.Revision > b.Revision
+}
+
 // storeStates returns what each store has; nil if the repository does not name its stores.
 func (r *restoration) storeStates(history *storedHistory) (states []storeState) {
 	repo, named := r.backupRepository().(interface{ Stores() []string })
@@ -57,7 +62,7 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 	states := r.storeStates(history)
 	var best storeState
 	for _, s := range states {
-		if s.newest.Time.After(best.newest.Time) {
+		if isNewer(s.newest, best.newest) {
 			best = s
 		}
 	}
@@ -87,7 +92,7 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 			} else if history.isOverdue(best.newest.Time, r.Now()) {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.name))
 			}
-		case s.newest.Time.Before(best.newest.Time):
+		case isNewer(best.newest, s.newest):
 			warn("store %s is behind: its newest backup is %s of %s", s.name, s.newest.ID, stamp(s.newest.Time))
 		}
 	}
