@@ -201,7 +201,8 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		return remember, "waits a moment for nodes that requorum does not know"
 	}
 	waits := fmt.Sprintf("%s. Start what is down. If it is lost, and its Patroni is stopped, --accept-unverified %s "+
-		"promotes the most advanced node that answers, without the rows that only the lost one has", h.GivenUp, s.scope.name())
+		"promotes the most advanced node that answers, without the rows that only the lost one has",
+		h.GivenUp, s.scope.name())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
