@@ -58,6 +58,10 @@ RUNTESTS   = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summar
 # The packages that start goroutines.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
                '\bgo func|\.Go\b' . | xargs dirname | sort -u)
+# Tests that compute for minutes under the race detector; only make race has them.
+LONG_RACED := Scripts CheckAgreesWithStore StructureAgreesWithBbolt PrepareCompacts Damage CheckInChild SingleFrame \
+              ScanBoundsResponses Aliases RandomOutages WaitsForThePositionOfThePrimary NoOtherNodeIsTakenForThePrimary \
+              ExpireKeepsTheLastBackupBeforeALoss AnEmptyClusterDoesNotAgeTheGoodBackupsOut
 RACED     := ./...
 FUZZTIME  := 10s
 SOAK      := 4m
@@ -102,7 +106,8 @@ test-all: $(GOTESTSUM)
 	  -- $(TESTFLAGS) -timeout 40m
 
 race-short: $(GOTESTSUM) # the tests that start no servers, under the race detector; Go caches the results
-	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(CONCURRENT)" -- $(RACEFLAGS) -short -timeout 20m, \
+	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(CONCURRENT)" -- $(RACEFLAGS) -short -timeout 20m \
+	  -skip "^Test($$(echo $(LONG_RACED) | tr ' ' '|'))\$$", \
 	  @echo "no C compiler here: no test runs under the race detector")
 
 race: packages servers ## every test under the race detector, for an hour (RACED='./restore -run Killed')

@@ -158,14 +158,14 @@ func TestPruneAfterReplacedMember(t *testing.T) {
 	if err != nil || len(logs) != 1 {
 		t.Fatalf("raft logs %q, %v", logs, err)
 	}
+	log := read(t, logs[0])
 	for _, unread := range []string{files[0] + ".bak", logs[0] + ".broken", filepath.Join(files[0], "../../../my.db")} {
-		write(t, unread, whole)
+		write(t, unread, log[:4096])
 		s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, unread+", which is neither")
 		if err := os.Remove(unread); err != nil {
 			t.Fatal(err)
 		}
 	}
-	log := read(t, logs[0])
 	write(t, logs[0], bytes.Replace(log, []byte("paid /orders/1"), []byte("lost /orders/1"), 1))
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "cannot be read to its end")
 	hole := slices.Clone(log)
