@@ -73,7 +73,14 @@ func TestBackupDuringTheQuestion(t *testing.T) {
 	s.put(1, 5)
 	s.backup()
 	s.Kill(t)
+	dir := s.Members[0].DataDir
+	if err := os.Rename(dir, dir+".away"); err != nil {
+		t.Fatal(err)
+	}
 	answer := s.ask("restore dcs")
+	if err := os.Rename(dir+".away", dir); err != nil {
+		t.Fatal(err)
+	}
 	s.Start(t)
 	s.put(6, 8)
 	want, newer := s.rows(), s.backup()

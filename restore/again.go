@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -118,21 +116,21 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 		Flag: "the same command, which plans anew, or " + flag}}
 }
 
-// findNewWrites returns what has changes that the plan has not seen, and its revision, or "". The backups stand in for
-// disks that were lost since the plan; for a resumed run, collectInterim has looked at them.
+// findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
+// the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
 func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witness string, revision int64, err error) {
-	lost, known := maps.Clone(x.plan.Disks), x.plan.Source.Revision
+	var unchanged []survivor
 	for _, s := range disks {
-		if s.log.Change != 0 && s.log.Change != x.plan.Disks[s.Name].Change {
+		if seen, ok := x.plan.Disks[s.Name]; s.log.Change != 0 && s.log.Change != seen.Change {
 			return "the raft log of " + s.Name, s.revision, nil
-		}
-		if s.log.Change == x.plan.Disks[s.Name].Change {
-			delete(lost, s.Name)
+		} else if ok && s.log.Change == seen.Change {
+			unchanged = append(unchanged, s)
 		}
 	}
-	if len(lost) == 0 || x.resumed || x.Elsewhere != nil {
+	if x.describeGap(unchanged) == "" || x.resumed || x.Elsewhere != nil {
 		return "", 0, nil
 	}
+	known := x.plan.Source.Revision
 	for _, log := range x.plan.Disks {
 		known = max(known, log.DBRevision)
 	}
@@ -141,7 +139,8 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 		return "", 0, err
 	}
 	for _, b := range history.snaps {
-		if !b.Imported && b.Revision > known && !b.Time.Before(x.plan.Started.Truncate(time.Second)) {
+		isNew := b.Time.After(x.plan.LastServed.Time) || b.Revision > x.plan.Highest // times are whole seconds
+		if isNew && !b.Imported && b.Revision > known {
 			return "backup " + b.ID, b.Revision, nil
 		}
 	}

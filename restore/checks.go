@@ -281,14 +281,20 @@ func lessVersion(a, b string) bool {
 	return slices.Compare(x[:], y[:]) < 0
 }
 
+// The bases of a [Moment] that show when a cluster ended. A backup or a record shows only that it lived.
+const (
+	stillServes = "the cluster still serves"
+	lastWriteOf = "last write in the WAL of "
+)
+
 // refineLastServed returns the last moment at which the cluster served, by the stores (m) and by the hosts.
 func refineLastServed(m Moment, o *observation, now time.Time) Moment {
 	if len(o.healthy) > 0 {
-		return Moment{Time: now.UTC(), Basis: "the cluster still serves"}
+		return Moment{Time: now.UTC(), Basis: stillServes}
 	}
 	for name, s := range o.states {
 		if s.LastWrite.After(m.Time) {
-			m = Moment{Time: s.LastWrite, Basis: "last write in the WAL of " + name}
+			m = Moment{Time: s.LastWrite, Basis: lastWriteOf + name}
 		}
 	}
 	return m

@@ -118,3 +118,15 @@ func TestRPOOfSurvivors(t *testing.T) {
 		}
 	}
 }
+
+// A record shows that the cluster lived, not that it ended then.
+func TestRPOAfterLostDisks(t *testing.T) {
+	at := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
+	for basis, want := range map[string]time.Duration{"record of run r1": time.Hour, lastWriteOf + "a": time.Minute} {
+		p := Plan{Started: at.Add(time.Hour), Source: Source{Kind: "store", Time: at},
+			LastServed: Moment{Time: at.Add(time.Minute), Basis: basis}}
+		if until, _ := p.lostUntil(); until.Sub(at) != want {
+			t.Errorf("after the %s: RPO %s, want %s", basis, until.Sub(at), want)
+		}
+	}
+}

@@ -69,7 +69,7 @@ func (s Source) describe() string {
 	if s.Kind == FromEmpty {
 		return "nothing: the new etcd is empty"
 	}
-	if s.Past { // Note has the time
+	if s.Past || s.Time.IsZero() { // Note has the time, if it is known
 		return fmt.Sprintf("%s %s, revision %d, from %s", s.Kind, s.ID, s.Revision, s.Where)
 	}
 	return fmt.Sprintf("%s %s, revision %d of %s, from %s", s.Kind, s.ID, s.Revision, stamp(s.Time), s.Where)

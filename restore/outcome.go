@@ -253,11 +253,12 @@ func (x *execution) report(failure error) Report {
 }
 
 // lostUntil returns until when writes can be lost that are newer than the source, and how this is known. The last
-// moment that the cluster is known to have served counts only if the backup is not itself that moment.
+// moment that the cluster is known to have served counts only if that was its end.
 func (p *Plan) lostUntil() (until time.Time, basis string) {
-	until, basis = p.Started, "the start of this run: nothing later is known"
-	if p.LastServed.Time.After(p.Source.Time) {
-		until, basis = p.LastServed.Time, p.LastServed.Basis
+	until, basis = p.Started, "the start of this run: no disk shows when the cluster ended"
+	if last := p.LastServed; last.Time.After(p.Source.Time) &&
+		(last.Basis == stillServes || strings.HasPrefix(last.Basis, lastWriteOf)) {
+		until, basis = last.Time, last.Basis
 	}
 	if p.Kind == PlanReplace {
 		until, basis = p.Source.Time, "the cluster serves all the while"
