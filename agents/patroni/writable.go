@@ -1,19 +1,32 @@
 package patroni
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+	"strconv"
+)
 
-// blockingSetting returns the setting for which commits on a primary wait, because no synchronous standby streams from
-// it, or "".
+// standbyCount finds the number in a synchronous_standby_names such as "any 2 (a, b)".
+var standbyCount = regexp.MustCompile(`^(?:any|first)?\s*(\d+)\s*\(`)
+
+// blockingSetting returns the setting for which commits on a primary wait, because too few synchronous standbys stream
+// from it, or "".
 func (c config) blockingSetting(primary status) string {
 	own := parseConfig(parseConfig(c["postgresql"])["parameters"])
+	names, needed, streaming := own.word("synchronous_standby_names"), 1, 0
+	if m := standbyCount.FindStringSubmatch(names); m != nil {
+		needed, _ = strconv.Atoi(m[1]) // they are digits
+	}
+	for _, r := range primary.Replication {
+		if r.SyncState == "sync" || r.SyncState == "quorum" {
+			streaming++
+		}
+	}
 	switch {
-	case slices.Contains([]string{"off", "false", "local"}, own.word("synchronous_commit")),
-		slices.ContainsFunc(primary.Replication, func(r stream) bool {
-			return r.SyncState == "sync" || r.SyncState == "quorum"
-		}):
-	case c.isSynchronous() && c.isOn("synchronous_mode_strict"):
+	case slices.Contains([]string{"off", "false", "local"}, own.word("synchronous_commit")):
+	case c.isSynchronous() && c.isOn("synchronous_mode_strict") && streaming == 0:
 		return "synchronous_mode_strict"
-	case !c.isSynchronous() && own.word("synchronous_standby_names") != "":
+	case !c.isSynchronous() && names != "" && streaming < needed:
 		return "synchronous_standby_names"
 	}
 	return ""

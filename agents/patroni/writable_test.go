@@ -25,6 +25,11 @@ func TestWritableSeconds(t *testing.T) {
 		{name: "strict synchronous mode without a standby", spoil: func(l *lab) {
 			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"synchronous_mode":true,"synchronous_mode_strict":true}`, 0)
 		}},
+		{name: "too few standbys", spoil: func(l *lab) {
+			l.etcd.Put(dir+"config", `{"postgresql":{"parameters":{"synchronous_standby_names":"ANY 3 (*)"}},`+
+				`"loop_wait":0.2}`, 0)
+			l.nodes[0].syncState = "quorum"
+		}},
 		{name: "strict synchronous mode", writable: true, spoil: func(l *lab) {
 			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"synchronous_mode":true,"synchronous_mode_strict":true}`, 0)
 			l.nodes[0].syncState = "sync"

@@ -66,7 +66,7 @@ func (w reportWriter) source() {
 	switch s := w.Source; {
 	case s.Kind == restore.FromEmpty:
 		w.line("  source   nothing: the new etcd was empty")
-	case s.Past: // the note has the time
+	case s.Past, s.Time.IsZero(): // the note has the time, if it is known
 		w.line("  source   %s %s, revision %d", s.Kind, s.ID, s.Revision)
 	default:
 		w.line("  source   %s %s, revision %d of %s", s.Kind, s.ID, s.Revision, s.Time.Format(time.RFC3339))
