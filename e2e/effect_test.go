@@ -115,6 +115,27 @@ func TestUnreadableWritesAreNamed(t *testing.T) {
 		"the start of this run; the raft logs of only 1 of 3")
 }
 
+// After a compaction, no hash shows that an etcd was started empty.
+func TestCompactedDiskOfAnotherHistory(t *testing.T) {
+	s := newSingleSite(t)
+	compactAndStop := func() {
+		if _, err := s.Client(t).Compact(t.Context(), etcdtest.Revision(t, s.Client(t))); err != nil {
+			t.Fatal(err)
+		}
+		s.Stop(t)
+	}
+	s.putEach("/old/", 5)
+	s.backup()
+	s.putEach("/old/", 7)
+	compactAndStop()
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "survivor")
+	s.Members[0].Wipe(t)
+	s.Start(t)
+	s.putEach("/new/", 12)
+	compactAndStop()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have been started empty", "--from store")
+}
+
 // A key was written again with the same value, and without its lease.
 func TestKeyThatLostItsLease(t *testing.T) {
 	s := newSingleSite(t)

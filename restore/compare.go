@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -30,6 +32,10 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	}
 	defer file.Close()
 	c := comparison{restoration: r, groundwork: g, own: dbfile.State{File: file, Revision: db.Whole.Revision}}
+	refusals := r.refuseAbandoned(g)
+	if c.contradictsRival(ctx, db.Whole) {
+		refusals = append(refusals, g.src.refuseOtherHistory())
+	}
 	known, err := c.findKnown(ctx, db.Whole)
 	found := &effect.Finding{Against: known.name}
 	if installed := (dbfile.State{File: file, Revision: db.State.Revision}); err == nil && known.State != installed {
@@ -53,7 +59,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}
 	plan.Effect = found.Summarize()
-	return append(r.refuseAbandoned(g), c.refuseEffect(plan, db.State, known)...), nil
+	return append(refusals, c.refuseEffect(plan, db.State, known)...), nil
 }
 
 // keeps returns whether a leased key is data, by the configuration and by the answers of a run.
@@ -128,6 +134,31 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		}
 	}
 	return own, nil
+}
+
+// contradictsRival compares a survivor with a small backup by their rows, if a compaction has made their hashes
+// incomparable. In one history, the backup has every key that was created before it and still exists. A backup that
+// cannot be read contradicts nothing.
+func (c comparison) contradictsRival(ctx context.Context, whole dbfile.Report) bool {
+	if c.src.rival == nil || len(c.src.refuseDoubtful(whole)) > 0 {
+		return false
+	}
+	m := c.src.rival.from.Manifest
+	if m.ClusterID != c.src.from.ClusterID || m.Data.Bytes > cluster.SmallDatabase ||
+		whole.CompareHistory(*m) != dbfile.Unknown {
+		return false
+	}
+	stored, err := c.open(ctx, c.src.rival)
+	if err != nil {
+		return false
+	}
+	for d, err := range history.Rewritten(ctx, stored.State, c.own, dbfile.KeyRange{}) {
+		if err == nil && d.After != nil && d.After.CreateRevision <= stored.Revision &&
+			(d.Before == nil || d.Before.CreateRevision != d.After.CreateRevision) {
+			return true
+		}
+	}
+	return false
 }
 
 // isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after

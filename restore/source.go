@@ -24,7 +24,7 @@ type databaseSource struct {
 	undone        []string // with a rollback: members of the cluster that it undoes
 	undoneAuth    string   // with a rollback: the hash of the users and roles that this cluster began with
 	// rival is the newest backup, if a survivor is preferred to it.
-	rival *catalog.Manifest
+	rival *databaseSource
 }
 
 // recent is the age up to which a backup of another line is a real alternative.

@@ -187,7 +187,7 @@ func (s *databaseSource) addRival(stored *databaseSource, err error) {
 		return
 	}
 	s.serverVersion = cmp.Or(s.serverVersion, stored.serverVersion)
-	s.rival, s.from.Follows = stored.from.Manifest, stored.from.Manifest
+	s.rival, s.from.Follows = stored, stored.from.Manifest
 	for _, c := range stored.Candidates {
 		if c.Chosen {
 			c.Chosen, c.Why = false, "older than the survivor"
@@ -485,10 +485,10 @@ func (s survivor) writer(ctx context.Context) dbfile.Writer {
 
 // refuseDoubtful refuses a survivor with far fewer keys, a lower revision, or another history than the newest backup.
 func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refusal) {
-	b := s.rival
-	if b == nil {
+	if s.rival == nil {
 		return nil
 	}
+	b := s.rival.from.Manifest
 	if hasFewKeys(r.Keys, r.Index.Leased(), *b) {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s of %s, held %d", s.ID, r.Keys, b.ID,
@@ -507,20 +507,25 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 		})
 	}
 	if len(refusals) == 0 && s.from.ClusterID == b.ClusterID && r.CompareHistory(*b) == dbfile.Contradicts {
-		flag := "--from store"
-		for _, c := range s.Candidates {
-			if c.Kind == "survivor" {
-				flag += " or --from survivor:" + c.ID
-			}
-		}
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may "+
-				"have been started empty", s.ID, b.Revision, b.ID, stamp(b.Time)),
-			Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
-			Flag: flag,
-		})
+		refusals = append(refusals, s.refuseOtherHistory())
 	}
 	return refusals
+}
+
+// refuseOtherHistory refuses a survivor that does not continue the newest backup.
+func (s *databaseSource) refuseOtherHistory() agents.Refusal {
+	flag := "--from store"
+	for _, c := range s.Candidates {
+		if c.Kind == "survivor" {
+			flag += " or --from survivor:" + c.ID
+		}
+	}
+	return agents.Refusal{
+		What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may "+
+			"have been started empty", s.ID, s.rival.Revision, s.rival.ID, stamp(s.rival.Time)),
+		Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
+		Flag: flag,
+	}
 }
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone
