@@ -218,7 +218,7 @@ func (p *proof) checkStreaming(s *sample) result {
 		}
 	}
 	if w := s.names[leader]; w.isPrimary() && s.scope.config.blockingSetting(w.status) != "" {
-		wrong.add("COMMITS HANG on %s until enough synchronous standbys stream: start one, or change %s with "+
+		wrong.add("synchronous COMMITS HANG on %s until enough standbys stream: start one, or change %s with "+
 			"`patronictl edit-config`", leader, s.scope.config.blockingSetting(w.status))
 	}
 	return wrong.result(converged, "replicas stream", strings.Join(append(streaming, archived...), ", "))

@@ -265,7 +265,8 @@ func TestVerify(t *testing.T) {
 		},
 		{
 			name: "no synchronous standby", verdict: agents.Reconnected, spoil: func(l *lab) {
-				l.etcd.Put(dir+"config", `{"loop_wait":0.2,"postgresql":{"parameters":{"synchronous_standby_names":"a"}}}`, 0)
+				l.etcd.Put(dir+"config", `{"loop_wait":0.2,"postgresql":{"parameters":{"synchronous_standby_names":"a",`+
+					`"synchronous_commit":"local"}}}`, 0)
 			}, check: "replicas stream", says: "COMMITS HANG on db1",
 		},
 		{

@@ -10,7 +10,7 @@ import (
 var standbyCount = regexp.MustCompile(`^(?:any|first)?\s*(\d+)\s*\(`)
 
 // blockingSetting returns the setting for which commits on a primary wait, because too few synchronous standbys stream
-// from it, or "".
+// from it, or "". synchronous_commit does not count, because each database, role and session can have its own.
 func (c config) blockingSetting(primary status) string {
 	own := parseConfig(parseConfig(c["postgresql"])["parameters"])
 	names, needed, streaming := own.word("synchronous_standby_names"), 1, 0
@@ -23,7 +23,6 @@ func (c config) blockingSetting(primary status) string {
 		}
 	}
 	switch {
-	case slices.Contains([]string{"off", "false", "local"}, own.word("synchronous_commit")):
 	case c.isSynchronous() && c.isOn("synchronous_mode_strict") && streaming == 0:
 		return "synchronous_mode_strict"
 	case !c.isSynchronous() && names != "" && streaming < needed:
