@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,10 +129,17 @@ func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s.backup()
 	s.putEach("/old/", 7)
 	compactAndStop()
-	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "survivor")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "is unchanged on")
+	s.Start(t)
+	s.backup()
+	s.putEach("/more/", 1)
+	compactAndStop()
+	if r := s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK); strings.Contains(r.String(), "started empty") {
+		t.Errorf("a doubt about an ordinary compaction:\n%s", r)
+	}
 	s.Members[0].Wipe(t)
 	s.Start(t)
-	s.putEach("/new/", 12)
+	s.putEach("/old/", 20) // the same keys, created at the same revisions
 	compactAndStop()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have been started empty", "--from store")
 }

@@ -33,7 +33,8 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	defer file.Close()
 	c := comparison{restoration: r, groundwork: g, own: dbfile.State{File: file, Revision: db.Whole.Revision}}
 	refusals := r.refuseAbandoned(g)
-	if c.contradictsRival(ctx, db.Whole) {
+	contradicts, unconfirmed := c.compareWithRival(ctx, db.Whole)
+	if contradicts {
 		refusals = append(refusals, g.src.refuseOtherHistory())
 	}
 	known, err := c.findKnown(ctx, db.Whole)
@@ -54,7 +55,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
 	}
 	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread(),
-		c.describeLostBackup(max(db.State.Revision, known.Revision)))...)
+		c.describeLostBackup(max(db.State.Revision, known.Revision)), unconfirmed)...)
 	if g.src.Kind == state.KindStore && len(g.o.healthy) == 0 && len(g.o.disks) > 0 {
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}
@@ -136,29 +137,40 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	return own, nil
 }
 
-// contradictsRival compares a survivor with a small backup by their rows, if a compaction has made their hashes
-// incomparable. In one history, the backup has every key that was created before it and still exists. A backup that
-// cannot be read contradicts nothing.
-func (c comparison) contradictsRival(ctx context.Context, whole dbfile.Report) bool {
+// compareWithRival compares a survivor with a small backup by their rows, if a compaction has made their hashes
+// incomparable. In one history, whatever the survivor still has from before the backup is in the backup too. If it has
+// nothing of that, there is only a doubt. A backup that cannot be read contradicts nothing.
+func (c comparison) compareWithRival(ctx context.Context, whole dbfile.Report) (contradicts bool, doubt string) {
 	if c.src.rival == nil || len(c.src.refuseDoubtful(whole)) > 0 {
-		return false
+		return false, ""
 	}
 	m := c.src.rival.from.Manifest
 	if m.ClusterID != c.src.from.ClusterID || m.Data.Bytes > cluster.SmallDatabase ||
 		whole.CompareHistory(*m) != dbfile.Unknown {
-		return false
+		return false, ""
 	}
 	stored, err := c.open(ctx, c.src.rival)
 	if err != nil {
-		return false
+		return false, ""
 	}
+	unchanged := stored.report.Keys
 	for d, err := range history.Rewritten(ctx, stored.State, c.own, dbfile.KeyRange{}) {
-		if err == nil && d.After != nil && d.After.CreateRevision <= stored.Revision &&
-			(d.Before == nil || d.Before.CreateRevision != d.After.CreateRevision) {
-			return true
+		if err != nil {
+			return false, ""
+		}
+		if is := d.After; is != nil && (is.ModRevision <= stored.Revision ||
+			is.CreateRevision <= stored.Revision && (d.Before == nil || d.Before.CreateRevision != is.CreateRevision)) {
+			return true, ""
+		}
+		if d.Before != nil {
+			unchanged--
 		}
 	}
-	return false
+	if unchanged == 0 && stored.report.Keys > 0 {
+		doubt = fmt.Sprintf("no key of backup %s is unchanged on %s, whose etcd may have been started empty", m.ID,
+			c.src.ID)
+	}
+	return false, doubt
 }
 
 // isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after
