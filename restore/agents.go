@@ -27,6 +27,7 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
 		plan.Gate[name] = b
 	}
+	r.warnUnasked(plan.Gate)
 	held := r.heldAgents(plan)
 	if len(held) == 0 {
 		return nil
@@ -52,6 +53,17 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 	}
 	plan.addSeeds(held, seeds, index)
 	return nil
+}
+
+// warnUnasked prints the warnings of the first agents if no one sees the plan.
+func (r *restoration) warnUnasked(gate map[string]agents.Baseline) {
+	if r.Confirm != nil || r.rehearses {
+		return
+	}
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(gate)), func(n string) bool { return len(gate[n].Warnings) == 0 })
+	for _, name := range names[:min(len(names), fewAgents)] {
+		r.Progress.Say("warning: %s: %s", name, strings.Join(gate[name].Warnings, ". "))
+	}
 }
 
 // heldAgents returns the agents that were asked, and whose programs supply keys.

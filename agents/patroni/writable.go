@@ -9,11 +9,13 @@ import (
 // standbyCount finds the number in a synchronous_standby_names such as "any 2 (a, b)".
 var standbyCount = regexp.MustCompile(`^(?:any|first)?\s*(\d+)\s*\(`)
 
+// parameters returns the settings of PostgreSQL.
+func (c config) parameters() config { return parseConfig(parseConfig(c["postgresql"])["parameters"]) }
+
 // blockingSetting returns the setting for which commits on a primary wait, because too few synchronous standbys stream
 // from it, or "". synchronous_commit does not count, because each database, role and session can have its own.
 func (c config) blockingSetting(primary status) string {
-	own := parseConfig(parseConfig(c["postgresql"])["parameters"])
-	names, needed, streaming := own.word("synchronous_standby_names"), 1, 0
+	names, needed, streaming := c.parameters().word("synchronous_standby_names"), 1, 0
 	if m := standbyCount.FindStringSubmatch(names); m != nil {
 		needed, _ = strconv.Atoi(m[1]) // they are digits
 	}
@@ -34,7 +36,8 @@ func (c config) blockingSetting(primary status) string {
 // noteWritable remembers since when the primary accepts writes. A sample without an answer changes nothing.
 func (p *proof) noteWritable(s *sample) {
 	writes := func(w answer) bool {
-		return w.lock.holds && w.isPrimary() && s.scope.config.blockingSetting(w.status) == ""
+		return w.lock.holds && w.isPrimary() && s.scope.config.blockingSetting(w.status) == "" &&
+			!s.scope.config.parameters().isOn("default_transaction_read_only")
 	}
 	silent := func(w answer) bool { return w.err != nil || w.lock.err != nil }
 	if writable := slices.ContainsFunc(s.answers, writes); writable && p.writable == nil {

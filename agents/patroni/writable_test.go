@@ -25,6 +25,9 @@ func TestWritableSeconds(t *testing.T) {
 		{name: "strict synchronous mode without a standby", spoil: func(l *lab) {
 			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"synchronous_mode":true,"synchronous_mode_strict":true}`, 0)
 		}},
+		{name: "read-only on purpose", spoil: func(l *lab) {
+			l.etcd.Put(dir+"config", `{"loop_wait":0.2,"postgresql":{"parameters":{"default_transaction_read_only":"on"}}}`, 0)
+		}},
 		{name: "too few standbys", spoil: func(l *lab) {
 			l.etcd.Put(dir+"config", `{"postgresql":{"parameters":{"synchronous_standby_names":"ANY 3 (*)"}},`+
 				`"loop_wait":0.2}`, 0)
