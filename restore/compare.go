@@ -199,7 +199,7 @@ func (c comparison) describeUnread() string {
 	var names []string
 	isBackup := c.src.Kind == state.KindStore
 	for _, s := range c.o.disks {
-		if s.log.Problem+s.log.Damage+s.log.DBDamage != "" && (isBackup || s.Name == c.src.ID) {
+		if !s.isWhole() && (isBackup || s.Name == c.src.ID) {
 			names = append(names, s.Name)
 		}
 	}

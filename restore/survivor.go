@@ -564,12 +564,15 @@ func (r *restoration) reloadSurvivor(ctx context.Context, plan *Plan) (*database
 		errors.Join(unreadable...))
 }
 
+// isWhole reports whether the database and the raft log could be read to their ends.
+func (s survivor) isWhole() bool { return s.log.Problem+s.log.Damage+s.log.DBDamage == "" }
+
 // describeGap returns why these disks may lack acknowledged writes, or "". Such a write is in the logs of a majority,
 // so the disks have all of them only if every majority has a member whose log was read.
 func (r *restoration) describeGap(disks []survivor) string {
 	whole := 0
 	for _, s := range disks {
-		if s.log.Problem+s.log.Damage+s.log.DBDamage == "" {
+		if s.isWhole() {
 			whole++
 		}
 	}

@@ -114,9 +114,7 @@ func (p *memberDirs) configuredPath(root, dir string) string {
 				return mine
 			}
 		}
-		a, err := os.Stat(filepath.Join(root, dir))
-		b, berr := os.Stat(mine)
-		if err == nil && berr == nil && os.SameFile(a, b) {
+		if isSameFile(filepath.Join(root, dir), mine) {
 			return mine
 		}
 	}
