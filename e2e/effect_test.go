@@ -129,12 +129,12 @@ func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s.backup()
 	s.putEach("/old/", 7)
 	compactAndStop()
-	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "is unchanged on")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "does not show the last writes of backup")
 	s.Start(t)
 	s.backup()
 	s.putEach("/more/", 1)
 	compactAndStop()
-	if r := s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK); strings.Contains(r.String(), "started empty") {
+	if r := s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK); strings.Contains(r.String(), "another history") {
 		t.Errorf("a doubt about an ordinary compaction:\n%s", r)
 	}
 	s.Members[0].Wipe(t)
@@ -168,7 +168,7 @@ func TestKeyThatLostItsLease(t *testing.T) {
 	s.prune(1)
 }
 
-// Revisions do not show which of two clusters is ahead, nor which history a disk below a compaction has.
+// Revisions do not show which of two clusters is ahead, nor which history a disk has.
 func TestEffectOnAnotherHistory(t *testing.T) {
 	s := newSingleSite(t)
 	other := s.newCopy()
@@ -181,7 +181,34 @@ func TestEffectOnAnotherHistory(t *testing.T) {
 	until(t, "2 s after the backup", func() bool { return time.Since(stored.Time) > 2*time.Second })
 	s.rebuild(3)
 	s.Stop(t)
-	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "its revision 4 cannot be compared")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitRefused, "another history", "--from survivor:")
+}
+
+// The third member stopped with the others, and stayed down when they went back. They have passed its revision.
+func TestThirdDiskOfTheOldHistory(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/a/", 1)
+	s.backup()
+	s.putEach("/old/", 3)
+	third := s.Members[2]
+	etcdtest.Revision(t, s.Client(t, third.ClientURL)) // it has applied everything
+	third.Stop(t)
+	s.Kill(t)
+	s.Members[0].Wipe(t)
+	s.Members[1].Wipe(t)
+	s.Members[0].Start(t)
+	s.Members[1].Start(t)
+	s.endpoints = s.Endpoints()[:2]
+	s.configure()
+	client := s.Client(t, s.Members[0].ClientURL)
+	for _, key := range []string{"/a/000", "/new/1", "/new/2", "/new/3", "/new/4"} {
+		etcdtest.Put(t, client, key, "value")
+	}
+	etcdtest.Compact(t, client, etcdtest.Revision(t, client))
+	s.backup()
+	s.Kill(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "removes 3 keys", "--from survivor:"+third.Name)
 }
 
 // A member that was split off has writes of its own, at revisions that the majority has passed.

@@ -57,12 +57,16 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 
 // warnUnasked prints the warnings of the first agents if no one sees the plan.
 func (r *restoration) warnUnasked(gate map[string]agents.Baseline) {
-	if r.Confirm != nil || r.rehearses {
-		return
-	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(gate)), func(n string) bool { return len(gate[n].Warnings) == 0 })
 	for _, name := range names[:min(len(names), fewAgents)] {
-		r.Progress.Say("warning: %s: %s", name, strings.Join(gate[name].Warnings, ". "))
+		r.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
+	}
+}
+
+// warnIfUnseen prints a warning of the plan if no one sees the plan.
+func (r *restoration) warnIfUnseen(text string) {
+	if r.Confirm == nil && !r.rehearses {
+		r.Progress.Say("warning: %s", text)
 	}
 }
 

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
-	"github.com/requorum/requorum/internal/history"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -108,89 +106,12 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	if err != nil {
 		return knownState{}, err
 	}
-	for i, s := range disks {
-		m := c.src.from.Manifest
-		isAhead := i == 0 && (m == nil || s.isAheadOf(*m) || !c.history.descendsFrom(*m, s))
-		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
-		isLater := s.log.Written.After(c.src.Time.Add(time.Second))
-		isSplit := c.o.isSplitOff(s.Name) || c.o.isSplitOff(disks[0].Name)
-		mayFork := s.revision > 1 && (isLater || isSplit) && (s.passed == "" || s.passed == lacking) &&
-			!slices.ContainsFunc(disks[:i], s.isPeer)
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isAhead && !mayFork {
-			continue
-		}
-		known, err := c.open(ctx, c.survivorSource(c.history, s, disks))
-		if err != nil || isAhead {
-			return known, err
-		}
-		if known.Revision < whole.CompactRevision || known.Revision > whole.Revision {
-			own.doubt = fmt.Sprintf("the disk of %s may have another history, and its revision %d cannot be compared",
-				s.Name, known.Revision)
-			continue
-		}
-		e, err := effect.Of(ctx, dbfile.State{File: c.own.File, Revision: known.Revision}, known.State, c.keeps(c.answers))
-		if err != nil || e.ChangesKeys() {
-			known.forked = s.Name
-			return known, err
+	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
+		if m := c.src.from.Manifest; m == nil || disks[0].isAheadOf(*m) || !c.history.descendsFrom(*m, disks[0]) {
+			return c.open(ctx, c.survivorSource(c.history, disks[0], disks))
 		}
 	}
-	return own, nil
-}
-
-// compareWithRival compares a survivor with a small backup by their rows, if a compaction has made their hashes
-// incomparable. In one history, whatever the survivor still has from before the backup is in the backup too. If it has
-// nothing of that, there is only a doubt. A backup that cannot be read contradicts nothing.
-func (c comparison) compareWithRival(ctx context.Context, whole dbfile.Report) (contradicts bool, doubt string) {
-	if c.src.rival == nil || len(c.src.refuseDoubtful(whole)) > 0 {
-		return false, ""
-	}
-	m := c.src.rival.from.Manifest
-	if m.ClusterID != c.src.from.ClusterID || m.Data.Bytes > cluster.SmallDatabase ||
-		whole.CompareHistory(*m) != dbfile.Unknown {
-		return false, ""
-	}
-	stored, err := c.open(ctx, c.src.rival)
-	if err != nil {
-		return false, ""
-	}
-	unchanged := stored.report.Keys
-	for d, err := range history.Rewritten(ctx, stored.State, c.own, dbfile.KeyRange{}) {
-		if err != nil {
-			return false, ""
-		}
-		if is := d.After; is != nil && (is.ModRevision <= stored.Revision ||
-			is.CreateRevision <= stored.Revision && (d.Before == nil || d.Before.CreateRevision != is.CreateRevision)) {
-			return true, ""
-		}
-		if d.Before != nil {
-			unchanged--
-		}
-	}
-	if unchanged == 0 && stored.report.Keys > 0 {
-		doubt = fmt.Sprintf("no key of backup %s is unchanged on %s, whose etcd may have been started empty", m.ID,
-			c.src.ID)
-	}
-	return false, doubt
-}
-
-// isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after
-// --force-new-cluster. Its raft log cannot be compared with the others then.
-func (o *observation) isSplitOff(name string) bool {
-	members := len(o.healthy)
-	for _, s := range o.states {
-		members = max(members, len(s.Listed))
-	}
-	return len(o.states[name].Listed) == 1 && members > 1
-}
-
-// describeSplit returns a doubt about a member that was split off, unless it is the source or was compared, or "".
-func (c comparison) describeSplit(compared string) string {
-	for _, m := range c.targets() {
-		if c.o.isSplitOff(m.Name) && m.Name != compared && m.Name != c.src.ID {
-			return m.Name + " was a cluster of its own, and may have changes that only its disk has"
-		}
-	}
-	return ""
+	return c.findForkedDisk(ctx, own, disks), nil
 }
 
 // describeUnread returns a doubt about the disks of a stopped cluster that were not read to their ends, or "". If a

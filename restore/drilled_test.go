@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -116,6 +117,15 @@ func TestRPOOfSurvivors(t *testing.T) {
 		if r := x.report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {
 			t.Errorf("%s: RPO %v s (%s), want %v (%s)", test.name, r.RPOSeconds, r.RPOBasis, test.rpo, test.basis)
 		}
+	}
+}
+
+func TestRPOOfADoubtfulSurvivor(t *testing.T) {
+	at := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
+	p := Plan{Started: at.Add(time.Hour), Source: Source{Kind: "survivor", Time: at},
+		Effect: &effect.Finding{Doubt: "a disk may have another history"}}
+	if until, basis := p.lostUntil(); !until.Equal(p.Started) || !strings.Contains(basis, "not proven") {
+		t.Errorf("RPO %s (%s)", until.Sub(at), basis)
 	}
 }
 

@@ -73,9 +73,7 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 		detail := fmt.Sprintf(format, args...) + fmt.Sprintf("; %s has %s, the newest of %s",
 			best.name, catalog.Count(best.backups, "backup"), stamp(best.newest.Time))
 		checks = append(checks, Check{Name: "stores", Status: CheckWarning, Detail: detail})
-		if r.Confirm == nil && !r.rehearses { // no one sees the plan
-			r.Progress.Say("warning: %s", detail)
-		}
+		r.warnIfUnseen(detail)
 	}
 	missing := history.newestMissing(best.newest.Time)
 	var doubts []string

@@ -96,7 +96,7 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	config, whose := withoutHold(t.value("config")), "the backup's settings"
 	switch {
 	case newer != nil:
-		newer, whose = withoutHold(newer), "the nodes' settings"
+		newer, whose = withoutHold(newer), "the newest settings that could be read"
 		if changed := parseConfig(config).settings().changes(parseConfig(newer).settings()); len(changed) > 0 &&
 			config != nil {
 			whose += ", which differ from the backup's in " + strings.Join(changed, ", ")

@@ -9,7 +9,7 @@ import (
 // yielded with Uncertain. unknown is called for a key that existed at the revision with a value that neither state has.
 func Between(revision int64, earlier, later iter.Seq2[Key, error], unknown func(key string)) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
-		for pair, err := range pairs(earlier, later) {
+		for pair, err := range Pairs(earlier, later) {
 			var k Key
 			switch {
 			case err != nil:

@@ -119,7 +119,7 @@ func (d Difference) Key() string {
 // Compare yields the keys that were added, deleted or got another value between two states, in key order. Both states
 // must be in key order. An error is yielded last.
 func Compare(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
-	return withoutEqual(pairs(before, after))
+	return withoutEqual(Pairs(before, after))
 }
 
 // CompareFiles does the same as [Compare] for a range of keys in two database files.
@@ -190,8 +190,8 @@ func withoutEqual(all iter.Seq2[Difference, error]) iter.Seq2[Difference, error]
 	}
 }
 
-// pairs yields every key of two states once, also if it does not differ.
-func pairs(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
+// Pairs yields every key of two states once, also if it does not differ.
+func Pairs(before, after iter.Seq2[Key, error]) iter.Seq2[Difference, error] {
 	return func(yield func(Difference, error) bool) {
 		nextBefore, stopBefore := iter.Pull2(before)
 		defer stopBefore()

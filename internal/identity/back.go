@@ -93,7 +93,7 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	}
 	how := "went back"
 	if h.Line.Empty {
-		how = "was started empty"
+		how = "was started empty, or on an old copy of its disk"
 	}
 	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
 		latest.Time.Format(time.RFC3339), latest.Revision)

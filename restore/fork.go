@@ -1,0 +1,111 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/effect"
+)
+
+// This file finds the disks and backups that seem to be behind a source, but are of another history.
+
+// findForkedDisk returns the first disk that has another history than the source. Without one, it returns own, with a
+// doubt if a comparison could not decide.
+func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []survivor) knownState {
+	for i, s := range disks {
+		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
+		isSuspect := s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) ||
+			c.o.isSplitOff(disks[0].Name)
+		isCheap := s.log.DBBytes <= cluster.SmallDatabase && s.log.ClusterID == c.src.from.ClusterID &&
+			!slices.ContainsFunc(disks[:i], s.endedWith)
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isSuspect && !isCheap || s.revision <= 1 ||
+			s.passed != "" && s.passed != lacking || slices.ContainsFunc(disks[:i], s.isPeer) {
+			continue
+		}
+		known, fork, err := c.compareDisk(ctx, s, disks, own.report, isSuspect)
+		switch {
+		case err != nil:
+			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
+		case fork == effect.ProvenFork:
+			known.forked = s.Name
+			return known
+		case fork == effect.PossibleFork:
+			own.doubt = fmt.Sprintf("the disk of %s may have another history: %s does not show its last writes, "+
+				"up to revision %d", s.Name, c.src.from, known.Revision)
+		}
+	}
+	return own
+}
+
+// compareDisk compares a disk with the source, which whole describes. The log of a member that stopped before the
+// others can end with entries that no one has committed, so only its database proves a fork, unless it is suspect.
+func (c comparison) compareDisk(ctx context.Context, s survivor, all []survivor, whole dbfile.Report,
+	isSuspect bool) (known knownState, fork effect.Fork, err error) {
+	if known, err = c.open(ctx, c.survivorSource(c.history, s, all)); err != nil {
+		return known, fork, err
+	}
+	compare := func(revision int64) (effect.Fork, error) {
+		if revision > whole.Revision || revision < known.report.CompactRevision {
+			return effect.PossibleFork, nil
+		}
+		return effect.FindFork(ctx, dbfile.State{File: known.File, Revision: revision}, c.own, whole.CompactRevision,
+			c.keeps(c.answers))
+	}
+	fork, err = compare(known.Revision)
+	if fork == effect.ProvenFork && !isSuspect && s.revision < known.Revision {
+		fork, err = compare(s.revision)
+		fork = max(fork, effect.PossibleFork)
+	}
+	return known, fork, err
+}
+
+// endedWith reports whether two members have stopped together, in one term.
+func (s survivor) endedWith(o survivor) bool {
+	return s.log.Term == o.log.Term && s.log.Written.Sub(o.log.Written).Abs() < 200*time.Millisecond
+}
+
+// compareWithRival compares a survivor with a small backup, if a compaction has made their hashes incomparable. A
+// backup that cannot be read contradicts nothing.
+func (c comparison) compareWithRival(ctx context.Context, whole dbfile.Report) (contradicts bool, doubt string) {
+	if c.src.rival == nil || len(c.src.refuseDoubtful(whole)) > 0 {
+		return false, ""
+	}
+	m := c.src.rival.from.Manifest
+	if m.ClusterID != c.src.from.ClusterID || m.Data.Bytes > cluster.SmallDatabase ||
+		whole.CompareHistory(*m) != dbfile.Unknown {
+		return false, ""
+	}
+	stored, err := c.open(ctx, c.src.rival)
+	if err != nil {
+		return false, ""
+	}
+	fork, _ := effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers))
+	if fork == effect.PossibleFork {
+		doubt = fmt.Sprintf("%s may have another history: it does not show the last writes of backup %s", c.src.ID, m.ID)
+	}
+	return fork == effect.ProvenFork, doubt
+}
+
+// isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after
+// --force-new-cluster. Its raft log cannot be compared with the others then.
+func (o *observation) isSplitOff(name string) bool {
+	members := len(o.healthy)
+	for _, s := range o.states {
+		members = max(members, len(s.Listed))
+	}
+	return len(o.states[name].Listed) == 1 && members > 1
+}
+
+// describeSplit returns a doubt about a member that was split off, unless it is the source or was compared, or "".
+func (c comparison) describeSplit(compared string) string {
+	for _, m := range c.targets() {
+		if c.o.isSplitOff(m.Name) && m.Name != compared && m.Name != c.src.ID {
+			return m.Name + " was a cluster of its own, and may have changes that only its disk has"
+		}
+	}
+	return ""
+}
