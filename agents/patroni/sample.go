@@ -28,19 +28,27 @@ type lock struct {
 // does not answer is part of the sample. Members that registered after etcd opened and are not expected are asked at
 // the address that they registered.
 func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, error) {
-	etcd, cancel := context.WithTimeout(ctx, 3*askTimeout) // a member may hang before another answers
-	defer cancel()
-	kvs, err := done.Live.Get(etcd, a.dir)
+	first, err := a.readLive(ctx, done)
 	if err != nil {
-		return nil, fmt.Errorf("get %s: %w", a.dir, err)
+		return nil, err
 	}
-	s := &sample{scope: readScope(a.dir, slices.Values(kvs)), names: map[string]answer{}}
+	s := &sample{scope: first, names: map[string]answer{}}
 	s.answers = a.ask(ctx)
 	registered := s.scope.registered()
 	nameAgents(ctx, s.answers, registered)
 	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
 	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
 	a.askLocks(ctx, s)
+	// A node can be promoted while the others are asked. Their answers must not seem to be from before that.
+	if first.keys["leader"] == nil {
+		last, err := a.readLive(ctx, done)
+		if err != nil {
+			return nil, err
+		}
+		if last.keys["leader"] != nil {
+			s.scope = last
+		}
+	}
 	s.at = time.Now()
 	for _, w := range s.answers {
 		if w.name != "" && w.err == nil {
@@ -48,6 +56,17 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 		}
 	}
 	return s, nil
+}
+
+// readLive reads the scope from the running etcd.
+func (a *Scope) readLive(ctx context.Context, done agents.Restored) (*scope, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout) // a member may hang before another answers
+	defer cancel()
+	kvs, err := done.Live.Get(ctx, a.dir)
+	if err != nil {
+		return nil, fmt.Errorf("get %s: %w", a.dir, err)
+	}
+	return readScope(a.dir, slices.Values(kvs)), nil
 }
 
 // askLocks asks every agent of a sample whether it has the leader lock. /primary reports only this. The leader of a
