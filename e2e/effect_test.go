@@ -129,7 +129,7 @@ func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s.backup()
 	s.putEach("/old/", 7)
 	compactAndStop()
-	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "does not show the last writes of backup")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "the last writes of backup")
 	s.Start(t)
 	s.backup()
 	s.putEach("/more/", 1)
@@ -142,6 +142,8 @@ func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s.putEach("/old/", 20) // the same keys, created at the same revisions
 	compactAndStop()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have been started empty", "--from store")
+	s.run("restore", "dcs", "--yes", "--from", "survivor:"+s.Members[0].Name).
+		Exits(t, command.ExitOK, "which is of another history", "not proven")
 }
 
 // A key was written again with the same value, and without its lease.
@@ -323,7 +325,7 @@ func TestMajorityOfDisksWins(t *testing.T) {
 			if err := os.Rename(dir+".away", dir); err != nil {
 				t.Fatal(err)
 			}
-			s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "differs from that of the majority")
+			s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "differs from that of the majority", "was outvoted")
 			s.restore()
 			etcdtest.MustEqual(t, want, unleased(s.rows()))
 		})

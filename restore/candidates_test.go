@@ -42,3 +42,16 @@ func TestLineOfSurvivor(t *testing.T) {
 		}
 	}
 }
+
+// Members that went back can reach the raft index of the third one. They do not outvote it.
+func TestOtherLogIsNotOutvoted(t *testing.T) {
+	disk := func(revision int64, sum uint32) survivor {
+		return survivor{revision: revision, log: RaftLog{Index: 9, DBIndex: 9, Change: 9, ChangeSum: sum}}
+	}
+	for sum, want := range map[uint32]string{1: outvoted, 2: lacking} {
+		found := []survivor{disk(5, 1), disk(5, 1), disk(4, sum)}
+		if rankSurvivors(found); found[2].passed != want {
+			t.Errorf("with checksum %d: %q, want %q", sum, found[2].passed, want)
+		}
+	}
+}

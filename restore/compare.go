@@ -31,12 +31,10 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	defer file.Close()
 	c := comparison{restoration: r, groundwork: g, own: dbfile.State{File: file, Revision: db.Whole.Revision}}
 	refusals := r.refuseAbandoned(g)
-	contradicts, unconfirmed := c.compareWithRival(ctx, db.Whole)
-	if contradicts {
-		refusals = append(refusals, g.src.refuseOtherHistory())
-	}
+	fork, backup := c.compareWithLatest(ctx, db.Whole)
+	refusals = append(refusals, g.src.refuseDoubtful(db.Whole, fork)...)
 	known, err := c.findKnown(ctx, db.Whole)
-	found := &effect.Finding{Against: known.name}
+	found := &effect.Finding{Against: known.name, Forked: fork == effect.ProvenFork || known.forked != ""}
 	if installed := (dbfile.State{File: file, Revision: db.State.Revision}); err == nil && known.State != installed {
 		found.Effect, err = effect.Of(ctx, installed, known.State, r.keeps(r.answers))
 	}
@@ -48,12 +46,19 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	}
 	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision))
 	var doubts []string
+	switch fork {
+	case effect.ProvenFork:
+		found.Later = "what only " + backup + " has, which is of another history"
+	case effect.PossibleFork:
+		doubts = append(doubts, describeUnconfirmed(backup))
+	case effect.NoFork:
+	}
 	if repo, named := r.backupRepository().(interface{ Stores() []string }); named && known.File == file &&
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
-		doubts = r.newFinder(g.history, "").Doubts(repo.Stores())
+		doubts = append(doubts, r.newFinder(g.history, "").Doubts(repo.Stores())...)
 	}
 	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread(),
-		c.describeLostBackup(max(db.State.Revision, known.Revision)), unconfirmed)...)
+		c.describeLostBackup(max(db.State.Revision, known.Revision)))...)
 	if g.src.Kind == state.KindStore && len(g.o.healthy) == 0 && len(g.o.disks) > 0 {
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}
@@ -220,7 +225,7 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 		if found.ChangesAccess() && known.report.AuthHash != c.src.undoneAuth && !c.DiscardWrites {
 			refuse("--discard-writes", "users or roles of %s have changed since the restore", known.name)
 		}
-	case known.forked != "" && c.At+c.From == "" && found.Removed+found.Reset > 0:
+	case known.forked != "" && c.At+c.From == "" && (found.Removed+found.Reset > 0 || keys > 0 && !found.IsEmpty()):
 		if c.src.Kind == "survivor" {
 			named = "--from survivor:" + c.src.ID
 		}

@@ -17,9 +17,12 @@ import (
 // doubt if a comparison could not decide.
 func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []survivor) knownState {
 	for i, s := range disks {
+		if s.passed == outvoted && s.Name != c.src.ID {
+			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
+		}
 		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
 		isSuspect := s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) ||
-			c.o.isSplitOff(disks[0].Name)
+			c.o.isSplitOff(disks[0].Name) || s.hasOtherLog(disks[0])
 		isCheap := s.log.DBBytes <= cluster.SmallDatabase && s.log.ClusterID == c.src.from.ClusterID &&
 			!slices.ContainsFunc(disks[:i], s.endedWith)
 		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isSuspect && !isCheap || s.revision <= 1 ||
@@ -34,8 +37,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			known.forked = s.Name
 			return known
 		case fork == effect.PossibleFork:
-			own.doubt = fmt.Sprintf("the disk of %s may have another history: %s does not show its last writes, "+
-				"up to revision %d", s.Name, c.src.from, known.Revision)
+			own.doubt = describeUnconfirmed("the disk of " + s.Name)
 		}
 	}
 	return own
@@ -68,26 +70,36 @@ func (s survivor) endedWith(o survivor) bool {
 	return s.log.Term == o.log.Term && s.log.Written.Sub(o.log.Written).Abs() < 200*time.Millisecond
 }
 
-// compareWithRival compares a survivor with a small backup, if a compaction has made their hashes incomparable. A
-// backup that cannot be read contradicts nothing.
-func (c comparison) compareWithRival(ctx context.Context, whole dbfile.Report) (contradicts bool, doubt string) {
-	if c.src.rival == nil || len(c.src.refuseDoubtful(whole)) > 0 {
-		return false, ""
+// describeUnconfirmed describes an [effect.PossibleFork].
+func describeUnconfirmed(what string) string {
+	return "the last writes of " + what + " are not in the source: they were replaced or deleted since, or are of " +
+		"another history"
+}
+
+// compareWithLatest compares a survivor with the latest backup, and returns the name of that. If their hashes cannot
+// decide, it reads a small backup. One that cannot be read contradicts nothing.
+func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) (fork effect.Fork, name string) {
+	latest := c.src.rival
+	if latest == nil && c.src.Kind == "survivor" && c.At == "" { // a person has named the survivor
+		c.closeProbe()
+		latest, _ = c.resolve(ctx, c.history, c.o, "", nil)
 	}
-	m := c.src.rival.from.Manifest
-	if m.ClusterID != c.src.from.ClusterID || m.Data.Bytes > cluster.SmallDatabase ||
-		whole.CompareHistory(*m) != dbfile.Unknown {
-		return false, ""
+	if latest == nil {
+		return effect.NoFork, ""
 	}
-	stored, err := c.open(ctx, c.src.rival)
-	if err != nil {
-		return false, ""
+	m := latest.from.Manifest
+	if m.ClusterID != c.src.from.ClusterID || m.Revision > whole.Revision {
+		return effect.NoFork, ""
 	}
-	fork, _ := effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers))
-	if fork == effect.PossibleFork {
-		doubt = fmt.Sprintf("%s may have another history: it does not show the last writes of backup %s", c.src.ID, m.ID)
+	switch byHash := whole.CompareHistory(*m); {
+	case byHash == dbfile.Contradicts:
+		fork = effect.ProvenFork
+	case (byHash == dbfile.Unknown || m.AuthHash != whole.AuthHash) && m.Data.Bytes <= cluster.SmallDatabase:
+		if stored, err := c.open(ctx, latest); err == nil {
+			fork, _ = effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers))
+		}
 	}
-	return fork == effect.ProvenFork, doubt
+	return fork, "backup " + m.ID
 }
 
 // isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after

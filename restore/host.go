@@ -229,9 +229,10 @@ type RaftLog struct {
 	ClusterID string `json:"cluster_id"` // 16 hex digits
 	Term      uint64 `json:"term"`
 	Index     uint64 `json:"index"`
-	Commit    uint64 `json:"commit"`           // known here to be committed
-	Change    uint64 `json:"change,omitempty"` // the last entry that changes keys, users or roles
-	Damage    string `json:"damage,omitempty"` // where and why it ends before its end
+	Commit    uint64 `json:"commit"`               // known here to be committed
+	Change    uint64 `json:"change,omitempty"`     // the last entry that changes keys, users or roles
+	ChangeSum uint32 `json:"change_sum,omitempty"` // its checksum
+	Damage    string `json:"damage,omitempty"`     // where and why it ends before its end
 	// why it cannot be read at all; then Term and Index are the database's
 	Problem string    `json:"problem,omitempty"`
 	Written time.Time `json:"written"` // its last change

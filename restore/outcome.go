@@ -266,7 +266,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	switch {
 	case p.Source.Gap != "": // the other members can have served for longer
 		until, basis = p.Started, "the start of this run; "+p.Source.Gap
-	case p.Source.Kind == "survivor" && p.Effect != nil && p.Effect.Doubt != "":
+	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case p.Source.Kind == "survivor" && !p.Source.Past && (p.Effect == nil || p.Effect.IsEmpty() && p.Effect.Later == ""):
 		until, basis = p.Source.Time, "the freshest member's own raft log, restored to its last entry"

@@ -271,7 +271,7 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	if err := r.planAgents(ctx, plan, report.Index); err != nil {
 		return err
 	}
-	refusals := slices.Concat(g.open, g.src.refuseDoubtful(report))
+	refusals := slices.Clone(g.open)
 	if !g.src.listsMembers() {
 		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
 	}

@@ -47,7 +47,14 @@ func (s survivor) sharesHistory(o survivor) bool {
 // member which restarted empty has not.
 func (s survivor) isPeer(o survivor) bool {
 	return s.log.DBIndex > 0 && s.log.DBIndex == o.log.DBIndex && s.sharesHistory(o) && min(s.revision, o.revision) > 1 &&
-		s.log.DBDamage+o.log.DBDamage == ""
+		s.log.DBDamage+o.log.DBDamage == "" && !s.hasOtherLog(o)
+}
+
+// hasOtherLog reports whether two members have reached one raft index by different changes.
+func (s survivor) hasOtherLog(o survivor) bool {
+	a, b := s.log, o.log
+	return a.DBIndex == b.DBIndex && min(a.Change, b.Change) > 0 && max(a.Change, b.Change) <= a.DBIndex &&
+		a.Damage+b.Damage == "" && a.ChangeSum != b.ChangeSum
 }
 
 // votes counts the peers of a survivor that have its contents, with itself, and those that have other contents.

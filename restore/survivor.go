@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -484,7 +485,7 @@ func (s survivor) writer(ctx context.Context) dbfile.Writer {
 }
 
 // refuseDoubtful refuses a survivor with far fewer keys, a lower revision, or another history than the newest backup.
-func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refusal) {
+func (s *databaseSource) refuseDoubtful(r dbfile.Report, fork effect.Fork) (refusals []agents.Refusal) {
 	if s.rival == nil {
 		return nil
 	}
@@ -506,7 +507,7 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report) (refusals []agents.Refu
 			Flag: fmt.Sprintf("--from store or --from survivor:%s", s.ID),
 		})
 	}
-	if len(refusals) == 0 && s.from.ClusterID == b.ClusterID && r.CompareHistory(*b) == dbfile.Contradicts {
+	if len(refusals) == 0 && fork == effect.ProvenFork {
 		refusals = append(refusals, s.refuseOtherHistory())
 	}
 	return refusals
@@ -522,7 +523,8 @@ func (s *databaseSource) refuseOtherHistory() agents.Refusal {
 	}
 	return agents.Refusal{
 		What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s of %s: its etcd may "+
-			"have been started empty", s.ID, s.rival.Revision, s.rival.ID, stamp(s.rival.Time)),
+			"have been started empty or on an old disk, or its log ends with writes that were never acknowledged", s.ID,
+			s.rival.Revision, s.rival.ID, stamp(s.rival.Time)),
 		Risk: "the history that is not chosen is lost, apart from its backups and data dirs",
 		Flag: flag,
 	}

@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -65,6 +66,7 @@ func CheckLogin(path string, user, password string, certificate bool) error {
 type Access struct {
 	Enabled      bool              // authentication is on
 	Users, Roles map[string]string // their rows, by name
+	Revision     uint64            // rises with each change of a user or a role
 }
 
 // ReadAccess returns the users and roles in a file that has passed a check.
@@ -77,8 +79,12 @@ func ReadAccess(f *os.File) (Access, error) {
 		}
 	}
 	err := withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
-		enabled, err := p.value(buckets, schema.Auth.Name(), "authEnabled")
-		a.Enabled = slices.Equal(enabled, []byte{1})
+		rows := map[string]string{}
+		err := p.eachRow(buckets, schema.Auth.Name(), into(rows))
+		a.Enabled = rows["authEnabled"] == "\x01"
+		if revision := rows["authRevision"]; len(revision) == 8 {
+			a.Revision = binary.BigEndian.Uint64([]byte(revision))
+		}
 		return errors.Join(err, p.eachRow(buckets, schema.AuthUsers.Name(), into(a.Users)),
 			p.eachRow(buckets, schema.AuthRoles.Name(), into(a.Roles)))
 	})

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math"
 	"os"
@@ -40,7 +41,9 @@ type Log struct {
 	// entries, too.
 	Commit uint64 `json:"commit"`
 	// Change is the index of the last entry that changes keys, users or roles, or 0 if the log has none.
-	Change uint64 `json:"change,omitempty"`
+	// ChangeSum is its checksum. Each request has an id of its own, so it differs in another history.
+	Change    uint64 `json:"change,omitempty"`
+	ChangeSum uint32 `json:"change_sum,omitempty"`
 	// Damage is the place and the reason if the log could not be read to its end. An incomplete last record is not
 	// damage: the member crashed while writing it and had not acknowledged it.
 	Damage string `json:"damage,omitempty"`
@@ -352,7 +355,7 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 func (r *logReader) addEntry(e *raftpb.Entry) {
 	r.Term, r.Index = e.GetTerm(), e.GetIndex()
 	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
-		r.Change = r.Index
+		r.Change, r.ChangeSum = r.Index, crc32.ChecksumIEEE(e.Data)
 	}
 	at, _ := slices.BinarySearchFunc(r.entries, e.GetIndex(), func(e *raftpb.Entry, index uint64) int {
 		return cmp.Compare(e.GetIndex(), index)

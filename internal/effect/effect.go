@@ -149,6 +149,7 @@ type Finding struct {
 	Unknown string `json:"unknown,omitempty"` // why there is no comparison
 	Later   string `json:"later,omitempty"`   // further changes that are undone, and were not counted
 	Doubt   string `json:"doubt,omitempty"`   // why there can be a newer state than the one that was compared
+	Forked  bool   `json:"forked,omitempty"`  // a disk or a backup has another history than the source
 	Summary string `json:"summary"`
 }
 

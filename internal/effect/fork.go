@@ -3,6 +3,8 @@ package effect
 import (
 	"context"
 	"iter"
+	"maps"
+	"os"
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
@@ -21,11 +23,29 @@ const (
 // FindFork tests whether a state continues an earlier one. compacted is the compacted revision of the later file.
 func FindFork(ctx context.Context, earlier, later dbfile.State, compacted int64, isKept func(string) bool) (Fork,
 	error) {
+	access, err := findForkOfAccess(earlier.File, later.File)
+	if err != nil {
+		return NoFork, err
+	}
 	if earlier.Revision < compacted {
-		return findForkByRows(ctx, earlier, later, isKept)
+		keys, err := findForkByRows(ctx, earlier, later, isKept)
+		return max(access, keys), err
 	}
 	e, err := Of(ctx, dbfile.State{File: later.File, Revision: earlier.Revision}, earlier, isKept)
 	if err != nil || !e.ChangesKeys() {
+		return access, err
+	}
+	return ProvenFork, nil
+}
+
+// findForkOfAccess compares users and roles, which have no history, but a revision of their own.
+func findForkOfAccess(earlier, later *os.File) (Fork, error) {
+	was, err := dbfile.ReadAccess(earlier)
+	if err != nil {
+		return NoFork, err
+	}
+	is, err := dbfile.ReadAccess(later)
+	if err != nil || was.Revision < is.Revision || maps.Equal(was.Users, is.Users) && maps.Equal(was.Roles, is.Roles) {
 		return NoFork, err
 	}
 	return ProvenFork, nil

@@ -6,10 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/pkg/v3/traceutil"
+	"go.etcd.io/etcd/server/v3/auth"
 	"go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
 	"github.com/requorum/requorum/internal/dbfile"
@@ -71,6 +75,28 @@ func TestFindFork(t *testing.T) {
 			if got, err := FindFork(t.Context(), earlier, later, compacted, nil); got != want || err != nil {
 				t.Errorf("%s, compacted at %d: got %d, %v; want %d", c.name, compacted, got, err, want)
 			}
+		}
+	}
+}
+
+func TestForkOfUsers(t *testing.T) {
+	stateWithUsers := func(names string) dbfile.State {
+		s, _ := stateAfter(t, "a=1", false)
+		be := backend.NewDefaultBackend(zap.NewNop(), s.File.Name())
+		defer be.Close()
+		users := auth.NewAuthStore(zap.NewNop(), schema.NewAuthBackend(zap.NewNop(), be), nil, 4)
+		for name := range strings.FieldsSeq(names) {
+			add := &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}}
+			if _, err := users.UserAdd(add); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return s
+	}
+	earlier := stateWithUsers("a")
+	for names, want := range map[string]Fork{"a": NoFork, "a b": NoFork, "": ProvenFork, "b": ProvenFork} {
+		if got, err := FindFork(t.Context(), earlier, stateWithUsers(names), 0, nil); got != want || err != nil {
+			t.Errorf("users %q: got %d, %v; want %d", names, got, err, want)
 		}
 	}
 }

@@ -68,13 +68,12 @@ func hasBackupSince(t time.Time, backups []catalog.Snapshot) bool {
 	})
 }
 
-// areReplaced reports whether all the members were replaced, and serve, after r had ended.
+// areReplaced reports whether all the members were replaced or restored, and serve, after r had ended.
 func areReplaced(members []string, r catalog.Run, runs []catalog.Run) bool {
 	replaced := map[string]bool{}
 	for _, later := range runs {
 		var report restore.Report
-		if later.Kind != catalog.ReplaceRecords || later.Started.Before(r.Ended) ||
-			json.Unmarshal(later.Detail, &report) != nil {
+		if later.Started.Before(r.Ended) || json.Unmarshal(later.Detail, &report) != nil {
 			continue
 		}
 		for _, m := range report.Members {

@@ -102,6 +102,9 @@ func TestLeftOutAndReplaced(t *testing.T) {
 			"m2, m3 left out; add them later; no first backup"},
 		"both replaced later": {[]catalog.Run{replaced(time.Hour, "m2", true), replaced(2*time.Hour, "m3", true)},
 			"no first backup"},
+		"both restored later": {[]catalog.Run{run("restore", time.Hour, restore.Report{
+			Members: []restore.ReportMember{{Name: "m2", Healthy: true}, {Name: "m3", Healthy: true}}})},
+			"no first backup"},
 	} {
 		if got := Of(left, tc.others, nil); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

@@ -70,7 +70,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	case logErr == nil:
 		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
 			log.Commit, log.Damage
-		l.Change = log.Change
+		l.Change, l.ChangeSum = log.Change, log.ChangeSum
 		if at != nil && at.IsRestoredAfter(log) {
 			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
 		}
