@@ -55,13 +55,11 @@ SLOWEST   := ./restore ./e2e ./e2e/hosts ./e2e/patroni ./internal/dbfile ./backu
 UNSTABLE  :=
 RUNTESTS   = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
                $(if $(UNSTABLE),--rerun-fails=1 --rerun-fails-run-root-test --rerun-fails-report=$(UNSTABLE)/$@)
-# The packages that start goroutines.
+# The packages that start goroutines, and those of them whose tests are quick under the race detector.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
                '\bgo func|\.Go\b' . | xargs dirname | sort -u)
-# Tests that compute for minutes under the race detector; only make race has them.
-LONG_RACED := Scripts CheckAgreesWithStore StructureAgreesWithBbolt PrepareCompacts Damage CheckInChild SingleFrame \
-              ScanBoundsResponses Aliases RandomOutages WaitsForThePositionOfThePrimary NoOtherNodeIsTakenForThePrimary \
-              ExpireKeepsTheLastBackupBeforeALoss AnEmptyClusterDoesNotAgeTheGoodBackupsOut
+QUICK     := ./internal/cluster ./internal/health ./internal/notify ./internal/progress ./internal/service ./restore \
+             ./schedules ./storage/repository
 RACED     := ./...
 FUZZTIME  := 10s
 SOAK      := 4m
@@ -95,10 +93,10 @@ check: build fmt vet ## the inner loop: build, gofmt, vet, tests that start no s
 # Tests start thousands of short processes, which spend a third of their time on garbage collection by default.
 check test chaos stories: export GOGC := 400
 
-test: packages servers fmt lint ## everything: lint, and all tests on real etcd and S3 servers
+test: packages servers fmt lint ## what CI runs: lint, and the tests on real etcd and S3 servers
 	@$(MAKE) --no-print-directory -j 2 race-short test-all
 
-test-thorough: ## the same, with kills at every step, more versions of etcd, and a 32-bit host
+test-thorough: ## the same, with the longest tests, kills at every step, and more under the race detector
 	REQUORUM_THOROUGH=1 $(MAKE) --no-print-directory test
 
 test-all: $(GOTESTSUM)
@@ -106,8 +104,8 @@ test-all: $(GOTESTSUM)
 	  -- $(TESTFLAGS) -timeout 40m
 
 race-short: $(GOTESTSUM) # the tests that start no servers, under the race detector; Go caches the results
-	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(CONCURRENT)" -- $(RACEFLAGS) -short -timeout 20m \
-	  -skip "^Test($$(echo $(LONG_RACED) | tr ' ' '|'))\$$", \
+	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(if $(REQUORUM_THOROUGH),$(CONCURRENT),$(QUICK))" -- \
+	  $(RACEFLAGS) -short -timeout 40m $(if $(REQUORUM_THOROUGH),,-skip ScanBoundsResponses), \
 	  @echo "no C compiler here: no test runs under the race detector")
 
 race: packages servers ## every test under the race detector, for an hour (RACED='./restore -run Killed')

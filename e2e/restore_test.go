@@ -273,6 +273,8 @@ func TestPartialEnds(t *testing.T) {
 		t.Errorf("%s was left out, and runs", s.Members[2].Name)
 	}
 	etcdtest.MustEqual(t, want, unleased(etcdtest.Rows(t, s.Client(t, s.Endpoints()[:2]...))))
+	leftOut := "did not prove everything: " + s.Members[2].Name + " left out"
+	s.run("check", "dcs").Exits(t, 2, leftOut)
 
 	s.Kill(t)
 	s.cluster = "    objectives: {rpo: 1ms}\n    agents: [{leased: {prefix: /app/, count: 1, deadline: 2s}}]\n"
@@ -282,11 +284,13 @@ func TestPartialEnds(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 	s.run("check", "dcs", "--wait", "10s").Exits(t, 2, "agent leased /app/", "the objective of 1ms")
 
-	// check reports what both restores did not prove until it is acknowledged, although the cluster is healthy again.
+	// check reports what a restore did not prove until it is acknowledged, although the cluster is healthy again.
 	s.cluster = ""
 	s.configure()
-	left := s.run("check", "dcs").Exits(t, 1, "did not prove everything: "+s.Members[2].Name+" left out",
-		"did not prove everything: agent leased /app/: NOT BACK").Stdout
+	left := s.run("check", "dcs").Exits(t, 1, "did not prove everything: agent leased /app/: NOT BACK").Stdout
+	if strings.Contains(left, leftOut) {
+		t.Errorf("the second restore has included the member:\n%s", left)
+	}
 	for _, words := range regexp.MustCompile(`runs acknowledge dcs r\w+`).FindAllString(left, -1) {
 		s.run(strings.Fields(words)...).Exits(t, command.ExitOK, "acknowledged restore")
 	}

@@ -192,24 +192,29 @@ func TestServeReplicas(t *testing.T) {
 	}
 	// The new leader lists the stores first, which takes long on a busy machine. Times of backups are whole seconds.
 	const slack = 30 * time.Second
-	for _, c := range []struct {
+	type trouble struct {
 		what        string
 		fault, heal func(victim string)
-	}{
+	}
+	for _, c := range etcdtest.Variations([]trouble{
 		{"one killed", func(r string) { replicas[r].End(t, syscall.SIGKILL) }, func(r string) {
 			replicas[r].Start(t, program, "serve", "-c", configs[r], "--log-format", "json")
-		}},
-		{"one stopped", func(r string) { signal(r, syscall.SIGSTOP) }, func(r string) { signal(r, syscall.SIGCONT) }},
-		{"one cut off", func(r string) { proxies[r].Set(etcdtest.Fault{Stall: true}) }, func(r string) {
+		}}},
+		trouble{"one stopped", func(r string) { signal(r, syscall.SIGSTOP) },
+			func(r string) { signal(r, syscall.SIGCONT) }},
+		trouble{"one cut off", func(r string) { proxies[r].Set(etcdtest.Fault{Stall: true}) }, func(r string) {
 			proxies[r].Set(etcdtest.Fault{})
 		}},
-	} {
+	) {
 		gap, others := during(c.what, c.fault, c.heal)
 		// On a busy machine, both the backup and the takeover are late.
 		late := max(others, every) - every
 		if bound := every + lease + slack + 2*late; gap > bound {
 			t.Errorf("%s: %s between two backups, want at most %s, since others took %s", c.what, gap, bound, others)
 		}
+	}
+	if !etcdtest.Thorough() {
+		return
 	}
 	during("no coordination", func(string) {
 		coordination.Kill(t)

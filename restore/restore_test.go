@@ -17,7 +17,7 @@ import (
 // are gone, and a watch that had been open learns that its history is compacted instead of waiting in silence.
 func TestRestoreAfterTotalLoss(t *testing.T) {
 	t.Parallel()
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			members := 1
 			if version == etcdtest.Latest {

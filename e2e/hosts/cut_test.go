@@ -67,6 +67,7 @@ var continuesAfter = regexp.MustCompile(`continues after (\d+) of (\d+) MB`)
 // TestLinkCut disconnects a host during the transfer. The error names the host, and the same command continues the
 // transfer at the same position.
 func TestLinkCut(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)
@@ -173,6 +174,7 @@ func firstBackup(t testing.TB, d *desk) string {
 // TestCoordinators has two desks. The restore of one is killed at several steps. The other must not interfere until a
 // takeover is allowed, and then rolls back.
 func TestCoordinators(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

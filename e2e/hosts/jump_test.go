@@ -20,6 +20,7 @@ import (
 // through the gate and a second jump host, which itself only the gate reaches. Their etcd does not serve the desk
 // either: requorum gets there by the same ways.
 func TestJumpHosts(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 5)
 	members, gate, second := s.hosts[:3], s.hosts[3], s.hosts[4]

@@ -67,7 +67,7 @@ func TestKilledCoordinator(t *testing.T) {
 	etcdtest.MustFill(t, s.found(t, s.hosts...), etcdtest.FillOptions{Keys: 300})
 	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
 	saved, first := s.rows(t, s.hosts...), firstBackup(t, d)
-	for _, step := range etcdtest.Variations([]string{"exchange", "start"}, "lock", "stage", "agents") {
+	for _, step := range etcdtest.Variations([]string{"start"}, "exchange", "lock", "stage", "agents") {
 		t.Run("resumed after "+step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", step)
 			late := s.rows(t, s.hosts...)
@@ -94,7 +94,7 @@ func TestKilledCoordinator(t *testing.T) {
 		step    string
 		started bool // clients can have seen the new cluster
 	}
-	for _, c := range etcdtest.Variations([]kill{{"exchange", false}, {"start", true}}, kill{"stop", false},
+	for _, c := range etcdtest.Variations([]kill{{"exchange", false}}, kill{"start", true}, kill{"stop", false},
 		kill{"backup", true}) {
 		t.Run("rolled back after "+c.step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", c.step)

@@ -127,6 +127,7 @@ func (s *site) apart(t testing.TB, h *host, met int, others ...*host) {
 // of what they had before. The host, back again, is a member of a cluster that is no more: the same rollback takes it
 // out, and the command which that prints adds it to the present one.
 func TestHostLostAfterStart(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

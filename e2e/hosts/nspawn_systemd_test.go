@@ -245,7 +245,7 @@ func TestSystemd(t *testing.T) {
 
 	// After each step, the coordinator is killed, all hosts lose their power, and etcd is started on all of them
 	// repeatedly.
-	for _, point := range []string{"stop", "exchange", "allow"} {
+	for _, point := range etcdtest.Variations([]string{"exchange"}, "stop", "allow") {
 		t.Run("power cut after "+point, func(t *testing.T) {
 			etcdtest.Put(t, client, "/late", point)
 			d.killedAfter(t, point, "restore", "dcs", "--replace-healthy", "dcs", "--yes")

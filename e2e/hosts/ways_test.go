@@ -33,6 +33,7 @@ import (
 //     Its SSH server shows a certificate and keys of two types.
 //   - h3: reports another architecture.
 func TestStrangeHosts(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	built := build386(t, s.dir)

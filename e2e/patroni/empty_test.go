@@ -113,12 +113,10 @@ func TestEmptyRunning(t *testing.T) {
 // After a power failure, no node is promoted before all nodes are back, even if the one that lags behind is the first.
 // The settings and the system identifier come from its disk, because Patroni's REST API does not start without etcd.
 func TestEmptyAfterPowerFailure(t *testing.T) {
+	inLab(t)
 	t.Parallel()
 	for name, ahead := range map[string]time.Duration{"20s": 20 * time.Second, "3s": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
-			if name != "3s" {
-				inLab(t)
-			}
 			t.Parallel()
 			l := lags(t, labOptions{})
 			if name != "3s" {

@@ -96,7 +96,7 @@ func readSnapshot(t *testing.T, c *cluster.Client, endpoint string) []byte {
 }
 
 func TestEveryVersion(t *testing.T) {
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartCluster(t, etcdtest.Options{Version: version, TLS: true})

@@ -17,7 +17,7 @@ import (
 // directory, these flags would end the server or create a second cluster.
 func TestJoiningIgnoresFlags(t *testing.T) {
 	t.Parallel()
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := etcdtest.StartCluster(t, etcdtest.Options{Version: version,

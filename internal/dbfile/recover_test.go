@@ -63,7 +63,7 @@ func recoverDatabase(t testing.TB, dataDir string, w dbfile.Writer) (dbfile.Repo
 // program applies differently.
 func TestRecoverAgreesWithServers(t *testing.T) {
 	t.Parallel()
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		for _, torn := range []bool{false, true} {
 			name := version
 			if torn {
@@ -121,7 +121,7 @@ func TestRecoverAgreesWithServers(t *testing.T) {
 // result must be the server's own. Without it, the recovery must report its doubt.
 func TestRecoverPermissions(t *testing.T) {
 	t.Parallel()
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := etcdtest.StartCluster(t, etcdtest.Options{Version: version, Members: 1,

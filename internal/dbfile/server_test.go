@@ -243,11 +243,11 @@ type oldCluster struct {
 // alarm, and leases that the restore drops. Clusters of the version that wrote the database have three members.
 func TestPreparedClustersStart(t *testing.T) {
 	t.Parallel()
-	for _, from := range etcdtest.Versions() {
+	for _, from := range etcdtest.UsualVersions() {
 		t.Run(from, func(t *testing.T) {
 			t.Parallel()
 			old := newOldCluster(t, from)
-			for _, to := range etcdtest.Versions() {
+			for _, to := range etcdtest.UsualVersions() {
 				t.Run("to "+to, func(t *testing.T) {
 					t.Parallel()
 					testRestore(t, old, to)

@@ -3,6 +3,7 @@ package etcdtest
 import (
 	"os"
 	"slices"
+	"testing"
 )
 
 // Thorough reports whether `make test-thorough` runs the tests.
@@ -15,4 +16,15 @@ func Variations[T any](usual []T, further ...T) []T {
 		return slices.Concat(usual, further)
 	}
 	return usual
+}
+
+// UsualVersions returns the oldest and the newest server version, and in a thorough run the others as well.
+func UsualVersions() []string { return Variations([]string{V34, V37}, V35, V36) }
+
+// OnlyThorough skips a long test outside of a thorough run. A quicker test must cover its feature.
+func OnlyThorough(t testing.TB) {
+	t.Helper()
+	if !Thorough() {
+		t.Skip("make test-thorough runs it")
+	}
 }
