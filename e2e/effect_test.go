@@ -332,6 +332,22 @@ func TestMajorityOfDisksWins(t *testing.T) {
 	}
 }
 
+// Each member of etcd 3.4 salts a password by itself. That is no disagreement, no other history, and no change.
+func TestPasswordsOfEtcd34(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: etcdtest.V34}})
+	if _, err := s.Client(t).UserAdd(t.Context(), "app", "secret"); err != nil {
+		t.Fatal(err)
+	}
+	s.put(1, 2)
+	s.backup()
+	s.Stop(t)
+	for _, from := range []string{"store", "survivor:" + s.Members[0].Name, "survivor:" + s.Members[1].Name} {
+		s.run("restore", "dcs", "--plan", "--from", from).Exits(t, command.ExitOK, "loses nothing that is known\n")
+	}
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "loses nothing that is known\n")
+}
+
 // The database of one member has the last writes, and its raft log is lost.
 func TestDatabaseCountsWithoutItsLog(t *testing.T) {
 	t.Parallel()

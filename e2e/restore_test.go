@@ -274,7 +274,7 @@ func TestPartialEnds(t *testing.T) {
 	}
 	etcdtest.MustEqual(t, want, unleased(etcdtest.Rows(t, s.Client(t, s.Endpoints()[:2]...))))
 	leftOut := "did not prove everything: " + s.Members[2].Name + " left out"
-	s.run("check", "dcs").Exits(t, 2, leftOut)
+	s.run("check", "dcs").Exits(t, 1, leftOut)
 
 	s.Kill(t)
 	s.cluster = "    objectives: {rpo: 1ms}\n    agents: [{leased: {prefix: /app/, count: 1, deadline: 2s}}]\n"

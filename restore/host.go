@@ -240,8 +240,9 @@ type RaftLog struct {
 	DBIndex    uint64 `json:"db_index,omitempty"`
 	DBRevision int64  `json:"db_revision,omitempty"`
 	DBBytes    int64  `json:"db_bytes,omitempty"`
-	Version    string `json:"version,omitempty"` // of the cluster, such as 3.5.0
-	DBAuth     string `json:"db_auth,omitempty"` // the hash of users and roles
+	Version    string `json:"version,omitempty"`   // of the cluster, such as 3.5.0
+	DBAuth     string `json:"db_auth,omitempty"`   // the hash of users and roles
+	DBAccess   string `json:"db_access,omitempty"` // one without the passwords, which members may salt differently
 	// With InspectRequest.Hash, or if the fields above cannot be read: the HashKV of the database and its compacted
 	// revision, or why the check failed.
 	DBHash      string `json:"db_hash,omitempty"`

@@ -63,7 +63,7 @@ func (s survivor) votes(all []survivor) (agree, differ int) {
 	for _, o := range all {
 		switch {
 		case !s.isPeer(o):
-		case s.revision != o.revision, isOther(s.log.DBAuth, o.log.DBAuth),
+		case s.revision != o.revision, isOther(s.log.DBAccess, o.log.DBAccess),
 			s.log.DBCompacted == o.log.DBCompacted && isOther(s.log.DBHash, o.log.DBHash):
 			differ++
 		default:

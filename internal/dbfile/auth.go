@@ -1,11 +1,14 @@
 package dbfile
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
@@ -65,29 +68,57 @@ func CheckLogin(path string, user, password string, certificate bool) error {
 // Access is who may do what in a database.
 type Access struct {
 	Enabled      bool              // authentication is on
-	Users, Roles map[string]string // their rows, by name
+	Users, Roles map[string]string // their rows, by name; those of users without their passwords
 	Revision     uint64            // rises with each change of a user or a role
+
+	// Passwords are the hashes, by user. OwnSalts means that each member makes its own, as etcd 3.4 does. They stay
+	// different after an upgrade.
+	Passwords map[string]string
+	OwnSalts  bool
+}
+
+// Hash returns a hash of everything that is the same on all members: not the passwords.
+func (a Access) Hash() string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%t %d %q %q", a.Enabled, a.Revision, a.Users, a.Roles)))
 }
 
 // ReadAccess returns the users and roles in a file that has passed a check.
-func ReadAccess(f *os.File) (Access, error) {
-	a := Access{Users: map[string]string{}, Roles: map[string]string{}}
+func ReadAccess(f *os.File) (a Access, err error) {
+	err = withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
+		a, err = p.readAccess(buckets)
+		return err
+	})
+	return a, err
+}
+
+func (p *pages) readAccess(buckets map[string]bucket) (Access, error) {
+	buckets = maps.Clone(buckets) // reading removes a bucket
+	a := Access{Users: map[string]string{}, Roles: map[string]string{}, Passwords: map[string]string{}}
 	into := func(rows map[string]string) func(k, v []byte) error {
 		return func(k, v []byte) error {
 			rows[string(k)] = string(v)
 			return nil
 		}
 	}
-	err := withPagesOf(f, func(p *pages, buckets map[string]bucket) error {
-		rows := map[string]string{}
-		err := p.eachRow(buckets, schema.Auth.Name(), into(rows))
-		a.Enabled = rows["authEnabled"] == "\x01"
-		if revision := rows["authRevision"]; len(revision) == 8 {
-			a.Revision = binary.BigEndian.Uint64([]byte(revision))
+	addUser := func(k, v []byte) error {
+		var u authpb.User
+		if err := proto.Unmarshal(v, &u); err != nil {
+			return err
 		}
-		return errors.Join(err, p.eachRow(buckets, schema.AuthUsers.Name(), into(a.Users)),
-			p.eachRow(buckets, schema.AuthRoles.Name(), into(a.Roles)))
-	})
+		a.Passwords[string(k)], u.Password = string(u.Password), nil
+		row, err := proto.Marshal(&u)
+		a.Users[string(k)] = string(row)
+		return err
+	}
+	rows := map[string]string{}
+	err := errors.Join(p.eachRow(buckets, schema.Auth.Name(), into(rows)),
+		p.eachRow(buckets, schema.Cluster.Name(), into(rows)), p.eachRow(buckets, schema.AuthUsers.Name(), addUser),
+		p.eachRow(buckets, schema.AuthRoles.Name(), into(a.Roles)))
+	a.Enabled = rows["authEnabled"] == "\x01"
+	a.OwnSalts = strings.HasPrefix(rows[string(schema.ClusterClusterVersionKeyName)], "3.4.")
+	if revision := rows["authRevision"]; len(revision) == 8 {
+		a.Revision = binary.BigEndian.Uint64([]byte(revision))
+	}
 	return a, err
 }
 

@@ -180,6 +180,7 @@ type Position struct {
 	// ClusterVersion is the lowest minor version of the servers, such as "3.5.0", or "" if it is not in the file.
 	ClusterVersion string
 	AuthHash       string // as in a Report
+	AccessHash     string // see [Access.Hash]
 }
 
 // ReadPosition reads the Position of the database file of a stopped member. It checks only the pages that it reads.
@@ -191,9 +192,10 @@ func ReadPosition(path string) (Position, error) {
 	p := Position{Revision: revision}
 	err = withPages(path, func(pages *pages, buckets map[string]bucket) error {
 		m, err := pages.readMetaBucket(buckets)
+		access, accessErr := pages.readAccess(buckets)
 		var r Report
-		err = errors.Join(err, pages.readAuth(buckets, &r))
-		p.Index, p.Term, p.AuthHash = m.consistentIndex, m.term, r.AuthHash
+		err = errors.Join(err, accessErr, pages.readAuth(buckets, &r))
+		p.Index, p.Term, p.AuthHash, p.AccessHash = m.consistentIndex, m.term, r.AuthHash, access.Hash()
 		return errors.Join(err, pages.eachRow(buckets, schema.Cluster.Name(), func(k, v []byte) error {
 			if string(k) == string(schema.ClusterClusterVersionKeyName) {
 				p.ClusterVersion = string(v)

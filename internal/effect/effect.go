@@ -51,6 +51,10 @@ func Of(ctx context.Context, installed, known dbfile.State, isKept func(key stri
 		return e, err
 	}
 	is, err := dbfile.ReadAccess(installed.File)
+	if was.Revision != is.Revision || !was.OwnSalts && !is.OwnSalts {
+		addPasswords(was)
+		addPasswords(is)
+	}
 	e.Users, e.Roles = countDifferent(was.Users, is.Users), countDifferent(was.Roles, is.Roles)
 	e.Switched = was.Enabled != is.Enabled
 	return e, err
@@ -94,6 +98,13 @@ func isData(k *history.Key, isKept func(string) bool) bool {
 	var status struct{ Optime *uint64 }
 	value, err := k.Value()
 	return err != nil || json.Unmarshal(value, &status) != nil || status.Optime == nil
+}
+
+// addPasswords makes the passwords a part of the users.
+func addPasswords(a dbfile.Access) {
+	for name, password := range a.Passwords {
+		a.Users[name] += password
+	}
 }
 
 func countDifferent(a, b map[string]string) (n int64) {

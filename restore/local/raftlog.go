@@ -56,6 +56,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	at, err := readPosition(p.dbPath(unit))
 	if err == nil && at != nil {
 		l.DBIndex, l.DBRevision, l.Version, l.DBAuth = at.Index, at.Revision, at.ClusterVersion, at.AuthHash
+		l.DBAccess = at.AccessHash
 		if l.Version == "3.0.0" { // etcd has this until every member has reported its version
 			l.Version = ""
 		}
