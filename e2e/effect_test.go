@@ -336,8 +336,11 @@ func TestMajorityOfDisksWins(t *testing.T) {
 func TestPasswordsOfEtcd34(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Version: etcdtest.V34}})
-	if _, err := s.Client(t).UserAdd(t.Context(), "app", "secret"); err != nil {
-		t.Fatal(err)
+	client := s.Client(t)
+	for i := range 20 { // they need a page of their own
+		if _, err := client.UserAdd(t.Context(), fmt.Sprint("app", i), "secret"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	s.put(1, 2)
 	s.backup()

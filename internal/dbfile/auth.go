@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -71,8 +70,8 @@ type Access struct {
 	Users, Roles map[string]string // their rows, by name; those of users without their passwords
 	Revision     uint64            // rises with each change of a user or a role
 
-	// Passwords are the hashes, by user. OwnSalts means that each member makes its own, as etcd 3.4 does. They stay
-	// different after an upgrade.
+	// Passwords are the hashes, by user. OwnSalts means that the cluster runs etcd 3.4, in which each member makes its
+	// own. These stay different after an upgrade.
 	Passwords map[string]string
 	OwnSalts  bool
 }
@@ -92,7 +91,6 @@ func ReadAccess(f *os.File) (a Access, err error) {
 }
 
 func (p *pages) readAccess(buckets map[string]bucket) (Access, error) {
-	buckets = maps.Clone(buckets) // reading removes a bucket
 	a := Access{Users: map[string]string{}, Roles: map[string]string{}, Passwords: map[string]string{}}
 	into := func(rows map[string]string) func(k, v []byte) error {
 		return func(k, v []byte) error {

@@ -192,16 +192,23 @@ func ReadPosition(path string) (Position, error) {
 	p := Position{Revision: revision}
 	err = withPages(path, func(pages *pages, buckets map[string]bucket) error {
 		m, err := pages.readMetaBucket(buckets)
-		access, accessErr := pages.readAccess(buckets)
 		var r Report
-		err = errors.Join(err, accessErr, pages.readAuth(buckets, &r))
-		p.Index, p.Term, p.AuthHash, p.AccessHash = m.consistentIndex, m.term, r.AuthHash, access.Hash()
+		err = errors.Join(err, pages.readAuth(buckets, &r))
+		p.Index, p.Term, p.AuthHash = m.consistentIndex, m.term, r.AuthHash
 		return errors.Join(err, pages.eachRow(buckets, schema.Cluster.Name(), func(k, v []byte) error {
 			if string(k) == string(schema.ClusterClusterVersionKeyName) {
 				p.ClusterVersion = string(v)
 			}
 			return nil
 		}))
+	})
+	if err != nil {
+		return p, err
+	}
+	err = withPages(path, func(pages *pages, buckets map[string]bucket) error { // one pass reads a page only once
+		access, err := pages.readAccess(buckets)
+		p.AccessHash = access.Hash()
+		return err
 	})
 	return p, err
 }
