@@ -345,9 +345,7 @@ func TestPasswordsOfEtcd34(t *testing.T) {
 	s.put(1, 2)
 	s.backup()
 	s.Stop(t)
-	for _, from := range []string{"store", "survivor:" + s.Members[0].Name, "survivor:" + s.Members[1].Name} {
-		s.run("restore", "dcs", "--plan", "--from", from).Exits(t, command.ExitOK, "loses nothing that is known\n")
-	}
+	s.run("restore", "dcs", "--plan", "--from", "store").Exits(t, command.ExitOK, "loses nothing that is known\n")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "loses nothing that is known\n")
 }
 

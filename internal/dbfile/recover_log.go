@@ -370,14 +370,21 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 var changeFields = []protowire.Number{4, 5, 6, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204}
 
 // isChange reports whether an encoded InternalRaftRequest has one of changeFields. It does not decode the values.
+// A write of API v2 has such a field too, after its path. Below /0/, etcd 3.4 and 3.5 announce each start of a member.
 func isChange(request []byte) bool {
 	for len(request) > 0 {
 		field, kind, n := protowire.ConsumeField(request)
 		if n < 0 {
 			return false
 		}
-		if kind == protowire.BytesType && slices.Contains(changeFields, field) {
-			return true
+		if kind == protowire.BytesType {
+			value, _ := protowire.ConsumeBytes(request[protowire.SizeTag(field):])
+			if field == 3 && bytes.HasPrefix(value, []byte("/0/")) {
+				return false
+			}
+			if slices.Contains(changeFields, field) {
+				return true
+			}
 		}
 		request = request[n:]
 	}

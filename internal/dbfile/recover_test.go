@@ -117,6 +117,17 @@ func TestRecoverAgreesWithServers(t *testing.T) {
 	}
 }
 
+// A member that only starts writes to its log, but changes nothing.
+func TestStartIsNoChange(t *testing.T) {
+	t.Parallel()
+	m := etcdtest.StartCluster(t, etcdtest.Options{Version: etcdtest.V35, Members: 1}).Members[0]
+	m.Stop(t)
+	log, err := dbfile.ReadLog(t.Context(), filepath.Join(m.DataDir, "member", "wal"))
+	if err != nil || log.Index == 0 || log.Change != 0 {
+		t.Errorf("got %+v, %v", log, err)
+	}
+}
+
 // TestRecoverPermissions replays requests that only some versions of etcd permit. With the version of the server, the
 // result must be the server's own. Without it, the recovery must report its doubt.
 func TestRecoverPermissions(t *testing.T) {
