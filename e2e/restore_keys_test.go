@@ -49,7 +49,11 @@ func TestRestoreKeysIsUndone(t *testing.T) {
 	s.mixUp()
 	client, before := s.Client(t), onlyValues(s.rows())
 	args := []string{"restore-keys", "dcs", "--all-keys", "--exact", "--yes"}
-	undo, id := undoOf(t, s.run(args...).Exits(t, command.ExitOK, "6 of 6 keys written"))
+	const spaced = "it's my.yaml" // the printed command quotes it
+	if err := os.Symlink("requorum.yaml", filepath.Join(s.dir, spaced)); err != nil {
+		t.Fatal(err)
+	}
+	undo, id := undoOf(t, s.run(append(args, "-c", spaced)...).Exits(t, command.ExitOK, "6 of 6 keys written"))
 	after := onlyValues(s.rows())
 	redo, _ := undoOf(t, s.runLine(undo).Exits(t, command.ExitOK, "6 of 6 keys written"))
 	etcdtest.MustEqual(t, before, onlyValues(s.rows()))

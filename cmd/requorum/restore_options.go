@@ -115,7 +115,7 @@ func (t *target) command() string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
-	return os.Args[0] + " -c " + path
+	return quoteArgs([]string{os.Args[0], "-c", path})
 }
 
 // etcdctl returns how a person calls etcdctl for a cluster, without endpoints and password.
