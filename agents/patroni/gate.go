@@ -54,6 +54,8 @@ type nodeState struct {
 	Seen int64 `json:"seen,omitempty"`
 	// Failsafe reports that failsafe mode is active: all nodes have accepted the primary since etcd was lost.
 	Failsafe bool `json:"failsafe,omitempty"`
+	// Followed reports that the node has accepted another one as the primary since then. So it is not the last primary.
+	Followed bool `json:"followed,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
 }
@@ -288,7 +290,10 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
 			}
-			if one.Led == "" && leader != "" && one.Name == leader {
+			// A primary ends failsafe mode before it demotes itself.
+			if one.Followed = w.Failsafe && !w.wasPrimary() || earlier.Followed && !served; one.Followed {
+				one.Led = ""
+			} else if one.Led == "" && leader != "" && one.Name == leader {
 				one.Led = "it has the leader key"
 			}
 			if !one.Position.isKnown() {

@@ -16,7 +16,7 @@ func (s status) whyPrimary(lastSeen int64) string {
 		return "it runs as the primary"
 	case s.wasPrimary() && !s.Pause: // in a pause, a stopped primary keeps its role after a failover
 		return "its PostgreSQL went down as the primary"
-	case lastSeen > 0 && s.startTime().After(time.Unix(lastSeen+1, 0)) && s.endsOwnWAL(): // one clock, whole seconds
+	case lastSeen > 0 && parseTime(s.Started).After(time.Unix(lastSeen+1, 0)) && s.endsOwnWAL(): // one clock, in seconds
 		return "it was demoted when etcd was lost"
 	}
 	return ""

@@ -192,13 +192,13 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }
 	switch {
-	case h.GivenUp == "" && c.proven,
+	case h.GivenUp == "" && c.proven && !r.mayHaveHandedOver(s, nodes, *c.best),
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
-		return remember, "waits a moment for nodes that requorum does not know"
+		return remember, "waits a moment for nodes that have not registered"
 	}
 	waits := fmt.Sprintf("%s. Start what is down. If it is lost, and its Patroni is stopped, --accept-unverified %s "+
 		"promotes the most advanced node that answers, without the rows that only the lost one has",
@@ -223,6 +223,18 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	h.GivenUp = ""
 	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
+}
+
+// mayHaveHandedOver reports whether a demoted primary may have begun a switchover to a silent node, just before etcd
+// was lost. A primary that is demoted by the loss commits for some seconds more, but a replica with all of its WAL
+// shows no such commit. An idle primary looks the same.
+func (r *release) mayHaveHandedOver(s *sample, nodes []contender, last contender) bool {
+	seen := time.Unix(r.base.node(last.URL).Seen+1, 0) // the clock of its commits
+	isSuccessor := func(n contender) bool { return n.err != nil && !r.base.excludes(n.URL) }
+	return slices.ContainsFunc(nodes, isSuccessor) && slices.ContainsFunc(s.answers, func(w answer) bool {
+		commit := parseTime(w.Xlog.LastCommit)
+		return w.err == nil && w.nodeState("").Position == last.Position && !commit.IsZero() && commit.Before(seen)
+	})
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
@@ -318,7 +330,7 @@ func (r *release) notice(w answer, h hold) {
 	gate, seen := r.base.node(w.base), noEvidence
 	switch {
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
-	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
+	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && !gate.Followed && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
 		seen = proven
 	case w.hasPrimaryData():
 		seen = primaryData

@@ -200,6 +200,31 @@ func TestReleasesTheLastPrimary(t *testing.T) {
 	}
 }
 
+// etcd is lost during a switchover from db2 to db1, whose Patroni is then restarted. db2 looks like a demoted primary.
+func TestSwitchoverAtTheLoss(t *testing.T) {
+	t.Run("it has accepted db1 in failsafe mode", func(t *testing.T) {
+		old := demotedAt(4, 0x5000)
+		old.Failsafe = true
+		w := newWorld(t, agents.Options{}, nil, old)
+		old.Failsafe = false
+		w.expect(60, "paused", "db1")
+	})
+	t.Run("a replica has its last commit", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
+		w.expect(9, "paused")
+		w.nodes["db1"] = primaryAt(5, 0x6000)
+		w.expect(5, "paused", "db1, which runs as the primary")
+	})
+	t.Run("it was only idle", func(t *testing.T) {
+		newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replicaAt(4, 0x5000)).expect(10, "db2")
+	})
+	t.Run("it has committed since the loss", func(t *testing.T) {
+		replica := replicaAt(4, 0x5000)
+		replica.Xlog.LastCommit = "2026-12-01 12:00:08.5+00:00"
+		newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replica).expect(1, "db2")
+	})
+}
+
 // Temporary synchronous mode would make commits wait for a replica that may hang.
 func TestRunningPrimaryIsLeftAlone(t *testing.T) {
 	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000), downAs("replica", "stopped"))

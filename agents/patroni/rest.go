@@ -134,9 +134,9 @@ func (s status) wasPrimary() bool { return s.Role == "master" || s.Role == "prim
 // hasPrimaryData reports whether the data directory is that of a primary, which may have been demoted.
 func (s status) hasPrimaryData() bool { return s.wasPrimary() || s.Role == "demoted" }
 
-// startTime returns when PostgreSQL was started, or the zero time if that is unknown.
-func (s status) startTime() time.Time {
-	at, _ := time.Parse("2006-01-02 15:04:05-07:00", s.Started) // the zero time if this fails
+// parseTime returns a time that PostgreSQL has reported, or the zero time if there is none.
+func parseTime(text string) time.Time {
+	at, _ := time.Parse("2006-01-02 15:04:05-07:00", text) // the zero time if this fails
 	return at
 }
 
