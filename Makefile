@@ -59,7 +59,7 @@ RUNTESTS   = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summar
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
                '\bgo func|\.Go\b' . | xargs dirname | sort -u)
 QUICK     := ./internal/cluster ./internal/health ./internal/notify ./internal/progress ./internal/service ./restore \
-             ./schedules ./storage/repository
+             ./schedules
 RACED     := ./...
 FUZZTIME  := 10s
 SOAK      := 4m

@@ -16,6 +16,7 @@ import (
 // TestExportOfALargeBackup fails if a file that is synced while it grows differs from the backup, also when the copy in
 // the first store turns out to be damaged at its end.
 func TestExportOfALargeBackup(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	dir := t.TempDir()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin, value := servers.Client(t), strings.Repeat("v", 1<<20)

@@ -304,7 +304,7 @@ func leasedFacts() backup.Agents {
 
 func TestTakeEveryVersion(t *testing.T) {
 	t.Parallel()
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartCluster(t, etcdtest.Options{Version: version})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
@@ -99,7 +100,8 @@ func TestStatusPage(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 	b := newBrowser(t)
-	for name, status := range statuses() {
+	for _, name := range etcdtest.Variations([]string{"troubled", "nothing"}, "one", "twelve", "well", "many") {
+		status := statuses()[name]
 		page, err := status.Page()
 		if err != nil {
 			t.Fatal(err)

@@ -24,7 +24,7 @@ func killAtEachPoint(t *testing.T, f func(t *testing.T, b *bed, point string)) {
 	t.Helper()
 	for members, points := range map[int][]string{
 		1: etcdtest.Variations([]string{"done:predict", "done:stop", "done:start"}, "done:edit", "done:exchange"),
-		2: etcdtest.Variations([]string{"after:stage:1", "after:exchange:1", "after:start:1", "after:unlock:1"},
+		2: etcdtest.Variations([]string{"after:exchange:1", "after:start:1"}, "after:stage:1", "after:unlock:1",
 			"after:lock:1", "after:inhibit:1", "after:allow:1", "before:start:1"),
 	} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {

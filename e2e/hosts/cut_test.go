@@ -120,7 +120,7 @@ func TestHostLost(t *testing.T) {
 	h3, rest := s.hosts[2], s.hosts[:2]
 
 	// TestSingleFailures loses a host after "stop".
-	for _, step := range etcdtest.Variations([]string{"stage", "allow"}, "exchange") {
+	for _, step := range etcdtest.Variations([]string{"allow"}, "stage", "exchange") {
 		t.Run(step, func(t *testing.T) {
 			etcdtest.Put(t, s.client(t, s.hosts...), "/later", step)
 			want, id := s.rows(t, s.hosts...), clusterOf(t, s.client(t, s.hosts...))

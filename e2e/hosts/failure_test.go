@@ -18,6 +18,7 @@ import (
 // TestSingleFailures causes one fault on one host during a restore. The error describes the state of every host and
 // contains a command. After the fault is repaired, the test runs the command as printed.
 func TestSingleFailures(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

@@ -12,6 +12,7 @@ import (
 // TestSurvivorsOverHosts loses the power of all hosts in mid-write, and two of three disks; then one disk of a cluster
 // that serves on; then the whole site, as seen from another one.
 func TestSurvivorsOverHosts(t *testing.T) {
+	etcdtest.OnlyThorough(t)
 	t.Parallel()
 	s := newSite(t, 4)
 	s.installProgram(t)

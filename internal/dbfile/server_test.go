@@ -147,7 +147,7 @@ func TestCheckAgreesWithServers(t *testing.T) {
 		{etcdtest.V36, []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=200ms"}},
 		{etcdtest.V37, []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=200ms"}},
 	}
-	for _, version := range etcdtest.Versions() {
+	for _, version := range etcdtest.UsualVersions() {
 		servers = append(servers, server{version: version})
 	}
 	for _, server := range servers {
