@@ -213,9 +213,12 @@ func (c combination) run(t *testing.T) {
 	}
 	l.reelected()
 	l.letIn("a")
-	verdict := agents.NoLoss
+	verdict, isRemoved := agents.NoLoss, func(n *node) bool { return n.removed }
 	if o.archive {
 		verdict = "" // a node that reads the archive never has what a primary writes when it stops
+	}
+	if verdict != "" && c[disaster] == "power failure" && slices.ContainsFunc(l.nodes, isRemoved) {
+		verdict = agents.Converged // no Patroni has run that could show that the silent node was not promoted
 	}
 	done(verdict)
 	l.standing("after")
