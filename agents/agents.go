@@ -190,6 +190,8 @@ type Restored struct {
 	// Change writes to the restored cluster. It applies all changes, or none and returns false if a key no longer has
 	// its ModRevision. It is nil if Verify must not write.
 	Change func(ctx context.Context, changes ...Change) (ok bool, err error)
+	// PatroniNodes is that of [Options].
+	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
 	// Tell receives the current verdict after each poll, from several goroutines. It can be nil.
 	Tell func(Verdict)
 }

@@ -34,6 +34,7 @@ type PatroniNode struct {
 	Saved     time.Time       // when that changed
 	SystemID  string          // of PostgreSQL, or ""
 	Problem   string          // why one of them is missing, or ""
+	Written   time.Time       // when PostgreSQL last wrote WAL, or the zero time
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

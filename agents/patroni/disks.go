@@ -21,25 +21,29 @@ type disk struct {
 	err  error
 }
 
+// A machineReader is [agents.Options.PatroniNodes].
+type machineReader = func(ctx context.Context, machine string) ([]agents.PatroniNode, error)
+
 // readDisks returns what each configured node has on its disk. It reads all machines at once.
-func (a *Scope) readDisks(
-	ctx context.Context, read func(ctx context.Context, machine string) ([]agents.PatroniNode, error),
-) []disk {
-	return askAll(a.rest, func(e *endpoint) disk {
-		u := url.URL{Host: e.host}
-		port := cmp.Or(u.Port(), "80")
-		if u.Port() == "" && strings.HasPrefix(e.base, "https:") {
-			port = "443"
+func (a *Scope) readDisks(ctx context.Context, read machineReader) []disk {
+	return askAll(a.rest, func(e *endpoint) disk { return readDisk(ctx, read, a.dir, e) })
+}
+
+// readDisk returns what a node of the scope in dir has on its disk.
+func readDisk(ctx context.Context, read machineReader, dir string, e *endpoint) disk {
+	u := url.URL{Host: e.host}
+	port := cmp.Or(u.Port(), "80")
+	if u.Port() == "" && strings.HasPrefix(e.base, "https:") {
+		port = "443"
+	}
+	nodes, err := read(ctx, u.Hostname())
+	for _, n := range nodes {
+		_, own, _ := net.SplitHostPort(n.REST)
+		if err == nil && own == port && dirOf(cmp.Or(n.Namespace, defaultNamespace), n.Scope) == dir {
+			return disk{endpoint: e, node: n}
 		}
-		nodes, err := read(ctx, u.Hostname())
-		for _, n := range nodes {
-			_, own, _ := net.SplitHostPort(n.REST)
-			if err == nil && own == port && dirOf(cmp.Or(n.Namespace, defaultNamespace), n.Scope) == a.dir {
-				return disk{endpoint: e, node: n}
-			}
-		}
-		return disk{endpoint: e, err: cmp.Or(err, errors.New("no Patroni of this scope runs there"))}
-	})
+	}
+	return disk{endpoint: e, err: cmp.Or(err, errors.New("no Patroni of this scope runs there"))}
 }
 
 // newestSettings returns the settings that changed last, because a node that was down has older ones. note names the

@@ -54,8 +54,9 @@ type nodeState struct {
 	Seen int64 `json:"seen,omitempty"`
 	// Failsafe reports that failsafe mode is active: all nodes have accepted the primary since etcd was lost.
 	Failsafe bool `json:"failsafe,omitempty"`
-	// Followed reports that the node has accepted another one as the primary since then. So it is not the last primary.
-	Followed bool `json:"followed,omitempty"`
+	// HandedOver reports that the node is not the last primary, although it may look so: it has accepted another one in
+	// failsafe mode, or had stopped before etcd was lost.
+	HandedOver bool `json:"followed,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
 }
@@ -291,7 +292,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
 			}
 			// A primary ends failsafe mode before it demotes itself.
-			if one.Followed = w.Failsafe && !w.wasPrimary() || earlier.Followed && !served; one.Followed {
+			if one.HandedOver = w.Failsafe && !w.wasPrimary() || earlier.HandedOver && !served; one.HandedOver {
 				one.Led = ""
 			} else if one.Led == "" && leader != "" && one.Name == leader {
 				one.Led = "it has the leader key"

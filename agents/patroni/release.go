@@ -28,6 +28,7 @@ type release struct {
 	evidence map[string]evidence // by URL, what nodes have shown for a while only
 	lastSeen map[string]position // by URL, the furthest
 	answered map[string]bool     // by URL, the nodes that have answered since etcd opened
+	examined map[string]bool     // by URL, see noticeHandovers
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -39,10 +40,11 @@ type release struct {
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
-		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{}}
+		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
+		examined: map[string]bool{}}
 	for _, n := range base.Agents {
 		r.lastSeen[n.URL] = n.Position
-		if n.Led != "" {
+		if n.Led != "" && !base.isBehind(n) {
 			r.evidence[n.URL] = proven
 		}
 	}
@@ -67,6 +69,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		}
 		return
 	}
+	r.noticeHandovers(ctx, s, h)
 	var changes []agents.Change
 	if changes, r.waits = r.next(s, h); len(changes) == 0 {
 		return
@@ -192,7 +195,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }
 	switch {
-	case h.GivenUp == "" && c.proven && !r.mayHaveHandedOver(s, nodes, *c.best),
+	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
@@ -223,18 +226,6 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	h.GivenUp = ""
 	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
-}
-
-// mayHaveHandedOver reports whether a demoted primary may have begun a switchover to a silent node, just before etcd
-// was lost. A primary that is demoted by the loss commits for some seconds more, but a replica with all of its WAL
-// shows no such commit. An idle primary looks the same.
-func (r *release) mayHaveHandedOver(s *sample, nodes []contender, last contender) bool {
-	seen := time.Unix(r.base.node(last.URL).Seen+1, 0) // the clock of its commits
-	isSuccessor := func(n contender) bool { return n.err != nil && !r.base.excludes(n.URL) }
-	return slices.ContainsFunc(nodes, isSuccessor) && slices.ContainsFunc(s.answers, func(w answer) bool {
-		commit := parseTime(w.Xlog.LastCommit)
-		return w.err == nil && w.nodeState("").Position == last.Position && !commit.IsZero() && commit.Before(seen)
-	})
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
@@ -330,7 +321,8 @@ func (r *release) notice(w answer, h hold) {
 	gate, seen := r.base.node(w.base), noEvidence
 	switch {
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
-	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && !gate.Followed && w.lsn() > 0 && w.whyPrimary(gate.Seen) != "":
+	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && !gate.HandedOver && w.lsn() > 0 &&
+		!r.base.isBehind(w.nodeState("")) && w.whyPrimary(gate.Seen) != "":
 		seen = proven
 	case w.hasPrimaryData():
 		seen = primaryData

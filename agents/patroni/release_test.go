@@ -99,7 +99,7 @@ func (w *world) again(accepted ...string) {
 func (w *world) answers() (all []answer) {
 	for i := range len(w.nodes) {
 		name := fmt.Sprint("db", i+1)
-		a := answer{endpoint: &endpoint{base: "http://" + name}, err: errors.New("no answer")}
+		a := answer{endpoint: &endpoint{base: "http://" + name, host: name}, err: errors.New("no answer")}
 		if n := w.nodes[name]; n != nil {
 			a.status, a.err, a.lock.holds = *n, nil, string(w.scope().value("leader")) == name
 		}
@@ -209,19 +209,43 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		old.Failsafe = false
 		w.expect(60, "paused", "db1")
 	})
-	t.Run("a replica has its last commit", func(t *testing.T) {
-		w := newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
-		w.expect(9, "paused")
-		w.nodes["db1"] = primaryAt(5, 0x6000)
-		w.expect(5, "paused", "db1, which runs as the primary")
-	})
-	t.Run("it was only idle", func(t *testing.T) {
-		newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replicaAt(4, 0x5000)).expect(10, "db2")
-	})
-	t.Run("it has committed since the loss", func(t *testing.T) {
+	committedAt := func(at string) *status {
 		replica := replicaAt(4, 0x5000)
-		replica.Xlog.LastCommit = "2026-12-01 12:00:08.5+00:00"
-		newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), replica).expect(1, "db2")
+		replica.Xlog.LastCommit = "2026-12-01 " + at + "+00:00"
+		return replica
+	}
+	for _, test := range []struct {
+		name    string
+		written time.Time // by the disk of db2
+		replica *status
+		handed  bool
+	}{
+		{name: "its WAL ends before the loss", written: lostAt.Add(time.Second / 2), handed: true},
+		{name: "its WAL ends after the loss", written: lostAt.Add(4 * time.Second), replica: committedAt("11:59:59")},
+		{name: "without a login, commits end before the loss", replica: committedAt("11:59:59"), handed: true},
+		{name: "without a login, commits end after the loss", replica: committedAt("12:00:08.5")},
+		{name: "without a login, idle", replica: committedAt("11:59:00")},
+		{name: "without a login and a replica"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000), test.replica)
+			w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+				return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: test.written}}, nil
+			}
+			if !test.handed {
+				w.expect(1, "db2")
+				return
+			}
+			w.expect(60, "paused", "db1", "--accept-unverified")
+			w.nodes["db1"] = primaryAt(5, 0x6000)
+			w.expect(15, "paused", "db1, which runs as the primary")
+		})
+	}
+	t.Run("the former primary catches up with its demoted successor", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), primaryAt(5, 0x6000))
+		w.expect(1, "paused")
+		w.nodes["db1"], w.nodes["db2"] = replicaAt(5, 0x7000), demotedAt(5, 0x7000)
+		w.expect(1, "db2")
 	})
 }
 

@@ -86,7 +86,7 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	return seed, nil
 }
 
-// diskTime bounds the search for settings on the disks of the nodes, if a backup has settings too.
+// diskTime bounds the reading of the disks of the nodes, if a restore can do without them.
 const diskTime = 10 * time.Second
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/setup"
@@ -58,16 +60,14 @@ func (f emptyFlags) readEmpty(all *restoreFlags) (patroniConfig map[string][]byt
 	return patroniConfig, nil
 }
 
-// patroniNodes returns a function that reads what Patroni has on a machine, by its name or address. It reads each
-// machine once, however many scopes have a node there.
+// patroniNodes returns a function that reads what Patroni has on a machine now, by its name or address. Scopes that ask
+// at the same time share one reading.
 func (t *target) patroniNodes() func(ctx context.Context, machine string) ([]agents.PatroniNode, error) {
 	prepare := sync.OnceValue(func() error { return t.prepareHosts(t.cfg, t.reporter) })
-	var reads sync.Map
+	var reads singleflight.Group
 	return func(ctx context.Context, machine string) ([]agents.PatroniNode, error) {
-		read, _ := reads.LoadOrStore(machine, sync.OnceValues(func() ([]agents.PatroniNode, error) {
-			return t.readPatroniNodes(ctx, machine, prepare)
-		}))
-		return read.(func() ([]agents.PatroniNode, error))()
+		nodes, err, _ := reads.Do(machine, func() (any, error) { return t.readPatroniNodes(ctx, machine, prepare) })
+		return nodes.([]agents.PatroniNode), err
 	}
 }
 

@@ -1,9 +1,7 @@
 package patroni
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -407,27 +405,27 @@ func (l *lab) switchoverAlone(to string) {
 		if from == nil || from.name == to {
 			return from != nil
 		}
-		body, err := json.Marshal(map[string]string{"leader": from.name, "candidate": to})
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		req, err := http.NewRequestWithContext(l.t.Context(), http.MethodPost, from.restURL()+"/switchover",
-			bytes.NewReader(body))
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		req.SetBasicAuth("operator", "rest-secret")
-		client := *l.http
-		client.Timeout = 40 * time.Second
-		resp, err := client.Do(req)
-		if err != nil {
-			last = err.Error()
-			return false
-		}
-		defer resp.Body.Close()
-		last = resp.Status
+		last = l.askSwitchover(from, to)
 		return l.node(to).leads()
 	})
+}
+
+// askSwitchover asks a primary to hand over, and returns its answer.
+func (l *lab) askSwitchover(from *node, to string) string {
+	req, err := http.NewRequestWithContext(l.t.Context(), http.MethodPost, from.restURL()+"/switchover",
+		strings.NewReader(fmt.Sprintf(`{"leader": %q, "candidate": %q}`, from.name, to)))
+	if err != nil {
+		return err.Error()
+	}
+	req.SetBasicAuth("operator", "rest-secret")
+	client := *l.http
+	client.Timeout = 40 * time.Second
+	resp, err := client.Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	return resp.Status
 }
 
 // switchover makes a node the leader, as an operator does, and waits until everyone streams from it.

@@ -2,6 +2,7 @@ package patroni
 
 import (
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -104,6 +105,35 @@ func TestReplacedPrimaryWakes(t *testing.T) {
 	}
 	a.kill()
 	l.requorum("restore", "dcs", "--yes")
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}
+
+// etcd is lost during a switchover, and the new primary is switched off with a row of its own. The old one looks as if
+// the loss had demoted it.
+func TestSwitchoverAtTheLoss(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true})
+	l.writer.more(20)
+	l.backup()
+	l.writer.stop()
+	l.streaming("a")
+	a, b := l.node("a"), l.node("b")
+	var switchover sync.WaitGroup
+	switchover.Go(func() { l.askSwitchover(a, b.name) })
+	l.until("b to commit", func() bool {
+		_, err := b.sql("INSERT INTO acked VALUES (0)")
+		return err == nil
+	})
+	l.lose()
+	b.kill()
+	switchover.Wait()
+	l.demoted("a")
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "15s").Exits(t, command.ExitAgents, "may be on b")
+	b.start()
+	l.requorum("restore", "dcs", "--yes").Exits(t, command.ExitOK)
 	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
 		t.Error("b was rewound")
 	}

@@ -35,6 +35,7 @@ type PatroniNode struct {
 	Saved    time.Time       `json:"saved,omitzero"`
 	SystemID string          `json:"system_identifier,omitempty"` // of PostgreSQL
 	Problem  string          `json:"problem,omitempty"`           // why one of them is missing
+	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
@@ -308,10 +309,27 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 		}
 	}
 	id, iderr := readSystemID(as, dataDir)
-	n.SystemID = id
+	n.SystemID, n.Written = id, findLastWAL(as, dataDir)
 	if err := errors.Join(err, iderr); err != nil {
 		n.Problem = err.Error()
 	}
+}
+
+// findLastWAL returns when a WAL segment was last written, or the zero time.
+func findLastWAL(as account, dataDir string) (last time.Time) {
+	const segmentName, mostSegments = 24, 1 << 17
+	dir, err := as.open(filepath.Join(dataDir, "pg_wal"))
+	if err != nil {
+		return last
+	}
+	defer dir.Close()
+	files, _ := dir.Readdir(mostSegments) // none after an error
+	for _, file := range files {
+		if len(file.Name()) == segmentName && file.ModTime().After(last) {
+			last = file.ModTime().UTC()
+		}
+	}
+	return last
 }
 
 // readSystemID returns the system identifier that pg_controldata prints. The program itself is not called, because only

@@ -71,8 +71,17 @@ func TestPatroniNodes(t *testing.T) {
 		t.Fatal("the node is not found")
 		return PatroniNode{}
 	}
+	written := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	for name, age := range map[string]time.Duration{
+		"000000010000000000000001": 0, "000000010000000000000002": time.Hour, "00000002.history": -time.Hour,
+	} {
+		write("pg/pg_wal/"+name, nil)
+		if err := os.Chtimes(filepath.Join(dir, "pg/pg_wal", name), written, written.Add(-age)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	n := find()
-	if n.Namespace != "/db" || n.REST != "10.0.0.1:8008" || string(n.Config) != `{"ttl": 30}` ||
+	if n.Namespace != "/db" || n.REST != "10.0.0.1:8008" || string(n.Config) != `{"ttl": 30}` || n.Written != written ||
 		time.Since(n.Saved) > time.Hour || n.SystemID != "7434512345678901234" || n.Problem != "" {
 		t.Errorf("the node is %+v", n)
 	}
