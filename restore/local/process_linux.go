@@ -52,6 +52,13 @@ func isAlive(pid int) bool {
 	return len(fields) == 0 || (fields[0] != "Z" && fields[0] != "X")
 }
 
+// isChild reports whether this process has started the one with this pid.
+func isChild(pid int) bool {
+	b, _ := readProc(pid, "stat") // a process that has ended is no child
+	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+	return len(fields) > 1 && fields[1] == strconv.Itoa(os.Getpid())
+}
+
 // identify returns the identity of a directory, whatever its name is: inode and time of birth, because inode numbers
 // are reused. It returns "" without a directory.
 func identify(path string) (string, error) {
@@ -104,7 +111,7 @@ func (p *memberDirs) processes() ([]restore.Process, error) {
 		if pid == os.Getpid() {
 			return ""
 		}
-		if how := findOpenFile(pid, dirs, db); how != "" {
+		if how := findOwnFile(pid, dirs, db); how != "" {
 			return how
 		}
 		return p.namesDataDir(pid)
@@ -117,7 +124,7 @@ func findOpeners(dir string) ([]restore.Process, error) {
 		if pid == os.Getpid() {
 			return ""
 		}
-		return findOpenFile(pid, []string{dir}, nil)
+		return findOwnFile(pid, []string{dir}, nil)
 	})
 }
 
@@ -147,6 +154,19 @@ func scan(how func(pid int) string) ([]restore.Process, error) {
 		}
 	}
 	return found, nil
+}
+
+// findOwnFile is findOpenFile without the files of this process, which its child has between fork and exec. Until they
+// are closed, the child has the command line of this process, or none.
+func findOwnFile(pid int, dirs []string, db os.FileInfo) string {
+	how := findOpenFile(pid, dirs, db)
+	if how == "" || !isChild(pid) {
+		return how
+	}
+	if argv := cmdline(pid); len(argv) == 0 || slices.Equal(argv, os.Args) {
+		return ""
+	}
+	return findOpenFile(pid, dirs, db)
 }
 
 // findOpenFile returns which file below dirs the process has open. It recognizes db in other mount namespaces too.
