@@ -322,6 +322,11 @@ linters:
           files: ["${base-path}/internal/owner/**", "!$test"]
           allow:
             - $gostd
+        census:
+          list-mode: strict
+          files: ["${base-path}/internal/census/**", "!$test"]
+          allow:
+            - $gostd
         trimmed:
           list-mode: strict
           files: ["${base-path}/internal/trimmed/**", "!$test"]
@@ -348,6 +353,7 @@ linters:
           files: ["${base-path}/internal/dbfile/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/census$
             - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/writeback$
             - golang.org/x/sync
@@ -452,6 +458,7 @@ linters:
           files: ["${base-path}/internal/identity/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/census$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$

@@ -42,9 +42,6 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 // raft term do not show. The line of a cluster that was started empty is unconfirmed. alerts are those about the line.
 func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []cluster.MemberStatus,
 	alerts []string) []string {
-	if !s.newLine && len(alerts) == 0 && s.usable[0].DBSizeInUse > cluster.SmallDatabase {
-		return alerts // only numbers can be compared, and they fit
-	}
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
@@ -70,14 +67,19 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 		return fmt.Errorf("open a line, because the data differs from backup %s: %w", last.ID, err)
 	}
 	r.seen.Line = ""
-	h := identity.Contradicted(lines, s.line, last, m, *r.seen)
+	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-	alert := "a new line was opened that no requorum run opened: " + h.Line.Reason
-	if h.Line.Empty {
-		alert += "; the line is unconfirmed: " + h.Advice(r.Cluster)
-	}
-	r.alert(alert)
+	r.alert("a new line was opened that no requorum run opened: " + h.Line.Reason)
+	r.doubtLine(s, m, last)
 	return errNewLine
+}
+
+// doubtLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
+func (r *backupRun) doubtLine(s *clusterState, m cluster.MemberStatus, last catalog.Manifest) {
+	if !s.line.Empty && identity.BeganEmpty(m) {
+		s.line.Empty = true
+		r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line, Backup: last.Snapshot()}.Advice(r.Cluster))
+	}
 }
 
 // isElsewhere reports whether a line may be another cluster's.

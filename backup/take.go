@@ -182,8 +182,11 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 			ErrVerify, m.Label(), report.Revision, m.Revision)
 		return manifest, facts, memberError{err}
 	}
-	if previous != nil && !source.newLine && report.CompareHistory(*previous) == dbfile.Contradicts {
-		return manifest, facts, r.leaveLine(ctx, source, m, *previous)
+	if previous != nil && report.CompareHistory(*previous) == dbfile.Contradicts {
+		if !source.newLine {
+			return manifest, facts, r.leaveLine(ctx, source, m, *previous)
+		}
+		r.doubtLine(source, m, *previous)
 	}
 	r.seen.Revision = max(r.seen.Revision, report.Revision)
 	manifest = r.describe(source, m, storageVersion, report)

@@ -253,6 +253,28 @@ func TestStartedEmpty(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
+// Two members restart empty and pass the revision of the third, which is stopped.
+func TestStoppedDiskOfAnotherHistory(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	first := s.backup()
+	s.putEach("/data/", 3)
+	s.WaitHealthy(t)
+	s.Stop(t)
+	for _, m := range s.Members[:2] {
+		m.Wipe(t)
+	}
+	for _, m := range s.Members[:2] {
+		m.Start(t)
+	}
+	for _, m := range s.Members[:2] {
+		m.WaitHealthy(t)
+	}
+	s.putEach("/new/", 9)
+	s.run("restore", "dcs", "--at", first.ID, "--replace-healthy", "dcs", "--plan").
+		Exits(t, command.ExitOK, "the disk of "+s.Members[2].Name+" is of another history")
+}
+
 // No advice joins the third member to two that were started empty.
 func TestMajorityStartedEmpty(t *testing.T) {
 	t.Parallel()
@@ -326,6 +348,48 @@ func TestEmptyHistoryIsAccepted(t *testing.T) {
 	s.lose()
 	s.restore()
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// A cluster that went back is found although it has passed the backup's revision, and its history is compacted.
+func TestWentBackAndCompacted(t *testing.T) {
+	t.Parallel()
+	for _, version := range etcdtest.UsualVersions() {
+		for _, kind := range []string{"empty", "old disk", "empty and large", "users"} {
+			t.Run(version+" "+kind, func(t *testing.T) {
+				t.Parallel()
+				s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: version}})
+				dir := s.Members[0].DataDir
+				s.putEach("/data/", 5)
+				s.Stop(t)
+				tool(t, "cp", "-a", dir, dir+".old")
+				s.Start(t)
+				if kind != "users" {
+					s.putEach("/later/", 5)
+				} else if _, err := s.Client(t).RoleAdd(t.Context(), "reader"); err != nil {
+					t.Fatal(err)
+				}
+				full := s.backup()
+				compact := func() {
+					s.putEach("/new/", 12)
+					etcdtest.Compact(t, s.Client(t), etcdtest.Put(t, s.Client(t), "/last", ""))
+				}
+				compact()
+				s.healthy()
+				if s.lose(); !strings.HasPrefix(kind, "empty") {
+					tool(t, "mv", dir+".old", dir)
+				}
+				s.Start(t)
+				if compact(); kind == "empty and large" {
+					s.fill(40, 1<<20)
+					s.backup()
+				}
+				s.critical("went_back")
+				s.backup()
+				s.critical("went_back")
+				s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+			})
+		}
+	}
 }
 
 // If the disk was only not mounted, its data is the latest again once it is back.

@@ -120,9 +120,7 @@ func TestUnreadableWritesAreNamed(t *testing.T) {
 func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s := newSingleSite(t)
 	compactAndStop := func() {
-		if _, err := s.Client(t).Compact(t.Context(), etcdtest.Revision(t, s.Client(t))); err != nil {
-			t.Fatal(err)
-		}
+		etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
 		s.Stop(t)
 	}
 	s.putEach("/old/", 5)

@@ -98,6 +98,7 @@ type knownState struct {
 func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownState, error) {
 	own := knownState{State: c.own, name: c.src.from.String(), report: whole}
 	if c.src.Kind == state.KindCluster {
+		own.doubt = c.compareStopped(ctx, own)
 		return own, nil
 	}
 	if len(c.o.healthy) > 0 {
@@ -105,7 +106,11 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		if err != nil {
 			return knownState{}, err
 		}
-		return c.open(ctx, live)
+		known, err := c.open(ctx, live)
+		if err == nil {
+			known.doubt = c.compareStopped(ctx, known)
+		}
+		return known, err
 	}
 	disks, _, err := c.disks(ctx, c.o)
 	if err != nil {
@@ -196,16 +201,21 @@ func (c comparison) findLater(ctx context.Context, revision int64) string {
 // findFullerDisk returns a member that does not serve and has more than a revision, as after the others have restarted
 // empty, or nil.
 func (r *restoration) findFullerDisk(ctx context.Context, o *observation, revision int64) *survivor {
-	if len(o.healthy) == len(r.Members) {
-		return nil
-	}
-	disks, _, _ := r.disks(ctx, o) // no answer is unknown
-	for _, s := range disks {
-		if !slices.Contains(o.healthy, s.ClientURL) && s.revision > revision {
+	for _, s := range r.stoppedDisks(ctx, o) {
+		if s.revision > revision {
 			return &s
 		}
 	}
 	return nil
+}
+
+// stoppedDisks returns the readable disks of the members that do not serve.
+func (r *restoration) stoppedDisks(ctx context.Context, o *observation) []survivor {
+	if len(o.healthy) == len(r.Members) {
+		return nil
+	}
+	disks, _, _ := r.disks(ctx, o) // no answer is unknown
+	return slices.DeleteFunc(slices.Clone(disks), func(s survivor) bool { return slices.Contains(o.healthy, s.ClientURL) })
 }
 
 // refuseEffect returns the refusals for the effect of a plan that installs a state in the place of the known one.

@@ -43,6 +43,23 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 	return own
 }
 
+// compareStopped returns a doubt if a stopped member may have another history than the cluster that serves, or "".
+// findLater describes those that are ahead of it.
+func (c comparison) compareStopped(ctx context.Context, own knownState) string {
+	held := c.probe // it may have the file of own
+	c.own, c.probe = own.State, probe{}
+	defer func() {
+		c.closeProbe()
+		c.probe = held
+	}()
+	isAhead := func(s survivor) bool { return s.revision > own.Revision }
+	found := c.findForkedDisk(ctx, own, slices.DeleteFunc(c.stoppedDisks(ctx, c.o), isAhead))
+	if found.forked != "" {
+		return "the disk of " + found.forked + " is of another history, and what only it has is not restored"
+	}
+	return found.doubt
+}
+
 // compareDisk compares a disk with the source, which whole describes. The log of a member that stopped before the
 // others can end with entries that no one has committed, so only its database proves a fork, unless it is suspect.
 func (c comparison) compareDisk(ctx context.Context, s survivor, all []survivor, whole dbfile.Report,
@@ -96,7 +113,9 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		fork = effect.ProvenFork
 	case (byHash == dbfile.Unknown || m.AuthHash != whole.AuthHash) && m.Data.Bytes <= cluster.SmallDatabase:
 		if stored, err := c.open(ctx, latest); err == nil {
-			fork, _ = effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers))
+			if fork, err = effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers)); err != nil {
+				fork = effect.PossibleFork
+			}
 		}
 	}
 	return fork, "backup " + m.ID

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
 )
 
 // Hash is a HashKV: the checksum of a member's rows up to Revision, after a compaction at CompactRevision. Two hashes
@@ -93,4 +95,35 @@ func (c *Client) CountKeys(ctx context.Context, endpoint string) (keys int64, er
 		return err
 	})
 	return keys, err
+}
+
+// ListKeys returns the keys of the member at endpoint that were created up to a revision, without values, in one
+// request. It returns [ErrFutureRevision] if the member is behind this revision.
+func (c *Client) ListKeys(ctx context.Context, endpoint string, created int64) (keys []*mvccpb.KeyValue, err error) {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true, Serializable: true,
+		MaxCreateRevision: created}
+	err = c.call(ctx, e, "list of keys", c.options.DialTimeout, func(ctx context.Context) error {
+		answer, err := pb.NewKVClient(e.conn).Range(ctx, all, grpc.MaxCallRecvMsgSize(SmallDatabase))
+		if keys = answer.GetKvs(); err == nil && answer.GetHeader().GetRevision() < created {
+			return ErrFutureRevision
+		}
+		return err
+	})
+	return keys, err
+}
+
+// AuthRevision returns the number that rises with each change of a user or a role, or 0 if the member at endpoint does
+// not tell it. It reads the metrics, because the request for it needs etcd 3.5 and writes to the raft log.
+func (c *Client) AuthRevision(ctx context.Context, endpoint string) uint64 {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.options.DialTimeout)
+	defer cancel()
+	return uint64(max(0, e.gauges(ctx)["etcd_debugging_auth_revision"]))
 }

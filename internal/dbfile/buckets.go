@@ -188,6 +188,8 @@ func (p *pages) readAuth(buckets map[string]bucket, r *Report) error {
 		{schema.Auth.Name(), func(k, v []byte) error {
 			if string(k) == string(schema.AuthEnabledKeyName) {
 				r.AuthEnabled = string(v) == "\x01"
+			} else if string(k) == string(schema.AuthRevisionKeyName) && len(v) == 8 {
+				r.AuthRevision = binary.BigEndian.Uint64(v)
 			}
 			return nil
 		}},

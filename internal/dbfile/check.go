@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/requorum/requorum/internal/census"
 	"github.com/requorum/requorum/internal/trimmed"
 )
 
@@ -34,6 +35,7 @@ type request struct {
 	Revision        int64
 	Trimmed         *trimmed.Layout
 	Earlier         HashKV // of CheckOptions.Follows
+	EarlierCensus   string
 }
 
 func (c *checker) setStage(stage string) { c.stage.Store(&stage) }
@@ -199,6 +201,10 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	c.setStage(StageRows)
 	s := newScan(p, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
+	counted := census.Parse(c.opts.EarlierCensus)
+	if counted != nil {
+		s.earlier = census.New(counted.Revision())
+	}
 	add := s.addPage
 	var earlier *earlierHash
 	if want := c.opts.Earlier; want.Revision > 0 && want.CompactRevision == s.compact {
@@ -220,6 +226,8 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	if earlier != nil && earlier.revision <= r.Revision {
 		r.EarlierHashKV = HashKV{hashOfBucket(earlier.covered), r.CompactRevision, earlier.revision}
 	}
+	r.Census = s.census.String()
+	r.OtherKeys = counted != nil && counted.Revision() <= r.Revision && s.earlier.Contradicts(counted)
 	if past := c.opts.Revision; past != 0 {
 		if first := max(1, r.CompactRevision); past < first || past > r.Revision {
 			err := &OutsideError{Revision: past, First: first, Last: r.Revision}

@@ -82,7 +82,7 @@ func checkAs(ctx context.Context, role string, f *os.File, o CheckOptions) (Repo
 		Trimmed: o.Trimmed,
 	}
 	if o.Follows != nil {
-		request.Earlier = HashKV(o.Follows.HashKV)
+		request.Earlier, request.EarlierCensus = HashKV(o.Follows.HashKV), o.Follows.Census
 	}
 	err = runChild(ctx, childProcess{
 		role: role, files: []*os.File{f}, request: request, stall: o.Stall,

@@ -18,13 +18,15 @@ const (
 
 // CompareHistory decides by contents whether the database continues a backup of a cluster with the same ID. A cluster
 // that was rebuilt by hand can have the ID and the revisions of the backup. The check needs the backup in
-// [CheckOptions.Follows]. The result is Unknown if the database is behind the backup, or was compacted since.
+// [CheckOptions.Follows]. The result is Unknown if the database is behind the backup, or was compacted since
+// and its keys fit the backup's census.
 func (r Report) CompareHistory(m catalog.Manifest) Continuity {
 	want := HashKV(m.HashKV)
 	switch {
 	case want.Revision == 0:
 		return Unknown
-	case r.Revision > want.Revision && r.CompactRevision < want.CompactRevision: // no history loses a compaction
+	case r.OtherKeys,
+		r.Revision > want.Revision && r.CompactRevision < want.CompactRevision: // no history loses a compaction
 		return Contradicts
 	case m.Keys == 0 && want.CompactRevision >= 0: // HashKV covers other rows then
 		return Unknown

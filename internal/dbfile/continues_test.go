@@ -41,7 +41,7 @@ func TestOwnHistoryIsNeverContradicted(t *testing.T) {
 				t.Fatalf("round %d: %d and %d, want %d and %d: %+v after %+v", round, got, gotOther, want, wantOther,
 					r.EarlierHashKV, last.HashKV)
 			}
-			last.HashKV, last.Keys = catalog.HashKV(r.HashKV), r.Keys
+			last.HashKV, last.Keys, last.Census = catalog.HashKV(r.HashKV), r.Keys, r.Census
 		}
 		if compared == 0 {
 			t.Error("no compacted history was compared")

@@ -37,15 +37,18 @@ type Report struct {
 
 	// EarlierHashKV is HashKV at the revision of [CheckOptions.Follows], or zero if the two cannot be compared.
 	EarlierHashKV HashKV
+	Census        string // of the live keys
+	OtherKeys     bool   // they contradict the census of [CheckOptions.Follows]
 
 	// CompactSize estimates the size in bytes after Prepare has removed the history and free pages. The error is a few
 	// percent.
 	CompactSize int64
 
-	Leases      int
-	LeaseHash   string // hex sha256 of the lease bucket, see bucketHash
-	AuthHash    string // hex sha256 of the buckets auth, authUsers and authRoles, see bucketHash
-	AuthEnabled bool
+	Leases       int
+	LeaseHash    string // hex sha256 of the lease bucket, see bucketHash
+	AuthHash     string // hex sha256 of the buckets auth, authUsers and authRoles, see bucketHash
+	AuthEnabled  bool
+	AuthRevision uint64 // rises with each change of a user or a role
 
 	StorageVersion  string // such as "3.6.0"; empty before 3.6
 	Alarms          []Alarm

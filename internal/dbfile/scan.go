@@ -2,6 +2,7 @@ package dbfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"golang.org/x/sys/cpu"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/internal/census"
 )
 
 // scan reads the key bucket once, from the newest row to the oldest. In this direction, a row contains the current
@@ -32,12 +35,13 @@ type scan struct {
 
 	_ cpu.CacheLinePad // other processors read the fields above, while those below change
 
-	newest    rowKey
-	rows      int64
-	keys      int64 // live keys that clients can see: all except the empty key
-	liveCount int64 // live keys, with the empty key
-	live      rowMarks
-	packed    sizeEstimate // size of the live rows after Prepare
+	newest          rowKey
+	rows            int64
+	keys            int64 // live keys that clients can see: all except the empty key
+	liveCount       int64 // live keys, with the empty key
+	live            rowMarks
+	packed          sizeEstimate   // size of the live rows after Prepare
+	census, earlier *census.Census // of the visible keys; earlier counts them for an earlier backup, or is nil
 
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
@@ -58,6 +62,7 @@ func newScan(p *pages, compact int64, sel Select) *scan {
 	return &scan{
 		pages: p, compact: compact, sel: sel, packed: sizeEstimate{pageSize: p.pageSize}, seen: newKeyset(),
 		covered: newSuffixCRC(), everything: newSuffixCRC(), valueBudget: valueBudget,
+		census: census.New(max(1, compact)),
 	}
 }
 
@@ -75,6 +80,8 @@ type scannedRow struct {
 	visible  bool // the key is not empty
 	selected bool
 	leased   bool
+	name     byte  // for a census
+	since    int64 // the create revision
 }
 
 // decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.
@@ -90,6 +97,7 @@ func (s *scan) decodePage(g page, d *scannedPage) error {
 		d.rows[i] = scannedRow{
 			rowKey: r, hash: s.seen.hash(kv.key), size: len(k) + len(v), created: kv.version == 1, visible: key != "",
 			selected: s.exact[key] || s.sel.Matches(key), leased: kv.lease != 0,
+			name: census.Name(kv.key), since: kv.create,
 		}
 	}
 	d.all = checksumRows(g, nil)
@@ -108,7 +116,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 	for i := g.count - 1; i >= 0; i-- {
 		r := &d.rows[i]
 		if s.rows == 0 {
-			s.newest = r.rowKey
+			s.newest, s.census = r.rowKey, census.New(cmp.Or(s.last, max(r.main, s.compact)))
 		}
 		s.rows++
 		if s.last > 0 && r.main > s.last {
@@ -123,6 +131,10 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 			s.packed.add(elementSize + r.size)
 			if r.visible {
 				s.keys++
+				s.census.Add(r.name, r.since, r.main)
+			}
+			if r.visible && s.earlier != nil {
+				s.earlier.Add(r.name, r.since, r.main)
 			}
 			if r.visible && (r.leased || r.selected) {
 				s.toIndex = append(s.toIndex, i)

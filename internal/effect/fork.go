@@ -45,10 +45,25 @@ func findForkOfAccess(earlier, later *os.File) (Fork, error) {
 		return NoFork, err
 	}
 	is, err := dbfile.ReadAccess(later)
-	if err != nil || was.Revision < is.Revision || maps.Equal(was.Users, is.Users) && maps.Equal(was.Roles, is.Roles) {
+	switch {
+	case err != nil || maps.Equal(was.Users, is.Users) && maps.Equal(was.Roles, is.Roles):
 		return NoFork, err
+	case was.Revision >= is.Revision:
+		return ProvenFork, nil
+	case lacksName(is.Users, was.Users) || lacksName(is.Roles, was.Roles):
+		return PossibleFork, nil
 	}
-	return ProvenFork, nil
+	return NoFork, nil
+}
+
+// lacksName reports whether rows lacks a name that others has.
+func lacksName(rows, others map[string]string) bool {
+	for name := range others {
+		if _, ok := rows[name]; !ok {
+			return true
+		}
+	}
+	return false
 }
 
 // findForkByRows needs no history. In one history, whatever the later state still has from the time of the earlier one

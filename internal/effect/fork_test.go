@@ -94,7 +94,9 @@ func TestForkOfUsers(t *testing.T) {
 		return s
 	}
 	earlier := stateWithUsers("a")
-	for names, want := range map[string]Fork{"a": NoFork, "a b": NoFork, "": ProvenFork, "b": ProvenFork} {
+	for names, want := range map[string]Fork{
+		"a": NoFork, "a b": NoFork, "": ProvenFork, "b": ProvenFork, "b c": PossibleFork,
+	} {
 		if got, err := FindFork(t.Context(), earlier, stateWithUsers(names), 0, nil); got != want || err != nil {
 			t.Errorf("users %q: got %d, %v; want %d", names, got, err, want)
 		}

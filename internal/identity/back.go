@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/census"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -68,12 +69,20 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
+	if !h.New && h.Line.Line != latest.Line { // such as after a restore, which may have gone back on purpose
+		m.Census = ""
+	}
 	lacks := ""
 	switch {
 	case r.Revision < latest.Revision:
 		lacks = fmt.Sprintf("it is at revision %d", r.Revision)
 		if !h.New && !h.Line.Unconfirmed() { // it has the id of a line that has ended
 			h.open(lines, seen, fmt.Sprintf("revision %d is below that of backup %s", r.Revision, latest.ID))
+		}
+	case (h.New || h.Line.Line == latest.Line || h.Line.Unconfirmed()) && lostUsers(ctx, c, serving, m):
+		lacks = "it lacks changes of users or roles"
+		if !h.New && !h.Line.Unconfirmed() {
+			h.open(lines, seen, "changes of users or roles in backup "+latest.ID+" are missing")
 		}
 	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal:
 		h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
@@ -89,7 +98,7 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 		return h
 	}
 	if h.New {
-		h.Line.Empty = beganEmpty(r.MemberStatus)
+		h.Line.Empty = BeganEmpty(r.MemberStatus)
 	}
 	how := "went back"
 	if h.Line.Empty {
@@ -101,12 +110,10 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 }
 
 // Contradicted returns the new line for a member whose database contradicts last, the last backup of its line.
-func Contradicted(lines []catalog.Line, line catalog.Line, last catalog.Manifest, m cluster.MemberStatus,
-	seen catalog.Seen) Continuity {
+func Contradicted(lines []catalog.Line, line catalog.Line, last catalog.Manifest, seen catalog.Seen) Continuity {
 	h := Continuity{Line: line, Backup: last.Snapshot()}
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l catalog.Line) bool { return l.Line == line.Line })
 	h.open(append(lines, line), seen, differsFrom(last.ID))
-	h.Line.Empty = beganEmpty(m)
 	return h
 }
 
@@ -114,8 +121,8 @@ func differsFrom(backup string) string {
 	return "the data differs from backup " + backup + " at its revision"
 }
 
-// beganEmpty reports whether each revision has a raft entry. A restored snapshot has more revisions than entries.
-func beganEmpty(m cluster.MemberStatus) bool {
+// BeganEmpty reports whether each revision has a raft entry. A restored snapshot has more revisions than entries.
+func BeganEmpty(m cluster.MemberStatus) bool {
 	return uint64(m.Revision) <= m.RaftIndex+1 //nolint:gosec // revisions are positive
 }
 
@@ -131,6 +138,17 @@ func mostDiffer(ctx context.Context, c *cluster.Client, members []cluster.Member
 		}
 	}
 	return true
+}
+
+// lostUsers reports whether the members have seen fewer changes of users and roles than a backup. The member that sent
+// the backup must be one of them, because members that have run etcd 3.4 can count differently.
+func lostUsers(ctx context.Context, c *cluster.Client, members []cluster.MemberStatus, m catalog.Manifest) bool {
+	sent := func(s cluster.MemberStatus) bool { return cluster.HexID(s.MemberID) == m.Member.ID }
+	return m.AuthRevision > 1 && m.Member != nil && slices.ContainsFunc(members, sent) &&
+		!slices.ContainsFunc(members, func(s cluster.MemberStatus) bool {
+			revision := c.AuthRevision(ctx, s.Endpoint)
+			return revision == 0 || revision >= m.AuthRevision
+		})
 }
 
 // lineFor returns the line for a backup of a cluster, by the revisions of the backups.
@@ -184,11 +202,28 @@ func (r running) lostKeys(ctx context.Context, m catalog.Manifest) bool {
 	return err == nil && 2*keys < m.Keys
 }
 
-// compare compares the hash of a small database with that of a backup, at the revision of the backup.
+// compare compares a small database with a backup: by its hash, or after a compaction by its census.
 func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Comparison {
 	if r.DBSizeInUse > cluster.SmallDatabase || m.HashKV.Revision == 0 {
 		return cluster.Incomparable
 	}
+	result, counted := r.compareHash(ctx, m), census.Parse(m.Census)
+	if result != cluster.Incomparable || counted == nil {
+		return result
+	}
+	keys, err := r.client.ListKeys(ctx, r.Endpoint, counted.Revision())
+	now := census.New(counted.Revision())
+	for _, k := range keys {
+		now.Add(census.Name(k.Key), k.CreateRevision, k.ModRevision)
+	}
+	if err == nil && now.Contradicts(counted) {
+		return cluster.Different
+	}
+	return cluster.Incomparable
+}
+
+// compareHash compares the hash with that of a backup, at the revision of the backup.
+func (r running) compareHash(ctx context.Context, m catalog.Manifest) cluster.Comparison {
 	ctx, cancel := context.WithTimeout(ctx, hashPatience)
 	defer cancel()
 	hash, err := r.client.HashKV(ctx, r.Endpoint, m.HashKV.Revision)

@@ -104,6 +104,10 @@ type Manifest struct {
 	AuthHash        string `json:"auth_hash,omitempty"`
 	AuthEnabled     bool   `json:"auth_enabled,omitempty"`
 
+	// AuthRevision and Census show whether a later state continues this one. Manifests of earlier versions lack them.
+	AuthRevision uint64 `json:"auth_revision,omitempty"`
+	Census       string `json:"census,omitempty"`
+
 	// Moments show when the cluster had the revisions in the database's history, and those since the last backup.
 	Moments Moments `json:"moments,omitempty"`
 
