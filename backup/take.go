@@ -125,19 +125,33 @@ func (r *backupRun) backUpFirst(ctx context.Context, source *clusterState) (Resu
 	return Result{}, fmt.Errorf("every member failed: %w", errors.Join(failures...))
 }
 
-// backUp backs up one member. Its database is streamed into a local file and checked there. Meanwhile, the upload reads
-// the same file. The first error ends both. After a memberError, another member may succeed.
-func (r *backupRun) backUp(ctx context.Context, source *clusterState, m cluster.MemberStatus) (Result, error) {
+// backUp backs up one member. If a store takes the data and then fails, it begins again with the next one. After a
+// memberError, another member may succeed.
+func (r *backupRun) backUp(ctx context.Context, source *clusterState, m cluster.MemberStatus) (res Result, err error) {
+	var failed *repository.Upload
+	for range r.Repository.Stores() {
+		upload, beginErr := r.Repository.Begin(ctx, catalog.NewSnapshot(source.line.Line, r.Now(), m.Revision, false))
+		if beginErr != nil || failed != nil && !upload.Follow(failed, err) {
+			return res, cmp.Or(err, beginErr)
+		}
+		if res, err = r.backUpTo(ctx, source, m, upload); err == nil {
+			break
+		}
+		failed = upload
+	}
+	return res, err
+}
+
+// backUpTo streams the database of m into a local file, and checks it there. Meanwhile, the upload reads the same file.
+// The first error ends both.
+func (r *backupRun) backUpTo(ctx context.Context, source *clusterState, m cluster.MemberStatus,
+	upload *repository.Upload) (Result, error) {
 	file, err := r.Spool.Create(m.DBSize)
 	if err != nil {
 		return Result{}, err
 	}
 	defer file.Close()
 	spool := newSpoolFile(file)
-	upload, err := r.Repository.Begin(ctx, catalog.NewSnapshot(source.line.Line, r.Now(), m.Revision, false))
-	if err != nil {
-		return Result{}, err
-	}
 	defer upload.Abort(ctx) // it does nothing after the commit
 
 	var manifest catalog.Manifest

@@ -284,11 +284,12 @@ func TestPolicies(t *testing.T) {
 			{get, opens}, {get, hold}, {put, record}, {del, record}, {put, mark}, {del, mark}},
 			[]right{{get, data}, {get, facts}, {put, data}, {put, manifest}, {put, verdict},
 				{del, opens}, {del, hold}}},
-		{"verify.json", []right{{get, data}, {get, facts}, {get, manifest}, {put, verdict}, {put, record}},
+		{"verify.json", []right{{get, data}, {get, facts}, {get, manifest}, {put, verdict}, {put, record},
+			{put, "dcs/" + catalog.DrillsPrefix + "report.json"}},
 			[]right{{put, data}, {put, manifest}, {del, data}, {del, manifest}, {del, verdict}, {del, record}}},
 		{"restore.json", []right{{get, data}, {get, facts}, {get, manifest}, {get, opens}, {put, hold}, {del, hold},
-			{put, record}},
-			[]right{{put, data}, {put, manifest}, {del, data}, {del, manifest}, {put, opens}, {del, record}}},
+			{put, record}, {put, data}, {put, manifest}, {put, opens}},
+			[]right{{del, data}, {del, manifest}, {del, record}}},
 	} {
 		var p policy
 		if err := json.Unmarshal(read(t, filepath.Join("iam", c.file)), &p); err != nil {

@@ -48,3 +48,21 @@ func (s *retrying) Probe(ctx context.Context) error {
 
 // Probe implements [Prober].
 func (p *prefixed) Probe(ctx context.Context) error { return Probe(ctx, p.inner) }
+
+// keyProber is a store whose rights can differ by key. ProbeAt is [Probe] for a small object at a key.
+type keyProber interface {
+	ProbeAt(ctx context.Context, key string) error
+}
+
+func probeAt(ctx context.Context, s Store, key string) error {
+	if p, ok := s.(keyProber); ok {
+		return p.ProbeAt(ctx, key)
+	}
+	return Probe(ctx, s)
+}
+
+func (s *retrying) ProbeAt(ctx context.Context, key string) error { return probeAt(ctx, s.Store, key) }
+
+func (p *prefixed) ProbeAt(ctx context.Context, key string) error {
+	return probeAt(ctx, p.inner, p.head+key)
+}

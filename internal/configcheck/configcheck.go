@@ -89,7 +89,7 @@ func (o Options) probe(ctx context.Context, cfg *config.Config, known config.Pro
 	}
 	for _, st := range cfg.Stores {
 		if st != nil {
-			probes = append(probes, func(ctx context.Context) []config.Problem { return probeStore(ctx, cfg, st) })
+			probes = append(probes, func(ctx context.Context) []config.Problem { return o.probeStore(ctx, cfg, st) })
 		}
 	}
 	return config.RunProbes(ctx, probes...)

@@ -1,15 +1,18 @@
 package configcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // probeSpool returns a problem if databases cannot pass through the spool directory. It removes what it creates.
@@ -37,8 +40,9 @@ func probeSpool(cfg *config.Config) []config.Problem {
 	return []config.Problem{p}
 }
 
-// probeStore returns a problem if a store cannot be listed or written to.
-func probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []config.Problem {
+// probeStore returns a problem if a store cannot be listed or written to. Rights for another job than backups are
+// a warning: each role may write the records of its runs.
+func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []config.Problem {
 	problem := func(err error) []config.Problem {
 		p := cfg.At(st.Key())
 		p.What = err.Error()
@@ -60,8 +64,21 @@ func probeStore(ctx context.Context, cfg *config.Config, st *config.Store) []con
 		}
 		break
 	}
-	if err := storage.Probe(ctx, s); err != nil {
+	if err = storage.Probe(ctx, s); errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
+		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
+	} else if err != nil {
 		return problem(err)
 	}
 	return nil
+}
+
+// mayRecord reports whether a store accepts the records of a cluster that uses it.
+func mayRecord(ctx context.Context, cfg *config.Config, name string, s storage.Store) bool {
+	p, ok := s.(interface {
+		ProbeAt(ctx context.Context, key string) error
+	})
+	return ok && slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool {
+		return slices.Contains(cl.Stores, name) &&
+			p.ProbeAt(ctx, cmp.Or(cl.Path, cl.Name)+"/"+catalog.RunsPrefix+storage.ProbeKey) == nil
+	})
 }

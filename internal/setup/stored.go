@@ -106,21 +106,17 @@ func pathsIn(ctx context.Context, s storage.Store) []string {
 	var names []string
 	after := ""
 	for range 1000 {
-		key := ""
-		for o, err := range s.List(ctx, "", after) {
-			if err == nil {
-				key = o.Key
+		path, found, skipped := "", false, 0
+		for o := range s.List(ctx, "", after) { // an error ends the listing
+			path, _, found = strings.Cut(o.Key, "/lines/")
+			if skipped++; found || skipped > 1000 {
+				break
 			}
+		}
+		if !found {
 			break
 		}
-		if key == "" {
-			break
-		}
-		after = key
-		if path, _, found := strings.Cut(key, "/lines/"); found {
-			names = append(names, path)
-			after = path + "0" // beyond what else it has: 0 follows /
-		}
+		names, after = append(names, path), path+"0" // beyond what else it has: 0 follows /
 	}
 	return names
 }

@@ -94,6 +94,9 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 			delete(there, o.Key)
 		}
 		sum, err := r.copyObject(ctx, from, to, snap, o, progress)
+		for again := 0; again < newUploads && mustBeginAgain(err); again++ {
+			sum, err = r.copyObject(ctx, from, to, snap, o, progress)
+		}
 		if err != nil {
 			return err
 		}

@@ -127,6 +127,7 @@ func (r *Repository) Sweep(ctx context.Context) ([]Swept, error) {
 	if err := r.refuseHeld(ctx); err != nil {
 		return nil, fmt.Errorf("sweeping: %w", err)
 	}
+	r.removeEnded(ctx)
 	leftovers, err := r.Leftovers(ctx)
 	var swept []Swept
 	for _, l := range leftovers {

@@ -25,7 +25,7 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	err := r.each(r.stores, func(i int, s Named) error {
 		found[i] = map[string]catalog.Line{}
 		var bad []error
-		for o, err := range s.Store.List(ctx, catalog.LinesPrefix, "") {
+		for o, err := range listInForce(ctx, s.Store, catalog.LinesPrefix, "") {
 			if err != nil {
 				return errors.Join(append(bad, err)...)
 			}
@@ -88,19 +88,19 @@ func (r *Repository) OpenLine(ctx context.Context, l catalog.Line) error {
 // stores that failed; it is [ErrNoStore] if all did.
 func (r *Repository) AcceptLine(ctx context.Context, l catalog.Line) error {
 	if err := r.putAll(ctx, catalog.AcceptanceKey(l), map[string]string{"line": l.Line, "cluster": r.cluster},
-		putOnce); err != nil {
+		putInForce); err != nil {
 		return fmt.Errorf("accepting line %s: %w", l.Line, err)
 	}
 	return nil
 }
 
-// WithdrawLine removes the confirmation of a line from every store. It is no error if there is none. An error names the
+// WithdrawLine ends the confirmation of a line in every store. It is no error if there is none. An error names the
 // stores that failed; the line stays confirmed as long as one store has the confirmation.
 func (r *Repository) WithdrawLine(ctx context.Context, l catalog.Line) error {
 	err := r.each(r.stores, func(_ int, s Named) error {
-		for o, err := range s.Store.List(ctx, catalog.LinesPrefix, "") { // two backups may have opened it at once
+		for o, err := range listInForce(ctx, s.Store, catalog.LinesPrefix, "") { // two backups may have opened it at once
 			if id, ok := catalog.ParseAcceptanceKey(o.Key); ok && id == l.Line {
-				err = s.Store.Delete(ctx, o.Key)
+				err = end(ctx, s.Store, o.Key)
 			}
 			if err != nil {
 				return err

@@ -179,3 +179,4 @@ func (r *Repository) tryStores(ctx context.Context, snap catalog.Snapshot, f fun
 type localError struct{ err error }
 
 func (e *localError) Error() string { return e.err.Error() }
+func (e *localError) Unwrap() error { return e.err }

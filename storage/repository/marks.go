@@ -34,7 +34,7 @@ func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 }
 
 func listMarks(ctx context.Context, s Named, prefix string) (marks []catalog.BackupMark, err error) {
-	for o, err := range s.Store.List(ctx, prefix, "") {
+	for o, err := range listInForce(ctx, s.Store, prefix, "") {
 		if err != nil {
 			return marks, err
 		}
@@ -55,7 +55,7 @@ func (r *Repository) PutMark(ctx context.Context, m catalog.BackupMark, why stri
 	if _, ok := catalog.ParseMarkKey(m.Key()); !ok {
 		return fmt.Errorf("marking backup %q: %q is not a valid key", m.Backup, m.Key())
 	}
-	err = r.each(stores, func(_ int, s Named) error { return putOnce(ctx, s.Store, m.Key(), []byte(why+"\n")) })
+	err = r.each(stores, func(_ int, s Named) error { return putInForce(ctx, s.Store, m.Key(), []byte(why+"\n")) })
 	switch {
 	case errors.Is(err, storage.ErrDenied):
 		return fmt.Errorf("marking backup %s needs the right to write objects under %s: %w",
@@ -74,7 +74,7 @@ func (r *Repository) copyMarks(ctx context.Context, from, to Named, backup strin
 		marks, err := listMarks(ctx, from, key)
 		found := err == nil && len(marks) > 0
 		if found {
-			err = putOnce(ctx, to.Store, key, []byte("copied from store "+from.Name+"\n"))
+			err = putInForce(ctx, to.Store, key, []byte("copied from store "+from.Name+"\n"))
 		}
 		switch {
 		case errors.Is(err, storage.ErrDenied):
@@ -88,13 +88,13 @@ func (r *Repository) copyMarks(ctx context.Context, from, to Named, backup strin
 	return nil
 }
 
-// RemoveMark removes a mark from the named stores, or from all if none is named. A mark that is not there is no error.
+// RemoveMark ends a mark in the named stores, or from all if none is named. A mark that is not there is no error.
 func (r *Repository) RemoveMark(ctx context.Context, m catalog.BackupMark, names ...string) error {
 	stores, err := r.selectStores(names)
 	if err != nil {
 		return err
 	}
-	if err := r.each(stores, func(_ int, s Named) error { return s.Store.Delete(ctx, m.Key()) }); err != nil {
+	if err := r.each(stores, func(_ int, s Named) error { return end(ctx, s.Store, m.Key()) }); err != nil {
 		return fmt.Errorf("removing the mark %s: %w", m.Key(), err)
 	}
 	return nil

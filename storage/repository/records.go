@@ -87,7 +87,7 @@ func (r *Repository) CreateHold(ctx context.Context, h catalog.Hold) error {
 	if _, ok := catalog.ParseHoldKey(key); !ok {
 		return fmt.Errorf("hold of run %q: not the id of a run", h.Run)
 	}
-	if err := r.putAll(ctx, key, h, putOnce); err != nil {
+	if err := r.putAll(ctx, key, h, putInForce); err != nil {
 		return fmt.Errorf("hold of run %s: %w", h.Run, err)
 	}
 	return nil
@@ -99,13 +99,13 @@ func (r *Repository) Holds(ctx context.Context) ([]catalog.Hold, error) {
 	return readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isJSON, 0, catalog.ParseHold)
 }
 
-// ReleaseHold removes the hold of a run from every store. It is no error if there is none.
+// ReleaseHold ends the hold of a run in every store. It is no error if there is none.
 func (r *Repository) ReleaseHold(ctx context.Context, run string) error {
 	key := catalog.HoldKey(run)
 	if _, ok := catalog.ParseHoldKey(key); !ok {
 		return fmt.Errorf("hold of run %q: not the id of a run", run)
 	}
-	err := r.each(r.stores, func(_ int, s Named) error { return s.Store.Delete(ctx, key) })
+	err := r.each(r.stores, func(_ int, s Named) error { return end(ctx, s.Store, key) })
 	if err != nil {
 		return fmt.Errorf("releasing the hold of run %s: %w", run, err)
 	}
@@ -116,7 +116,7 @@ func (r *Repository) ReleaseHold(ctx context.Context, run string) error {
 func (r *Repository) refuseHeld(ctx context.Context) error {
 	holds := make([]string, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) error {
-		for o, err := range s.Store.List(ctx, catalog.HoldsPrefix, "") {
+		for o, err := range listInForce(ctx, s.Store, catalog.HoldsPrefix, "") {
 			if err != nil {
 				return err
 			}
@@ -144,7 +144,7 @@ func readAll[T any](ctx context.Context, r *Repository, what, prefix, after stri
 	limit int, parse func(key string, b []byte) (T, error)) ([]T, error) {
 	keys := make([][]string, len(r.stores))
 	errList := r.each(r.stores, func(i int, s Named) error {
-		for o, err := range s.Store.List(ctx, prefix, after) {
+		for o, err := range listInForce(ctx, s.Store, prefix, after) {
 			if err != nil {
 				return err
 			}

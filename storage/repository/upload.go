@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"filippo.io/age"
@@ -75,8 +76,11 @@ func (u *Upload) Refused() []error { return u.refused }
 // does not depend on the size of the database. An error of the source or of ctx ends it. If every store refuses, the
 // error is [ErrNoStore] and contains their reasons.
 func (u *Upload) Data(ctx context.Context, open Source) (catalog.Object, error) {
-	for _, s := range u.r.stores {
+	for _, s := range u.r.stores[len(u.refused):] {
 		object, sum, err := u.put(ctx, s, u.snap.DataKey(), open)
+		for again := 0; again < newUploads && mustBeginAgain(err); again++ {
+			object, sum, err = u.put(ctx, s, u.snap.DataKey(), open)
+		}
 		if err == nil {
 			u.store, u.data = s, &uploaded{Object: object, checksum: sum}
 			return object, nil
@@ -88,6 +92,32 @@ func (u *Upload) Data(ctx context.Context, open Source) (catalog.Object, error) 
 		u.refused = append(u.refused, &StoreError{s.Name, err})
 	}
 	return catalog.Object{}, fmt.Errorf("uploading %s: %w: %w", u.snap.ID, ErrNoStore, errors.Join(u.refused...))
+}
+
+// newUploads is how often an upload begins again if its store asks for that.
+const newUploads = 2
+
+// mustBeginAgain reports whether a store has given up an upload, and would take a new one.
+func mustBeginAgain(err error) bool {
+	_, ok := errors.AsType[interface {
+		error
+		BeginAgain()
+	}](err)
+	return ok
+}
+
+// Follow makes u, which has stored nothing yet, use only the stores after that of an upload that ended with err. It
+// reports false if err is no failure of that store after it took the data, or if no store is left.
+func (u *Upload) Follow(failed *Upload, err error) bool {
+	damaged, ok := errors.AsType[*VerifyError](err)
+	isOwn := func(e *StoreError) bool { return e.Store == failed.Store() }
+	if failed.snap.Committed || len(failed.refused)+1 >= len(u.r.stores) ||
+		!slices.ContainsFunc(StoreErrors(err), isOwn) && (!ok || damaged.Store != failed.Store()) {
+		return false
+	}
+	u.r.log.Warn("the store did not take the backup", "backup", failed.snap.ID, "store", failed.Store(), "error", err)
+	u.refused = append(slices.Clone(failed.refused), &StoreError{failed.Store(), err})
+	return true
 }
 
 // Facts stores the facts. revision is the final revision of the backup, from its checked file.

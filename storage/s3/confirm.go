@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -76,17 +77,15 @@ func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (str
 	return "server checksum " + algorithm, nil
 }
 
-func (s *Store) listedSize(ctx context.Context, key string) (int64, error) {
-	for o, err := range storage.Retry(s, storage.RetryOptions{}).List(ctx, key, "") {
-		if err != nil {
-			return 0, err
+func (s *Store) listedSize(ctx context.Context, key string) (size int64, err error) {
+	err = s.retry.Do(ctx, func() error {
+		o, exists, err := s.find(ctx, key)
+		if size = o.Size; err == nil && !exists {
+			err = &types.NoSuchKey{}
 		}
-		if o.Key == key {
-			return o.Size, nil
-		}
-		break
-	}
-	return 0, s.wrapError(ctx, "confirm", key, &types.NoSuchKey{})
+		return s.wrapError(ctx, "confirm", key, err)
+	})
+	return size, err
 }
 
 // Unfinished implements [storage.Sweeper]: the bucket's multipart uploads.
@@ -106,8 +105,9 @@ func (s *Store) Unfinished(ctx context.Context, prefix string) iter.Seq2[storage
 			now := serverTime(out.ResultMetadata)
 			for _, u := range out.Uploads {
 				begun := aws.ToTime(u.Initiated)
-				if !yield(storage.Unfinished{Key: aws.ToString(u.Key), ID: aws.ToString(u.UploadId), Started: begun,
-					Age: max(0, now.Sub(begun))}, nil) {
+				key := aws.ToString(u.Key)
+				if strings.HasPrefix(key, prefix) && !yield(storage.Unfinished{Key: key, ID: aws.ToString(u.UploadId),
+					Started: begun, Age: max(0, now.Sub(begun))}, nil) {
 					return
 				}
 			}

@@ -53,22 +53,17 @@ func (s *Store) versions(ctx context.Context, key string) ([]*string, error) {
 		if err != nil {
 			return s.versionToDelete(ctx, key, err)
 		}
-		past := false // the keys are listed in order
 		for _, m := range out.DeleteMarkers {
 			if aws.ToString(m.Key) == key {
 				newestFirst = append(newestFirst, m.VersionId)
-			} else {
-				past = true
 			}
 		}
 		for _, v := range out.Versions {
 			if aws.ToString(v.Key) == key {
 				newestFirst = append(newestFirst, v.VersionId)
-			} else {
-				past = true
 			}
 		}
-		if past || !aws.ToBool(out.IsTruncated) {
+		if !aws.ToBool(out.IsTruncated) {
 			slices.Reverse(newestFirst)
 			return newestFirst, nil
 		}

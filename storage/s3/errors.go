@@ -92,6 +92,9 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	}
 	e.Kind = kindOf(err)
 	e.Advice = advise(e.Kind, err)
+	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
+		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
+	}
 	if errors.Is(e.Kind, storage.ErrRegion) {
 		if r, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && r.Response != nil {
 			if region := r.Response.Header.Get("X-Amz-Bucket-Region"); region != "" {
@@ -147,7 +150,7 @@ var advice = map[error]string{
 	storage.ErrDenied: "check the policies of the user and of the bucket: putting needs s3:PutObject, " +
 		"s3:AbortMultipartUpload and s3:ListBucket, reading s3:GetObject, expiring s3:DeleteObject, " +
 		"s3:DeleteObjectVersion and s3:ListBucketVersions",
-	storage.ErrFull:        "free some space there, or raise the quota",
+	storage.ErrFull:        "raise the quota, or run requorum expire CLUSTER --now, which writes no marks before it deletes",
 	storage.ErrArchived:    "restore it from the archive in the storage console, then try again",
 	storage.ErrCertificate: "give the authority that signed it as ca",
 	storage.ErrUnreachable: "check the endpoint, the network, the name server and the proxy",

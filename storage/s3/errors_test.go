@@ -231,24 +231,13 @@ func TestNoRanges(t *testing.T) {
 	}
 }
 
-// A listing that is out of order would make retention and resumption wrong: it is refused.
-func TestListDisorder(t *testing.T) {
+func TestKMSRightsAreNamed(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w,
-			`<?xml version="1.0"?><ListBucketResult><Contents><Key>a/b</Key><Size>1</Size></Contents>`+
-				`<Contents><Key>folder/</Key></Contents>`+
-				`<Contents><Key>a-b</Key><Size>1</Size></Contents></ListBucketResult>`)
+		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 	}))
 	defer server.Close()
-	s := adjusted(t, Options{Bucket: "b", Endpoint: server.URL, AccessKeyID: "a", SecretAccessKey: "s"})
-	var keys []string
-	var last error
-	for o, err := range s.List(t.Context(), "", "") {
-		if last = err; err == nil {
-			keys = append(keys, o.Key)
-		}
-	}
-	if last == nil || !strings.Contains(last.Error(), "order") || len(keys) != 1 {
-		t.Errorf("listed %q, %v", keys, last)
+	s := adjusted(t, Options{Bucket: "b", Endpoint: server.URL, AccessKeyID: "a", SecretAccessKey: "s", KMSKey: "k"})
+	if err := s.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "kms:GenerateDataKey and kms:Decrypt") {
+		t.Errorf("the error is %v", err)
 	}
 }

@@ -2,18 +2,52 @@ package s3
 
 import (
 	"context"
+	"crypto/md5" //nolint:gosec // what every server verifies
+	"encoding/base64"
+	"errors"
 	"path"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/storage"
 )
 
-// Probe implements [storage.Prober]. It begins a multipart upload and aborts it: this needs the same rights as Put, and
-// never creates an object.
+// Probe implements [storage.Prober]. It also begins a multipart upload and aborts it, which needs further rights.
 func (s *Store) Probe(ctx context.Context) error {
 	// Below the prefix, like every object: rights may end there.
 	u := &upload{s: s, key: path.Join(s.o.Prefix, storage.ProbeKey)}
 	if err := u.begin(ctx); err != nil {
 		return err
 	}
-	return s.Abort(context.WithoutCancel(ctx), storage.Unfinished{Key: u.key, ID: u.id})
+	if err := s.Abort(context.WithoutCancel(ctx), storage.Unfinished{Key: u.key, ID: u.id}); err != nil {
+		return err
+	}
+	return s.ProbeAt(ctx, u.key)
+}
+
+// ProbeAt returns the error that a Put of a small object would return now. It sends one with a wrong checksum, so that
+// the server checks the rights and the quota, and stores nothing.
+func (s *Store) ProbeAt(ctx context.Context, key string) error {
+	other := md5.Sum(nil) //nolint:gosec // see the import
+	err := s.write(ctx, func() error {
+		_, err := s.client.PutObject(ctx, &s3.PutObjectInput{
+			Bucket: &s.o.Bucket, Key: &key, Body: strings.NewReader(storage.ProbeKey),
+			ContentMD5:           aws.String(base64.StdEncoding.EncodeToString(other[:])),
+			ServerSideEncryption: types.ServerSideEncryption(s.o.SSE), SSEKMSKeyId: stringOrNil(s.o.KMSKey),
+		})
+		switch code := errorCode(err); {
+		case err == nil: // the server does not verify it
+			_ = s.Delete(ctx, key) // nothing reads an object with this name
+		case code == "BadDigest" || code == "InvalidDigest":
+			return nil
+		}
+		return s.wrapError(ctx, "put", key, err)
+	})
+	if errors.Is(err, storage.ErrRefused) { // its own word for the wrong checksum
+		return nil
+	}
+	return err
 }

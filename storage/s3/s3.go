@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net"
 	"net/http"
 	"net/url"
@@ -139,9 +138,15 @@ func open(ctx context.Context, o Options, adjust ...func(*s3.Options)) (*Store, 
 		load = append(load, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(o.AccessKeyID,
 			o.SecretAccessKey, o.SessionToken)))
 	}
-	cfg, err := config.LoadDefaultConfig(ctx, load...)
+	renewed := &renewedCredentials{stamp: stampSharedFiles(), load: func(ctx context.Context) (aws.Config, error) {
+		return config.LoadDefaultConfig(ctx, load...)
+	}}
+	cfg, err := renewed.load(ctx)
 	if err != nil {
 		return nil, fail(err)
+	}
+	if o.AccessKeyID == "" {
+		renewed.provider, cfg.Credentials = cfg.Credentials, renewed
 	}
 	client := s3.NewFromConfig(cfg, func(c *s3.Options) {
 		if o.Endpoint != "" {
@@ -259,47 +264,6 @@ func (r *stream) Read(p []byte) (int, error) {
 }
 
 func (r *stream) Close() error { return r.body.Close() }
-
-// List implements [storage.Store]. It sends one request for a thousand objects. It skips keys that Put never creates,
-// such as the "folders" of web consoles.
-func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
-	return func(yield func(storage.Object, error) bool) {
-		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix), StartAfter: stringOrNil(after)}
-		last := after
-		for {
-			out, err := s.client.ListObjectsV2(ctx, in)
-			if err != nil {
-				yield(storage.Object{}, s.wrapError(ctx, "list", prefix, err))
-				return
-			}
-			for _, o := range out.Contents {
-				key := aws.ToString(o.Key)
-				if storage.CheckKey(key) != nil {
-					continue
-				}
-				if key <= last && last != "" {
-					yield(storage.Object{}, s.wrapError(ctx, "list", prefix,
-						fmt.Errorf("the server does not list in the order of the keys: %q came after %q", key, last)))
-					return
-				}
-				last = key
-				if !yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size),
-					Modified: aws.ToTime(o.LastModified)}, nil) {
-					return
-				}
-			}
-			if !aws.ToBool(out.IsTruncated) {
-				return
-			}
-			if aws.ToString(out.NextContinuationToken) == "" {
-				yield(storage.Object{}, s.wrapError(ctx, "list", prefix,
-					errors.New("the server says that there is more, but not how to ask for it")))
-				return
-			}
-			in.ContinuationToken = out.NextContinuationToken
-		}
-	}
-}
 
 func stringOrNil(s string) *string {
 	if s == "" {

@@ -170,13 +170,21 @@ func TestCredentials(t *testing.T) {
 	noEnvironment(t)
 	dir := t.TempDir()
 	shared := filepath.Join(dir, "credentials")
-	if err := os.WriteFile(shared, []byte("[ops]\naws_access_key_id = "+server.AccessKey+"\naws_secret_access_key = "+
-		server.SecretKey+"\n"), 0o600); err != nil {
-		t.Fatal(err)
+	renew := func(key string) {
+		if err := os.WriteFile(shared, []byte("[ops]\naws_access_key_id = "+key+"\naws_secret_access_key = "+
+			server.SecretKey+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
+	renew("expired")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", shared)
 	o := Options{Bucket: bucket, Region: server.Region, Endpoint: server.Endpoint, PathStyle: true, Profile: "ops"}
-	storagetest.Put(t, opened(t, o), "by/profile", []byte("x"))
+	running := opened(t, o)
+	if err := storage.Probe(t.Context(), running); !errors.Is(err, storage.ErrAccessKey) {
+		t.Errorf("with the old key: %v", err)
+	}
+	renew(server.AccessKey)
+	storagetest.Put(t, running, "by/profile", []byte("x"))
 
 	o.Profile = ""
 	_, err := opened(t, o).Put(t.Context(), "by/nothing", strings.NewReader("x"))

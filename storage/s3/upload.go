@@ -175,12 +175,12 @@ func (s *Store) putWhole(ctx context.Context, key string, b []byte) (storage.Obj
 	var out *s3.PutObjectOutput
 	var crc uint64
 	attempts := 0
-	err := s.retry.Do(ctx, func() error {
+	err := s.write(ctx, func() error {
 		return s.wrapError(ctx, "put", key, s.callAdapted(protocolParts{conditions: true, checksums: true},
 			func(m protocolParts) (err error) {
 				attempts++
 				if !m.conditions {
-					if taken, err := s.objectExists(ctx, key); err != nil || taken {
+					if _, taken, err := s.find(ctx, key); err != nil || taken {
 						return s.explainRefusal(ctx, key, err)
 					}
 				}
@@ -233,14 +233,15 @@ func serverTime(m middleware.Metadata) time.Time {
 	return t
 }
 
-// objectExists reports whether an object with exactly this key exists. It lists, which needs no right to read.
-func (s *Store) objectExists(ctx context.Context, key string) (bool, error) {
-	out, err := s.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: &key,
-		MaxKeys: aws.Int32(1)})
-	if err != nil {
-		return false, err
+// write repeats a request that writes as [storage.RetryOptions.Do] does, and also twice if it gets no answer: a server
+// that has just started can need long for its first object.
+func (s *Store) write(ctx context.Context, request func() error) (err error) {
+	for range 3 {
+		if err = s.retry.Do(ctx, request); !errors.Is(err, storage.ErrSilent) {
+			break
+		}
 	}
-	return len(out.Contents) > 0 && aws.ToString(out.Contents[0].Key) == key, nil
+	return err
 }
 
 // isOwnObject reports whether the object under key has the given size and checksum. After a lost answer this
@@ -276,7 +277,7 @@ type part struct {
 func (s *Store) putParts(ctx context.Context, key string, first []byte, r io.Reader) (o storage.Object, err error) {
 	// The condition is checked when the upload is complete. Asking first saves sending it all in vain; if
 	// the answer is an error, that of the upload itself is more useful.
-	if taken, err := s.objectExists(ctx, key); err == nil && taken {
+	if _, taken, err := s.find(ctx, key); err == nil && taken {
 		s.returnBuffer(first)
 		return storage.Object{}, s.exists(key)
 	}
@@ -298,7 +299,7 @@ func (s *Store) putParts(ctx context.Context, key string, first []byte, r io.Rea
 
 func (u *upload) begin(ctx context.Context) error {
 	s := u.s
-	return s.retry.Do(ctx, func() error {
+	return s.write(ctx, func() error {
 		return s.wrapError(ctx, "put", u.key, s.callAdapted(protocolParts{checksums: true},
 			func(m protocolParts) error {
 				in := &s3.CreateMultipartUploadInput{
@@ -452,6 +453,12 @@ func (u *upload) size() (size int64, crc uint64) {
 	return size, crc
 }
 
+// conflictError is the answer to a completion after which only a new upload can succeed.
+type conflictError struct{ error }
+
+// BeginAgain tells the caller, who has the data, to repeat the Put.
+func (conflictError) BeginAgain() {}
+
 func (u *upload) complete(ctx context.Context) (storage.Object, error) {
 	s := u.s
 	size, crc := u.size()
@@ -477,12 +484,16 @@ func (u *upload) complete(ctx context.Context) (storage.Object, error) {
 			}
 			if m.conditions {
 				in.IfNoneMatch = aws.String(anything)
-			} else if taken, err := s.objectExists(ctx, u.key); err != nil || taken {
+			} else if _, taken, err := s.find(ctx, u.key); err != nil || taken {
 				return s.explainRefusal(ctx, u.key, err)
 			}
 			out, err = s.client.CompleteMultipartUpload(ctx, in)
 			return err
 		})
+		if errorCode(err) == "ConditionalRequestConflict" {
+			return &storage.Error{Op: "put", Store: s.name, Key: u.key, Kind: storage.ErrRefused,
+				Err: conflictError{shortenError(err)}}
+		}
 		if errorCode(err) == "NoSuchUpload" && attempts > 1 {
 			return s.exists(u.key) // an earlier attempt got through
 		}

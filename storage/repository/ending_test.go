@@ -1,0 +1,42 @@
+package repository
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/storagetest"
+)
+
+// The last command counts, whichever objects the store refuses to delete.
+func TestStatementsEndWithoutDeleting(t *testing.T) {
+	keep := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: "b0123456789a"}
+	for seed := range uint64(30) {
+		rnd, store, locks := rand.New(rand.NewPCG(seed, 0)), memory.New(nil), int(seed%3)
+		r := open(t, Options{Stores: named(storagetest.Break(store, storagetest.Faults{Delete: func(string) error {
+			return []error{storage.ErrLocked, storage.ErrDenied, nil, nil}[rnd.IntN(4-locks)]
+		}}))})
+		ctx, want := t.Context(), false
+		for range 60 {
+			var errs [2]error
+			switch rnd.IntN(3) {
+			case 0:
+				want, errs[0], errs[1] = true, r.PutMark(ctx, keep, ""), r.CreateHold(ctx, catalog.Hold{Run: testRun})
+			case 1:
+				want, errs[0], errs[1] = false, r.RemoveMark(ctx, keep), r.ReleaseHold(ctx, testRun)
+			default:
+				r.removeEnded(ctx)
+			}
+			marks, err := r.Marks(ctx)
+			if held := r.refuseHeld(ctx) != nil; errs != [2]error{} || err != nil || held != want ||
+				marks.Protected(keep.Backup) != want {
+				t.Fatalf("seed %d: want %t: %v, %v, %q", seed, want, errs, err, storagetest.Keys(t, store, "", ""))
+			}
+		}
+		if open(t, Options{Stores: named(store)}).removeEnded(ctx); !want && len(objects(t, store)) > 0 {
+			t.Errorf("seed %d: %q is left", seed, objects(t, store))
+		}
+	}
+}
