@@ -106,6 +106,7 @@ linters:
           files: ["${base-path}/restore/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - github.com/cespare/xxhash/v2
             - golang.org/x/sync
             - golang.org/x/sys
@@ -131,6 +132,7 @@ linters:
           files: ["${base-path}/restore/*/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/etcdflags$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/restore$
@@ -182,6 +184,7 @@ linters:
           files: ["${base-path}/storage/catalog/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
         repository:
@@ -210,6 +213,7 @@ linters:
           files: ["${base-path}/agents/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/storage/catalog$
@@ -220,6 +224,7 @@ linters:
           files: ["${base-path}/agents/*/**", "!${base-path}/agents/agentstest/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/agents$
@@ -267,6 +272,7 @@ linters:
           files: ["${base-path}/internal/demo/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/backup$
@@ -284,6 +290,7 @@ linters:
           files: ["${base-path}/internal/config/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/setting$
@@ -306,6 +313,7 @@ linters:
           files: ["${base-path}/internal/setting/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
         child:
           list-mode: strict
           files: ["${base-path}/internal/child/**", "!$test"]
@@ -320,6 +328,18 @@ linters:
         owner:
           list-mode: strict
           files: ["${base-path}/internal/owner/**", "!$test"]
+          allow:
+            - $gostd
+        etcdflags:
+          list-mode: strict
+          files: ["${base-path}/internal/etcdflags/**", "!$test"]
+          allow:
+            - $gostd
+            - go.etcd.io/etcd
+            - sigs.k8s.io/yaml$
+        printed:
+          list-mode: strict
+          files: ["${base-path}/internal/printed/**", "!$test"]
           allow:
             - $gostd
         census:
@@ -353,6 +373,7 @@ linters:
           files: ["${base-path}/internal/dbfile/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/census$
             - github.com/requorum/requorum/internal/trimmed$
             - github.com/requorum/requorum/internal/writeback$
@@ -372,6 +393,7 @@ linters:
           files: ["${base-path}/internal/cluster/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - go.etcd.io/etcd/client
@@ -384,6 +406,7 @@ linters:
           files: ["${base-path}/internal/health/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/cluster$
@@ -424,6 +447,7 @@ linters:
           files: ["${base-path}/internal/putback/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/outline$
             - golang.org/x/sync
             - github.com/requorum/requorum/internal/identity$
@@ -561,6 +585,9 @@ linters:
           files: ["${base-path}/internal/setup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/loopback$
+            - github.com/requorum/requorum/internal/setting$
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/agents/patroni$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/config$
@@ -575,6 +602,7 @@ linters:
           files: ["${base-path}/internal/configcheck/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/check$
             - github.com/requorum/requorum/internal/cluster$
@@ -606,6 +634,7 @@ linters:
           files: ["${base-path}/internal/outline/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
         service:
           list-mode: strict
           files: ["${base-path}/internal/service/**", "!$test"]
@@ -656,9 +685,9 @@ linters:
             - {pkg: github.com/spf13/cobra, desc: flags belong to cmd}
         never-servers:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/e2e/**", "!${base-path}/internal/dbfile/**", "!${base-path}/internal/member/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/e2e/**", "!${base-path}/internal/dbfile/**", "!${base-path}/internal/member/**", "!${base-path}/internal/etcdflags/**", "!$test"]
           deny:
-            - {pkg: go.etcd.io/etcd/server, desc: the etcd server belongs to internal/dbfile and internal/member}
+            - {pkg: go.etcd.io/etcd/server, desc: "the etcd server belongs to internal/dbfile, etcdflags and member"}
             - {pkg: go.etcd.io/etcd/etcdutl, desc: etcdutl belongs to internal/dbfile}
             - {pkg: go.etcd.io/bbolt, desc: bbolt belongs to internal/dbfile}
         never-clouds:

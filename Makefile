@@ -38,6 +38,10 @@ PAGE_PACKAGES := chromium
 HOST_PACKAGES := openssh-server sudo iproute2 nftables systemd-container debootstrap
 HOST_PROGRAMS := sshd sudo ip nft systemd-nspawn debootstrap
 
+# The S3 servers of lab-stores. The directory gets a new number when the packages change.
+STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
+STORES         := $(CACHE)/stores-1
+
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
 # vet. Without symbols, linking takes half of the time.
 # Tests wait for elections most of the time, so one more runs than there are processors.
@@ -76,7 +80,7 @@ WITH      :=
 SHRINK    := yes
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes help build demo check test test-thorough test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes lab-stores help build demo check test test-thorough test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -161,6 +165,13 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 
 lab-kubernetes: packages servers ## real API servers and a scheduler that lose their etcd; builds them first (10 minutes)
 	REQUORUM_LAB=kubernetes $(GO) test -v -count 1 -timeout 60m ./e2e/kubernetes
+
+lab-stores: servers $(STORES)/bin/minio ## the store suite and the life of a cluster on MinIO, SeaweedFS and rclone (needs micromamba)
+	REQUORUM_LAB_STORES=$(STORES)/bin $(GO) test -v -count 1 -timeout 60m -run '^TestLabStores' ./e2e
+
+$(STORES)/bin/minio:
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings the servers from conda-forge"; exit 1; }
+	micromamba create -y -q -p $(STORES) --override-channels -c conda-forge $(STORE_PACKAGES)
 
 fuzz: ## every fuzz target for a moment (FUZZTIME=10s)
 	@grep -rlE --include='*_test.go' '^func Fuzz' . | while read -r file; do \

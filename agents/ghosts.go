@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // AskTTL is a granted TTL in seconds. [Ghosts] asks the operator about leased keys without an agent whose TTL is at
@@ -155,7 +157,10 @@ func (d *Decision) collectEdits(kv Reader, configured []Configured, opt Options)
 		if err != nil {
 			return nil, fmt.Errorf("decide about the keys of agent %s: %w", c.Name, err)
 		}
-		d.Refusals = append(d.Refusals, refusals...)
+		for _, r := range refusals { // they name keys
+			r.What, r.Risk, r.Flag = printed.Line(r.What), printed.Line(r.Risk), printed.Line(r.Flag)
+			d.Refusals = append(d.Refusals, r)
+		}
 		for _, e := range edits {
 			e.Agent = c.Name
 			if e.Group == "" {

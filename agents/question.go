@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // maxFlagKeys is the number of keys that a question names individually in its flags.
@@ -31,7 +33,7 @@ func (g *group) question(shortLived []string) Refusal {
 	}
 	r := Refusal{
 		What: fmt.Sprintf("%d %s under %s: no configured agent owns %s, and %s", g.Count, keys,
-			quote(g.Prefix), them, ttl),
+			printed.Command(g.Prefix), them, ttl),
 		Risk: "kept, a registration of a program that is long gone is believed for that whole time; " +
 			"dropped, data that is no registration is lost",
 
@@ -49,8 +51,8 @@ func (g *group) question(shortLived []string) Refusal {
 	}
 	var keep, drop []string
 	for _, p := range prefixes {
-		keep = append(keep, "--keep-leased "+quote(p))
-		drop = append(drop, "--drop-leased "+quote(p))
+		keep = append(keep, "--keep-leased "+printed.Command(p))
+		drop = append(drop, "--drop-leased "+printed.Command(p))
 	}
 	r.Flag = strings.Join(keep, " ") + " or " + strings.Join(drop, " ")
 	return r
@@ -75,16 +77,4 @@ func formatTTL(ttl int64) string {
 		return fmt.Sprintf("%d seconds", ttl)
 	}
 	return (time.Duration(ttl) * time.Second).String()
-}
-
-// quote returns s as one word of a shell command.
-func quote(s string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("/._-:@=+,%", r)
-	}
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

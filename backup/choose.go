@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -66,7 +67,9 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 		r.warn("the cluster has a %s alarm about member %016x", a.Type, a.MemberID)
 	}
 	s := &clusterState{usable: usable}
-	if s.members, err = r.Client.Members(ctx); err != nil {
+	if s.members, err = r.Client.Members(ctx); errors.Is(err, cluster.ErrProxy) {
+		r.warn("%v", err) // the database lists them
+	} else if err != nil {
 		return nil, err
 	}
 	// A member may be a few entries behind another one. Only the highest revision of all members decides about the

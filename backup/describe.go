@@ -84,6 +84,12 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 			Learner: member.IsLearner,
 		})
 	}
+	if len(source.members) == 0 {
+		for _, member := range report.Members {
+			manifest.Members = append(manifest.Members, catalog.Member{ID: cluster.HexID(member.ID), Name: member.Name,
+				ClientURLs: member.ClientURLs, Learner: member.Learner})
+		}
+	}
 	manifest.Members = membersOfFile(manifest.Members, report.Members) // they may have changed since the list was read
 	describeFile(&manifest, report)
 	return manifest

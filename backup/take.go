@@ -196,7 +196,8 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 			ErrVerify, m.Label(), report.Revision, m.Revision)
 		return manifest, facts, memberError{err}
 	}
-	if previous != nil && report.CompareHistory(*previous) == dbfile.Contradicts {
+	if previous != nil && (report.CompareHistory(*previous) == dbfile.Contradicts ||
+		report.LacksUsers(*previous, m.Name)) {
 		if !source.newLine {
 			return manifest, facts, r.leaveLine(ctx, source, m, *previous)
 		}

@@ -370,8 +370,10 @@ func TestWentBackAndCompacted(t *testing.T) {
 				}
 				full := s.backup()
 				compact := func() {
-					s.putEach("/new/", 12)
-					etcdtest.Compact(t, s.Client(t), etcdtest.Put(t, s.Client(t), "/last", ""))
+					for range 12 {
+						s.putEach("/new/", 1)
+					}
+					etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
 				}
 				compact()
 				s.healthy()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -85,7 +86,7 @@ func (r *restoration) openNote(src *databaseSource) string {
 	}
 	slices.Sort(dirs)
 	for _, dir := range slices.Compact(dirs) {
-		commands = append(commands, "role grant-permission --prefix patroni readwrite "+dir)
+		commands = append(commands, "role grant-permission --prefix patroni readwrite "+printed.Command(dir))
 	}
 	commands = append(commands, "user grant-role patroni patroni", "auth enable")
 	return "the new etcd has no users and roles, so whoever reaches it can change it. If the old one had " +

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/state"
 )
 
 // This file finds the disks and backups that seem to be behind a source, but are of another history.
@@ -20,13 +22,19 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		if s.passed == outvoted && s.Name != c.src.ID {
 			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
 		}
-		// An earlier state of the source's history was not written to later. A vote can be, a moment after the others.
-		isSuspect := s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) ||
-			c.o.isSplitOff(disks[0].Name) || s.hasOtherLog(disks[0])
-		isCheap := s.log.DBBytes <= cluster.SmallDatabase && s.log.ClusterID == c.src.from.ClusterID &&
-			!slices.ContainsFunc(disks[:i], s.endedWith)
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || !isSuspect && !isCheap || s.revision <= 1 ||
-			s.passed != "" && s.passed != lacking || slices.ContainsFunc(disks[:i], s.isPeer) {
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.revision <= 1 || s.passed != "" && s.passed != lacking ||
+			slices.ContainsFunc(disks[:i], s.isPeer) {
+			continue
+		}
+		isSuspect := c.isSuspect(s, disks[0])
+		switch {
+		case isSuspect:
+		case s.log.ClusterID != c.src.from.ClusterID || slices.ContainsFunc(disks[:i], s.endedWith):
+			continue
+		case s.log.DBBytes > cluster.SmallDatabase:
+			if c.src.Kind != state.KindStore {
+				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" stopped earlier, and is too large to be compared")
+			}
 			continue
 		}
 		known, fork, err := c.compareDisk(ctx, s, disks, own.report, isSuspect)
@@ -41,6 +49,13 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		}
 	}
 	return own
+}
+
+// isSuspect reports whether a disk shows a sign of another history than the source and the best disk. An earlier state
+// of the source's history was not written to later. A vote can be, a moment after the others.
+func (c comparison) isSuspect(s, best survivor) bool {
+	return s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
+		s.hasOtherLog(best)
 }
 
 // compareStopped returns a doubt if a stopped member may have another history than the cluster that serves, or "".
@@ -117,6 +132,10 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 				fork = effect.PossibleFork
 			}
 		}
+	case whole.LacksUsers(*m, c.src.ID):
+		fork = effect.ProvenFork
+	case m.AuthRevision > max(1, whole.AuthRevision):
+		fork = effect.PossibleFork
 	}
 	return fork, "backup " + m.ID
 }

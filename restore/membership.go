@@ -68,7 +68,7 @@ func (r *restoration) findMembers(ctx context.Context, history *storedHistory, o
 
 func votersOf(m catalog.Manifest) (voters []ListedMember) {
 	for _, one := range m.Members {
-		if !one.Learner {
+		if !one.Learner && one.ID != cluster.HexID(0) { // earlier programs have listed a gRPC proxy
 			voters = append(voters, ListedMember{Name: one.Name, PeerURLs: one.PeerURLs, ClientURLs: one.ClientURLs})
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -420,7 +421,7 @@ func (p *Plan) step(kind StepKind) *Step {
 func (p Plan) Text() string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
-		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("  %-9s ", label)+fmt.Sprintf(format, args...), " "))
+		printed.Linef(&b, "  %-9s %s", label, fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(&b, "%s of cluster %s, run %s\n", p.Kind, p.Cluster, p.Run)
 	if p.Elsewhere != "" {

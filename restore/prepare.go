@@ -176,7 +176,7 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 		result.MemberIDs[name] = cluster.HexID(id)
 	}
 	for id := range p.index.Leases() {
-		if !slices.Contains(o.DropLeases, id) {
+		if _, dropped := slices.BinarySearch(o.DropLeases, id); !dropped {
 			result.Leases = append(result.Leases, id)
 		}
 	}

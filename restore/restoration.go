@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // A restoration is one call of a [Restorer]. It never changes the options. What is decided for the run, by them or by
@@ -189,7 +190,7 @@ func (r *restoration) repeatFlags() []string {
 	var flags []string
 	add := func(flag string, values ...string) {
 		for _, v := range values {
-			flags = append(flags, flag+" "+v)
+			flags = append(flags, printed.Command(flag, v))
 		}
 	}
 	add("--without", r.without...)

@@ -91,36 +91,35 @@ func (s Schedule) Next(t time.Time) time.Time {
 	return next.UTC()
 }
 
-// nextOf returns the first due time of one expression after t.
+// nextOf returns the first due time of one expression after t. The library miscounts when clocks change, so it gets one
+// period with a fixed offset after the other.
 func nextOf(c cron.Schedule, t time.Time) time.Time {
-	n := c.Next(t)
 	spec, ok := c.(*cron.SpecSchedule)
-	if !ok || n.IsZero() || spec.Location == time.UTC {
-		return n
+	if !ok {
+		return c.Next(t)
 	}
 	const everyHour = 1 << 63 // the library's mark for a star
-	if spec.Hour&everyHour != 0 {
-		return n
-	}
-	// The library skips due times in the hour that is missing when clocks are set forward.
-	for at := t; ; {
-		_, change := at.In(spec.Location).ZoneBounds()
-		if change.IsZero() || change.After(n) {
+	const mostChanges = 100   // in the five years that the library searches
+	fixed := *spec
+	for range mostChanges {
+		first := t.Truncate(time.Second).Add(time.Second).In(spec.Location)
+		_, offset := first.Zone()
+		_, before := t.In(spec.Location).Zone()
+		if offset > before && spec.Hour&everyHour == 0 { // clocks are set forward at first
+			fixed.Location = time.FixedZone("", before)
+			if n := fixed.Next(t); !n.IsZero() && n.Sub(first) < time.Duration(offset-before)*time.Second {
+				return first
+			}
+		}
+		fixed.Location = time.FixedZone("", offset)
+		n := fixed.Next(t)
+		_, change := first.ZoneBounds()
+		if n.IsZero() || change.IsZero() || n.Before(change) {
 			return n
 		}
-		at = change
-		_, before := change.Add(-time.Second).In(spec.Location).Zone()
-		_, since := change.In(spec.Location).Zone()
-		if since <= before || !change.After(t) {
-			continue
-		}
-		sameOffset := *spec
-		sameOffset.Location = time.FixedZone("", before)
-		gap := time.Duration(since-before) * time.Second
-		if missing := sameOffset.Next(change.Add(-time.Second)); !missing.IsZero() && missing.Before(change.Add(gap)) {
-			return change
-		}
+		t = change.Add(-time.Second)
 	}
+	return time.Time{}
 }
 
 // searchSpans are the periods in which previousOf searches, one after the other.

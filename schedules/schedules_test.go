@@ -155,3 +155,24 @@ func TestOffsetSpreads(t *testing.T) {
 		t.Errorf("offset %s without jitter", o)
 	}
 }
+
+// A weekly and a daily schedule are due once on each of their days, at their hour, wherever and however clocks change.
+func TestEveryDayInAZone(t *testing.T) {
+	for _, zone := range []string{"Asia/Beirut", "Australia/Lord_Howe", "America/Santiago", "Europe/Berlin", "Local"} {
+		location, err := time.LoadLocation(zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for spec, days := range map[string]int{"0 12 * * 0": 7, "0 12 * * *": 1} {
+			s, err := Parse("CRON_TZ=" + zone + " " + spec)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for at := time.Date(2026, 1, 4, 12, 0, 0, 0, location); at.Year() < 2029; at = at.AddDate(0, 0, days) {
+				if got, want := s.Next(at), at.AddDate(0, 0, days); !got.Equal(want) {
+					t.Fatalf("%s after %v: %v, want %v", s, at, got.In(location), want)
+				}
+			}
+		}
+	}
+}

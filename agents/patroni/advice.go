@@ -3,7 +3,6 @@ package patroni
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -54,12 +53,12 @@ func (h hold) adviseSplit(s *scope) string {
 		return fmt.Sprintf("%s. %s has the leader key, so Patroni rewinds %s, which has the rows of the later "+
 			"timeline. Stop Patroni and PostgreSQL on %[3]s AT ONCE, and copy its data directory; if it is rewound "+
 			"already, only an earlier copy has these rows. Then keep %[2]s with --accept-unverified %[4]s, or stop and "+
-			"copy it too, and start Patroni on %[3]s", h.Split, h.Replaced, h.Successor, s.name())
+			"copy it too, and start Patroni on %[3]s", h.Split, h.Replaced, h.Successor, s.word())
 	}
 	return fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and then PostgreSQL on %s, copy its "+
 		"data directory, and leave it off until the restore has ended. Or give rows up with --accept-unverified %s: "+
 		"those of %[2]s once it is no primary, or else those of nodes whose Patroni you stop",
-		h.Split, h.Replaced, s.name())
+		h.Split, h.Replaced, s.word())
 }
 
 // next returns what to do about a verdict, or "" if it is OK or contains the advice.
@@ -79,5 +78,5 @@ func (p *proof) next(v agents.Verdict) string {
 	case s.keys["leader"] == nil && s.config.isPaused():
 		return "`patronictl resume`, when PostgreSQL runs on every node"
 	}
-	return fmt.Sprintf("`patronictl list %s`, and Patroni's log on the nodes that the checks name", path.Base(p.dir))
+	return fmt.Sprintf("`patronictl list %s`, and Patroni's log on the nodes that the checks name", ctlWord(p.dir))
 }

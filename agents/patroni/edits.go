@@ -169,7 +169,7 @@ func (t *scopeEdits) refuseForeign(known baseline) {
 	t.refuse(fmt.Sprintf("initialize holds system identifier %s, but PostgreSQL runs with %s", id, ids),
 		"this may be the backup of another cluster. After a major upgrade of PostgreSQL it is right: with the flag, "+
 			"initialize gets the identifier that all nodes report",
-		"--accept-unverified "+t.name())
+		"--accept-unverified "+t.word())
 }
 
 // isAccepted reports whether --accept-unverified names the scope, by its directory or by its last part.

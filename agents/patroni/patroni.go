@@ -84,6 +84,7 @@ func New(opt Options) (*Scope, error) {
 		if slices.ContainsFunc(s.rest, func(o *endpoint) bool { return o.base == e.base }) {
 			errs = append(errs, fmt.Errorf("patroni %s: rest: %s is given twice", opt.Scope, raw))
 		}
+		e.configured = true
 		s.rest = append(s.rest, e)
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -184,7 +185,7 @@ func (a *Scope) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, erro
 		t.refuse(why+"; and its settings cannot be read from its nodes",
 			"without settings it cannot be held, so a node that lags behind may elect itself, and committed rows are "+
 				"lost; every node has them in patroni.dynamic.json in its PostgreSQL data directory",
-			"--patroni-config "+t.name()+"=FILE or --accept-unverified "+t.name())
+			"--patroni-config "+t.word()+"=FILE or --accept-unverified "+t.word())
 	}
 	t.refuseForeign(known)
 	return t.sorted(), agents.JoinRefusals(t.refusals)

@@ -44,11 +44,12 @@ const (
 // A contender is a node of a held scope. Its position is the present one, and is zero if the node does not report it.
 type contender struct {
 	nodeState
-	label    string
-	err      error    // why it does not answer, or nil
-	lastSeen position // zero if unknown
-	evidence evidence
-	leads    bool // it runs a primary and has the leader key
+	label      string
+	err        error    // why it does not answer, or nil
+	lastSeen   position // zero if unknown
+	evidence   evidence
+	leads      bool  // it runs a primary and has the leader key
+	handedOver int64 // the timeline on which it had stopped before etcd was lost, or 0
 }
 
 func (c contender) tells() bool { return c.Position.LSN > 0 }
@@ -130,6 +131,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.best = &told[i]
 	}
 	unnamed := slices.IndexFunc(nodes, func(n contender) bool { return n.tells() && n.Name == "" })
+	left := slices.IndexFunc(told, func(n contender) bool { return n.handedOver > 0 && n.handedOver >= top.Timeline })
 	switch {
 	case unnamed >= 0:
 		c.doubt = nodes[unnamed].URL + " has not registered under this address"
@@ -145,6 +147,9 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
+	case left >= 0 && !c.proven:
+		c.doubt = told[left].label + " had stopped before etcd was lost, as in a switchover, so a node that joined after " +
+			"the backup may have succeeded it"
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}

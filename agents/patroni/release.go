@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +27,8 @@ type release struct {
 	evidence map[string]evidence // by URL, what nodes have shown for a while only
 	lastSeen map[string]position // by URL, the furthest
 	answered map[string]bool     // by URL, the nodes that have answered since etcd opened
-	examined map[string]bool     // by URL, see noticeHandovers
+	// handedOver has, by URL, the timeline on which a node that looks demoted had stopped before etcd was lost, or 0.
+	handedOver map[string]int64
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -41,7 +41,7 @@ type release struct {
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
-		examined: map[string]bool{}}
+		handedOver: map[string]int64{}}
 	for _, n := range base.Agents {
 		r.lastSeen[n.URL] = n.Position
 		if n.Led != "" && !base.isBehind(n) {
@@ -144,7 +144,7 @@ func (r *release) unfence(
 		case n.err == nil && !accepted:
 			return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Stop Patroni and then "+
 				"PostgreSQL on %[1]s, copy its data directory, and start its Patroni again: the most advanced node is "+
-				"promoted. Or keep it with --accept-unverified %[3]s", primary.label, n, s.scope.name())
+				"promoted. Or keep it with --accept-unverified %[3]s", primary.label, n, s.scope.word())
 		case n.err == nil:
 			h.GivenUp = "it may have been replaced by " + n.String()
 		}
@@ -177,7 +177,7 @@ func (r *release) hasSeen(url string) bool {
 // describePause returns what to do about a scope that the operator has paused, and that has no primary.
 func (r *release) describePause() string {
 	return fmt.Sprintf("it was paused on purpose, and has no primary: run `patronictl resume %s`, and let the restore "+
-		"continue, which promotes the last primary", path.Base(r.dir))
+		"continue, which promotes the last primary", ctlWord(r.dir))
 }
 
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
@@ -205,7 +205,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	waits := fmt.Sprintf("%s. Start what is down. If it is lost, and its Patroni is stopped, --accept-unverified %s "+
 		"promotes the most advanced node that answers, without the rows that only the lost one has",
-		h.GivenUp, s.scope.name())
+		h.GivenUp, s.scope.word())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
@@ -239,7 +239,7 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 	i := slices.IndexFunc(nodes, func(n contender) bool { return n.leads })
 	if i < 0 {
 		return nil, fmt.Sprintf("waits for %s, which has the leader key, to answer as the primary. If requorum "+
-			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.name())
+			"cannot ask it, --accept-unverified %s believes its registration", s.scope.value("leader"), s.scope.word())
 	}
 	leader := nodes[i]
 	if leader.err != nil && s.at.Sub(r.done.HealthyAt) <= s.scope.config.ttl()+time.Second {
@@ -268,7 +268,7 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool
 	if i >= 0 && !accepted {
 		return nil, fmt.Sprintf("the settings are those of a standby cluster, but %s was a primary and would be "+
 			"rewound. Remove standby_cluster with `patronictl edit-config %s`, or give its rows up with "+
-			"--accept-unverified %s", nodes[i].label, path.Base(r.dir), s.scope.name())
+			"--accept-unverified %s", nodes[i].label, ctlWord(r.dir), s.scope.word())
 	}
 	return s.scope.endHold(h, 0), "it is a standby cluster"
 }
@@ -294,6 +294,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			n.evidence = primaryData
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
+		n.handedOver = r.handedOver[w.base]
 		nodes = append(nodes, n)
 	}
 	if !accepted {
@@ -344,7 +345,7 @@ func (s *sample) identify(accepted bool) (changes []agents.Change, waits string)
 		return nil, ""
 	case own != "" && !accepted:
 		return nil, fmt.Sprintf("the backup has system identifier %s, and the nodes have %s. After a major upgrade "+
-			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.name())
+			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.word())
 	}
 	id := slices.Collect(maps.Keys(ids))[0]
 	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),

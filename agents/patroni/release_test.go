@@ -241,6 +241,16 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 			w.expect(15, "paused", "db1, which runs as the primary")
 		})
 	}
+	t.Run("its successor is unknown", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt}}, nil
+		}
+		w.again()
+		w.expect(60, "paused", "db2 had stopped before etcd was lost", "--accept-unverified")
+		w.again("main")
+		w.expect(11, "db2")
+	})
 	t.Run("the former primary catches up with its demoted successor", func(t *testing.T) {
 		w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), primaryAt(5, 0x6000))
 		w.expect(1, "paused")

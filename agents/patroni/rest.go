@@ -24,8 +24,9 @@ const (
 
 // endpoint is the REST API of one agent.
 type endpoint struct {
-	base string // scheme://host:port
-	host string // host:port
+	base       string // scheme://host:port
+	host       string // host:port
+	configured bool   // else a key in etcd or another agent has named it
 }
 
 func parseEndpoint(raw string) (*endpoint, error) {
@@ -58,12 +59,14 @@ func askAll[E, T any](rest []E, ask func(E) T) []T {
 type client struct {
 	http               *http.Client
 	username, password string
+	hasCA              bool          // only the configured authority confirms a server
 	patience           time.Duration // bounds one question
 	tryPatience        time.Duration // and one that may be answered by silence
 }
 
 func newClient(opt Options) *client {
 	c := &client{username: opt.Username, password: opt.Password, patience: askTimeout, tryPatience: tryTimeout}
+	c.hasCA = opt.TLS != nil && opt.TLS.RootCAs != nil
 	dial, connect := opt.Dial, askTimeout
 	if dial == nil {
 		dial = func(ctx context.Context, addr string) (net.Conn, error) {
@@ -160,7 +163,7 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return status{}, fmt.Errorf("GET %s/patroni: %d: the REST API wants other credentials: see username and "+
-			"password_file", e.base, code)
+			"password_file, which are sent only to the URLs in rest, and to those that tls.ca confirms", e.base, code)
 	default:
 		return status{}, fmt.Errorf("GET %s/patroni: %d: is this Patroni's REST API?", e.base, code)
 	}
@@ -239,7 +242,7 @@ func (c *client) get(ctx context.Context, e *endpoint, path string) (int, []byte
 	if err != nil {
 		return 0, nil, err
 	}
-	if c.username != "" {
+	if c.username != "" && (e.configured || c.hasCA && req.URL.Scheme == "https") {
 		req.SetBasicAuth(c.username, c.password)
 	}
 	resp, err := c.http.Do(req)

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -385,5 +386,38 @@ func TestBaselineSurvivesTheJournal(t *testing.T) {
 	}
 	if known, err := parseBaseline(again); err != nil || !known.Complete || !known.Furthest.isKnown() {
 		t.Errorf("after JSON: %+v, %v", known, err)
+	}
+}
+
+// Every client of etcd can register a member.
+func TestPasswordGoesOnlyToKnownServers(t *testing.T) {
+	var got atomic.Bool
+	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		got.Store(r.Header.Get("Authorization") != "")
+	})
+	plain, secure := httptest.NewServer(handler), httptest.NewTLSServer(handler)
+	defer plain.Close()
+	defer secure.Close()
+	own := secure.Client().Transport.(*http.Transport).TLSClientConfig
+	for _, test := range []struct {
+		url              string
+		tls              *tls.Config
+		configured, want bool
+	}{
+		{plain.URL, own, true, true}, {plain.URL, own, false, false}, {secure.URL, own, false, true},
+		{secure.URL, &tls.Config{InsecureSkipVerify: true}, false, false}, // as for a public authority
+	} {
+		o := Options{Scope: "main", Username: "user", Password: "secret", TLS: test.tls}
+		if test.configured {
+			o.REST = []string{test.url}
+		}
+		a, err := New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got.Store(!test.want)
+		if a.withAgentsOf(baseline{Asked: []string{test.url}}).ask(t.Context()); got.Load() != test.want {
+			t.Errorf("%+v: the password was sent: %t", test, got.Load())
+		}
 	}
 }

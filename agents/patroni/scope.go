@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // plainKeys returns the keys of a scope except members/<name>, in the order of the documentation.
@@ -33,6 +34,12 @@ type scope struct {
 
 // name returns the directory of the scope without the last slash, as people write it.
 func (s *scope) name() string { return strings.TrimSuffix(s.dir, "/") }
+
+// word returns the name for a printed command.
+func (s *scope) word() string { return printed.Command(s.name()) }
+
+// ctlWord returns the name for a printed command of patronictl.
+func ctlWord(dir string) string { return printed.Command(path.Base(dir)) }
 
 // defaultNamespace is Patroni's own default.
 const defaultNamespace = "/service"

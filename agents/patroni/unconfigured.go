@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/setting"
 )
 
 // Unconfigured is the agent for all scopes in a backup that the configuration does not name. Their stale keys are as
@@ -79,7 +81,7 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 						"of them are configured, each as a scope of its own", whole),
 					Risk: "restored unverified, its groups elect leaders each by itself, and the coordinator's " +
 						"record of the workers is not checked",
-					Flag: "--accept-unverified " + whole,
+					Flag: printed.Command("--accept-unverified", whole),
 				})
 			}
 			citus[s.citus] = true
@@ -87,11 +89,11 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 		case s.config.isStandby():
 			t.refuse("it is a standby cluster, which follows a primary elsewhere, and is not configured here",
 				"restored unverified, its new leader may follow a primary that has moved or gone, and nobody checks",
-				"--accept-unverified "+s.name())
+				"--accept-unverified "+s.word())
 		case opt.OpenPaused && s.config == nil:
 			t.refuse("it cannot be opened paused, because the backup has no settings of it",
 				"opened unpaused, a node that lags behind may elect itself, and committed rows are lost",
-				"--accept-unverified "+s.name())
+				"--accept-unverified "+s.word())
 		case s.isInUse() && !opt.OpenPaused && !opt.Elsewhere:
 			unasked = append(unasked, s)
 		}
@@ -108,7 +110,7 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 func refuseUnasked(scopes []*scope) agents.Refusal {
 	var names []string
 	for _, s := range scopes {
-		names = append(names, s.name())
+		names = append(names, s.word())
 	}
 	what, each := "Patroni scope "+names[0]+": it is not configured here, so that nobody asks its agents", ""
 	if len(scopes) > 1 {
@@ -162,9 +164,9 @@ func (s *scope) isInUse() bool { return len(s.members) > 0 || s.keys["leader"] !
 func (s *scope) configuration() string {
 	namespace, name := path.Split(s.name())
 	if namespace = path.Clean(namespace); namespace == defaultNamespace {
-		return fmt.Sprintf("{scope: %s}", name)
+		return fmt.Sprintf("{scope: %s}", setting.Scalar(name))
 	}
-	return fmt.Sprintf("{scope: %s, namespace: %s}", name, namespace)
+	return fmt.Sprintf("{scope: %s, namespace: %s}", setting.Scalar(name), setting.Scalar(namespace))
 }
 
 // Gate returns an empty baseline, because there are no addresses to ask.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
@@ -55,8 +56,8 @@ func (a *app) log() *slog.Logger {
 // startReporter starts to show progress on stderr, unless -q is set. It needs the global flags.
 func (a *app) startReporter() {
 	if !a.quiet {
-		a.reporter = progress.New(a.err, columns(a.err))
-		a.err = a.reporter
+		a.reporter = progress.New(printed.Raw(a.err), columns(a.err))
+		a.err = &printed.Writer{To: a.reporter}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -102,13 +103,13 @@ func (a *app) showCheck(c *check.Result) {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
-	fmt.Fprintf(a.out, "%s: %s: %s, %s, %s\n", word, c.Cluster, members, last,
+	printed.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
 		catalog.Count(len(c.Problems), "problem"))
 	for i, p := range c.Problems {
-		fmt.Fprintf(a.out, "%s: %s\n", p.Severity, p.What)
+		printed.Linef(a.out, "%s: %s", p.Severity, p.What)
 		// once for all that it is about
 		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
-			fmt.Fprintf(a.out, "  try: %s\n", p.Advice)
+			printed.Linef(a.out, "  try: %s", p.Advice)
 		}
 	}
 	for _, m := range c.Members {
@@ -120,19 +121,19 @@ func (a *app) showCheck(c *check.Result) {
 			role = ", learner"
 		}
 		if m.Error == "" {
-			fmt.Fprintf(a.out, "member %s at %s: etcd %s, revision %d, %s%s\n", m.Name, m.Endpoint,
+			printed.Linef(a.out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
 				m.Version, m.Revision,
 				catalog.Size(m.DBBytes), role)
 		}
 	}
 	for _, v := range c.Agents {
-		fmt.Fprintf(a.out, "agent %s: %s\n", v.Name, v.Verdict)
+		printed.Linef(a.out, "agent %s: %s", v.Name, v.Verdict)
 		for _, check := range v.Checks {
 			ok := "ok"
 			if !check.OK {
 				ok = "NO"
 			}
-			fmt.Fprintf(a.out, "  %s %s: %s\n", ok, check.Name, check.Detail)
+			printed.Linef(a.out, "  %s %s: %s", ok, check.Name, check.Detail)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/setup"
 )
 
@@ -21,14 +22,16 @@ func newConfigRecoverCommand(a *app) *cobra.Command {
 		Short: "Write the configuration back from the newest backup in a store",
 		Long: `On a fresh machine that has nothing but the bucket's URL, its credentials and the age key:
 reads the newest manifest of CLUSTER and writes the configuration that it keeps. Secrets are not
-in it; the file says which ones to fill in. If none of its stores holds the backup any more, the
-one at URL is added to them.`,
+in it; the file says which ones to fill in. Commands and templates need --identity-file. If the
+store at URL is not among its stores, it is added. No other store is asked. Whoever can write to
+the store could have written the file: read it before you use it.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.configRecover(cmd.Context(), args[0], from, to)
 		},
 	}
 	from.addStores(cmd)
+	from.addIdentity(cmd)
 	cmd.Flags().StringVarP(&to, "file", "f", "requorum.yaml",
 		"`FILE` to write, - for stdout; an existing one is not overwritten")
 	return cmd
@@ -53,11 +56,18 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if err != nil {
 		return t.addOtherClusters(ctx, err)
 	}
+	ids, err := t.identities()
+	if err == nil {
+		m.Config, err = config.Unseal(m.Config, ids)
+	}
+	if err != nil {
+		return err
+	}
 	text, missing, err := config.FromManifest(m.Config)
 	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
-	if err == nil && (recovered == nil || !setup.HasBackup(ctx, recovered, t.cfg, m.ID, a.log())) {
+	if err == nil && !setup.UsesStores(recovered, t.cfg) {
 		if m.Config, err = t.cfg.AddStores(m.Config, t.cluster.Name); err == nil {
-			a.printNote("warning: none of its stores holds this backup: where it was found is among them as " +
+			a.printNote("warning: the store with this backup was not among its stores, and is added as " +
 				"recovered; look through them before the next backup")
 			text, missing, err = config.FromManifest(m.Config)
 		}
@@ -66,7 +76,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
 	}
 	if to == "-" {
-		_, err = a.out.Write(text)
+		_, err = printed.Raw(a.out).Write(text)
 	} else {
 		err = owner.WriteNew(to, text)
 	}
@@ -81,10 +91,11 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	}
 	a.printNote("the configuration as it was at backup %s (%s)", m.ID, m.Time.Format(time.RFC3339))
 	for _, key := range missing {
-		a.printNote("  fill in: %s", key)
+		a.printNote("  fill in: %s", printed.Line(key))
 	}
 	if to != "-" {
-		a.printNote("next: requorum -c %s config check", to)
+		a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
+		a.printNote("next, when you have read it: %s", printed.Command("requorum", "-c", to, "config", "check"))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/demo"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore"
 )
@@ -47,7 +48,7 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 	case a.json():
 		shown.out = a.err
 	default:
-		a.reporter = progress.New(a.out, columns(a.out))
+		a.reporter = progress.New(printed.Raw(a.out), columns(a.out))
 		shown.reporter = a.reporter
 	}
 	dir, err := os.MkdirTemp("", "requorum-demo-")

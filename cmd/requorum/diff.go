@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 )
 
@@ -135,7 +136,7 @@ func (a *app) showDifferences(head map[string]any, differences iter.Seq2[history
 			return err
 		}
 		counts[nameOf(d)]++
-		if _, err := fmt.Fprintf(w, "%-8s %s\n", nameOf(d), printable(d.Key())); err != nil {
+		if _, err := fmt.Fprintf(w, "%-8s %s\n", nameOf(d), printed.Line(d.Key())); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -57,7 +58,7 @@ func (t *target) showDrill(r drills.Report) {
 	w.files()
 }
 
-func (w drillWriter) line(format string, args ...any) { fmt.Fprintf(w.of.out, format+"\n", args...) }
+func (w drillWriter) line(format string, args ...any) { printed.Linef(w.of.out, format, args...) }
 
 func (w drillWriter) steps() {
 	for _, s := range w.Steps {

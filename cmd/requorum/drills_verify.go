@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/disk"
 )
 
 func newDrillsVerifyCommand(a *app) *cobra.Command {
@@ -38,7 +38,7 @@ func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file str
 		text := []byte(keyText)
 		if !strings.HasPrefix(keyText, "ed25519:") {
 			var err error
-			if text, err = os.ReadFile(keyText); err != nil {
+			if text, err = disk.ReadFile(keyText); err != nil {
 				return usage("--public-key: %v", err)
 			}
 		}
@@ -54,7 +54,7 @@ func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file str
 		}
 		stem := strings.TrimSuffix(file, ".json")
 		found = append(found, drills.VerifyFiles(file, key,
-			func(kind string) ([]byte, error) { return os.ReadFile(stem + "." + kind) }))
+			func(kind string) ([]byte, error) { return disk.ReadFile(stem + "." + kind) }))
 		return a.showSignatures(found)
 	}
 	targets, err := a.targets(&sourceFlags{}, args[:min(len(args), 1)])

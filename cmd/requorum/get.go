@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -98,10 +97,10 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	}
 	last, err := finder.LastChangeOf(ctx, point, selected)
 	if last.Deleted {
-		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", printable(last.Key),
+		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", printed.Line(last.Key),
 			last.ModRevision, last.ModRevision-1)
 	} else if err == nil {
-		a.printNote("there is no key %s", printable(key))
+		a.printNote("there is no key %s", printed.Line(key))
 	}
 	return err
 }
@@ -124,11 +123,11 @@ func (a *app) getInGap(ctx context.Context, f getFlags, finder *state.Finder, po
 	if err != nil {
 		return true, err
 	}
-	unknown := func(key string) { a.printNote("%s existed, but no backup has its value", printable(key)) }
+	unknown := func(key string) { a.printNote("%s existed, but no backup has its value", printed.Line(key)) }
 	keys := func(yield func(history.Key, error) bool) {
 		for k, err := range history.Between(revision, earlier, later, unknown) {
 			if k.Uncertain && !a.json() {
-				a.printNote("%s is uncertain: this is its value at revision %d, from backup %s", printable(k.Key),
+				a.printNote("%s is uncertain: this is its value at revision %d, from backup %s", printed.Line(k.Key),
 					point.Revision, point.ID)
 			}
 			if !yield(k, err) {
@@ -177,11 +176,11 @@ func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Ke
 
 // printKeys prints keys and values as etcdctl does. On a terminal, it replaces control characters.
 func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count int, err error) {
-	w := bufio.NewWriter(a.out)
-	terminal := isTerminal(a.out)
+	w := bufio.NewWriter(printed.Raw(a.out))
+	terminal := isTerminal(printed.Raw(a.out))
 	print := func(text string, end string) {
 		if terminal {
-			text, end = printableLines(text), "\n"
+			text, end = printed.Text(text), "\n"
 		}
 		_, _ = w.WriteString(text + end) // Flush returns the error
 	}
@@ -207,14 +206,4 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 		print(string(value), end)
 	}
 	return count, w.Flush()
-}
-
-// printableLines does the same as printable, but keeps line breaks and tabs.
-func printableLines(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || unicode.IsPrint(r) {
-			return r
-		}
-		return '·'
-	}, s)
 }

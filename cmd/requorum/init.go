@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore/ssh"
@@ -197,7 +198,7 @@ func (a *app) commandPrefix() string {
 	if found, _ := config.Find(""); found == a.configFile {
 		return "requorum "
 	}
-	return "requorum -c " + a.configFile + " "
+	return printed.Command("requorum", "-c", a.configFile) + " "
 }
 
 // printNextSteps prints the commands that a person probably wants now. service is nil if no service is installed.

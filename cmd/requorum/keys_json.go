@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // textOrBinary returns b as text if it is UTF-8, because JSON cannot contain other bytes.
@@ -54,7 +55,7 @@ func (a *app) streamJSON(head any, list string, items func(add func(any) error) 
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriter(a.out)
+	w := bufio.NewWriter(printed.Raw(a.out))
 	fmt.Fprintf(w, "%s,\n  %q: [", strings.TrimSuffix(text, "}\n"), list)
 	separator := "\n    "
 	err = items(func(v any) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -160,7 +161,7 @@ func (a *app) noteLines(snaps []catalog.Snapshot) {
 	newest := make(map[string]catalog.Snapshot)
 	for _, s := range snaps {
 		if s.SavedFor != "" {
-			a.printNote("%s was saved: %s", s.ID, printable(s.SavedFor))
+			a.printNote("%s was saved: %s", s.ID, printed.Line(s.SavedFor))
 		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
 			newest[s.Line] = s
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 )
 
@@ -124,7 +124,7 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		}
 	}
 	if f.since == "" && finder.HasEarlier(parts) {
-		t.printNote("earlier backups have earlier changes: requorum %s --since 1", quoteArgs(a.args))
+		t.printNote("earlier backups have earlier changes: requorum %s --since 1", printed.Command(a.args...))
 	}
 	if a.json() {
 		return a.streamJSON(map[string]any{"gaps": gaps}, "changes", func(add func(any) error) error {
@@ -168,20 +168,6 @@ func (t *target) findParts(ctx context.Context, finder *state.Finder, f changesF
 	}
 	parts, err := finder.Parts(ctx, first, last)
 	return parts, t.addOtherClusters(ctx, err)
-}
-
-// plainArg matches arguments that need no quotes in a shell.
-var plainArg = regexp.MustCompile(`^[\w/.,:=@+-]+$`)
-
-// quoteArgs returns arguments as a person types them into a shell.
-func quoteArgs(args []string) string {
-	words := slices.Clone(args)
-	for i, w := range words {
-		if !plainArg.MatchString(w) {
-			words[i] = "'" + strings.ReplaceAll(printable(w), "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 const changeColumns = "%-10v  %-20s  %-20s  %-6s  %8v  %s\n"
@@ -229,9 +215,9 @@ func (c keyChange) print(w io.Writer) error {
 		size = "-"
 	}
 	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, timeOrDash(c.after), timeOrDash(c.before), c.kind(), size,
-		printable(c.Key))
+		printed.Line(c.Key))
 	if err == nil && c.value != nil {
-		text := strings.TrimSuffix(printableLines(string(c.value)), "\n")
+		text := strings.TrimSuffix(printed.Text(string(c.value)), "\n")
 		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 	}
 	return err

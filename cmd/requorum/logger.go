@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)". With -v, another log also writes times and
@@ -40,7 +42,7 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, err := fmt.Fprintln(l.w, text)
+	_, err := fmt.Fprintln(l.w, printed.Line(text))
 	return err
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 func main() {
@@ -64,6 +65,7 @@ func signalContext(parent context.Context) (ctx context.Context, caught func() s
 
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
+	std.out, std.err = &printed.Writer{To: std.out}, &printed.Writer{To: std.err}
 	app := &app{streams: std, args: args, tunnels: &tunnels{}}
 	root := newRoot(app)
 	root.SetArgs(args)

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // printNote writes a line for people.
@@ -27,7 +27,7 @@ func (a *app) printJSON(v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(a.out, text)
+	_, err = io.WriteString(printed.Raw(a.out), text)
 	return err
 }
 
@@ -78,7 +78,7 @@ func (a *app) table(header []string, rows [][]string) error {
 			if i > 0 {
 				fmt.Fprint(w, "\t")
 			}
-			fmt.Fprint(w, cell)
+			fmt.Fprint(w, printed.Line(cell))
 		}
 		fmt.Fprintln(w)
 	}
@@ -93,17 +93,14 @@ func (a *app) table(header []string, rows [][]string) error {
 	return nil
 }
 
-// printable returns text from etcd without characters that would change the terminal.
-func printable(s string) string { return outline.Printable(s) }
-
 func isTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // columns returns a function for the width of a terminal, or nil if w is no terminal that can show progress bars.
-func columns(w any) func() int {
-	if !isTerminal(w) || os.Getenv("TERM") == "dumb" {
+func columns(w io.Writer) func() int {
+	if w = printed.Raw(w); !isTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
 	fd := int(w.(*os.File).Fd())

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -39,7 +40,7 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 		if abs, err := filepath.Abs(file); err == nil {
 			file = abs
 		}
-		f.elsewhere.Flags = append(f.elsewhere.Flags, "--members "+file)
+		f.elsewhere.Flags = append(f.elsewhere.Flags, printed.Command("--members", file))
 	}
 	return &target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}, nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/setup"
 	"github.com/requorum/requorum/restore"
@@ -53,7 +53,7 @@ func (f emptyFlags) readEmpty(all *restoreFlags) (patroniConfig map[string][]byt
 		if !found || scope == "" || file == "" {
 			return nil, usage("--patroni-config %s: expected SCOPE=FILE, such as main=patroni.dynamic.json", given)
 		}
-		if patroniConfig[scope], err = os.ReadFile(file); err != nil {
+		if patroniConfig[scope], err = disk.ReadFile(file); err != nil {
 			return nil, usage("--patroni-config %s: %v", given, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
@@ -115,7 +116,7 @@ func (t *target) command() string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
-	return quoteArgs([]string{os.Args[0], "-c", path})
+	return printed.Command(os.Args[0], "-c", path)
 }
 
 // etcdctl returns how a person calls etcdctl for a cluster, without endpoints and password.

@@ -5,10 +5,10 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -48,7 +48,7 @@ func (t *target) showReport(r restore.Report) {
 }
 
 func (w reportWriter) line(format string, args ...any) {
-	fmt.Fprintln(w.out, strings.TrimRight(fmt.Sprintf(format, args...), " "))
+	printed.Linef(w.out, format, args...)
 }
 
 // opensData reports whether the run opens a cluster with restored data. A replacement and a rollback that only renames

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -82,7 +83,7 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 
 func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
 	line := func(name, format string, args ...any) {
-		fmt.Fprintf(a.out, "%-14s %s\n", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
+		printed.Linef(a.out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
 	line("backup", "%s of cluster %s, line %s", m.ID, m.Cluster, m.Line)
 	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), ageOf(time.Now(), m.Time), m.Source)
@@ -138,22 +139,22 @@ func (a *app) showFacts(f catalog.Facts) {
 		if g.TTLMax != g.TTLMin {
 			ttl = fmt.Sprintf("%d to %d s", g.TTLMin, g.TTLMax)
 		}
-		fmt.Fprintf(a.out, "%-14s %s below %s, TTL %s, %s\n",
-			"leased", catalog.Count(g.Count, "key"), printable(g.Prefix), ttl, owner)
+		printed.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
+			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
 		for _, k := range g.Owners {
-			fmt.Fprintf(a.out, "%-14s   %s = %s (lease %s)\n", "", printable(k.Key),
-				printable(shorten(k.Value, 60)), k.Lease)
+			printed.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key,
+				shorten(k.Value, 60), k.Lease)
 		}
 		if g.Truncated > 0 {
-			fmt.Fprintf(a.out, "%-14s   and %d more\n", "", g.Truncated)
+			printed.Linef(a.out, "%-14s   and %d more", "", g.Truncated)
 		}
 	}
 	for _, agent := range f.Agents {
 		if strings.TrimSpace(string(agent.Data)) == "[]" {
-			fmt.Fprintf(a.out, "%-14s %s: no keys in this backup\n", "agent", agent.Name)
+			printed.Linef(a.out, "%-14s %s: no keys in this backup", "agent", agent.Name)
 			continue
 		}
-		fmt.Fprintf(a.out, "%-14s %s\n", "agent", agent.Name)
+		printed.Linef(a.out, "%-14s %s", "agent", agent.Name)
 		outline.Print(a.out, strings.Repeat(" ", 17), agent.Data)
 	}
 }

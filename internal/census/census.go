@@ -1,111 +1,134 @@
 // Package census tells whether a state of etcd continues an earlier one, if the history between them is compacted.
 //
-// A key that was last changed up to some revision existed at that revision, and so did one that was created up to it.
-// So a census counts the keys of a state in ranges of these two revisions. Later, no range can have more keys, and one
-// with as many has the same keys. A census contains no value, and one byte about the names in each range.
+// A key that was created or last changed at some revision has been in every state since. So a census is a Bloom filter
+// of these revisions, each with one byte about the name of its key, and a later key that it lacks proves another
+// history. It covers the first revisions, in which an empty restart differs, and the last ones, in which an old disk
+// does.
 package census
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
-	"math/bits"
+	"slices"
 )
 
-// The ranges are narrow at both ends: an empty restart differs in its first revisions, and an old disk in the last.
+// These numbers are part of the stored form.
 const (
-	stepBits = 2 // each doubling of the distance from an end has 1<<stepBits ranges
-	kinds    = 4 // created or changed, near the first revision or near the last
+	firstRevisions = 256 // are always covered
+	bitsOfEntry    = 6
 )
 
-// A Census counts keys up to a revision.
-type Census struct {
-	revision int64
-	groups   []group
-}
+const (
+	lastEntries  = 8000
+	bytesOfEntry = 3
+	mostBytes    = 12_000
+)
 
-type group struct {
-	keys  uint64
-	names byte // the sum of their [Name]
-}
+// An entry is a revision of a key, and its [Name] in the lowest byte.
+type entry uint64
 
-// New returns an empty census of the state at a revision.
-func New(revision int64) *Census { return &Census{revision: revision} }
+func newEntry(name byte, revision int64) entry { return entry(revision)<<8 | entry(name) } //nolint:gosec // positive
+
+func (e entry) revision() int64 { return int64(e >> 8) } //nolint:gosec // at most 56 bits
+
+// bit returns the place of the entry's bit with a number in a filter. The mixing is that of SplitMix64.
+func (e entry) bit(number uint64, filter []byte) (at uint64, mask byte) {
+	x := uint64(e) + (number+1)*0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	x ^= x >> 31
+	return (x >> 3) % uint64(len(filter)), 1 << (x & 7)
+}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Name returns what a census needs of the name of a key.
+// Name returns what a census needs of the name of a key. It is too short to reveal the name.
 func Name(key []byte) byte { return byte(crc32.Checksum(key, castagnoli) % 251) }
 
-// Revision returns the revision of the state.
-func (c *Census) Revision() int64 { return c.revision }
-
-// Add counts a live key, of this state or of a later one, with its create revision and its mod revision.
-func (c *Census) Add(name byte, created, changed int64) {
-	c.add(name, created, 0)
-	c.add(name, changed, 1)
+// A Count collects the live keys of a state. The zero value has none.
+type Count struct {
+	first, last []entry
+	after       int64 // last has all entries after this revision
 }
 
-func (c *Census) add(name byte, revision int64, kind int) {
-	if revision < 1 || revision > c.revision {
-		return
+// Add adds a key with its create revision and its mod revision.
+func (c *Count) Add(name byte, created, changed int64) {
+	if c.add(name, changed); created != changed {
+		c.add(name, created)
 	}
-	distance := uint64(revision)
-	if revision > c.revision/2 {
-		distance, kind = uint64(c.revision-revision), kind+2 //nolint:gosec // not negative
-	}
-	shift := max(0, bits.Len64(distance)-stepBits-1)
-	i := (shift<<stepBits+int(distance>>shift))*kinds + kind //nolint:gosec // below 8
-	if i >= len(c.groups) {
-		c.groups = append(c.groups, make([]group, i+1-len(c.groups))...)
-	}
-	c.groups[i].keys++
-	c.groups[i].names += name ^ byte(revision) //nolint:gosec // any part of it will do
 }
 
-// Contradicts reports whether c, which has counted the keys of a later state, proves another history than that of
-// earlier. Both must have the same revision.
-func (c *Census) Contradicts(earlier *Census) bool {
-	for i, is := range c.groups {
-		var was group
-		if i < len(earlier.groups) {
-			was = earlier.groups[i]
+func (c *Count) add(name byte, revision int64) {
+	switch {
+	case revision <= firstRevisions:
+		c.first = append(c.first, newEntry(name, revision))
+	case revision > c.after:
+		if c.last = append(c.last, newEntry(name, revision)); len(c.last) == 2*lastEntries {
+			c.trim()
 		}
-		if is.keys >= was.keys && is != was {
+	}
+}
+
+// trim keeps the newest entries.
+func (c *Count) trim() {
+	if len(c.last) > lastEntries {
+		slices.SortFunc(c.last, func(a, b entry) int { return cmp.Compare(b, a) })
+		c.last, c.after = c.last[:lastEntries], c.last[lastEntries].revision()
+	}
+}
+
+// Encode returns the census of a state with this revision, for a manifest.
+func (c *Count) Encode(revision int64) string {
+	c.trim()
+	all := slices.Concat(c.first, c.last)
+	filter := make([]byte, min(1+bytesOfEntry*len(all), mostBytes))
+	for _, e := range all {
+		for i := range uint64(bitsOfEntry) {
+			at, mask := e.bit(i, filter)
+			filter[at] |= mask
+		}
+	}
+	head := binary.AppendVarint(binary.AppendVarint(nil, revision), c.after)
+	return base64.RawStdEncoding.EncodeToString(append(head, filter...))
+}
+
+// A Census is what is known of the keys of a state.
+type Census struct {
+	Revision int64
+	after    int64
+	filter   []byte
+}
+
+// Parse reverses [Count.Encode]. It returns nil for any other text, such as the empty one of an earlier manifest.
+func Parse(text string) *Census {
+	b, err := base64.RawStdEncoding.DecodeString(text)
+	var c Census
+	for _, number := range []*int64{&c.Revision, &c.after} {
+		var n int
+		if *number, n = binary.Varint(b); err != nil || n <= 0 || n == len(b) {
+			return nil
+		}
+		b = b[n:]
+	}
+	c.filter = b
+	return &c
+}
+
+// Contradicts reports whether a live key of a state at c.Revision or later proves another history.
+func (c *Census) Contradicts(name byte, created, changed int64) bool {
+	return c.lacks(name, created) || c.lacks(name, changed)
+}
+
+func (c *Census) lacks(name byte, revision int64) bool {
+	if revision > c.Revision || revision > firstRevisions && revision <= c.after {
+		return false
+	}
+	for i := range uint64(bitsOfEntry) {
+		if at, mask := newEntry(name, revision).bit(i, c.filter); c.filter[at]&mask == 0 {
 			return true
 		}
 	}
 	return false
-}
-
-// String returns the form for a manifest.
-func (c *Census) String() string {
-	b := binary.AppendVarint(nil, c.revision)
-	for _, g := range c.groups {
-		if b = binary.AppendUvarint(b, g.keys); g.keys > 0 {
-			b = append(b, g.names)
-		}
-	}
-	return base64.RawStdEncoding.EncodeToString(b)
-}
-
-// Parse reverses [Census.String]. It returns nil for any other text, such as the empty one of an earlier manifest.
-func Parse(text string) *Census {
-	b, err := base64.RawStdEncoding.DecodeString(text)
-	revision, n := binary.Varint(b)
-	if err != nil || n <= 0 {
-		return nil
-	}
-	c := New(revision)
-	for b = b[n:]; len(b) > 0; b = b[n:] {
-		var g group
-		if g.keys, n = binary.Uvarint(b); n <= 0 || g.keys > 0 && n == len(b) {
-			return nil
-		}
-		if g.keys > 0 {
-			g.names, n = b[n], n+1
-		}
-		c.groups = append(c.groups, g)
-	}
-	return c
 }

@@ -19,7 +19,7 @@ func (s state) after(rnd *rand.Rand, changes int) state {
 	maps.Copy(later.keys, s.keys)
 	for range changes {
 		later.revision++
-		key := fmt.Sprint("/key/", rnd.IntN(5000))
+		key := fmt.Sprint("/key/", rnd.IntN(20_000))
 		switch was, exists := later.keys[key]; {
 		case exists && rnd.IntN(3) == 0:
 			delete(later.keys, key)
@@ -32,32 +32,49 @@ func (s state) after(rnd *rand.Rand, changes int) state {
 	return later
 }
 
-func (s state) count(revision int64) *Census {
-	c := New(revision)
+func (s state) census() *Census {
+	var c Count
 	for key, at := range s.keys {
 		c.Add(Name([]byte(key)), at[0], at[1])
 	}
-	return c
+	return Parse(c.Encode(s.revision))
+}
+
+func (s state) contradicts(c *Census) bool {
+	for key, at := range s.keys {
+		if c.Contradicts(Name([]byte(key)), at[0], at[1]) {
+			return true
+		}
+	}
+	return false
 }
 
 func TestOnlyAnotherHistoryContradicts(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(20) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		empty := state{revision: 1}
-		disk := empty.after(rnd, 1+rnd.IntN(3000))
-		backup := disk.after(rnd, 3+rnd.IntN(300))
-		stored, more := Parse(backup.count(backup.revision).String()), rnd.IntN(2000)
-		for name, from := range map[string]state{"empty": empty, "old disk": disk, "backup": backup} {
-			later := from.after(rnd, int(backup.revision-from.revision)+more)
-			if got := later.count(stored.Revision()).Contradicts(stored); got != (name != "backup") {
-				t.Errorf("seed %d, continued from %s: contradicts: %t", seed, name, got)
+		disk := empty.after(rnd, 1+rnd.IntN(40_000))
+		backup := disk.after(rnd, 3+rnd.IntN(3000))
+		stored := backup.census()
+		for name, from := range map[string]state{"empty": empty, "old disk": disk} {
+			if !from.after(rnd, 3).contradicts(stored) { // one key is then rewritten until it passes the backup
+				t.Errorf("seed %d: %s is not found", seed, name)
 			}
+		}
+		if backup.contradicts(stored) || backup.after(rnd, rnd.IntN(5000)).contradicts(stored) {
+			t.Errorf("seed %d: its own history is contradicted", seed)
 		}
 	}
 }
 
-func TestOtherTextIsNoCensus(t *testing.T) {
-	for _, text := range []string{"", "?", "AgE", "AoA"} {
+// Stored backups depend on these bytes.
+func TestStoredForm(t *testing.T) {
+	var c Count
+	c.Add(Name([]byte("/a")), 2, 300)
+	if got := c.Encode(301); got != "2gQAAQIkMAgwCg" {
+		t.Errorf("the census is %s", got)
+	}
+	for _, text := range []string{"", "?", "Ag", "AgA"} {
 		if c := Parse(text); c != nil {
 			t.Errorf("%q is %v", text, c)
 		}

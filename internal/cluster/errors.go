@@ -69,6 +69,8 @@ func serverError(err error) error {
 	switch rpctypes.ErrorDesc(err) {
 	case "auth: permission denied":
 		return rpctypes.ErrPermissionDenied
+	case "auth: user not found":
+		return rpctypes.ErrUserNotFound
 	case "auth: user name is empty":
 		return rpctypes.ErrUserEmpty
 	case "auth: invalid auth token":
@@ -105,7 +107,11 @@ func (c *Client) explain(
 		authenticating, err = true, a.error
 	}
 	cause := serverError(err)
-	d := diagnoseRejection(cause, op, c.options.Username)
+	user := c.options.Username
+	if user == "" && isDenied(cause) {
+		user = c.certificateUser()
+	}
+	d := diagnoseRejection(cause, op, user)
 	if d == nil {
 		d = diagnoseResponse(cause, authenticating)
 	}
@@ -121,6 +127,11 @@ func (c *Client) explain(
 	}
 	return &Error{Op: op, Endpoint: e.name, What: d.what, Advice: d.advice,
 		Err: errors.Join(append(d.sentinels, d.err, cause)...)}
+}
+
+// isDenied reports whether a user lacks a right. The user of a certificate need not exist.
+func isDenied(cause error) bool {
+	return errors.Is(cause, rpctypes.ErrPermissionDenied) || errors.Is(cause, rpctypes.ErrUserNotFound)
 }
 
 // diagnoseRejection returns why etcd rejected the user or the user's request, or nil for another error.
@@ -139,7 +150,7 @@ func diagnoseRejection(cause error, op, user string) *diagnosis {
 				rpctypes.ErrorDesc(cause)),
 			advice:    "try again; if it lasts, the members disagree about their users",
 			sentinels: []error{ErrAuth}}
-	case errors.Is(cause, rpctypes.ErrPermissionDenied) && needsRoot(op):
+	case isDenied(cause) && needsRoot(op):
 		return &diagnosis{what: fmt.Sprintf("user %q lacks the root role, which etcd demands for %s", user, op),
 			advice:    "try: etcdctl user grant-role " + userOrPlaceholder(user) + " root",
 			sentinels: []error{ErrNeedsRoot, ErrAuth}}

@@ -108,9 +108,10 @@ func (c *Client) ListKeys(ctx context.Context, endpoint string, created int64) (
 		MaxCreateRevision: created}
 	err = c.call(ctx, e, "list of keys", c.options.DialTimeout, func(ctx context.Context) error {
 		answer, err := pb.NewKVClient(e.conn).Range(ctx, all, grpc.MaxCallRecvMsgSize(SmallDatabase))
-		if keys = answer.GetKvs(); err == nil && answer.GetHeader().GetRevision() < created {
+		if err == nil && answer.GetHeader().GetRevision() < created {
 			return ErrFutureRevision
 		}
+		keys = answer.GetKvs()
 		return err
 	})
 	return keys, err

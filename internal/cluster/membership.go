@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func (c *Client) CurrentMembers(ctx context.Context) (clusterID uint64, members 
 	err = c.callAny(ctx, opMembers, func(ctx context.Context, e *endpoint) error {
 		answer, err := pb.NewClusterClient(e.conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 		clusterID, members = answer.GetHeader().GetClusterId(), convertMembers(answer.GetMembers())
-		return err
+		return cmp.Or(err, refuseProxy(e, answer.GetMembers()))
 	})
 	return clusterID, members, err
 }

@@ -112,22 +112,36 @@ func firstExpiry(chain []*x509.Certificate) time.Time {
 
 // ClientCertificate returns the expiry date of the client certificate, or the zero time without a certificate.
 func (c *Client) ClientCertificate() (time.Time, error) {
+	chain, err := c.clientChain()
+	return firstExpiry(chain), err
+}
+
+// certificateUser returns the name by which etcd knows the client certificate, or "".
+func (c *Client) certificateUser() string {
+	if chain, _ := c.clientChain(); len(chain) > 0 { // after an error, no request succeeds
+		return chain[0].Subject.CommonName
+	}
+	return ""
+}
+
+// clientChain returns the client certificate and its issuers, or nil without one.
+func (c *Client) clientChain() ([]*x509.Certificate, error) {
 	config := c.options.TLS
 	if config == nil {
-		return time.Time{}, nil
+		return nil, nil
 	}
 	var pair *tls.Certificate
 	switch {
 	case config.GetClientCertificate != nil:
 		var err error
 		if pair, err = config.GetClientCertificate(new(tls.CertificateRequestInfo)); err != nil {
-			return time.Time{}, err
+			return nil, err
 		}
 	case len(config.Certificates) > 0:
 		pair = &config.Certificates[0]
 	}
 	if pair == nil || len(pair.Certificate) == 0 {
-		return time.Time{}, nil
+		return nil, nil
 	}
 	var chain []*x509.Certificate
 	var errs []error
@@ -136,7 +150,7 @@ func (c *Client) ClientCertificate() (time.Time, error) {
 		chain, errs = append(chain, cert), append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		return time.Time{}, fmt.Errorf("client certificate: %w", err)
+		return nil, fmt.Errorf("client certificate: %w", err)
 	}
-	return firstExpiry(chain), nil
+	return chain, nil
 }

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Names of operations in error messages.
@@ -209,13 +210,29 @@ func listMembers(ctx context.Context, e *endpoint) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return convertMembers(answer.Members), nil
+	return convertMembers(answer.Members), refuseProxy(e, answer.Members)
 }
 
+// ErrProxy means that an endpoint is etcd's gRPC proxy, which lists proxies in the place of the members.
+var ErrProxy = errors.New("it is a gRPC proxy, which hides the members")
+
+// refuseProxy returns [ErrProxy] for the member list of a proxy.
+func refuseProxy(e *endpoint, members []*pb.Member) error {
+	if len(convertMembers(members)) > 0 {
+		return nil
+	}
+	return &Error{Op: opMembers, Endpoint: e.name, What: ErrProxy.Error(), Err: ErrProxy,
+		Advice: "name the client URLs of the members themselves"}
+}
+
+// convertMembers leaves out proxies, which have no id.
 func convertMembers(members []*pb.Member) (out []Member) {
 	for _, m := range members {
+		if m.ID == 0 {
+			continue
+		}
 		out = append(out, Member{
-			ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner,
+			ID: m.ID, Name: printed.Line(m.Name), PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner,
 		})
 	}
 	return out

@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // SearchPath returns the files that are tried if the user names no configuration, the first one first.
@@ -71,12 +74,12 @@ func (c *Config) warnInline(f *os.File) {
 	if err != nil || info.Mode().Perm()&0o004 == 0 {
 		return
 	}
-	var s stored
+	s := stored{withText: true}
 	s.written(c.source, reflect.TypeFor[Config](), "", func(string) bool { return true })
 	k := newChecker(c)
 	for _, key := range s.Missing {
 		k.Warn(key, "a secret is in a file that everyone on this machine may read",
-			"chmod 600 "+c.File+", or move the secret into a file of its own")
+			printed.Command("chmod", "600", c.File)+", or move the secret into a file of its own")
 	}
 	c.Warnings.Sort()
 }
@@ -164,7 +167,26 @@ func document(file string, data []byte) (*yaml.Node, *Problem) {
 		return problem(max(line, 1), "not YAML: "+strings.TrimSpace(m[2]), "check indentation, quotes and brackets "+
 			"from there on")
 	}
+	if room := maxExpanded; !fits(doc.Content[0], &room) {
+		return problem(1, fmt.Sprintf("the file has more than %d values or %d bytes when its aliases are replaced",
+			maxExpanded/valueCost, maxExpanded), "use fewer aliases")
+	}
 	return doc.Content[0], nil
+}
+
+// A document may have this many bytes after its aliases are replaced. Each value counts as at least valueCost.
+const (
+	maxExpanded = 20_000_000
+	valueCost   = 100
+)
+
+// fits takes the size of a node with its aliases replaced from room, and reports whether that was enough.
+func fits(n *yaml.Node, room *int) bool {
+	if *room -= max(valueCost, len(n.Value)); *room < 0 {
+		return false
+	}
+	return (n.Alias == nil || fits(n.Alias, room)) &&
+		!slices.ContainsFunc(n.Content, func(inner *yaml.Node) bool { return !fits(inner, room) })
 }
 
 // derive sets names, and defaults that depend on other keys.

@@ -133,7 +133,7 @@ stores: {main: {file: {path: p}}}
 		bomb += "  b" + strings.Repeat("x", i%50) + string(rune('a'+i%26)) + string(rune('a'+i/26)) + ": {stores: *a}\n"
 	}
 	if _, err := Parse("x.yaml", []byte(bomb), env(nil)); err == nil || !strings.Contains(err.Error(),
-		"more than 100000 values") {
+		"more than 200000 values") {
 		t.Error("a million values by aliases were read")
 	}
 }

@@ -21,11 +21,16 @@ import (
 type stored struct {
 	Config  map[string]any `json:"config"`
 	Missing []string       `json:"missing,omitempty"` // keys of the secrets left out
+	// Sealed is the same with its commands and templates, encrypted like a backup.
+	Sealed []byte `json:"sealed,omitempty"`
+
+	withText, hasText bool // commands and templates are kept; there are some
 }
 
 // Sanitized returns the part of the configuration for the manifests of a cluster: the cluster, its stores and the
 // common settings. Values are as written in the file, including ${VAR} and relative paths. Secrets are left out unless
-// they are a single ${VAR}. The keys of missing secrets are in a list.
+// they are a single ${VAR}, and commands and templates are only in encrypted form. The keys of missing secrets are in a
+// list.
 func (c *Config) Sanitized(cluster string) (json.RawMessage, error) {
 	cl := c.Clusters[cluster]
 	if cl == nil {
@@ -45,14 +50,28 @@ func (c *Config) Sanitized(cluster string) (json.RawMessage, error) {
 		return true
 	}
 	s.Config, _ = s.written(c.source, reflect.TypeFor[Config](), "", keep).(map[string]any)
+	var err error
+	if s.hasText && len(cl.Recipients) > 0 {
+		whole := stored{withText: true}
+		whole.Config, _ = whole.written(c.source, reflect.TypeFor[Config](), "", keep).(map[string]any)
+		if s.Sealed, err = whole.encode(); err == nil {
+			s.Sealed, err = cl.sealTo(s.Sealed)
+		}
+	}
+	text, encodeErr := s.encode()
+	if err = errors.Join(err, encodeErr); err != nil {
+		return nil, fmt.Errorf("configuration of cluster %s for its manifest: %w", cluster, err)
+	}
+	return text, nil
+}
+
+func (s *stored) encode() ([]byte, error) {
 	slices.Sort(s.Missing)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(s); err != nil {
-		return nil, fmt.Errorf("configuration of cluster %s for its manifest: %w", cluster, err)
-	}
-	return bytes.TrimSpace(b.Bytes()), nil
+	err := enc.Encode(s)
+	return bytes.TrimSpace(b.Bytes()), err
 }
 
 // AddStores adds the stores of a cluster in c to raw, a configuration from a manifest, so that it finds the backups
@@ -112,6 +131,9 @@ func (s *stored) written(n *yaml.Node, t reflect.Type, key string, keep func(str
 			return nil
 		}
 		return n.Value
+	case !s.withText && mayHaveSecret(key, n.Value):
+		s.Missing, s.hasText = append(s.Missing, key), true
+		return nil
 	case n.Kind == yaml.ScalarNode && n.Tag == "!!int":
 		i, err := strconv.ParseInt(n.Value, 0, 64)
 		if err != nil {
@@ -200,7 +222,7 @@ func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error
 
 // recovery builds the recovered file, and collects which secrets, files and variables it needs.
 type recovery struct {
-	missing, files, variables []string
+	missing, files, variables, commands, addresses []string
 }
 
 func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
@@ -235,8 +257,13 @@ func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 		}
 	case string:
 		n.SetString(v)
-		if t == reflect.TypeFor[File]() {
-			w.files = append(w.files, v+" ("+key+")")
+		switch item := v + " (" + key + ")"; {
+		case t == reflect.TypeFor[File]():
+			w.files = append(w.files, item)
+		case commandKey.MatchString(key):
+			w.commands = append(w.commands, item)
+		case strings.Contains(v, "://") || strings.HasSuffix(key, ".email.server"):
+			w.addresses = append(w.addresses, item)
 		}
 		for rest := v; ; {
 			_, after, ok := strings.Cut(strings.ReplaceAll(rest, "$$", ""), "${")
@@ -291,20 +318,23 @@ func (w *recovery) markSecret(n *yaml.Node, key string) {
 
 // head returns the comment at the top of the file.
 func (w *recovery) head() string {
-	lines := []string{"# Recovered by requorum from the manifest of a backup. Look it through before you use it."}
+	lines := []string{"# Recovered by requorum from the manifest of a backup. UNTRUSTED: whoever can write to the store",
+		"# could have written it. Read it before any command uses it, also requorum config check."}
 	for _, part := range []struct {
 		title string
 		items []string
 	}{
-		{"Secrets to fill in:", w.missing},
-		{"Files that must be there (relative ones beside this file):", w.files},
-		{"Environment variables that must be set:", w.variables},
+		{"Commands that requorum would run:", w.commands},
+		{"Addresses that it would contact:", w.addresses},
+		{"Secrets to fill in (--identity-file recovers commands and templates of encrypted backups):", w.missing},
+		{"Files that must be there (relative ones beside this file):", shortenList(w.files)},
+		{"Environment variables that must be set:", shortenList(w.variables)},
 	} {
 		if len(part.items) == 0 {
 			continue
 		}
 		lines = append(lines, "# "+part.title)
-		for _, item := range shortenList(part.items) {
+		for _, item := range part.items {
 			lines = append(lines, comment("  "+item))
 		}
 	}

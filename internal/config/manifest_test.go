@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"filippo.io/age"
 )
 
 // sameCluster compares a cluster and its stores in two configurations.
@@ -36,7 +38,16 @@ func TestSanitizedComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"dcs", "lab"} {
+		key, err := age.GenerateX25519Identity()
+		if err != nil {
+			t.Fatal(err)
+		}
+		recipients := c.Clusters[name].Recipients
+		c.Clusters[name].Recipients = []Recipient{Recipient(key.Recipient().String())}
 		raw, err := c.Sanitized(name)
+		if c.Clusters[name].Recipients = recipients; err == nil {
+			raw, err = Unseal(raw, []age.Identity{key})
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// maxValues limits the number of values after aliases are replaced.
-const maxValues = 100_000
-
 // reader checks the nodes of a file against the schema and reports every problem. What it returns decodes without an
 // error: ${VAR} are filled in, paths are absolute, absent keys have their defaults, and wrong values are left out.
 type reader struct {
@@ -28,7 +25,6 @@ type reader struct {
 	problems Problems
 	at       map[string]position
 	bad      map[string]bool
-	visited  int
 }
 
 // decode fills in what to points to from a document, as far as the document is right.
@@ -66,12 +62,6 @@ func (r *reader) addFault(n *yaml.Node, key string, err error) {
 // value returns n as a value of the type t, or nil if it is invalid. If n is not a scalar, problems have the position
 // of its key, the node at.
 func (r *reader) value(at, n *yaml.Node, key string, t reflect.Type) *yaml.Node {
-	if r.visited++; r.visited > maxValues {
-		if r.visited == maxValues+1 {
-			r.problem(at, key, fmt.Sprintf("more than %d values", maxValues), "use fewer aliases")
-		}
-		return nil
-	}
 	place := at
 	if n.Kind == yaml.ScalarNode || n.Kind == yaml.AliasNode {
 		place = n

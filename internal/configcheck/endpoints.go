@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/cluster"
@@ -25,8 +26,15 @@ func (c clusterProbe) probeEndpoints(ctx context.Context) []config.Problem {
 	if err != nil {
 		return nil // the caller's context ended
 	}
+	if _, err := client.Members(ctx); errors.Is(err, cluster.ErrProxy) {
+		c.warn("cluster %s: %v", c.Name, err)
+	}
 	var problems []config.Problem
+	first := slices.IndexFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil && !s.IsLearner })
 	for i, s := range statuses {
+		if i == first {
+			s.Err = probeRoot(ctx, client, s.Endpoint)
+		}
 		if s.Err == nil {
 			continue
 		}
@@ -38,6 +46,18 @@ func (c clusterProbe) probeEndpoints(ctx context.Context) []config.Problem {
 		problems = append(problems, p)
 	}
 	return problems
+}
+
+// probeRoot returns an error if the user may not take a snapshot. It reads only the beginning of one.
+func probeRoot(ctx context.Context, client *cluster.Client, endpoint string) error {
+	stream, err := client.Snapshot(ctx, endpoint, 0)
+	if err == nil {
+		_ = stream.Close() // it is not read
+	}
+	if !errors.Is(err, cluster.ErrAuth) {
+		return nil
+	}
+	return err
 }
 
 // probeIdentity finds endpoints and members of two clusters. A cluster that has moved is only a warning, because the

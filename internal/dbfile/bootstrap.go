@@ -98,6 +98,25 @@ func writeMembership(tx *bolt.Tx, c *membership.RaftCluster, revision int64) err
 	return old.newLogStart(revision).write(tx)
 }
 
+// votersOf returns the raft configuration of a new cluster.
+func votersOf(c *membership.RaftCluster) *raftpb.ConfState {
+	var voters []uint64
+	for _, m := range c.Members() {
+		voters = append(voters, uint64(m.ID))
+	}
+	slices.SortFunc(voters, cmp.Compare[uint64])
+	return &raftpb.ConfState{Voters: voters}
+}
+
+// writeVoters writes the raft configuration, as etcd does from 3.5 on. Without it, 3.6.0 cannot upgrade the file.
+func writeVoters(tx *bolt.Tx, c *membership.RaftCluster, version string) error {
+	row, err := json.Marshal(votersOf(c))
+	if err != nil || strings.HasPrefix(version, "3.4.") {
+		return err
+	}
+	return tx.Bucket(schema.Meta.Name()).Put(schema.MetaConfStateName, row)
+}
+
 // writeRaftState writes the WAL and the raft snapshot of one member. at is the position in its prepared database. The
 // snapshot contains the membership, and no entry follows it, as if the member just got the snapshot from its leader.
 func writeRaftState(d MemberDir, at position) (err error) {
@@ -117,12 +136,7 @@ func writeRaftState(d MemberDir, at position) (err error) {
 		return fmt.Errorf("member %s has peer URLs %q, but %q in the initial cluster", d.Name, d.PeerURLs,
 			self.PeerURLs)
 	}
-	var voters []uint64
-	for _, m := range c.Members() {
-		voters = append(voters, uint64(m.ID))
-	}
-	slices.SortFunc(voters, cmp.Compare[uint64])
-	conf := &raftpb.ConfState{Voters: voters}
+	conf := votersOf(c)
 	index, term := proto.Uint64(at.index), proto.Uint64(at.term)
 
 	metadata, err := proto.Marshal(&etcdserverpb.Metadata{
@@ -139,7 +153,7 @@ func writeRaftState(d MemberDir, at position) (err error) {
 	}
 	err = w.SaveSnapshot(&walpb.Snapshot{Index: index, Term: term, ConfState: conf})
 	if err == nil {
-		err = w.Save(&raftpb.HardState{Term: term, Vote: proto.Uint64(voters[0]), Commit: index}, nil)
+		err = w.Save(&raftpb.HardState{Term: term, Vote: proto.Uint64(conf.Voters[0]), Commit: index}, nil)
 	}
 	if err := errors.Join(err, w.Close()); err != nil {
 		return fmt.Errorf("write the WAL in %s: %w", dir, err)

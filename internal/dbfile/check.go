@@ -201,10 +201,7 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	c.setStage(StageRows)
 	s := newScan(p, m.compactRevision(), c.opts.Select)
 	s.last = c.opts.Revision
-	counted := census.Parse(c.opts.EarlierCensus)
-	if counted != nil {
-		s.earlier = census.New(counted.Revision())
-	}
+	s.earlier = census.Parse(c.opts.EarlierCensus)
 	add := s.addPage
 	var earlier *earlierHash
 	if want := c.opts.Earlier; want.Revision > 0 && want.CompactRevision == s.compact {
@@ -226,8 +223,6 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 	if earlier != nil && earlier.revision <= r.Revision {
 		r.EarlierHashKV = HashKV{hashOfBucket(earlier.covered), r.CompactRevision, earlier.revision}
 	}
-	r.Census = s.census.String()
-	r.OtherKeys = counted != nil && counted.Revision() <= r.Revision && s.earlier.Contradicts(counted)
 	if past := c.opts.Revision; past != 0 {
 		if first := max(1, r.CompactRevision); past < first || past > r.Revision {
 			err := &OutsideError{Revision: past, First: first, Last: r.Revision}
@@ -236,6 +231,7 @@ func (c *checker) walk(p *pages) (Report, []lease, error) {
 		r.Revision = past
 	}
 	r.HashKV = HashKV{Hash: s.hashKV(), CompactRevision: r.CompactRevision, Revision: r.Revision}
+	r.Census, r.OtherKeys = s.census.Encode(r.Revision), s.otherKeys && s.earlier.Revision <= r.Revision
 	r.Keys, r.Rows, r.CompactSize = s.keys, s.rows, s.packed.size()
 	r.StorageVersion, r.RaftTerm, r.ConsistentIndex = m.storageVersion, m.term, m.consistentIndex
 	r.Index = &Index{

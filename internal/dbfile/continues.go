@@ -38,6 +38,12 @@ func (r Report) CompareHistory(m catalog.Manifest) Continuity {
 	return Continues
 }
 
+// LacksUsers reports whether the database of a member has seen fewer changes of users and roles than a backup of the
+// same member. Different members can count differently if they have run etcd 3.4.
+func (r Report) LacksUsers(m catalog.Manifest, member string) bool {
+	return m.Member != nil && m.Member.Name == member && m.AuthRevision > 1 && r.AuthRevision < m.AuthRevision
+}
+
 // earlierHash computes HashKV at an earlier revision from the pages that a [scan] has decoded. Up to the compacted
 // revision, it covers the rows that are live now, and those that were replaced only after the earlier revision.
 type earlierHash struct {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // ListedMember is a member of a cluster as the database file of one of the members lists it.
@@ -31,6 +33,7 @@ func (p *pages) readMembers(buckets map[string]bucket) (members []ListedMember, 
 		if err := json.Unmarshal(v, &m); err != nil {
 			return fmt.Errorf("member %s: %w", k, err)
 		}
+		m.Name = printed.Line(m.Name)
 		members = append(members, m)
 		return nil
 	})

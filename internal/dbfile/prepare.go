@@ -112,6 +112,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 		}
 	}()
 	defer panicToError(&err)
+	o.DropLeases = slices.Sorted(slices.Values(o.DropLeases))
 	storage, err := storageVersion(o.TargetVersion)
 	if err != nil {
 		return PrepareResult{}, err
@@ -149,6 +150,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 			func(tx *bolt.Tx) error { return markCompacted(tx, o.TargetRevision) },
 			func(tx *bolt.Tx) error { return result.setMarks(tx, storage) },
 			func(tx *bolt.Tx) error { return writeMembership(tx, cluster, result.OpenedRevision) },
+			func(tx *bolt.Tx) error { return writeVoters(tx, cluster, o.TargetVersion) },
 			result.hashRest,
 		} {
 			if err := step(tx); err != nil {
@@ -261,7 +263,8 @@ func (o PrepareOptions) losesLease(x *Index, kv *mvccpb.KeyValue) bool {
 	if _, short := slices.BinarySearch(o.ShortLeases, kv.Lease); short {
 		return false
 	}
-	return !granted || slices.Contains(o.DropLeases, kv.Lease)
+	_, dropped := slices.BinarySearch(o.DropLeases, kv.Lease) // Prepare has sorted them
+	return !granted || dropped
 }
 
 // changes are the changes to keys in the revision after that of the file.

@@ -3,6 +3,7 @@ package dbfile
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -353,9 +354,11 @@ func TestPrepareClearsMarks(t *testing.T) {
 		t.Errorf("prepared %+v, the check finds %+v", done, after)
 	}
 	err = updateDB(path, func(tx *bolt.Tx) error {
-		if tx.Bucket(schema.Cluster.Name()) != nil ||
-			tx.Bucket(schema.Meta.Name()).Get(schema.MetaConfStateName) != nil {
-			t.Error("the cluster's version or raft configuration is still in the file")
+		var conf struct{ Voters []uint64 }
+		err := json.Unmarshal(tx.Bucket(schema.Meta.Name()).Get(schema.MetaConfStateName), &conf)
+		if tx.Bucket(schema.Cluster.Name()) != nil || err != nil ||
+			!slices.Equal(conf.Voters, slices.Sorted(maps.Values(done.MemberIDs))) {
+			t.Errorf("the file still has the cluster's version, or has the voters %v: %v", conf.Voters, err)
 		}
 		if n := tx.Bucket(schema.MembersRemoved.Name()).Stats().KeyN; n != 0 {
 			t.Errorf("%d removed members are still in the file", n)

@@ -2,7 +2,6 @@ package dbfile
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -35,13 +34,15 @@ type scan struct {
 
 	_ cpu.CacheLinePad // other processors read the fields above, while those below change
 
-	newest          rowKey
-	rows            int64
-	keys            int64 // live keys that clients can see: all except the empty key
-	liveCount       int64 // live keys, with the empty key
-	live            rowMarks
-	packed          sizeEstimate   // size of the live rows after Prepare
-	census, earlier *census.Census // of the visible keys; earlier counts them for an earlier backup, or is nil
+	newest    rowKey
+	rows      int64
+	keys      int64 // live keys that clients can see: all except the empty key
+	liveCount int64 // live keys, with the empty key
+	live      rowMarks
+	packed    sizeEstimate   // size of the live rows after Prepare
+	census    census.Count   // of the visible keys
+	earlier   *census.Census // of an earlier backup, or nil
+	otherKeys bool           // they contradict it
 
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
@@ -62,7 +63,6 @@ func newScan(p *pages, compact int64, sel Select) *scan {
 	return &scan{
 		pages: p, compact: compact, sel: sel, packed: sizeEstimate{pageSize: p.pageSize}, seen: newKeyset(),
 		covered: newSuffixCRC(), everything: newSuffixCRC(), valueBudget: valueBudget,
-		census: census.New(max(1, compact)),
 	}
 }
 
@@ -116,7 +116,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 	for i := g.count - 1; i >= 0; i-- {
 		r := &d.rows[i]
 		if s.rows == 0 {
-			s.newest, s.census = r.rowKey, census.New(cmp.Or(s.last, max(r.main, s.compact)))
+			s.newest = r.rowKey
 		}
 		s.rows++
 		if s.last > 0 && r.main > s.last {
@@ -132,9 +132,7 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 			if r.visible {
 				s.keys++
 				s.census.Add(r.name, r.since, r.main)
-			}
-			if r.visible && s.earlier != nil {
-				s.earlier.Add(r.name, r.since, r.main)
+				s.otherKeys = s.otherKeys || s.earlier != nil && s.earlier.Contradicts(r.name, r.since, r.main)
 			}
 			if r.visible && (r.leased || r.selected) {
 				s.toIndex = append(s.toIndex, i)

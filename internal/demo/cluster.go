@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/seal"
 )
 
@@ -84,10 +85,10 @@ func newSite(dir, store string, expect []string) (s *site, configFile string, er
 	}
 	for i := range s.members {
 		m := &s.members[i]
-		pid, log := shellQuote(s.pidFile(*m)), shellQuote(filepath.Join(dir, m.Name, "etcd.log"))
+		pid, log := printed.Command(s.pidFile(*m)), printed.Command(filepath.Join(dir, m.Name, "etcd.log"))
 		m.Start = fmt.Sprintf("%s member --name %s --data-dir %s --listen-client %s --listen-peer %s "+
 			"--initial-cluster %s --initial-cluster-token first --log-file %s --while %d & echo $! > %s",
-			shellQuote(self), m.Name, shellQuote(m.DataDir), m.ClientURL, m.PeerURL, strings.Join(initial,
+			printed.Command(self), m.Name, printed.Command(m.DataDir), m.ClientURL, m.PeerURL, strings.Join(initial,
 				","), log, os.Getpid(), pid)
 		// A killed process may stay as a zombie if no one waits for it.
 		m.Status = fmt.Sprintf(`p=$(cat %s 2>/dev/null) && grep -q '^State:.[^Z]' "/proc/$p/status" 2>/dev/null`, pid)
@@ -174,8 +175,6 @@ func (s *site) kill(m member) error {
 	}
 	return fmt.Errorf("%s (pid %d) still runs %s after kill -9", m.Name, pid, waitTimeout)
 }
-
-func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // yamlQuote writes a text for the configuration, where $ has a meaning.
 func yamlQuote(s string) string {

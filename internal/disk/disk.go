@@ -3,6 +3,8 @@ package disk
 
 import (
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -20,4 +22,21 @@ func Free(dir string) (int64, error) {
 // IsInside reports whether path is dir or is below it. It compares only the names, and follows no link.
 func IsInside(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
+}
+
+// MaxFile is the size of the largest file that [ReadFile] reads.
+const MaxFile = 16 << 20
+
+// ReadFile is os.ReadFile for a file that someone else may have written.
+func ReadFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, MaxFile+1))
+	if len(data) > MaxFile {
+		return nil, fmt.Errorf("%s is larger than the limit of %d MiB", name, MaxFile>>20)
+	}
+	return data, err
 }

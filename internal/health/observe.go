@@ -68,6 +68,8 @@ type Observation struct {
 
 	Statuses   []cluster.MemberStatus `json:"-"` // one for each endpoint, in their order
 	Difference cluster.Difference     `json:"-"` // between the members; the caller of Observe compares them
+
+	proxied bool // the endpoints hide the members
 }
 
 // Serving is the result of the question whether a cluster has a quorum, so that it serves its clients.
@@ -187,13 +189,13 @@ func Observe(ctx context.Context, c *cluster.Client, details Details, now time.T
 	}
 	var members []cluster.Member
 	if slices.ContainsFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil }) {
-		members, _ = c.Members(ctx) // after an error, the endpoints are counted
+		members, err = c.Members(ctx) // after an error, the endpoints are counted
 	}
 	if err := context.Cause(ctx); err != nil {
 		return Observation{}, err
 	}
 	o := gather(statuses, health, members, details, now)
-	o.Statuses = statuses
+	o.Statuses, o.proxied = statuses, errors.Is(err, cluster.ErrProxy)
 	return o, nil
 }
 

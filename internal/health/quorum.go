@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -158,7 +159,7 @@ func (j *judgement) restore() string {
 	command := "requorum restore " + j.name + " --plan"
 	for _, m := range j.voters() {
 		if m.gone() && m.Name != m.Endpoint {
-			command += " --fenced " + m.Name
+			command += " " + printed.Command("--fenced", m.Name)
 		}
 	}
 	return command

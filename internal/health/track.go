@@ -64,6 +64,13 @@ func (k *Tracker) LeaderChanges() int { return len(k.changes) }
 // while the cluster serves. The zero time ends the maintenance.
 func (k *Tracker) Maintain(until time.Time) { k.maintenance = until }
 
+// Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
+func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) bool) {
+	if len(o.ClusterIDs) == 1 && k.clusterID != "" && k.clusterID != o.ClusterIDs[0] && isRestored(o.ClusterIDs[0]) {
+		k.clusterID, k.leader, k.revision, k.term, k.below = "", "", 0, 0, 0
+	}
+}
+
 // Undecided reports whether a problem with this name may exist although the last call of Add did not return it, because
 // it needs more observations.
 func (k *Tracker) Undecided(name string) bool {

@@ -69,7 +69,7 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
-	if !h.New && h.Line.Line != latest.Line { // such as after a restore, which may have gone back on purpose
+	if m.ClusterID != seen.ClusterID || !h.New && h.Line.Line != latest.Line { // a restore may go back on purpose
 		m.Census = ""
 	}
 	lacks := ""
@@ -84,7 +84,8 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 		if !h.New && !h.Line.Unconfirmed() {
 			h.open(lines, seen, "changes of users or roles in backup "+latest.ID+" are missing")
 		}
-	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal:
+	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal &&
+		(m.AuthRevision <= 1 || c.AuthRevision(ctx, r.Endpoint) > 0):
 		h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
 		return h
 	case !h.New && h.Line.Unconfirmed():
@@ -211,13 +212,11 @@ func (r running) compare(ctx context.Context, m catalog.Manifest) cluster.Compar
 	if result != cluster.Incomparable || counted == nil {
 		return result
 	}
-	keys, err := r.client.ListKeys(ctx, r.Endpoint, counted.Revision())
-	now := census.New(counted.Revision())
+	keys, _ := r.client.ListKeys(ctx, r.Endpoint, counted.Revision) // none after an error
 	for _, k := range keys {
-		now.Add(census.Name(k.Key), k.CreateRevision, k.ModRevision)
-	}
-	if err == nil && now.Contradicts(counted) {
-		return cluster.Different
+		if counted.Contradicts(census.Name(k.Key), k.CreateRevision, k.ModRevision) {
+			return cluster.Different
+		}
 	}
 	return cluster.Incomparable
 }

@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Print writes JSON for a person: one line for each key of an object, and one for each object of a list. It is
@@ -43,15 +44,15 @@ func writeField(w io.Writer, indent, name string, value []byte) {
 	_, isObject := objectOf(value)
 	switch {
 	case json.Unmarshal(value, &list) == nil && len(list) > 0 && bytes.HasPrefix(bytes.TrimSpace(list[0]), []byte("{")):
-		fmt.Fprintf(w, "%s%s:\n", indent, Printable(name))
+		fmt.Fprintf(w, "%s%s:\n", indent, printed.Line(name))
 		for _, item := range list {
 			fmt.Fprintf(w, "%s  %s\n", indent, inlineJSON(item))
 		}
 	case isObject:
-		fmt.Fprintf(w, "%s%s:\n", indent, Printable(name))
+		fmt.Fprintf(w, "%s%s:\n", indent, printed.Line(name))
 		Print(w, indent+"  ", value)
 	default:
-		fmt.Fprintf(w, "%s%s: %s\n", indent, Printable(name), inlineJSON(value))
+		fmt.Fprintf(w, "%s%s: %s\n", indent, printed.Line(name), inlineJSON(value))
 	}
 }
 
@@ -60,7 +61,7 @@ func inlineJSON(data []byte) string {
 	if object, ok := objectOf(data); ok {
 		var parts []string
 		for _, f := range object {
-			parts = append(parts, Printable(f.name)+" "+inlineJSON(f.value))
+			parts = append(parts, printed.Line(f.name)+" "+inlineJSON(f.value))
 		}
 		return strings.Join(parts, ", ")
 	}
@@ -80,9 +81,9 @@ func inlineJSON(data []byte) string {
 		if text == "" {
 			return `""`
 		}
-		return Printable(text)
+		return printed.Line(text)
 	}
-	return Printable(string(data))
+	return printed.Line(string(data))
 }
 
 type jsonField struct {
@@ -110,15 +111,4 @@ func objectOf(data []byte) ([]jsonField, bool) {
 		all = append(all, f)
 	}
 	return all, true
-}
-
-// Printable replaces characters that would move the cursor or change the terminal, because anyone can write them into
-// etcd.
-func Printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return '·'
-	}, s)
 }

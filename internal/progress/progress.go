@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -157,6 +158,7 @@ func (r *Reporter) removeStage(name string) *stage {
 
 // printLine prints a line above the bars, or after Aside if it is running.
 func (r *Reporter) printLine(text string) {
+	text = printed.Line(text)
 	if r.aside {
 		r.delayed.WriteString(text + "\n")
 		return
@@ -208,7 +210,7 @@ func (r *Reporter) drawBars() {
 	}
 	var b strings.Builder
 	for _, s := range r.stages {
-		b.WriteString(s.bar(r.width(), r.frame) + "\n")
+		b.WriteString(printed.Line(s.bar(r.width(), r.frame)) + "\n")
 	}
 	_, _ = io.WriteString(r.w, b.String())
 	r.drawn = len(r.stages)

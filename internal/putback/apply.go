@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
 )
@@ -35,10 +35,10 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to save
 		case Written:
 			return
 		case Conflict:
-			f.Say("%s was changed meanwhile, and stays as it is", outline.Printable(s.Key()))
+			f.Say("%s was changed meanwhile, and stays as it is", printed.Line(s.Key()))
 		case TooLarge:
 			f.Say("%s is too large for a transaction, and stays as it is: raise etcd's --max-request-bytes, "+
-				"or pipe requorum get --print-value-only into etcdctl put", outline.Printable(s.Key()))
+				"or pipe requorum get --print-value-only into etcdctl put", printed.Line(s.Key()))
 		}
 		o.Left++
 	})

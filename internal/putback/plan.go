@@ -20,7 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/outline"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -73,7 +73,7 @@ func Show(out io.Writer, steps []Step) error {
 		if s.Skip != "" {
 			action, why = "leave", "  ("+s.Skip+")"
 		}
-		fmt.Fprintf(w, "%-9s  %s%s\n", action, outline.Printable(s.Key()), why)
+		fmt.Fprintf(w, "%-9s  %s%s\n", action, printed.Line(s.Key()), why)
 	}
 	return w.Flush()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -155,13 +155,5 @@ func findUntouched(ctx context.Context, f *state.Finder, s *state.Source, differ
 // UndoCommand returns the command line for a shell that undoes a run. program calls requorum with the configuration.
 // flags are the flags of the run that the undo needs again, as NAME=VALUE or NAME.
 func UndoCommand(program, name, id string, flags []string) string {
-	words := append([]string{"restore-keys", name, "--undo", id}, flags...)
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return program + " " + strings.Join(words, " ")
+	return program + " " + printed.Command(append([]string{"restore-keys", name, "--undo", id}, flags...)...)
 }
-
-var plainWord = regexp.MustCompile(`^[\w./=:@-]+$`)

@@ -109,6 +109,7 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 		w.readStores(ctx, now)
 	}
 	w.compare(ctx, &o)
+	w.tracker.Replace(o, func(id string) bool { return w.isRestored(ctx, id) })
 	found := w.tracker.Add(o)
 	if len(w.restores) == 0 || o.Healthy > 0 {
 		found = check.WentBack(w.name, w.history, found)
@@ -232,6 +233,16 @@ func (w *watcher) readStores(ctx context.Context, now time.Time) {
 	if err == nil || len(restores) > 0 {
 		w.restores = restores
 	}
+}
+
+// isRestored reports whether a restore or a rollback runs, or has opened the current line for the cluster with this id.
+func (w *watcher) isRestored(ctx context.Context, clusterID string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	holds, _ := w.repo.Holds(ctx) // what cannot be read explains nothing
+	lines, _ := w.repo.Lines(ctx) // after the holds, because a run opens its line before it ends its hold
+	current, _ := catalog.Current(lines)
+	return len(holds) > 0 || current.Run != "" && current.ClusterID == clusterID
 }
 
 // detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.

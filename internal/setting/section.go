@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Findings collects what is wrong in a configuration file. Its keys are whole ones, such as stores.main.s3.bucket.
@@ -115,7 +117,7 @@ func (s Section) Private(key string, f File) {
 		return
 	}
 	if info, err := os.Stat(string(f)); err == nil && info.Mode().Perm()&0o004 != 0 {
-		s.Warn(key, "everyone on this machine may read "+string(f), "chmod 600 "+string(f))
+		s.Warn(key, "everyone on this machine may read "+string(f), printed.Command("chmod", "600", string(f)))
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/loopback"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -75,7 +77,7 @@ func (c *Cluster) String() string {
 	}
 	for _, s := range c.patroni {
 		name := strings.TrimPrefix(path.Join(s.namespace, s.name), patroniNamespace+"/")
-		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", name, catalog.Count(len(s.rest), "node"))
+		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", printed.Line(name), catalog.Count(len(s.rest), "node"))
 	}
 	return text
 }
@@ -124,8 +126,13 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	endsWithServer := func(file config.File) bool { return strings.HasPrefix(string(file), "/proc/") }
+	if tls := found.reached.TLS; slices.ContainsFunc([]config.File{tls.CA, tls.Cert, tls.Key}, endsWithServer) {
+		return nil, ChoiceError("etcd's certificates are in its container, and have other paths on this machine: name " +
+			"them with --ca, --cert and --key")
+	}
 	others := slices.DeleteFunc(servers, func(s local.Server) bool {
-		at := slices.IndexFunc(found.members, func(m foundMember) bool { return shareElement(m.PeerURLs, peerURLs(s)) })
+		at := slices.IndexFunc(found.members, func(m foundMember) bool { return m.isRunBy(s) })
 		if at >= 0 {
 			found.members[at].flags, found.members[at].service = s.Flags, s.Service
 		}
@@ -134,7 +141,7 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	if !named && len(others) > 0 {
 		return nil, ChoiceError(fmt.Sprintf(
 			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
-			f.Endpoints[0], clientURLs(others[0])[0]))
+			printed.Command(f.Endpoints[0]), printed.Command(clientURLs(others[0])[0])))
 	}
 	hosts, err := o.Hosts(cfg)
 	if err != nil {
@@ -150,15 +157,34 @@ func clientURLs(s local.Server) []string {
 	return []string{"http://localhost:2379"}
 }
 
-func peerURLs(s local.Server) []string {
-	if len(s.Flags.AdvertisePeer) > 0 {
-		return s.Flags.AdvertisePeer
+// isRunBy reports whether a server is this member. A running member publishes its name and its client URLs. Its peer
+// URLs can be etcd's default, which other servers have too.
+func (m foundMember) isRunBy(s local.Server) bool {
+	f := s.Flags
+	if f == nil || f.Name != "" && m.Name != "" && f.Name != m.Name {
+		return false
 	}
-	return []string{"http://localhost:2380"}
+	if len(f.AdvertisePeer) == 0 {
+		return shareElement(m.ClientURLs, clientURLs(s))
+	}
+	return shareElement(m.PeerURLs, f.AdvertisePeer) &&
+		(len(f.AdvertiseClient) == 0 || len(m.ClientURLs) == 0 || shareElement(m.ClientURLs, f.AdvertiseClient))
 }
 
 func shareElement(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+// findURL returns the one of urls that is an endpoint, perhaps with another name for loopback, or "".
+func findURL(urls []string, endpoint string) string {
+	want, err := url.Parse(endpoint)
+	for _, raw := range urls {
+		if u, other := url.Parse(raw); raw == endpoint || err == nil && other == nil && u.Scheme == want.Scheme &&
+			u.Port() == want.Port() && loopback.URL(raw) && loopback.URL(endpoint) {
+			return raw
+		}
+	}
+	return ""
 }
 
 // connectionOptions returns the flags with each way to connect: as they are or, for TLS without files from the user,
@@ -166,7 +192,7 @@ func shareElement(a, b []string) bool {
 func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Flags) {
 	if f.TLS.CA == "" && f.TLS.Cert == "" && strings.HasPrefix(f.Endpoints[0], "https:") {
 		for _, s := range servers {
-			if !shareElement(clientURLs(s), f.Endpoints) {
+			if !slices.ContainsFunc(f.Endpoints, func(e string) bool { return findURL(clientURLs(s), e) != "" }) {
 				continue
 			}
 			f.TLS.CA = config.File(s.Flags.ClientCA)

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -36,7 +35,7 @@ func (d Draft) Text() string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
-	line("clusters:\n  %s:", scalar(d.Cluster))
+	line("clusters:\n  %s:", setting.Scalar(d.Cluster))
 	switch {
 	case !d.Complete():
 		line("    endpoints: %s", inlineList(d.allEndpoints()))
@@ -48,7 +47,7 @@ func (d Draft) Text() string {
 		line("    tls: %s", tls)
 	}
 	if d.Username != "" {
-		line("    username: %s\n    password_file: %s", scalar(d.Username), scalar(absolute(d.PasswordFile)))
+		line("    username: %s\n    password_file: %s", setting.Scalar(d.Username), setting.Scalar(absolute(d.PasswordFile)))
 	}
 	var names []string
 	for i := range d.Stores {
@@ -56,14 +55,14 @@ func (d Draft) Text() string {
 	}
 	line("    stores: %s", inlineList(names))
 	if d.Path != "" {
-		line("    path: %s", scalar(d.Path))
+		line("    path: %s", setting.Scalar(d.Path))
 	}
 	if len(d.Recipients) > 0 {
 		line("    recipients: %s", inlineList(d.Recipients))
 	}
 	if d.IdentityFile != "" {
 		line("    identity_file: %s # without it, nobody can read the backups: keep a copy elsewhere",
-			scalar(d.IdentityFile))
+			setting.Scalar(d.IdentityFile))
 	}
 	line("    schedules: # in UTC, for requorum serve")
 	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
@@ -76,16 +75,16 @@ func (d Draft) Text() string {
 	for _, s := range d.found.patroni {
 		namespace := ""
 		if s.namespace != "" && s.namespace != patroniNamespace {
-			namespace = ", namespace: " + scalar(s.namespace)
+			namespace = ", namespace: " + setting.Scalar(s.namespace)
 		}
-		line("      - patroni: {scope: %s%s, rest: %s}", scalar(s.name), namespace, inlineList(s.rest))
+		line("      - patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
 	}
 	line("stores:")
 	for i, s := range d.Stores {
 		line("  %s: %s", storeName(i), storeText(s))
 	}
 	if d.SpoolDir != "" {
-		line("spool_dir: %s", scalar(absolute(d.SpoolDir)))
+		line("spool_dir: %s", setting.Scalar(absolute(d.SpoolDir)))
 	}
 	if d.AllowTmpfsSpool {
 		line("allow_tmpfs_spool: true")
@@ -97,7 +96,7 @@ func (d Draft) Text() string {
 func (d Draft) allEndpoints() []string {
 	all := slices.Clone(d.Endpoints)
 	for _, m := range d.found.members {
-		if len(m.ClientURLs) > 0 && !shareElement(m.ClientURLs, all) {
+		if len(m.ClientURLs) > 0 && !slices.ContainsFunc(all, m.isAt) {
 			all = append(all, m.ClientURLs[0])
 		}
 	}
@@ -108,10 +107,12 @@ func (d Draft) allEndpoints() []string {
 func (d Draft) reachedAsListed() bool {
 	return !slices.ContainsFunc(d.Endpoints, func(e string) bool {
 		return !slices.ContainsFunc(d.found.members, func(m foundMember) bool {
-			return slices.Contains(m.ClientURLs, e)
+			return slices.Contains(m.ClientURLs, e) || m.isAt(e) && strings.HasPrefix(e, "http:") // no name is verified
 		})
 	})
 }
+
+func (m foundMember) isAt(endpoint string) bool { return findURL(m.ClientURLs, endpoint) != "" }
 
 // writeMembers writes the members. If something about them is unknown, all are a comment, because a restore rebuilds
 // exactly those that are listed.
@@ -126,7 +127,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		if value == "" {
 			return "?"
 		}
-		return scalar(value)
+		return setting.Scalar(value)
 	}
 	line("    %smembers:", comment)
 	for _, m := range d.found.members {
@@ -145,7 +146,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		line("    %s    data_dir: %s", comment, known(flags.DataDir))
 		if flags.WALDir != "" {
-			line("    %s    wal_dir: %s", comment, scalar(flags.WALDir))
+			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
 		}
 		switch s := m.service; {
 		case s == restore.Service{}:
@@ -154,9 +155,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    service: %s", comment, inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod))
 		default:
 			line("    %s    service: # it was started by hand: these commands repeat that", comment)
-			line("    %s      start: %s", comment, scalar(s.Start))
-			line("    %s      stop: %s", comment, scalar(s.Stop))
-			line("    %s      status: %s", comment, scalar(s.Status))
+			line("    %s      start: %s", comment, setting.Scalar(s.Start))
+			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
+			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}
 	}
 }
@@ -202,31 +203,11 @@ func absolute[P ~string](path P) string {
 	return string(path)
 }
 
-var (
-	plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9/_.@-]*(:[A-Za-z0-9/_.@-]+)*$`)
-	yamlWord    = regexp.MustCompile(`(?i)^(true|false|yes|no|on|off|null|y|n)$`)
-)
-
-// dollars escapes what the configuration would replace.
-var dollars = strings.NewReplacer("${", "$${", "$$", "$$$$")
-
-// scalar writes a text as YAML, in quotes if it needs them.
-func scalar(text string) string {
-	text = dollars.Replace(text)
-	if plainScalar.MatchString(text) && !yamlWord.MatchString(text) {
-		return text
-	}
-	if !strings.Contains(text, "'") && strconv.CanBackquote(text) {
-		return "'" + text + "'"
-	}
-	return strconv.Quote(text)
-}
-
 // inlineList writes a list on one line.
 func inlineList(items []string) string {
 	written := make([]string, len(items))
 	for i, item := range items {
-		written[i] = scalar(item)
+		written[i] = setting.Scalar(item)
 	}
 	return "[" + strings.Join(written, ", ") + "]"
 }
@@ -236,7 +217,7 @@ func inlineMap(all ...string) string {
 	var written []string
 	for i := 0; i+1 < len(all); i += 2 {
 		if all[i+1] != "" {
-			written = append(written, all[i]+": "+scalar(all[i+1]))
+			written = append(written, all[i]+": "+setting.Scalar(all[i+1]))
 		}
 	}
 	return "{" + strings.Join(written, ", ") + "}"

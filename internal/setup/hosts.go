@@ -56,7 +56,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 			return fmt.Errorf("%s: unexpected output: %w", m.host, err)
 		}
 		for _, s := range servers {
-			if s.Flags != nil && shareElement(m.PeerURLs, peerURLs(s)) {
+			if m.isRunBy(s) {
 				m.flags, m.service = s.Flags, s.Service
 				return nil
 			}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/storage"
@@ -46,40 +44,14 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 		catalog.Count(len(snaps), "backup"))
 }
 
-// storePatience limits how long [HasBackup] waits for all stores.
-const storePatience = 30 * time.Second
-
-// HasBackup reports whether any store of a recovered configuration has the backup with an id. Relative paths can lead
-// to other directories than before, and a store can be gone. The backup was read with the configuration found, whose
-// stores are not asked again.
-func HasBackup(ctx context.Context, recovered, found *config.Config, id string, log *slog.Logger) bool {
-	ctx, cancel := context.WithTimeout(ctx, storePatience)
-	defer cancel()
-	for _, cl := range recovered.Sorted() {
-		for _, name := range cl.Stores {
-			st := recovered.Stores[name]
-			if st == nil {
-				continue
-			}
-			if usesStore(found, st, cl.Path) {
-				return true
-			}
-			opened, err := st.OpenRetrying(ctx)
-			if err != nil {
-				continue
-			}
-			repo, err := repository.New(repository.Options{Cluster: cl.Name, Path: cl.Path, Log: log,
-				Stores: []repository.Named{{Name: name, Store: opened}}})
-			if err != nil {
-				continue
-			}
-			snaps, _ := repo.Snapshots(ctx)
-			if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == id }) {
-				return true
-			}
-		}
-	}
-	return false
+// UsesStores reports whether a recovered configuration has its backups where the configuration found has them. It asks
+// no store, because the recovered one is not trusted. It is false if recovered is nil.
+func UsesStores(recovered, found *config.Config) bool {
+	return recovered != nil && slices.ContainsFunc(recovered.Sorted(), func(cl *config.Cluster) bool {
+		return slices.ContainsFunc(cl.Stores, func(name string) bool {
+			return recovered.Stores[name] != nil && usesStore(found, recovered.Stores[name], cl.Path)
+		})
+	})
 }
 
 // usesStore reports whether a cluster of cfg has its backups at a path in a store.
@@ -107,9 +79,9 @@ func pathsIn(ctx context.Context, s storage.Store) []string {
 	after := ""
 	for range 1000 {
 		path, found, skipped := "", false, 0
-		for o := range s.List(ctx, "", after) { // an error ends the listing
+		for o, err := range s.List(ctx, "", after) {
 			path, _, found = strings.Cut(o.Key, "/lines/")
-			if skipped++; found || skipped > 1000 {
+			if skipped++; err != nil || found || skipped > 1000 {
 				break
 			}
 		}

@@ -2,55 +2,22 @@ package local
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcdflags"
 	"github.com/requorum/requorum/restore"
 )
-
-// parseSettings returns etcd's settings by flag name. Flags override environment variables. Boolean flags without a
-// value are "true".
-func parseSettings(args, env []string) map[string]string {
-	set := map[string]string{}
-	for _, e := range env {
-		if name, value, ok := strings.Cut(e, "="); ok && strings.HasPrefix(name, "ETCD_") {
-			set[strings.ReplaceAll(strings.ToLower(name[len("ETCD_"):]), "_", "-")] = value
-		}
-	}
-	for i := 0; i < len(args); i++ {
-		name := strings.TrimLeft(args[i], "-")
-		if name == args[i] || len(args[i])-len(name) > 2 || name == "" {
-			continue
-		}
-		if n, value, ok := strings.Cut(name, "="); ok {
-			set[n] = value
-			continue
-		}
-		if i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && !booleanFlags[name] {
-			set[name] = args[i+1]
-			i++
-		} else {
-			set[name] = "true"
-		}
-	}
-	return set
-}
-
-// booleanFlags are flags of etcd without a separate value that can precede a flag that matters.
-var booleanFlags = map[string]bool{"force-new-cluster": true, "client-cert-auth": true, "peer-client-cert-auth": true,
-	"auto-tls":      true,
-	"peer-auto-tls": true, "pre-vote": true, "enable-pprof": true, "strict-reconfig-check": true, "enable-v2": true,
-	"logger-console":        true,
-	"initial-corrupt-check": true, "experimental-initial-corrupt-check": true, "unsafe-no-fsync": true,
-	"socket-reuse-port": true, "socket-reuse-address": true}
 
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
 func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, account) {
@@ -66,17 +33,46 @@ func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Pro
 		if !ok {
 			continue
 		}
-		if set := parseSettings(proc.argv[1:], proc.env); set["data-dir"]+set["name"]+set["config-file"] != "" {
+		if set := proc.settings(); set["data-dir"]+set["name"]+set["config-file"] != "" {
 			return p.flagsOfProcess(proc), proc.account
 		}
 	}
 	return nil, account{}
 }
 
+// settings returns those of an etcd server that runs, and so has accepted them.
+func (p process) settings() etcdflags.Settings {
+	if !etcdflags.IsServer(p.argv[1:]) {
+		return nil
+	}
+	set, _ := etcdflags.Parse(p.argv[1:], p.env)
+	return set
+}
+
 // flagsOfProcess returns the settings of an etcd process.
 func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
-	return p.flagsOf(parseSettings(proc.argv[1:], proc.env), settingsOrigin{from: fmt.Sprintf("process %d", proc.pid),
-		complete: true, defaults: true, cwd: proc.cwd, program: proc.root + proc.program, account: proc.account})
+	f, _ := p.flagsOf(proc.settings(), proc.origin()) // it has read its file before
+	return f
+}
+
+// origin returns where the settings of a process are found.
+func (p process) origin() settingsOrigin {
+	return settingsOrigin{from: fmt.Sprintf("process %d", p.pid), complete: true, defaults: true, cwd: p.cwd,
+		program: p.root + p.program, account: p.account}
+}
+
+// addCommand adds the settings of the command line that would start etcd, and why it would not start.
+func (o *startForecast) addCommand(p *memberDirs, args, env []string, from settingsOrigin) {
+	set, err := etcdflags.Parse(args, env)
+	var fileErr error
+	o.flags, fileErr = p.flagsOf(set, from)
+	report := o.problem
+	if !from.complete || from.prepared && err == nil { // what is not seen may repair it
+		report = o.warn
+	}
+	if err = errors.Join(err, fileErr); err != nil {
+		report("flags", "etcd would not start by %s: %s", from.from, strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
 }
 
 // ownsNamedDirs reports whether the user of an etcd process owns the data dir and the WAL dir that it names.
@@ -132,13 +128,15 @@ type settingsOrigin struct {
 	account         // that reads the config file; paths refer to its root
 	program  string
 	complete bool // all settings were seen
+	prepared bool // another command runs first, which may write the config file
 	defaults bool // the working directory is known for sure, so even etcd's own data dir is
 	// where a path of a container is on this machine, empty if nowhere; nil: root applies
 	host func(path string) string
 }
 
-// flagsOf converts settings to paths and addresses of this machine.
-func (p *memberDirs) flagsOf(set map[string]string, o settingsOrigin) *restore.Flags {
+// flagsOf converts settings to paths and addresses of this machine. The error is about a config file with which etcd
+// would not start.
+func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *restore.Flags, wrong error) {
 	abs := func(path string) string {
 		if path == "" || filepath.IsAbs(path) || o.cwd == "" {
 			return path
@@ -164,29 +162,26 @@ func (p *memberDirs) flagsOf(set map[string]string, o settingsOrigin) *restore.F
 	}
 	if name := set["config-file"]; name != "" {
 		data, err := o.readFile(file(name))
-		if err != nil {
-			return &restore.Flags{From: o.from + ", whose config file cannot be read", Program: o.program}
+		if errors.Is(err, fs.ErrNotExist) && file(name) != "" && filepath.IsAbs(abs(name)) {
+			wrong = fmt.Errorf("its config file %s is not there: put it back", file(name))
 		}
-		// With a config file etcd ignores all other flags and the environment.
-		set = parseConfigFile(data)
+		if err != nil {
+			return &restore.Flags{From: o.from + ", whose config file cannot be read", Program: o.program}, wrong
+		}
+		if set, err = etcdflags.ParseFile(data); err != nil {
+			wrong = fmt.Errorf("config file %s: %w", abs(name), err)
+		}
 		o.from += ", config file " + abs(name)
 	}
-	list := func(name string) []string {
-		if set[name] == "" {
-			return nil
-		}
-		return strings.Split(set[name], ",")
-	}
+	list := set.List
+	name, data := set["name"], set["data-dir"]
 	if o.defaults {
-		if set["name"] == "" {
-			set["name"] = "default"
-		}
-		if set["data-dir"] == "" && o.cwd != "" {
-			set["data-dir"] = set["name"] + ".etcd"
+		if name = cmp.Or(name, "default"); o.cwd != "" {
+			data = cmp.Or(data, name+".etcd")
 		}
 	}
-	f := &restore.Flags{From: o.from, Program: o.program, Complete: o.complete, Name: set["name"],
-		DataDir: dir(set["data-dir"]), WALDir: dir(set["wal-dir"]),
+	f := &restore.Flags{From: o.from, Program: o.program, Complete: o.complete, Name: name,
+		DataDir: dir(data), WALDir: dir(set["wal-dir"]),
 		ListenPeer: list("listen-peer-urls"), ListenClient: list("listen-client-urls"),
 		AdvertisePeer: list("initial-advertise-peer-urls"), AdvertiseClient: list("advertise-client-urls"),
 		ForceNewCluster: set["force-new-cluster"] == "true"}
@@ -197,7 +192,7 @@ func (p *memberDirs) flagsOf(set map[string]string, o settingsOrigin) *restore.F
 		f.ElectionTimeout = time.Duration(ms) * time.Millisecond
 	}
 	f.KeyPairs, f.TLSFiles = tlsFiles(set, file)
-	return f
+	return f, wrong
 }
 
 // tlsFiles returns the certificates with their keys, and all TLS files. path returns the path of a file on this
@@ -215,41 +210,6 @@ func tlsFiles(set map[string]string, path func(string) string) (pairs []restore.
 		}
 	}
 	return pairs, files
-}
-
-// parseConfigFile reads the flat keys of etcd's YAML configuration, and the file names in its TLS sections.
-func parseConfigFile(data []byte) map[string]string {
-	set := map[string]string{}
-	section := ""
-	for line := range strings.Lines(string(data)) {
-		line = strings.TrimRight(line, " \t\r\n")
-		trimmed := strings.TrimSpace(line)
-		if trimmed == "" || trimmed[0] == '#' {
-			continue
-		}
-		name, value, ok := strings.Cut(trimmed, ":")
-		if !ok {
-			continue
-		}
-		if value = strings.TrimSpace(value); !strings.HasPrefix(value, `"`) && !strings.HasPrefix(value, "'") {
-			if i := strings.Index(value, " #"); i >= 0 {
-				value = strings.TrimSpace(value[:i])
-			}
-		}
-		value = strings.Trim(value, `"'`)
-		if line[0] != ' ' && line[0] != '\t' {
-			section = name
-			set[name] = value
-			continue
-		}
-		switch section {
-		case "client-transport-security":
-			set[name] = value
-		case "peer-transport-security":
-			set["peer-"+name] = value
-		}
-	}
-	return set
 }
 
 var etcdVersion = regexp.MustCompile(`(?i)etcd version: v?(\d+\.\d+\.\d+)`)

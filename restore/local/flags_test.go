@@ -35,8 +35,7 @@ peer-transport-security:
 		{"both forms", []string{"--name=a", "-data-dir", "/d", "--force-new-cluster", "--wal-dir", "/w"}, nil,
 			restore.Flags{Name: "a", DataDir: "/d", WALDir: "/w", ForceNewCluster: true}},
 		{"relative", []string{"--data-dir", "d"}, nil, restore.Flags{DataDir: "/cwd/d"}},
-		{"flags win over the environment", []string{"--name", "flag"}, []string{"ETCD_NAME=env", "ETCD_DATA_DIR=/env",
-			"HOME=/root"},
+		{"flags and environment", []string{"--name", "flag"}, []string{"ETCD_DATA_DIR=/env", "HOME=/root"},
 			restore.Flags{Name: "flag", DataDir: "/env"}},
 		{"the file wins over all", []string{"--name", "flag", "--config-file", file}, []string{"ETCD_DATA_DIR=/env"},
 			restore.Flags{From: "x, config file " + file, Name: "from-file", DataDir: "/var/lib/file",
@@ -48,8 +47,9 @@ peer-transport-security:
 		if c.want.From == "" {
 			c.want.From = "x"
 		}
-		if got := (&memberDirs{}).flagsOf(parseSettings(c.args, c.env), settingsOrigin{from: "x", cwd: "/cwd",
-			complete: true}); !reflect.DeepEqual(*got, c.want) {
+		var o startForecast
+		o.addCommand(&memberDirs{}, c.args, c.env, settingsOrigin{from: "x", cwd: "/cwd", complete: true})
+		if got := o.flags; !reflect.DeepEqual(*got, c.want) || o.problems != nil {
 			t.Errorf("%s: %+v, want %+v", c.name, *got, c.want)
 		}
 	}

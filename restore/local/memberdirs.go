@@ -37,6 +37,10 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 		return nil, fmt.Errorf("%s: data_dir %s: %w", m.Name, m.DataDir, err)
 	}
 	p.state = p.data + ".requorum"
+	if info, err := os.Lstat(p.state); err == nil && os.Geteuid() == 0 && (ownerOfFile(info).uid != 0 || !info.IsDir()) {
+		return nil, fmt.Errorf("%s: %s is no directory of root, so user %d decides what a restore finds there: run "+
+			"requorum as this user, or remove it if no restore is unfinished", m.Name, p.state, ownerOfFile(info).uid)
+	}
 	p.wal = filepath.Join(p.data, "member", "wal")
 	if m.WALDir != "" {
 		if p.wal, err = resolveLinks(m.WALDir); err != nil {

@@ -262,7 +262,7 @@ func (p *memberDirs) namesDataDir(pid int) string {
 	if !ok || proc.root != "" { // there, paths mean other places
 		return ""
 	}
-	dir, ok := parseSettings(proc.argv[1:], proc.env)["data-dir"]
+	dir, ok := proc.settings()["data-dir"]
 	if !ok || !filepath.IsAbs(dir) && proc.cwd == "" {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/requorum/requorum/internal/etcdflags"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,7 +37,7 @@ var manifests = []string{"/etc/kubernetes/manifests/*.yaml", "/var/lib/rancher/r
 // at which another server listens.
 func Servers(ctx context.Context) ([]Server, error) {
 	found, err := findPrograms(func(argv []string) string {
-		if filepath.Base(argv[0]) == "etcd" {
+		if filepath.Base(argv[0]) == "etcd" && etcdflags.IsServer(argv[1:]) {
 			return "is etcd"
 		}
 		return ""
@@ -69,15 +71,12 @@ func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
 	if s.proc.isPrivileged() {
 		return true
 	}
-	or := func(urls []string, etcdDefault string) []string {
-		if len(urls) == 0 {
-			return []string{etcdDefault}
-		}
-		return urls
+	clients := s.Flags.AdvertiseClient
+	if len(clients) == 0 {
+		clients = []string{"http://localhost:2379"}
 	}
 	byRoot := s.Service != restore.Service{} || s.proc.isInContainerOfRoot()
-	for _, url := range slices.Concat(or(s.Flags.AdvertisePeer, "http://localhost:2380"),
-		or(s.Flags.AdvertiseClient, "http://localhost:2379")) {
+	for _, url := range slices.Concat(s.Flags.AdvertisePeer, clients) {
 		if s.proc.serves(ctx, url) {
 			continue
 		}
@@ -92,8 +91,7 @@ func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
 // manifest.
 func ownsServerDirs(proc process) bool {
 	if file, p := findManifest(proc); file != "" {
-		set, _ := p.etcd().settings()
-		if dir := p.hostPath(p.etcd(), set["data-dir"]); dir != "" {
+		if dir := p.hostPath(p.etcd(), p.etcd().dataDir()); dir != "" {
 			return proc.owns(dir)
 		}
 		// The data dir is in a config file: the process must be in the pod.
@@ -129,8 +127,7 @@ func serverOf(ctx context.Context, proc process) Server {
 	if !proc.isPrivileged() {
 		dropUnreadable(proc.account, s.Flags)
 	}
-	if proc.root != "" {
-		s.Flags.DataDir, s.Flags.WALDir = "", ""
+	if proc.root != "" && !useHostPaths(proc, s.Flags) {
 		return s
 	}
 	if unit := proc.unit(); unit != "" {
@@ -145,11 +142,33 @@ func serverOf(ctx context.Context, proc process) Server {
 		}
 	}
 	// The commands will be run as the user of this process.
-	if proc.uid == os.Geteuid() && proc.cwd != "" &&
+	if proc.uid == os.Geteuid() && proc.cwd != "" && proc.root == "" &&
 		!slices.ContainsFunc(proc.env, func(e string) bool { return strings.HasPrefix(e, "ETCD_") }) {
 		s.Service = repeatCommand(proc.argv, proc.program, proc.cwd)
 	}
 	return s
+}
+
+// useHostPaths gives the files of a process in another mount namespace the paths that they have on this machine, where
+// these are the same. Others stay below /proc. If the directories are not the same, it removes them and returns false.
+func useHostPaths(proc process, f *restore.Flags) bool {
+	onHost := func(file *string) {
+		if plain := strings.TrimPrefix(*file, proc.root); isSameFile(*file, plain) {
+			*file = plain
+		}
+	}
+	onHost(&f.ClientCA)
+	for i := range f.KeyPairs {
+		onHost(&f.KeyPairs[i].Cert)
+		onHost(&f.KeyPairs[i].Key)
+	}
+	for _, dir := range []string{f.DataDir, cmp.Or(f.WALDir, f.DataDir)} {
+		if !isSameFile(proc.root+dir, dir) {
+			f.DataDir, f.WALDir = "", ""
+			return false
+		}
+	}
+	return true
 }
 
 // dropUnreadable removes the TLS files that an account cannot read from its settings, because init connects with them.
@@ -196,6 +215,8 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 		return s
 	case !plainWord.MatchString(cwd) || slices.ContainsFunc(argv,
 		func(arg string) bool { return !plainWord.MatchString(arg) }):
+		return s
+	case !filepath.IsAbs(argv[0]) && !plainWord.MatchString(program):
 		return s
 	case !filepath.IsAbs(argv[0]):
 		argv = append([]string{program}, argv[1:]...)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/restore"
@@ -39,7 +40,7 @@ func (c commands) apply(ctx context.Context, a restore.Action) error {
 }
 
 // forecast reads the settings in the start command.
-func (c commands) forecast(context.Context) startForecast {
+func (c commands) forecast(context.Context) (o startForecast) {
 	words, plain := splitWords(c.member.Service.Start)
 	for i, w := range words {
 		if filepath.Base(w) != "etcd" {
@@ -53,10 +54,19 @@ func (c commands) forecast(context.Context) startForecast {
 			return startForecast{}
 		}
 		var env []string
-		for _, before := range words[:i] {
-			if strings.HasPrefix(before, "ETCD_") {
+		from := settingsOrigin{from: "start command", cwd: "/", program: program, complete: plain}
+		for k, before := range words[:i] {
+			switch {
+			case strings.HasPrefix(before, "ETCD_"):
 				env = append(env, before)
+			case k == 1 && words[0] == "cd":
+				from.cwd = filepath.Join("/", before)
+			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
+				from.prepared = true
 			}
+		}
+		if !from.prepared { // another program, such as sudo, may not pass it on
+			env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }), env...)
 		}
 		args := words[i+1:]
 		for k, a := range args {
@@ -68,8 +78,8 @@ func (c commands) forecast(context.Context) startForecast {
 		if len(args) == 0 && len(env) == 0 {
 			return startForecast{}
 		}
-		return startForecast{flags: c.flagsOf(parseSettings(args, env), settingsOrigin{from: "start command", cwd: "/",
-			program: program, complete: plain})}
+		o.addCommand(c.memberDirs, args, env, from)
+		return o
 	}
 	return startForecast{}
 }

@@ -144,8 +144,7 @@ func (s staticPod) isCopy(p pod) bool {
 	if c == nil {
 		return false
 	}
-	set, _ := c.settings()
-	return p.hostPath(c, set["data-dir"]) == filepath.Clean(s.member.DataDir)
+	return p.hostPath(c, c.dataDir()) == filepath.Clean(s.member.DataDir)
 }
 
 // moveAway moves a manifest into the state directory.
@@ -476,13 +475,13 @@ func (s staticPod) forecast(context.Context) (o startForecast) {
 		o.problem("service", "%s has no container that runs etcd", path)
 		return o
 	}
-	set, complete := c.settings()
-	if dir := set["data-dir"]; dir != "" && p.hostPath(c, dir) == "" {
+	args, env, complete := c.command()
+	if dir := c.dataDir(); dir != "" && p.hostPath(c, dir) == "" {
 		o.problem("flags", "data dir %s of %s is on no hostPath of the pod: what a restore puts on the host "+
 			"would not be there", dir, path)
 	}
-	o.flags = s.flagsOf(set, settingsOrigin{from: "manifest " + s.manifest, complete: complete,
-		host: func(path string) string { return p.hostPath(c, path) }})
+	o.addCommand(s.memberDirs, args, env, settingsOrigin{from: "manifest " + s.manifest, complete: complete,
+		prepared: len(p.Spec.InitContainers) > 0, host: func(path string) string { return p.hostPath(c, path) }})
 	o.version = c.version()
 	o.owner = p.owner(c)
 	return o

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/etcdflags"
 )
 
 // pod is the part of a static pod's manifest, in YAML or JSON, that matters here.
@@ -22,6 +23,7 @@ type pod struct {
 	}
 	Spec struct {
 		Containers      []container
+		InitContainers  []container     `yaml:"initContainers"`
 		SecurityContext securityContext `yaml:"securityContext"`
 		Volumes         []struct {
 			Name     string
@@ -123,8 +125,8 @@ func (p pod) isFirstContainer(argv []string) bool {
 // port returns the port of an API server.
 func (p pod) port() string {
 	if len(p.Spec.Containers) > 0 {
-		if port := parseSettings(p.Spec.Containers[0].argv(), nil)["secure-port"]; port != "" {
-			return port
+		if set, _ := etcdflags.Parse(p.Spec.Containers[0].argv(), nil); set["secure-port"] != "" { // same syntax
+			return set["secure-port"]
 		}
 	}
 	return "6443"
@@ -145,25 +147,32 @@ func (p pod) etcd() *container {
 	return nil
 }
 
-// settings returns etcd's settings. complete is false if the manifest lacks the value of one.
-func (c container) settings() (set map[string]string, complete bool) {
-	var env []string
+// command returns the arguments and the environment of etcd, without values that the manifest lacks. complete reports
+// that there are none.
+func (c container) command() (args, env []string, complete bool) {
 	complete = true
 	for _, e := range c.Env {
-		if e.Value != nil {
+		if e.Value != nil && !podVariable.MatchString(c.expand(*e.Value)) {
 			env = append(env, e.Name+"="+c.expand(*e.Value))
 		} else if strings.HasPrefix(e.Name, "ETCD_") {
 			complete = false
 		}
 	}
-	set = parseSettings(c.argv(), env)
-	for name, value := range set {
-		if podVariable.MatchString(value) {
-			delete(set, name)
-			complete = false
+	for _, arg := range c.argv() {
+		if !podVariable.MatchString(arg) {
+			args = append(args, arg)
+		} else if complete = false; !strings.HasPrefix(arg, "-") && len(args) > 0 {
+			args = args[:len(args)-1] // its flag
 		}
 	}
-	return set, complete
+	return args, env, complete
+}
+
+// dataDir returns the data dir in the container, or "" if the manifest does not name it.
+func (c container) dataDir() string {
+	args, env, _ := c.command()
+	set, _ := etcdflags.Parse(args, env)
+	return set["data-dir"]
 }
 
 // hostPath returns the path on this machine of a path in the container, or "".

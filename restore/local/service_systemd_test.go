@@ -52,7 +52,7 @@ func TestUnitSettings(t *testing.T) {
 	files := map[string]string{
 		program: "",
 		filepath.Join(dir, "default"): "# settings\n; " +
-			"more\nETCD_NAME=file\nETCD_DATA_DIR=\"/var/lib/file\"\nDAEMON_ARGS=\"--name args \\\n " +
+			"more\nETCD_NAME=file\nETCD_DATA_DIR=\"/var/lib/file\"\nDAEMON_ARGS=\"--enable-pprof \\\n " +
 			" --wal-dir=/wal\"\n" +
 			"ETCD_LISTEN_PEER_URLS='https://10.0.0.1:2380'\nETCD_QUOTA_BACKEND_BYTES=8589934592\nnot an assignment\n",
 	}
@@ -76,11 +76,11 @@ func TestUnitSettings(t *testing.T) {
 		{"environment", "Environment=ETCD_NAME=e \"ETCD_DATA_DIR=/a b\" \"X=\\\"q\\\"\"\nExecStart={ path=" + program +
 			" ; argv[]=" + program + rest,
 			restore.Flags{Name: "e", DataDir: "/a b", Complete: true}},
-		{"a file goes before the unit's environment, flags before both",
+		{"a file goes before the unit's environment",
 			"Environment=ETCD_NAME=e ETCD_DATA_DIR=/e\nEnvironmentFiles=" + dir +
 				"/missing (ignore_errors=yes)\nEnvironmentFiles=" + dir + "/default (ignore_errors=no)\n" +
 				"ExecStart={ path=" + program + " ; argv[]=" + program + " $DAEMON_ARGS" + rest,
-			restore.Flags{Name: "args", DataDir: "/var/lib/file", WALDir: "/wal",
+			restore.Flags{Name: "file", DataDir: "/var/lib/file", WALDir: "/wal",
 				ListenPeer: []string{"https://10.0.0.1:2380"},
 				QuotaBytes: 8 << 30, Complete: true}},
 		{"a shell, as Red Hat has it", "EnvironmentFiles=" + dir + "/default (ignore_errors=no)\nExecStart={ " +
@@ -103,7 +103,8 @@ func TestUnitSettings(t *testing.T) {
 				t.Errorf("a unit without User= runs as %+v", o.owner)
 			}
 			for _, p := range o.problems {
-				if p.Check != "permissions" { // this machine need not have systemd
+				// This machine need not have systemd. From 3.4 on, etcd refuses the flags that Red Hat had beside variables.
+				if p.Check != "permissions" && !(p.Warn && strings.Contains(p.Detail, "both set")) {
 					t.Errorf("%+v", p)
 				}
 			}

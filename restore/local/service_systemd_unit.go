@@ -69,7 +69,8 @@ func (s systemd) execStart(p properties, o *startForecast) {
 			case dir != "": // a user's home
 				from.cwd = ""
 			}
-			o.flags = s.flagsOf(parseSettings(words[i+1:], env.list()), from)
+			from.prepared = i > 0 || len(p["ExecStartPre"]) > 0 || len(p["ExecStart"]) > 1
+			o.addCommand(s.memberDirs, words[i+1:], env.list(), from)
 			return
 		}
 	}

@@ -204,7 +204,7 @@ func (p *memberDirs) recordStaged(req restore.StageRequest, units []restore.Unit
 // there is none, the owner is the user of the service, else that of the parent directory: etcd must be able to open it.
 func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	info, err := os.Stat(live)
-	mode := fs.FileMode(0o700)
+	mode, exists := fs.FileMode(0o700), err == nil
 	var of *owner
 	switch {
 	case err == nil:
@@ -219,19 +219,17 @@ func (p *memberDirs) copyOwner(ctx context.Context, staged, live string) error {
 	default:
 		return err
 	}
+	guessed := of == nil && !exists
 	if of == nil {
-		st, ok := info.Sys().(*syscall.Stat_t)
-		if !ok {
-			return fmt.Errorf("the owner of %s cannot be told", info.Name())
-		}
-		of = &owner{int(st.Uid), int(st.Gid)}
+		of = new(ownerOfFile(info))
 	}
+	mayKeep := guessed || of.uid == os.Geteuid() // only root can give files away
 	if of.uid != os.Geteuid() || of.gid != os.Getegid() {
 		err := filepath.WalkDir(staged, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
-			if err := os.Lchown(path, of.uid, of.gid); err != nil {
+			if err := os.Lchown(path, of.uid, of.gid); err != nil && (!mayKeep || !errors.Is(err, fs.ErrPermission)) {
 				return err
 			}
 			return dbfile.Sync(path) // or a file: a lost owner would keep etcd from opening it

@@ -26,6 +26,7 @@ func readUnchecked(pid int) (p process, ok bool) {
 	p = process{account: before, pid: pid, argv: cmdline(pid), env: splitProc(env)}
 	p.cwd, _ = os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
 	p.program, _ = os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	p.program = strings.TrimSuffix(p.program, " (deleted)") // it was upgraded
 	if hasOtherNamespace(pid, "mnt") {
 		p.root = fmt.Sprintf("/proc/%d/root", pid)
 	}

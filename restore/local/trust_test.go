@@ -351,3 +351,14 @@ func TestPatroniOfOtherUsers(t *testing.T) {
 		expect(m, []string{""}, "permission denied")
 	})
 }
+
+// The user of etcd often owns the directory above the data dir, and must not give root a journal or a link there.
+func TestStateOfAnotherUser(t *testing.T) {
+	m := newMachine(t)
+	member := newRig(t, m.dir).member
+	m.must(os.MkdirAll(member.DataDir+".requorum", 0o700))
+	m.must(os.Chown(member.DataDir+".requorum", alice, alice))
+	if _, err := newMemberDirs(member, ""); err == nil || !strings.Contains(err.Error(), "no directory of root") {
+		t.Errorf("the error is %v", err)
+	}
+}

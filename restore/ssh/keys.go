@@ -141,6 +141,11 @@ func (k *keyring) readFiles(paths []string) (signers []gossh.Signer, public [][]
 			k.note("%v", err)
 			continue
 		}
+		if key, _, _, _, err := gossh.ParseAuthorizedKey(b); err == nil {
+			k.note("%s is a public key, whose private half an agent must have", path)
+			public = append(public, plainKey(key).Marshal())
+			continue
+		}
 		s, err := gossh.ParsePrivateKey(b)
 		var locked *gossh.PassphraseMissingError
 		switch {

@@ -68,6 +68,7 @@ type hostKeys struct {
 	host        string // host:port
 	files       []string
 	keys        []knownKey // of the machine
+	portless    []knownKey // of its name without a port; they count if keys is empty, as for ssh(1)
 	authorities []knownKey // whose certificates the machine may show
 	revoked     []knownKey // of any machine
 	unreadable  []string   // lines about the machine, as FILE:NUMBER
@@ -86,6 +87,8 @@ func (k knownKey) String() string {
 // readHostKeys reads the known_hosts files of a machine. Lines that cannot be parsed are skipped, as by ssh(1).
 func readHostKeys(s settings) (*hostKeys, error) {
 	h := &hostKeys{host: s.knownAs}
+	name, _, _ := net.SplitHostPort(h.host) // it was joined
+	portless := net.JoinHostPort(name, "22")
 	for _, file := range s.knownHosts {
 		b, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -110,13 +113,17 @@ func readHostKeys(s settings) (*hostKeys, error) {
 			switch {
 			case marker == "revoked":
 				h.revoked = append(h.revoked, known)
-			case !matchesHost(patterns, h.host):
-			case marker == "cert-authority":
+			case marker == "cert-authority" && (matchesHost(patterns, h.host) || matchesHost(patterns, portless)):
 				h.authorities = append(h.authorities, known)
-			case marker == "":
+			case marker == "" && matchesHost(patterns, h.host):
 				h.keys = append(h.keys, known)
+			case marker == "" && matchesHost(patterns, portless):
+				h.portless = append(h.portless, known)
 			}
 		}
+	}
+	if len(h.keys) > 0 {
+		h.portless = nil
 	}
 	return h, nil
 }
@@ -186,7 +193,7 @@ func matchesPattern(pattern, name string) bool {
 var errCertificate = errors.New("a host certificate is not valid")
 
 // verify is a [gossh.HostKeyCallback]. It looks the machine up by the name in its settings, whatever name was dialed.
-// If a certificate is not of a known authority, the key in it must be known, as for ssh(1).
+// If a certificate is invalid or not of a known authority, the key in it must be known, as for ssh(1).
 func (h *hostKeys) verify(_ string, remote net.Addr, key gossh.PublicKey) error {
 	cert, certified := key.(*gossh.Certificate)
 	if certified && find(h.authorities, cert.SignatureKey) == nil {
@@ -201,7 +208,8 @@ func (h *hostKeys) verify(_ string, remote net.Addr, key gossh.PublicKey) error 
 				return find(h.revoked, c.Key) != nil || find(h.revoked, c.SignatureKey) != nil
 			},
 		}
-		if err := checker.CheckHostKey(h.host, remote, key); err != nil {
+		err := checker.CheckHostKey(h.host, remote, key)
+		if err != nil && (checker.IsRevoked(cert) || find(slices.Concat(h.keys, h.portless), cert.Key) == nil) {
 			return fmt.Errorf("%w: %s shows it, and %w: have its host key signed again",
 				errCertificate, knownhosts.Normalize(h.host), err)
 		}
@@ -211,7 +219,7 @@ func (h *hostKeys) verify(_ string, remote net.Addr, key gossh.PublicKey) error 
 		e.Revoked, e.Known = true, []string{revoked.String()}
 		return e
 	}
-	if find(h.keys, key) != nil {
+	if find(slices.Concat(h.keys, h.portless), key) != nil {
 		return nil
 	}
 	for _, k := range h.keys {
@@ -242,7 +250,7 @@ func (h *hostKeys) algorithms() []string {
 				return 0
 			}
 			return 3
-		case slices.ContainsFunc(h.keys, func(k knownKey) bool {
+		case slices.ContainsFunc(slices.Concat(h.keys, h.portless), func(k knownKey) bool {
 			t := k.Type()
 			return t == algorithm || t == gossh.KeyAlgoRSA &&
 				(algorithm == gossh.KeyAlgoRSASHA256 || algorithm == gossh.KeyAlgoRSASHA512)

@@ -8,14 +8,12 @@ import (
 	"crypto/rand"
 	"encoding/pem"
 	"errors"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	gossh "golang.org/x/crypto/ssh"
-	sshagent "golang.org/x/crypto/ssh/agent"
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/requorum/requorum/restore"
@@ -134,30 +132,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	// An agent has the key.
-	raw, err := gossh.ParseRawPrivateKey(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ring := sshagent.NewKeyring()
-	if err := ring.Add(sshagent.AddedKey{PrivateKey: raw}); err != nil {
-		t.Fatal(err)
-	}
-	socket := filepath.Join(t.TempDir(), "agent")
-	l, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() { _ = sshagent.ServeAgent(ring, conn); conn.Close() }()
-		}
-	}()
-	t.Setenv("SSH_AUTH_SOCK", socket)
+	t.Setenv("SSH_AUTH_SOCK", startAgent(t, secret))
 	if err := inspect(nil); err != nil {
 		t.Errorf("a key of an agent: %v", err)
 	}

@@ -157,8 +157,8 @@ func newSigner(t testing.TB) (gossh.Signer, []byte) {
 	return signer, pem.EncodeToMemory(block)
 }
 
-// startServer starts a server on loopback that accepts the key client.
-func startServer(t *testing.T, client gossh.PublicKey) *server {
+// startServer starts a server on loopback that accepts the key client. Without hostKeys, it makes one.
+func startServer(t *testing.T, client gossh.PublicKey, hostKeys ...gossh.Signer) *server {
 	t.Helper()
 	s := &server{t: t, dir: t.TempDir(), path: os.Getenv("PATH")}
 	s.key, _ = newSigner(t)
@@ -169,7 +169,9 @@ func startServer(t *testing.T, client gossh.PublicKey) *server {
 		}
 		return nil, nil
 	}
-	config.AddHostKey(s.key)
+	for _, key := range append([]gossh.Signer{s.key}, hostKeys...) { // a later one of a type replaces an earlier one
+		config.AddHostKey(key)
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

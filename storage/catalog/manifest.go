@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // The sources of a snapshot.
@@ -254,6 +256,9 @@ func ParseManifest(b []byte) (Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
 		return Manifest{}, fmt.Errorf("not a manifest: %w", err)
+	}
+	for i := range m.Members {
+		m.Members[i].Name = printed.Line(m.Members[i].Name)
 	}
 	contained, computed, err := manifestChecksum(b)
 	if err != nil {

@@ -1,12 +1,13 @@
 package catalog
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Run is the record of one run: a backup, restore, drill, verification or expiry, or what serve observed.
@@ -151,8 +152,14 @@ type Hold struct {
 	Member  string    `json:"member,omitempty"`  // that the run replaces; empty if it rebuilds the cluster
 }
 
-// GoOn returns the command that finishes the run.
-func (h Hold) GoOn() string { return cmp.Or(h.Command, "requorum restore "+h.Cluster+" --resume") }
+// GoOn returns the command that finishes the run. Whoever can write to a store can write a hold, so it is always one of
+// requorum.
+func (h Hold) GoOn() string {
+	if printed.IsOwnCommand(h.Command) {
+		return h.Command
+	}
+	return printed.Command("requorum", "restore", h.Cluster, "--resume")
+}
 
 // ParseHold reads the hold at key, with which it must agree.
 func ParseHold(key string, b []byte) (Hold, error) {
@@ -163,5 +170,6 @@ func ParseHold(key string, b []byte) (Hold, error) {
 	if run, ok := ParseHoldKey(key); !ok || run != h.Run {
 		return Hold{}, fmt.Errorf("%s: it does not agree with its key: it is of run %q", key, h.Run)
 	}
+	h.Owner, h.Member = printed.Line(h.Owner), printed.Line(h.Member)
 	return h, nil
 }

@@ -95,7 +95,9 @@ func (s *Store) Unfinished(ctx context.Context, prefix string) iter.Seq2[storage
 		for {
 			var out *s3.ListMultipartUploadsOutput
 			err := s.retry.Do(ctx, func() (err error) {
-				out, err = s.client.ListMultipartUploads(ctx, in)
+				if out, err = s.client.ListMultipartUploads(ctx, in); errorCode(err) == "NoSuchUpload" { // rclone's "none"
+					out, err = &s3.ListMultipartUploadsOutput{}, nil
+				}
 				return s.wrapError(ctx, "sweep", prefix, err)
 			})
 			if err != nil {

@@ -75,10 +75,7 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
 		folder := stringOrNil(prefix[:strings.LastIndexByte(prefix, '/')+1])
 		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix)}
-		// Some servers continue after the position of a key in their own order, so the start is no whole key.
-		if start := strings.ToValidUTF8(after[:max(0, len(after)-1)], ""); start > prefix && start < after {
-			in.StartAfter = &start
-		}
+		in.StartAfter = stringOrNil(findStart(prefix, after))
 		for {
 			out, err := s.client.ListObjectsV2(ctx, in)
 			isNarrow := in.StartAfter != nil || aws.ToString(in.Prefix) != aws.ToString(folder)
@@ -98,6 +95,19 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 			}
 		}
 	}
+}
+
+// findStart returns a text that is before after, and at which every server can begin a listing, or "". Some sort
+// folders by their names without the slash, and some continue after the position of a whole key in their own order.
+func findStart(prefix, after string) string {
+	name, inside := strings.CutPrefix(after, prefix)
+	if end := strings.IndexFunc(name, func(r rune) bool { return r <= '/' || r > '~' }); end >= 0 {
+		name = name[:end]
+	}
+	if !inside || len(name) < 2 || prefix != "" && !strings.HasSuffix(prefix, "/") {
+		return ""
+	}
+	return prefix + name[:len(name)-1]
 }
 
 // find returns the object with exactly this key. It lists, which needs no right to read.

@@ -1,0 +1,195 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/storage"
+	adapter "github.com/requorum/requorum/storage/s3"
+	"github.com/requorum/requorum/storage/storagetest"
+)
+
+// A labServer is an S3 server of make lab-stores.
+type labServer struct {
+	storagetest.S3Server
+	buckets int
+}
+
+// startLabServer starts weed, rclone or minio from the directory in REQUORUM_LAB_STORES.
+func startLabServer(t *testing.T, name string) *labServer {
+	t.Helper()
+	programs := os.Getenv("REQUORUM_LAB_STORES")
+	if programs == "" {
+		t.Skip("make lab-stores runs it")
+	}
+	dir, data, port := t.TempDir(), t.TempDir(), func() string { return fmt.Sprint(etcdtest.FreePort(t)) }
+	s := &labServer{S3Server: storagetest.S3Server{Region: "us-east-1", AccessKey: "requorumtest",
+		SecretKey: "requorumtestsecret"}}
+	own := port()
+	s.Addr, s.Endpoint = "127.0.0.1:"+own, "http://127.0.0.1:"+own
+	args := map[string][]string{
+		"minio":  {"server", "--quiet", "--address", s.Addr, "--console-address", "127.0.0.1:" + port(), data},
+		"rclone": {"serve", "s3", "--addr", s.Addr, "--auth-key", s.AccessKey + "," + s.SecretKey, data},
+		"weed": {"server", "-s3", "-ip", "127.0.0.1", "-ip.bind", "127.0.0.1", "-master.telemetry=false", "-dir", data,
+			"-master.volumeSizeLimitMB=64", "-volume.max=500", "-s3.port", own, "-s3.port.iceberg=0"},
+	}[name]
+	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port",
+		"filer.port.grpc", "s3.port.grpc"} {
+		if name == "weed" {
+			args = append(args, "-"+flag, port())
+		}
+	}
+	env := append([]string{"env", "HOME=" + dir, "MINIO_UPDATE=off", "MINIO_ROOT_USER=" + s.AccessKey,
+		"MINIO_ROOT_PASSWORD=" + s.SecretKey}, s.Environ()...)
+	log := filepath.Join(dir, "log")
+	server := etcdtest.NewProgram(t, log)
+	server.Start(t, append(append(env, filepath.Join(programs, name)), args...)...)
+	s.Client = s.As(t, s.AccessKey, s.SecretKey)
+	until(t, name+" to answer", func() bool {
+		if !server.Running() {
+			t.Fatalf("%s has ended: %s", name, read(t, log))
+		}
+		_, err := s.Client.ListBuckets(t.Context(), nil)
+		return err == nil
+	})
+	return s
+}
+
+// newBucket creates a bucket that is plain, versioned, or locked in the mode with this name.
+func (s *labServer) newBucket(t *testing.T, kind string) string {
+	t.Helper()
+	s.buckets++
+	name, locked := fmt.Sprint("bucket-", s.buckets), kind == "GOVERNANCE" || kind == "COMPLIANCE"
+	_, err := s.Client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &locked})
+	if err == nil && kind == "versioned" {
+		_, err = s.Client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &name,
+			VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if locked {
+		lockEverything(t, s.Client, name, types.ObjectLockRetentionMode(kind))
+	}
+	return name
+}
+
+// newSite returns a site in a new bucket. Its backups are uploaded in parts.
+func (s *labServer) newSite(t *testing.T, kind string) *site {
+	t.Helper()
+	site := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	site.bucket, site.env = s.newBucket(t, kind), s.Environ()
+	site.throughS3(s.Endpoint)
+	site.fill(15, 1<<20)
+	return site
+}
+
+// deviations are the tests of the suite that a server fails. docs/stores.md lists them.
+var deviations = map[string]string{
+	"weed Missing": "it returns a folder as an object", "weed Keys": "it takes a backslash for a slash",
+	"rclone Missing": "it deletes a folder as an object",
+	"rclone Exists":  "it overwrites", "rclone ConcurrentPuts": "it overwrites",
+}
+
+func TestLabStores(t *testing.T) {
+	for name, kinds := range map[string][]string{
+		"weed": {"plain"}, "rclone": {"plain"}, "minio": {"plain", "versioned", "GOVERNANCE", "COMPLIANCE"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := startLabServer(t, name)
+			for _, kind := range kinds {
+				locked := kind != "plain" && kind != "versioned"
+				t.Run(kind+" life", func(t *testing.T) { server.newSite(t, kind).live(func(string) {}, locked) })
+				if locked { // the suite deletes
+					continue
+				}
+				t.Run(kind+" suite", func(t *testing.T) {
+					storagetest.Run(t, func(t *testing.T) storage.Store {
+						if why := deviations[name+" "+path.Base(t.Name())]; why != "" {
+							t.Skip(why)
+						}
+						s, err := adapter.New(t.Context(), adapter.Options{Bucket: server.newBucket(t, kind), Prefix: "etcd",
+							Endpoint: server.Endpoint, AccessKeyID: server.AccessKey, SecretAccessKey: server.SecretKey})
+						if err != nil {
+							t.Fatal(err)
+						}
+						return s
+					})
+				})
+			}
+		})
+	}
+}
+
+// Each policy of deploy/iam is enough for its job.
+func TestLabStoresPolicies(t *testing.T) {
+	t.Parallel()
+	server := startLabServer(t, "minio")
+	roles := sts.New(sts.Options{Region: server.Region, BaseEndpoint: &server.Endpoint,
+		Credentials: server.Client.Options().Credentials})
+	for _, kind := range []string{"plain", "versioned", "COMPLIANCE"} {
+		t.Run(kind, func(t *testing.T) {
+			s := server.newSite(t, kind)
+			s.live(func(role string) {
+				policy := strings.NewReplacer("BUCKET", s.bucket, "PREFIX", "etcd", " ", "", "\n", "").
+					Replace(string(read(t, "../deploy/iam/"+role+".json")))
+				out, err := roles.AssumeRole(t.Context(), &sts.AssumeRoleInput{Policy: &policy,
+					RoleArn: aws.String("arn:aws:iam::000000000000:role/" + role), RoleSessionName: &role})
+				if err != nil {
+					t.Fatal(err)
+				}
+				s.env = append(server.Environ(), "AWS_ACCESS_KEY_ID="+*out.Credentials.AccessKeyId,
+					"AWS_SECRET_ACCESS_KEY="+*out.Credentials.SecretAccessKey, "AWS_SESSION_TOKEN="+*out.Credentials.SessionToken)
+			}, kind == "COMPLIANCE")
+		})
+	}
+}
+
+// config check and expire report a quota that is used up, with the command that makes room.
+func TestLabStoresQuota(t *testing.T) {
+	t.Parallel()
+	server := startLabServer(t, "minio")
+	s := server.newSite(t, "plain")
+	s.cluster = "    retention: {last: 1, minimum: 1}\n"
+	s.configure()
+	pause(s.backup())
+	s.backup()
+	const quota = `{"quota": 1, "size": 1, "quotatype": "hard"}`
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+		server.Endpoint+"/minio/admin/v3/set-bucket-quota?bucket="+s.bucket, strings.NewReader(quota))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(quota)))
+	request.Header.Set("X-Amz-Content-Sha256", hash)
+	keys := aws.Credentials{AccessKeyID: server.AccessKey, SecretAccessKey: server.SecretKey}
+	if err := signer.NewSigner().SignHTTP(t.Context(), keys, request, hash, "s3", server.Region, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusOK {
+		t.Fatalf("set the quota: %v, %v", answer, err)
+	}
+	s.run("config", "check").Exits(t, command.ExitUsage, "no space", "--now")
+	s.run("expire", "dcs").Exits(t, command.ExitPartly, "no space", "--now")
+	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitOK, "deleted")
+	if left := s.list(); len(left) != 1 {
+		t.Errorf("expire --now has left %+v", left)
+	}
+}

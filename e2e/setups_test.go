@@ -1,0 +1,133 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// inPrivate runs a shell script in namespaces of its own, in which init sees only the script's servers. up starts an
+// etcd with a name, a client port and further flags.
+func inPrivate(t *testing.T, script string) command.Result {
+	t.Helper()
+	needs(t, "ip")
+	if os.Geteuid() != 0 || command.Run(t, command.Options{}, "unshare", "-npf", "--mount-proc", "true").Code != 0 {
+		t.Skip("needs the right to create namespaces")
+	}
+	dir := t.TempDir()
+	tool(t, "cp", etcdtest.Binary(t, "etcd", etcdtest.Latest), program, dir)
+	tool(t, "chmod", "1777", dir)
+	tool(t, "chmod", "755", filepath.Dir(dir))
+	return command.Run(t, command.Options{Dir: dir}, "unshare", "-npf", "--kill-child", "--mount-proc", "bash", "-ec", `
+ip link set lo up; PATH=$PWD:$PATH; init='requorum init dcs --store b --unencrypted --spool-dir s --allow-tmpfs-spool'
+await() { for i in $(seq 600); do (: </dev/tcp/127.0.0.1/$1) 2>/dev/null && return; sleep .1; done; false; }
+up() {
+	url=${scheme:-http}://127.0.0.1:$2
+	$as etcd --name $1 --data-dir $PWD/$1 --listen-client-urls $url --advertise-client-urls $url \
+		--listen-peer-urls http://127.0.0.1:1$2 "${@:3}" >>log 2>&1 &
+	await $2; for i in $(seq 600); do grep -q "ready to serve client" log && break; sleep .1; done; : >log
+}
+`+script)
+}
+
+// init finds an etcd that was upgraded since its start, among a proxy and another etcd with the same peer URL.
+func TestInitAmongOthers(t *testing.T) {
+	t.Parallel()
+	r := inPrivate(t, `
+up one 2379; etcd grpc-proxy start --endpoints 127.0.0.1:2379 --listen-addr 127.0.0.1:23790 >/dev/null 2>&1 &
+await 23790; cp etcd new; mv new etcd
+$init -c alone.yaml
+up two 3379; $init --endpoints localhost:2379 --path second; cat requorum.yaml
+requorum check dcs --wait 0`).Exits(t, command.ExitOK, "/one\n", "1 of 1 members")
+	for _, wrong := range []string{"deleted", "/two", "localhost:2379", "warning"} {
+		if strings.Contains(r.Stdout+r.Stderr, wrong) {
+			t.Errorf("%q is in %s", wrong, r)
+		}
+	}
+}
+
+// The certificates of an etcd with its own mount namespace are written with the paths of the host.
+func TestInitWithPrivateMounts(t *testing.T) {
+	t.Parallel()
+	certs := etcdtest.NewCerts(t, t.TempDir())
+	inPrivate(t, fmt.Sprintf(`
+tls="--cert-file %s --key-file %s --trusted-ca-file"; scheme=https
+as="unshare -m" up one 2379 $tls %s; $init; cat requorum.yaml; ! grep /proc/ requorum.yaml || exit 9
+mkdir inside; printf 'mount -t tmpfs none inside; cp %[3]s inside/ca; exec "$@"' >container
+as="unshare -m sh container" up two 3379 $tls $PWD/inside/ca
+$init -c two.yaml --endpoints https://127.0.0.1:3379`, certs.Server.Cert, certs.Server.Key, certs.CA)).
+		Exits(t, command.ExitUsage, "ca: "+certs.CA, "/one\n", "in its container")
+}
+
+// The trial of the README works without root in a directory of root, also after the data dir is lost.
+func TestTrialWithoutRoot(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+as="setpriv --reuid 65534 --regid 65534 --clear-groups env HOME=$PWD"
+up one 2379 --initial-advertise-peer-urls http://127.0.0.1:12379 --initial-cluster one=http://127.0.0.1:12379
+$as $init; kill $!; wait $! || true; rm -r one
+$as requorum restore dcs --yes`).Exits(t, command.ExitOK)
+}
+
+// A gRPC proxy is no member.
+func TestEndpointIsAProxy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 3)
+	address := fmt.Sprint("127.0.0.1:", etcdtest.FreePort(t))
+	proxy := etcdtest.NewProgram(t, filepath.Join(s.dir, "proxy.log"))
+	proxy.Start(t, etcdtest.Binary(t, "etcd", etcdtest.Latest), "grpc-proxy", "start", "--listen-addr", address,
+		"--endpoints", s.Endpoints()[0], "--data-dir", filepath.Join(s.dir, "proxy"))
+	s.endpoints = []string{"http://" + address}
+	s.configure()
+	until(t, "a backup through the proxy", func() bool { return s.run("backup", "dcs").Code == command.ExitOK })
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, "etcd1", "etcd2", "etcd3")
+	s.run("check", "dcs", "--wait", "0").Exits(t, 3, "gRPC proxy")
+	s.run("config", "check").Exits(t, command.ExitOK, "gRPC proxy")
+	s.run("-c", "new.yaml", "init", "dcs", "--endpoints", s.endpoints[0], "--store", "new", "--unencrypted").
+		Exits(t, command.ExitError, "gRPC proxy")
+	s.endpoints = s.Endpoints()
+	s.configure()
+	s.lose()
+	s.restore()
+}
+
+// config check names the user of a certificate who may not take a snapshot.
+func TestCertificateWithoutRootRole(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, TLS: true, Version: etcdtest.V34}})
+	client, ctx := s.Client(t), t.Context()
+	_, _ = client.UserAdd(ctx, "root", "secret") // AuthEnable fails without it
+	_, _ = client.UserGrantRole(ctx, "root", "root")
+	if _, err := client.AuthEnable(ctx); err != nil {
+		t.Fatal(err)
+	}
+	s.run("config", "check").Exits(t, command.ExitUsage, `user "client" lacks the root role`)
+}
+
+// serve does not alert about the cluster id that a restore has changed.
+func TestServeKnowsItsRestore(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 3)
+	s.backup()
+	port := etcdtest.FreePort(t)
+	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d', watch: 1s}\nspool_dir:", port))
+	s.start("serve")
+	sees := func(clusterID string) (alerts string) {
+		until(t, "serve to see "+clusterID, func() bool {
+			return strings.Contains(page(port, "/api/v1/clusters/dcs/observation"), clusterID)
+		})
+		return page(port, "/api/v1/alerts")
+	}
+	sees(s.backup().ClusterID)
+	s.lose()
+	if alerts := sees(s.restore().ClusterID); strings.Contains(alerts, "cluster id changed") {
+		t.Error(alerts)
+	}
+}
