@@ -47,7 +47,7 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
-	if !s.newLine || h.WentBack == "" || !h.Line.Empty {
+	if h.WentBack == "" || !h.Line.Empty {
 		return alerts
 	}
 	s.line.Empty = true
@@ -70,16 +70,23 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 	r.alert("a new line was opened that no requorum run opened: " + h.Line.Reason)
-	r.doubtLine(s, m, last)
+	r.doubtLine(ctx, s, m, last)
 	return errNewLine
 }
 
 // doubtLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
-func (r *backupRun) doubtLine(s *clusterState, m cluster.MemberStatus, last catalog.Manifest) {
-	if !s.line.Empty && identity.BeganEmpty(m) {
-		s.line.Empty = true
-		r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line, Backup: last.Snapshot()}.Advice(r.Cluster))
+func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m cluster.MemberStatus, last catalog.Manifest) {
+	if s.line.Empty || !identity.BeganEmpty(m) {
+		return
 	}
+	s.line.Empty = true
+	lines, _ := r.Repository.Lines(ctx)
+	snaps, _ := r.Repository.Snapshots(ctx)
+	latest, _, err := catalog.Find(lines, snaps, "latest", r.Now()) // last can belong to an unconfirmed line itself
+	if err != nil {
+		latest = last.Snapshot()
+	}
+	r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line, Backup: latest}.Advice(r.Cluster))
 }
 
 // isElsewhere reports whether a line may be another cluster's.

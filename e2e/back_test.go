@@ -253,6 +253,25 @@ func TestStartedEmpty(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
+// serve has seen the lower revision. Afterwards, the cluster has only keys that the backup has too, and is compacted.
+func TestServeRecordsThatClusterWentBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 20)
+	full := s.backup()
+	await := s.serve()
+	await("went_back", false)
+	s.restartEmpty()
+	await("went_back", true)
+	for range 25 {
+		s.putEach("/data/", 1)
+	}
+	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+	s.critical("went_back")
+	s.backup()
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+}
+
 // Two members restart empty and pass the revision of the third, which is stopped.
 func TestStoppedDiskOfAnotherHistory(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,7 @@
 // Package census tells whether a state of etcd continues an earlier one, if the history between them is compacted.
 //
 // A key that was created or last changed at some revision has been in every state since. So a census is a Bloom filter
-// of these revisions, each with one byte about the name of its key, and a later key that it lacks proves another
+// of these revisions, each with two bytes about the name of its key, and a later key that it lacks proves another
 // history. It covers the first revisions, in which an empty restart differs, and the last ones, in which an old disk
 // does.
 package census
@@ -26,12 +26,12 @@ const (
 	mostBytes    = 12_000
 )
 
-// An entry is a revision of a key, and its [Name] in the lowest byte.
+// An entry is a revision of a key, and its [Name] in the lowest two bytes.
 type entry uint64
 
-func newEntry(name byte, revision int64) entry { return entry(revision)<<8 | entry(name) } //nolint:gosec // positive
+func newEntry(name uint16, revision int64) entry { return entry(revision)<<16 | entry(name) } //nolint:gosec // positive
 
-func (e entry) revision() int64 { return int64(e >> 8) } //nolint:gosec // at most 56 bits
+func (e entry) revision() int64 { return int64(e >> 16) } //nolint:gosec // at most 48 bits
 
 // bit returns the place of the entry's bit with a number in a filter. The mixing is that of SplitMix64.
 func (e entry) bit(number uint64, filter []byte) (at uint64, mask byte) {
@@ -44,8 +44,8 @@ func (e entry) bit(number uint64, filter []byte) (at uint64, mask byte) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Name returns what a census needs of the name of a key. It is too short to reveal the name.
-func Name(key []byte) byte { return byte(crc32.Checksum(key, castagnoli) % 251) }
+// Name returns what a census needs of the name of a key. One revision can have hundreds of keys.
+func Name(key []byte) uint16 { return uint16(crc32.Checksum(key, castagnoli) % 65521) }
 
 // A Count collects the live keys of a state. The zero value has none.
 type Count struct {
@@ -54,13 +54,13 @@ type Count struct {
 }
 
 // Add adds a key with its create revision and its mod revision.
-func (c *Count) Add(name byte, created, changed int64) {
+func (c *Count) Add(name uint16, created, changed int64) {
 	if c.add(name, changed); created != changed {
 		c.add(name, created)
 	}
 }
 
-func (c *Count) add(name byte, revision int64) {
+func (c *Count) add(name uint16, revision int64) {
 	switch {
 	case revision <= firstRevisions:
 		c.first = append(c.first, newEntry(name, revision))
@@ -117,11 +117,11 @@ func Parse(text string) *Census {
 }
 
 // Contradicts reports whether a live key of a state at c.Revision or later proves another history.
-func (c *Census) Contradicts(name byte, created, changed int64) bool {
+func (c *Census) Contradicts(name uint16, created, changed int64) bool {
 	return c.lacks(name, created) || c.lacks(name, changed)
 }
 
-func (c *Census) lacks(name byte, revision int64) bool {
+func (c *Census) lacks(name uint16, revision int64) bool {
 	if revision > c.Revision || revision > firstRevisions && revision <= c.after {
 		return false
 	}

@@ -67,11 +67,27 @@ func TestOnlyAnotherHistoryContradicts(t *testing.T) {
 	}
 }
 
+func TestLargeTransactions(t *testing.T) {
+	backup := state{121, map[string][2]int64{}}
+	for i := range int64(12_000) {
+		backup.keys[fmt.Sprint("/key/", i)] = [2]int64{2 + i/100, 2 + i/100}
+	}
+	stored, missed := backup.census(), 0
+	for i := range 1000 {
+		if !stored.Contradicts(Name(fmt.Append(nil, "/new/", i)), 2, 200) {
+			missed++
+		}
+	}
+	if missed > 50 {
+		t.Errorf("%d of 1,000 empty restarts are missed", missed)
+	}
+}
+
 // Stored backups depend on these bytes.
 func TestStoredForm(t *testing.T) {
 	var c Count
 	c.Add(Name([]byte("/a")), 2, 300)
-	if got := c.Encode(301); got != "2gQAAQIkMAgwCg" {
+	if got := c.Encode(301); got != "2gQAhggAGgUIQA" {
 		t.Errorf("the census is %s", got)
 	}
 	for _, text := range []string{"", "?", "Ag", "AgA"} {

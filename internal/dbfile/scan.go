@@ -80,8 +80,8 @@ type scannedRow struct {
 	visible  bool // the key is not empty
 	selected bool
 	leased   bool
-	name     byte  // for a census
-	since    int64 // the create revision
+	name     uint16 // for a census
+	since    int64  // the create revision
 }
 
 // decodePage decodes a leaf page of the key bucket. It does not change s, and can run at the same time as addPage.

@@ -162,8 +162,28 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 		w.historyDue = o.Time.Add(detailsAgainInterval)
 	case h.WentBack != "":
 		w.history, w.historyDue = h, o.Time.Add(historyAgainInterval)
+		if h.New {
+			w.record(ctx, o.Statuses, o.Time)
+		}
 	default:
 		w.history, w.historyDue = h, time.Time{}
+	}
+}
+
+// record stores the line of a cluster that went back, because writes and a compaction can remove every sign of that
+// before the next backup. A restore or a rollback opens its own line.
+func (w *watcher) record(ctx context.Context, statuses []cluster.MemberStatus, now time.Time) {
+	if holds, _ := w.repo.Holds(ctx); len(holds) > 0 { // a store that does not answer has them like the others
+		return
+	}
+	// A run that has ended since the comparison has opened its line before.
+	h := identity.CompareHistory(ctx, w.client, statuses, w.repo, now)
+	if h.WentBack == "" || !h.New {
+		return
+	}
+	h.Line.Cluster = w.repo.Cluster()
+	if err := w.repo.OpenLine(ctx, h.Line); err != nil {
+		w.log.Warn("that the cluster went back is not recorded", "error", err)
 	}
 }
 
