@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	leases "go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
 
@@ -134,6 +135,35 @@ func BenchmarkCheckInChild(b *testing.B) {
 			b.ReportMetric(float64(<-peak)/1024, "MiB-anon")
 			b.ReportMetric(float64(keys), "keys")
 		})
+	}
+}
+
+// BenchmarkDropLeases prepares files in which each key has a lease of its own, and drops all leases. The ratio is the
+// time for each of 30,000 leases against that for each of 3,000. It would be 10 if the work were quadratic.
+func BenchmarkDropLeases(b *testing.B) {
+	timeOfOne := func(n int64) float64 {
+		s := newStore(b, tempFile(b, "db"), storeDefaults)
+		o := PrepareOptions{TargetRevision: n + 1000, TargetVersion: "3.5.9", Members: threeMembers, Token: "t"}
+		for id := int64(1); id <= n; id++ {
+			s.grant(id, 60)
+			s.Put(strconv.AppendInt(nil, id, 10), nil, leases.LeaseID(id))
+			o.DropLeases = append(o.DropLeases, id)
+		}
+		path := tempFile(b, "snapshot")
+		s.snapshot(b, path)
+		r, err := CheckInChild(b.Context(), open(b, path), CheckOptions{TrailerRequired: true})
+		if err != nil {
+			b.Fatal(err)
+		}
+		o.Index = r.Index
+		began := time.Now()
+		if done, err := Prepare(b.Context(), path, o); err != nil || int64(done.LeasesDropped) != n {
+			b.Fatalf("prepared %+v: %v", done, err)
+		}
+		return time.Since(began).Seconds() / float64(n)
+	}
+	for b.Loop() {
+		b.ReportMetric(timeOfOne(30_000)/timeOfOne(3_000), "ratio")
 	}
 }
 

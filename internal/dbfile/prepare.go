@@ -427,7 +427,7 @@ func (result *PrepareResult) dropLeases(tx *bolt.Tx, ids []int64) error {
 	if rows == nil {
 		return nil
 	}
-	for _, id := range ids {
+	for _, id := range slices.Backward(ids) { // the new bucket is one array yet, in which a deletion moves all later rows
 		k := binary.BigEndian.AppendUint64(nil, uint64(id))
 		if rows.Get(k) == nil {
 			continue
