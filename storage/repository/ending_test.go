@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -37,6 +38,26 @@ func TestStatementsEndWithoutDeleting(t *testing.T) {
 		}
 		if open(t, Options{Stores: named(store)}).removeEnded(ctx); !want && len(objects(t, store)) > 0 {
 			t.Errorf("seed %d: %q is left", seed, objects(t, store))
+		}
+	}
+}
+
+// A store that was away when a restore finished still has its hold.
+func TestHoldOfFinishedRun(t *testing.T) {
+	t.Parallel()
+	ctx, stores := t.Context(), named(memory.New(nil), memory.New(nil))
+	both, first := open(t, Options{Stores: stores}), open(t, Options{Stores: stores[:1]})
+	if err := both.CreateHold(ctx, catalog.Hold{Run: testRun}); err != nil {
+		t.Fatal(err)
+	}
+	for _, outcome := range []string{"stopped", "agents", "ok"} {
+		run := catalog.Run{ID: testRun, Kind: catalog.RestoreRecords, Outcome: outcome, Started: testTime}
+		if err := errors.Join(first.Record(ctx, run), first.ReleaseHold(ctx, testRun)); err != nil {
+			t.Fatal(err)
+		}
+		holds, err := both.Holds(ctx)
+		if held := outcome != "ok"; err != nil || len(holds) > 0 != held || (both.refuseHeld(ctx) != nil) != held {
+			t.Errorf("after %s, the holds are %v: %v", outcome, holds, err)
 		}
 	}
 }

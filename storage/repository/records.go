@@ -96,7 +96,16 @@ func (r *Repository) CreateHold(ctx context.Context, h catalog.Hold) error {
 // Holds returns the running restores that any store knows. The error is about holds that could not be read; the others
 // are valid.
 func (r *Repository) Holds(ctx context.Context) ([]catalog.Hold, error) {
-	return readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isJSON, 0, catalog.ParseHold)
+	holds, err := readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isJSON, 0, catalog.ParseHold)
+	return slices.DeleteFunc(holds, func(h catalog.Hold) bool { return r.hasFinished(ctx, h.Run) }), err
+}
+
+// hasFinished reports whether a store has the last record of a run. A store that was away then still has its hold.
+func (r *Repository) hasFinished(ctx context.Context, id string) bool {
+	runs, _ := r.Recorded(ctx, time.Time{}) // without a record, the hold stays
+	return slices.ContainsFunc(runs, func(run catalog.Run) bool {
+		return run.ID == id && (run.Outcome == "ok" || run.Outcome == "reverted")
+	})
 }
 
 // ReleaseHold ends the hold of a run in every store. It is no error if there is none.
@@ -120,7 +129,7 @@ func (r *Repository) refuseHeld(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if run, ok := catalog.ParseHoldKey(o.Key); ok {
+			if run, ok := catalog.ParseHoldKey(o.Key); ok && !r.hasFinished(ctx, run) {
 				holds[i] = fmt.Sprintf("run %s since %s in store %s", run,
 					o.Modified.UTC().Format(time.RFC3339), s.Name)
 			}
