@@ -10,8 +10,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // Types of PEM blocks, as openssl uses them.
@@ -88,7 +89,7 @@ func NewSigner() (*Signer, error) {
 // ReadSigner reads a private key in PEM (PKCS #8), as written by requorum keygen --signing or openssl genpkey
 // -algorithm ed25519.
 func ReadSigner(path string) (*Signer, error) {
-	text, err := os.ReadFile(path)
+	text, err := disk.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("signing key: %w", err)
 	}

@@ -189,6 +189,9 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 			return count, err
 		}
 		count++
+		if terminal {
+			k.Key = printed.Line(k.Key)
+		}
 		if !f.valueOnly {
 			print(k.Key, "\n")
 		}

@@ -9,12 +9,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/pkg/v3/flags"
 	"go.etcd.io/etcd/server/v3/embed"
 	"sigs.k8s.io/yaml"
@@ -60,8 +59,12 @@ func newFlagSet(args []string) *flag.FlagSet {
 		switch value.(type) {
 		case bool:
 			set.Bool(f.Name, false, "")
-		case int64, uint:
+		case int, int64:
 			set.Int64(f.Name, 0, "")
+		case uint, uint64:
+			set.Uint64(f.Name, 0, "")
+		case time.Duration:
+			set.Duration(f.Name, 0, "")
 		default:
 			set.String(f.Name, "", "")
 		}
@@ -125,7 +128,10 @@ func Parse(args, env []string) (Settings, error) {
 		}
 	})
 	set.Visit(add)
-	return settings, errors.Join(append(errs, settings.checkURLs())...)
+	if settings["listen-client-urls"] != "" && settings["advertise-client-urls"] == "" { // a file has a default for it
+		errs = append(errs, embed.ErrUnsetAdvertiseClientURLsFlag)
+	}
+	return settings, errors.Join(append(errs, settings.check())...)
 }
 
 // file has the structure of the type into which etcd reads its file, which it does not export.
@@ -152,7 +158,7 @@ type security struct {
 	CA         string `json:"trusted-ca-file"`
 }
 
-// ParseFile is [Parse] for the contents of a config file. It returns the settings about names, places and sizes.
+// ParseFile is [Parse] for the contents of a config file. It returns the settings that requorum uses or checks.
 func ParseFile(data []byte) (Settings, error) {
 	var f file
 	err := yaml.Unmarshal(data, &f)
@@ -161,6 +167,8 @@ func ParseFile(data []byte) (Settings, error) {
 		"quota-backend-bytes": fmt.Sprint(f.QuotaBackendBytes), "election-timeout": fmt.Sprint(f.ElectionMs),
 		"listen-peer-urls": f.ListenPeer, "listen-client-urls": f.ListenClient,
 		"initial-advertise-peer-urls": f.AdvertisePeer, "advertise-client-urls": f.AdvertiseClient,
+		"heartbeat-interval": fmt.Sprint(f.TickMs), "log-level": f.LogLevel, "log-outputs": strings.Join(f.LogOutputs, ","),
+		"auto-compaction-mode": f.AutoCompactionMode, "auto-compaction-retention": f.AutoCompactionRetention,
 		"listen-metrics-urls": f.ListenMetricsUrlsJSON,
 		"cert-file":           f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
 		"client-cert-file": f.Client.ClientCert, "client-key-file": f.Client.ClientKey,
@@ -174,20 +182,5 @@ func ParseFile(data []byte) (Settings, error) {
 			err = nil // it may have this type in another version
 		}
 	}
-	return settings, errors.Join(err, settings.checkURLs())
-}
-
-// checkURLs returns an error for URLs that etcd would not listen at or advertise.
-func (s Settings) checkURLs() error {
-	var errs []error
-	for _, name := range []string{
-		"listen-peer-urls", "listen-client-urls", "initial-advertise-peer-urls", "advertise-client-urls",
-	} {
-		// A dollar sign is a variable that the caller could not expand.
-		urls := slices.DeleteFunc(s.List(name), func(u string) bool { return strings.ContainsAny(u, "$`") })
-		if _, err := types.NewURLs(urls); err != nil && len(urls) > 0 {
-			errs = append(errs, fmt.Errorf("%s: %w", name, err))
-		}
-	}
-	return errors.Join(errs...)
+	return settings, errors.Join(err, settings.check())
 }

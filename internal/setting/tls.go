@@ -6,8 +6,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"time"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // Access is what a server asks of its client: TLS and a password.
@@ -66,7 +67,7 @@ func (t TLS) Config(now func() time.Time) (*tls.Config, error) {
 
 // ReadCA reads a file of CA certificates. A file in which every certificate has expired is an error.
 func ReadCA(file File, now time.Time) (*x509.CertPool, error) {
-	data, err := os.ReadFile(string(file))
+	data, err := disk.ReadFile(string(file))
 	if err != nil {
 		return nil, fmt.Errorf("CA: %w", err)
 	}
@@ -99,11 +100,11 @@ func ReadCA(file File, now time.Time) (*x509.CertPool, error) {
 
 // KeyPair reads certificate and key. One that is not valid now is an error.
 func (t TLS) KeyPair(now time.Time) (*tls.Certificate, error) {
-	cert, err := os.ReadFile(string(t.Cert))
+	cert, err := disk.ReadFile(string(t.Cert))
 	if err != nil {
 		return nil, fmt.Errorf("client certificate: %w", err)
 	}
-	key, err := os.ReadFile(string(t.Key))
+	key, err := disk.ReadFile(string(t.Key))
 	if err != nil {
 		return nil, fmt.Errorf("key of the client certificate: %w", err)
 	}

@@ -150,6 +150,10 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		switch s := m.service; {
 		case s == restore.Service{}:
+			if m.flags != nil {
+				line("    %s    # No unit runs it, and init repeats only your own commands that have an absolute", comment)
+				line("    %s    # --data-dir or --config-file and no ETCD_ variables. Write start, stop and status.", comment)
+			}
 			line("    %s    service: {systemd: ?}", comment)
 		case s.Start == "":
 			line("    %s    service: %s", comment, inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod))

@@ -19,7 +19,8 @@ import (
 // runShell runs one of the service's commands and returns its exit code and the end of its output. The command has its
 // own session, so that an etcd which it starts survives requorum and gets no signals from the terminal. Its output goes
 // to a file, so that such an etcd does not block the command. A command that does not end in time is killed with its
-// process group. This is an error, as is a command that cannot be run.
+// process group. This is an error, as is a command that cannot be run. Errors are stored unencrypted, so they lack the
+// text of the command.
 func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int, output string, err error) {
 	timeout := p.timeout()
 	log, remove, err := p.openLog(verb)
@@ -59,7 +60,7 @@ func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int,
 		case verb == "start":
 			advice = "it must return and leave etcd running in the background"
 		}
-		return 0, "", p.hostError(restore.HostCommand, advice, "the %s command %q: %v%s", verb, text, cut, tail(log))
+		return 0, "", p.hostError(restore.HostCommand, advice, "the %s command: %v%s", verb, cut, tail(log))
 	}
 	var exit *exec.ExitError
 	switch {
@@ -68,8 +69,7 @@ func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int,
 	case errors.As(err, &exit) && exit.Exited() && exit.ExitCode() != 126 && exit.ExitCode() != 127:
 		return exit.ExitCode(), tail(log), nil
 	default: // killed, not found or not executable
-		return 0, "", p.hostError(restore.HostCommand, "see whether it works by hand",
-			"the %s command %q: %v%s", verb, text,
+		return 0, "", p.hostError(restore.HostCommand, "see whether it works by hand", "the %s command: %v%s", verb,
 			err, tail(log))
 	}
 }
@@ -81,15 +81,14 @@ func (p *memberDirs) mustRunShell(ctx context.Context, verb, text string) error 
 		return err
 	}
 	if code != 0 {
-		return p.exitError(verb, text, code, output)
+		return p.exitError(verb, code, output)
 	}
 	return nil
 }
 
-func (p *memberDirs) exitError(verb, text string, code int, output string) error {
-	return p.hostError(restore.HostCommand, "see whether it works by hand",
-		"the %s command %q ended with code %d%s", verb,
-		text, code, output)
+func (p *memberDirs) exitError(verb string, code int, output string) error {
+	return p.hostError(restore.HostCommand, "see whether it works by hand", "the %s command ended with code %d%s",
+		verb, code, output)
 }
 
 // runProgram runs a program of the system, such as systemctl, and returns its standard output. It returns an error if

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -66,6 +68,9 @@ func (o *startForecast) addCommand(p *memberDirs, args, env []string, from setti
 	set, err := etcdflags.Parse(args, env)
 	var fileErr error
 	o.flags, fileErr = p.flagsOf(set, from)
+	if from.complete && err == nil {
+		o.args = args
+	}
 	report := o.problem
 	if !from.complete || from.prepared && err == nil { // what is not seen may repair it
 		report = o.warn
@@ -134,7 +139,7 @@ type settingsOrigin struct {
 	host func(path string) string
 }
 
-// flagsOf converts settings to paths and addresses of this machine. The error is about a config file with which etcd
+// flagsOf converts settings to paths and addresses of this machine. The error is about a file with which etcd
 // would not start.
 func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *restore.Flags, wrong error) {
 	abs := func(path string) string {
@@ -174,6 +179,13 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		o.from += ", config file " + abs(name)
 	}
 	list := set.List
+	for _, log := range list("log-outputs") {
+		if filepath.IsAbs(log) && o.host == nil { // a container has directories of its own
+			if _, err := os.Stat(filepath.Dir(file(log))); errors.Is(err, fs.ErrNotExist) {
+				wrong = errors.Join(wrong, fmt.Errorf("the directory of its log %s is not there", log))
+			}
+		}
+	}
 	name, data := set["name"], set["data-dir"]
 	if o.defaults {
 		if name = cmp.Or(name, "default"); o.cwd != "" {
@@ -229,6 +241,30 @@ func askVersion(ctx context.Context, as account, program string) string {
 		return string(m[1])
 	}
 	return ""
+}
+
+// askFlags lets a program that has told its version parse args, because only it knows which flags it has. With
+// --version, etcd ends before it does anything else.
+func askFlags(ctx context.Context, as account, program string, args []string) []restore.Problem {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	refuses := func(args []string) bool {
+		_, err := as.run(ctx, program, append([]string{"--version"}, args...)...)
+		exit, _ := errors.AsType[*exec.ExitError](err)
+		return exit != nil && exit.ExitCode() == 2
+	}
+	if len(args) == 0 || !refuses(args) {
+		return nil
+	}
+	flag := ""
+	for i := len(args) - 1; i >= 0; i-- {
+		if strings.HasPrefix(args[i], "-") {
+			if flag, _, _ = strings.Cut(args[i], "="); !refuses(args[:i]) {
+				break
+			}
+		}
+	}
+	return []restore.Problem{problem("flags", "%s would not start: it does not know %s, or its value", program, flag)}
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.

@@ -126,7 +126,9 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Flags, reader = runs, user
 	}
 	if s.Flags != nil && s.Flags != runs {
-		s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program)
+		if s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program); s.Version != "" {
+			s.Problems = append(s.Problems, askFlags(ctx, p.programAccount(o), s.Flags.Program, o.args)...)
+		}
 	}
 	if runs != nil && s.Version == "" {
 		s.Version = askVersion(ctx, user, runs.Program)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/etcdflags"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -37,7 +38,7 @@ var manifests = []string{"/etc/kubernetes/manifests/*.yaml", "/var/lib/rancher/r
 // at which another server listens.
 func Servers(ctx context.Context) ([]Server, error) {
 	found, err := findPrograms(func(argv []string) string {
-		if filepath.Base(argv[0]) == "etcd" && etcdflags.IsServer(argv[1:]) {
+		if isEtcd(argv[0]) && etcdflags.IsServer(argv[1:]) {
 			return "is etcd"
 		}
 		return ""
@@ -202,27 +203,30 @@ func unitOf(groups string) string {
 }
 
 var (
-	plainWord = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
-	ownData   = regexp.MustCompile(`^--?data-dir(=/|$)`)
+	etcdProgram = regexp.MustCompile(`^etcd([-_]?v?\d[\w.-]*)?$`)
+	forceFlag   = regexp.MustCompile(`^--?force-new-cluster(=|$)`)
 )
 
+// isEtcd reports whether a program has the name of the server, with or without a version.
+func isEtcd(program string) bool { return etcdProgram.MatchString(filepath.Base(program)) }
+
 // repeatCommand returns commands for an etcd that was started by hand. It returns the zero value if the command line
-// needs quotes or has no absolute data dir, which identifies the process among those of this user.
+// has control characters, or no absolute config file or data dir, which identifies the process among those of this user.
 func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
-	at := slices.IndexFunc(argv, ownData.MatchString)
-	switch {
-	case at < 0, !strings.Contains(argv[at], "=") && (at+1 == len(argv) || !filepath.IsAbs(argv[at+1])):
-		return s
-	case !plainWord.MatchString(cwd) || slices.ContainsFunc(argv,
-		func(arg string) bool { return !plainWord.MatchString(arg) }):
-		return s
-	case !filepath.IsAbs(argv[0]) && !plainWord.MatchString(program):
-		return s
-	case !filepath.IsAbs(argv[0]):
+	set, _ := etcdflags.Parse(argv[1:], nil) // etcd has accepted them
+	flag := "config-file"
+	if set[flag] == "" {
+		flag = "data-dir"
+	}
+	if !filepath.IsAbs(argv[0]) {
 		argv = append([]string{program}, argv[1:]...)
 	}
-	find := fmt.Sprintf(`pgrep -U %d -f -- "-data-dir[= ]$REQUORUM_DATA_DIR( |$)"`, os.Geteuid())
-	return restore.Service{Start: "cd " + cwd + " && exec " + strings.Join(argv, " ") + " &",
-		Stop:   "kill $(" + find + ")",
-		Status: find}
+	argv = slices.DeleteFunc(slices.Clone(argv), forceFlag.MatchString) // it was meant for one start
+	if all := cwd + strings.Join(argv, ""); !filepath.IsAbs(set[flag]) || printed.Line(all) != all {
+		return s
+	}
+	find := printed.Command("pgrep", "-U", strconv.Itoa(os.Geteuid()), "-f", "--",
+		"-"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( -|$)")
+	return restore.Service{Start: printed.Command("cd", cwd) + " && exec " + printed.Command(argv...) + " &",
+		Stop: "kill $(" + find + ")", Status: find}
 }

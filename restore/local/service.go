@@ -38,6 +38,7 @@ type serviceStatus struct {
 // startForecast is how etcd would be started.
 type startForecast struct {
 	flags    *restore.Flags // nil if they are unknown
+	args     []string       // of etcd, if all are known
 	version  string         // of etcd, where the service itself names it
 	problems []restore.Problem
 	owner    *owner // the user of etcd, nil if that is unknown

@@ -36,14 +36,14 @@ func (c commands) apply(ctx context.Context, a restore.Action) error {
 	if u, err := c.findUse(ctx); err != nil || u.stopped() {
 		return err // that there is nothing to stop is no failure
 	}
-	return c.exitError("stop", text, code, output)
+	return c.exitError("stop", code, output)
 }
 
 // forecast reads the settings in the start command.
 func (c commands) forecast(context.Context) (o startForecast) {
 	words, plain := splitWords(c.member.Service.Start)
 	for i, w := range words {
-		if filepath.Base(w) != "etcd" {
+		if !isEtcd(w) {
 			continue
 		}
 		program, err := exec.LookPath(w)

@@ -2,7 +2,6 @@ package local
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -54,7 +53,7 @@ type securityContext struct {
 
 func readPod(path string) (pod, error) {
 	var p pod
-	data, err := os.ReadFile(path)
+	data, err := disk.ReadFile(path)
 	if err != nil {
 		return p, err
 	}
@@ -135,7 +134,7 @@ func (p pod) port() string {
 // etcd returns the container that runs etcd, or nil.
 func (p pod) etcd() *container {
 	for i, c := range p.Spec.Containers {
-		if argv := c.argv(); len(argv) > 0 && filepath.Base(argv[0]) == "etcd" || len(argv) == 0 && c.Name == "etcd" {
+		if argv := c.argv(); len(argv) > 0 && isEtcd(argv[0]) || len(argv) == 0 && c.Name == "etcd" {
 			return &p.Spec.Containers[i]
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // command is one as systemctl show writes it.
@@ -32,7 +34,7 @@ func (s systemd) execStart(p properties, o *startForecast) {
 				s.unit)
 		}
 		for _, file := range files {
-			data, err := os.ReadFile(file)
+			data, err := disk.ReadFile(file)
 			if err != nil {
 				complete = false
 				o.warn("service", "the environment of unit %s: %v", s.unit, err)
@@ -50,7 +52,7 @@ func (s systemd) execStart(p properties, o *startForecast) {
 		}
 		words, plain := splitWords(env.expand(m[2]))
 		for i, w := range words {
-			if filepath.Base(w) != "etcd" && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
+			if !isEtcd(w) && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
 				continue
 			}
 			program := w

@@ -1,8 +1,10 @@
 package local
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,6 +37,14 @@ var spellings = []struct{ name, command, file string }{
 	{"truth value apart", "ETCD" + urlFlags + " --force-new-cluster false", ""},
 	{"no number", "ETCD_QUOTA_BACKEND_BYTES=8G ETCD" + urlFlags, ""},
 	{"no scheme", "ETCD" + urlFlags + " --initial-advertise-peer-urls 127.0.0.1:1", ""},
+	{"unknown flag", "ETCD --name a --no-such=1" + urlFlags, ""},
+	{"other number", "ETCD --snapshot-count 1e3" + urlFlags, ""},
+	{"slow heartbeat", "ETCD --heartbeat-interval 500" + urlFlags, ""},
+	{"no retention", "ETCD --auto-compaction-retention soon" + urlFlags, ""},
+	{"no level", "ETCD --logger zap --log-level loud" + urlFlags, ""},
+	{"log is lost", "ETCD --logger zap --log-outputs DIR/lost/log" + urlFlags, ""},
+	{"nothing advertised", "ETCD --listen-client-urls CLIENT --listen-peer-urls PEER", ""},
+	{"number as text", "ETCD --config-file DIR/etcd.yml", "auto-compaction-retention: 1" + urlKeys},
 	{"file is lost", "ETCD --config-file DIR/lost.yml", ""},
 	{"file is no YAML", "ETCD --config-file DIR/etcd.yml", "name: [" + urlKeys},
 	{"text as truth value", "ETCD --config-file DIR/etcd.yml", "force-new-cluster: 'true'" + urlKeys},
@@ -60,6 +70,8 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 				start := "cd " + dir + " && " + fill(spelling.command)
 				forecast := commands{&memberDirs{member: restore.Member{Service: restore.Service{Start: start}}}}.
 					forecast(t.Context())
+				forecast.problems = append(forecast.problems,
+					askFlags(t.Context(), account{}, forecast.flags.Program, forecast.args)...)
 				log := filepath.Join(dir, "log")
 				server := etcdtest.NewProgram(t, log)
 				server.Start(t, "sh", "-c", start)
@@ -91,6 +103,40 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 					t.Errorf("the start command has %+v, the process %+v", would, f)
 				}
 			})
+		}
+	}
+}
+
+// The commands that init writes find their own server in any spelling, and no other.
+func TestRepeatedCommands(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	program := filepath.Join(dir, "etcd-3.6.16")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\nread never\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	lines := [][]string{
+		{"--data-dir", dir + "/d"}, {"--data-dir", dir + "/d 2", "--name", "a b"}, {"--data-dir=" + dir + "/./e+(/"},
+		{"--force-new-cluster", "--config-file", dir + "/it's.yml"},
+	}
+	var pids []int
+	for _, args := range lines {
+		cmd := exec.Command(program, args...)
+		input, err := cmd.StdinPipe()
+		if err = errors.Join(err, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _, _ = input.Close(), cmd.Wait() })
+		pids = append(pids, cmd.Process.Pid)
+	}
+	for i, args := range lines {
+		s := repeatCommand(append([]string{"./etcd"}, args...), program, dir)
+		if out, err := exec.Command("sh", "-c", s.Status).Output(); string(out) != fmt.Sprintln(pids[i]) {
+			t.Errorf("%s finds %q, not %d: %v", s.Status, out, pids[i], err)
+		}
+		if f := (commands{&memberDirs{member: restore.Member{Service: s}}}).forecast(t.Context()).flags; f == nil ||
+			strings.Contains(s.Start, "force") {
+			t.Errorf("%s is read as %+v", s.Start, f)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	gossh "golang.org/x/crypto/ssh"
 	sshagent "golang.org/x/crypto/ssh/agent"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // A keyring collects the keys to log in with.
@@ -127,12 +129,12 @@ func publicKeys(signers []gossh.Signer) (all [][]byte) {
 // readFiles reads private keys. public contains the public halves of files, whose private halves an agent may have.
 func (k *keyring) readFiles(paths []string) (signers []gossh.Signer, public [][]byte) {
 	for _, path := range paths {
-		if b, err := os.ReadFile(path + ".pub"); err == nil {
+		if b, err := disk.ReadFile(path + ".pub"); err == nil {
 			if key, _, _, _, err := gossh.ParseAuthorizedKey(b); err == nil {
 				public = append(public, key.Marshal())
 			}
 		}
-		b, err := os.ReadFile(path)
+		b, err := disk.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			k.note("there is no %s", path)
 			continue
@@ -185,7 +187,7 @@ func withCertificate(path string, s gossh.Signer) gossh.Signer {
 }
 
 func readCertificate(path string) (*gossh.Certificate, error) {
-	b, err := os.ReadFile(path)
+	b, err := disk.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -10,12 +10,13 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
 	gossh "golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // A HostKeyError reports that a machine did not prove its identity. Nothing was sent to it.
@@ -90,7 +91,7 @@ func readHostKeys(s settings) (*hostKeys, error) {
 	name, _, _ := net.SplitHostPort(h.host) // it was joined
 	portless := net.JoinHostPort(name, "22")
 	for _, file := range s.knownHosts {
-		b, err := os.ReadFile(file)
+		b, err := disk.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -2,8 +2,9 @@ package ssh
 
 import (
 	"fmt"
-	"os"
 	"strings"
+
+	"github.com/requorum/requorum/internal/disk"
 )
 
 // withoutSSH returns no settings, which is enough for a host that needs no settings. It is an error if a file has
@@ -16,7 +17,7 @@ func (q hostQuery) withoutSSH(reason, remedy string) (*evaluated, error) {
 	}
 	var unread []string
 	for _, file := range files {
-		b, err := os.ReadFile(file)
+		b, err := disk.ReadFile(file)
 		if err != nil && q.config == "" {
 			continue // ssh(1) skips it, too
 		}

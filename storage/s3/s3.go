@@ -15,7 +15,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,6 +28,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -197,7 +197,7 @@ func newTransport(ca string) (*awshttp.BuildableClient, error) {
 	if ca == "" {
 		return c, nil
 	}
-	pem, err := os.ReadFile(ca)
+	pem, err := disk.ReadFile(ca)
 	if err != nil {
 		return nil, fmt.Errorf("certificate authorities: %w", err)
 	}
