@@ -7,32 +7,61 @@ import (
 	"time"
 )
 
-// noticeHandovers withdraws the proof of a primary that only looks as if the loss of etcd had demoted it: it had
-// stopped before, as in a switchover, so another node may have succeeded it.
+// noticeHandovers finds the former primaries that had stopped before etcd was lost, as in a switchover or after a
+// crash, so that another node may have succeeded them. It examines each node once.
 func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
+	_, known := r.base.primary()
 	for _, w := range s.answers {
-		i := slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == w.base })
-		if _, examined := r.handedOver[w.base]; i < 0 || examined || w.wasPrimary() {
-			continue
+		gate := r.base.node(w.base)
+		_, examined := r.stopped[w.base]
+		switch {
+		case examined, w.err != nil, w.isPrimary():
+		case gate.Seen > 0 && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() && w.whyPrimary(gate.Seen) != "":
+			r.stopped[w.base] = r.examineDemoted(ctx, s, h, w)
+		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
+			r.stopped[w.base] = r.examineUnproven(ctx, w)
 		}
-		gate := &r.base.Agents[i]
-		if gate.Seen == 0 || (status{Role: gate.Role}).wasPrimary() || w.whyPrimary(gate.Seen) == "" {
-			continue
-		}
-		// Patroni demotes a primary no earlier than retry_timeout after it has seen etcd, and even a stop writes WAL.
-		seen := time.Unix(gate.Seen+1, 0) // by the same clock
-		written, exact := r.findLastWrite(ctx, s, w, seen)
-		// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
-		likely := seen.Sub(written) < r.base.TTL && slices.ContainsFunc(s.answers, func(w answer) bool {
-			return w.err != nil && !r.base.excludes(w.base) && cmp.Or(r.base.Names[w.base], w.base) != h.Replaced
-		})
-		if r.handedOver[w.base] = 0; written.Before(seen) && (exact || likely) {
-			gate.Led, gate.HandedOver, r.evidence[w.base] = "", true, primaryData
-		}
-		if written.Before(seen) && exact {
-			r.handedOver[w.base] = w.Timeline
+		if r.stopped[w.base] {
+			r.handedOver[w.base] = cmp.Or(r.handedOver[w.base], w.Timeline)
 		}
 	}
+}
+
+// examineDemoted withdraws the proof of a primary that only looks as if the loss of etcd had demoted it. It reports
+// whether its disk shows that.
+func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answer) bool {
+	gate := &r.base.Agents[slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == w.base })]
+	// Patroni demotes a primary no earlier than retry_timeout after it has seen etcd, and even a stop writes WAL.
+	seen := time.Unix(gate.Seen+1, 0) // by the same clock
+	written, exact := r.findLastWrite(ctx, s, w, seen)
+	// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
+	likely := seen.Sub(written) < r.base.TTL && slices.ContainsFunc(s.answers, func(w answer) bool {
+		return w.err != nil && !r.base.excludes(w.base) && cmp.Or(r.base.Names[w.base], w.base) != h.Replaced
+	})
+	if written.Before(seen) && (exact || likely) {
+		gate.Led, gate.HandedOver, r.evidence[w.base] = "", true, primaryData
+	}
+	return written.Before(seen) && exact
+}
+
+// examineUnproven reports whether the WAL of a former primary ends before the last time at which any node saw etcd.
+// If it ends long before, and its own Patroni did not run, the database was idle: that node would follow a successor.
+func (r *release) examineUnproven(ctx context.Context, w answer) bool {
+	var lost int64
+	for _, n := range r.base.Agents {
+		lost = max(lost, n.Seen)
+	}
+	if lost == 0 {
+		return false
+	}
+	written := r.readLastWrite(ctx, w)
+	early := time.Unix(lost, 0).Sub(written)
+	return !written.IsZero() && early > 0 && (r.base.node(w.base).Seen > 0 || early < 2*r.base.TTL)
+}
+
+// ledTimeline reports whether the backup or the history names a node as the leader of its timeline.
+func (r *release) ledTimeline(w answer) bool {
+	return cmp.Or(w.name, r.base.Names[w.base]) == r.base.Then.Leader && w.Timeline == r.base.Then.Timeline
 }
 
 // findLastWrite returns when a former primary last wrote WAL, by its disk. If a replica with the same WAL has a commit
@@ -45,12 +74,20 @@ func (r *release) findLastWrite(ctx context.Context, s *sample, former answer, s
 			last = commit
 		}
 	}
-	if last.Before(seen) && r.done.PatroniNodes != nil {
-		ctx, cancel := context.WithTimeout(ctx, diskTime/2)
-		defer cancel()
-		if written := readDisk(ctx, r.done.PatroniNodes, r.dir, former.endpoint).node.Written; !written.IsZero() {
+	if last.Before(seen) {
+		if written := r.readLastWrite(ctx, former); !written.IsZero() {
 			return written, true
 		}
 	}
 	return last, false
+}
+
+// readLastWrite returns when the WAL on the disk of a node was last written, or the zero time.
+func (r *release) readLastWrite(ctx context.Context, w answer) time.Time {
+	if r.done.PatroniNodes == nil {
+		return time.Time{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, diskTime/2)
+	defer cancel()
+	return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint).node.Written
 }

@@ -149,7 +149,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
 	case left >= 0 && !c.proven:
 		c.doubt = told[left].label + " had stopped before etcd was lost, as in a switchover, so a node that joined after " +
-			"the backup may have succeeded it"
+			"the backup may have succeeded it, and may have newer rows"
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}

@@ -24,11 +24,11 @@ type release struct {
 	dir  string
 	wait time.Duration // registerTime
 
-	evidence map[string]evidence // by URL, what nodes have shown for a while only
-	lastSeen map[string]position // by URL, the furthest
-	answered map[string]bool     // by URL, the nodes that have answered since etcd opened
-	// handedOver has, by URL, the timeline on which a node that looks demoted had stopped before etcd was lost, or 0.
-	handedOver map[string]int64
+	evidence   map[string]evidence // by URL, what nodes have shown for a while only
+	lastSeen   map[string]position // by URL, the furthest
+	answered   map[string]bool     // by URL, the nodes that have answered since etcd opened
+	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
+	handedOver map[string]int64    // by URL, the timeline on which it had
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -41,7 +41,7 @@ type release struct {
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
-		handedOver: map[string]int64{}}
+		stopped: map[string]bool{}, handedOver: map[string]int64{}}
 	for _, n := range base.Agents {
 		r.lastSeen[n.URL] = n.Position
 		if n.Led != "" && !base.isBehind(n) {
@@ -187,7 +187,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
 	}
 	for _, n := range nodes {
-		if n.evidence >= primaryData {
+		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process must examine it again
 			h.addPrimary(n.URL)
 		}
 	}
@@ -286,7 +286,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			if w.endsOwnWAL() {
 				n.evidence = ownWAL
 			}
-			if then := r.base.Then; n.Name == then.Leader && w.Timeline == then.Timeline {
+			if r.ledTimeline(w) {
 				n.evidence = ledTimeline
 			}
 		}

@@ -251,6 +251,32 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		w.again("main")
 		w.expect(11, "db2")
 	})
+	restarted := demotedAt(4, 0x5000)
+	restarted.DCSLastSeen = 0
+	for _, test := range []struct {
+		name    string
+		former  *status
+		written time.Duration // after the loss
+		state   string
+	}{
+		{"its Patroni was restarted", restarted, -3 * time.Second, "paused"},
+		{"its Patroni was restarted, and it has led until the loss", restarted, 3 * time.Second, "db2"},
+		{"its Patroni was restarted, and it is idle", restarted, -time.Hour, "db2"},
+		{"it has followed nobody for long", runsAs("replica", "running", 4, 0x5000, lostAt.Add(-time.Hour)), -time.Hour,
+			"paused"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), test.former)
+			w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+				return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt.Add(test.written)}}, nil
+			}
+			w.base.Then = promotion{}
+			for range 2 {
+				w.again()
+				w.expect(60, test.state)
+			}
+		})
+	}
 	t.Run("the former primary catches up with its demoted successor", func(t *testing.T) {
 		w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), primaryAt(5, 0x6000))
 		w.expect(1, "paused")
