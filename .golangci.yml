@@ -161,6 +161,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/disk$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/owner$
@@ -238,6 +239,7 @@ linters:
           files: ["${base-path}/drills/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/disk$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/storage/repository$
@@ -314,6 +316,7 @@ linters:
           allow:
             - $gostd
             - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/disk$
         child:
           list-mode: strict
           files: ["${base-path}/internal/child/**", "!$test"]
@@ -337,6 +340,7 @@ linters:
             - $gostd
             - go.etcd.io/etcd
             - sigs.k8s.io/yaml$
+            - go.uber.org/zap/zapcore$
         printed:
           list-mode: strict
           files: ["${base-path}/internal/printed/**", "!$test"]

@@ -129,6 +129,10 @@ func checkFlags(m Member, s State) (checks []Check) {
 			differ("a URL", what, strings.Join(urls, ","))
 		}
 	}
+	if len(checks) == 0 && !f.Complete {
+		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
+			Detail: "as configured, but not all of etcd's settings can be seen in " + f.From}}
+	}
 	if len(checks) == 0 {
 		return []Check{{Name: "flags", Member: m.Name, Status: CheckOK, Detail: "as configured, by " + f.From}}
 	}

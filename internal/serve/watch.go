@@ -173,7 +173,7 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 // record stores the line of a cluster that went back, because writes and a compaction can remove every sign of that
 // before the next backup. A restore or a rollback opens its own line.
 func (w *watcher) record(ctx context.Context, statuses []cluster.MemberStatus, now time.Time) {
-	if holds, _ := w.repo.Holds(ctx); len(holds) > 0 { // a store that does not answer has them like the others
+	if holds, _ := w.repo.Holds(ctx); len(holds) > 0 { // every store that answers has them
 		return
 	}
 	// A run that has ended since the comparison has opened its line before.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,10 +67,13 @@ func (p process) origin() settingsOrigin {
 // addCommand adds the settings of the command line that would start etcd, and why it would not start.
 func (o *startForecast) addCommand(p *memberDirs, args, env []string, from settingsOrigin) {
 	set, err := etcdflags.Parse(args, env)
+	if from.shell {
+		maps.DeleteFunc(set, func(_, value string) bool { return strings.ContainsAny(value, "$`") })
+	}
 	var fileErr error
 	o.flags, fileErr = p.flagsOf(set, from)
 	if from.complete && err == nil {
-		o.args = args
+		o.args, o.wrapped = args, from.prepared
 	}
 	report := o.problem
 	if !from.complete || from.prepared && err == nil { // what is not seen may repair it
@@ -133,6 +137,7 @@ type settingsOrigin struct {
 	account         // that reads the config file; paths refer to its root
 	program  string
 	complete bool // all settings were seen
+	shell    bool // a shell expands the values
 	prepared bool // another command runs first, which may write the config file
 	defaults bool // the working directory is known for sure, so even etcd's own data dir is
 	// where a path of a container is on this machine, empty if nowhere; nil: root applies
@@ -243,9 +248,10 @@ func askVersion(ctx context.Context, as account, program string) string {
 	return ""
 }
 
-// askFlags lets a program that has told its version parse args, because only it knows which flags it has. With
-// --version, etcd ends before it does anything else.
-func askFlags(ctx context.Context, as account, program string, args []string) []restore.Problem {
+// askFlags lets a program that has told its version parse its arguments, because only it knows which flags it has.
+// With --version, etcd ends before it does anything else.
+func (o startForecast) askFlags(ctx context.Context, as account) []restore.Problem {
+	program, args := o.flags.Program, o.args
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	refuses := func(args []string) bool {
@@ -264,7 +270,8 @@ func askFlags(ctx context.Context, as account, program string, args []string) []
 			}
 		}
 	}
-	return []restore.Problem{problem("flags", "%s would not start: it does not know %s, or its value", program, flag)}
+	return []restore.Problem{{Check: "flags", Warn: o.wrapped,
+		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value", program, flag)}}
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.

@@ -127,7 +127,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	}
 	if s.Flags != nil && s.Flags != runs {
 		if s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program); s.Version != "" {
-			s.Problems = append(s.Problems, askFlags(ctx, p.programAccount(o), s.Flags.Program, o.args)...)
+			s.Problems = append(s.Problems, o.askFlags(ctx, p.programAccount(o))...)
 		}
 	}
 	if runs != nil && s.Version == "" {

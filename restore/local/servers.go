@@ -211,7 +211,7 @@ var (
 func isEtcd(program string) bool { return etcdProgram.MatchString(filepath.Base(program)) }
 
 // repeatCommand returns commands for an etcd that was started by hand. It returns the zero value if the command line
-// has control characters, or no absolute config file or data dir, which identifies the process among those of this user.
+// has control characters, or no absolute config file or data dir, by which the commands find the process.
 func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	set, _ := etcdflags.Parse(argv[1:], nil) // etcd has accepted them
 	flag := "config-file"

@@ -39,6 +39,7 @@ type serviceStatus struct {
 type startForecast struct {
 	flags    *restore.Flags // nil if they are unknown
 	args     []string       // of etcd, if all are known
+	wrapped  bool           // another program runs first, which may start another etcd
 	version  string         // of etcd, where the service itself names it
 	problems []restore.Problem
 	owner    *owner // the user of etcd, nil if that is unknown

@@ -5,9 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -39,22 +41,43 @@ func (c commands) apply(ctx context.Context, a restore.Action) error {
 	return c.exitError("stop", code, output)
 }
 
-// forecast reads the settings in the start command.
-func (c commands) forecast(context.Context) (o startForecast) {
-	words, plain := splitWords(c.member.Service.Start)
+// forcesNewCluster matches the flag or the variable in a text for a shell, outside of comments.
+var forcesNewCluster = regexp.MustCompile(
+	`(?im)^[^#\n]*(-force-new-cluster([^=\w-]|$)|force[-_]new[-_]cluster=['"]?(1|t|true)\b)`)
+
+// forecast reads the settings in the start command. What a shell or another program may change is unknown, but must
+// not mention force-new-cluster.
+func (c commands) forecast(context.Context) startForecast {
+	m := c.member
+	start := strings.NewReplacer("$REQUORUM_MEMBER", m.Name, "${REQUORUM_MEMBER}", m.Name, "\\\n", "",
+		"$REQUORUM_DATA_DIR", m.DataDir, "${REQUORUM_DATA_DIR}", m.DataDir).Replace(m.Service.Start)
+	words, plain := splitWords(start)
+	for i := 1; i < len(words); i++ {
+		if words[i-1] == "." || words[i-1] == "source" {
+			sourced, _ := disk.ReadFile(words[i]) // without it, less is known
+			start, plain = start+"\n"+string(sourced), false
+		}
+	}
+	o := c.readStart(words, plain)
+	if (o.flags == nil || !o.flags.Complete) && forcesNewCluster.MatchString(start) {
+		o.problem("flags", "force-new-cluster is in the start command, or in a file that it reads: the member would "+
+			"leave the others behind at its start; remove it")
+	}
+	return o
+}
+
+// readStart reads the settings of the first etcd in the words of a command. plain reports that a shell changes none.
+func (c commands) readStart(words []string, plain bool) (o startForecast) {
 	for i, w := range words {
 		if !isEtcd(w) {
 			continue
 		}
 		program, err := exec.LookPath(w)
 		if err != nil {
-			return startForecast{} // an argument of something else, such as a unit's name
-		}
-		if info, err := os.Stat(program); err != nil || info.IsDir() {
-			return startForecast{}
+			continue // a directory, or the name of a unit
 		}
 		var env []string
-		from := settingsOrigin{from: "start command", cwd: "/", program: program, complete: plain}
+		from := settingsOrigin{from: "start command", cwd: "/", program: program, complete: plain, shell: true}
 		for k, before := range words[:i] {
 			switch {
 			case strings.HasPrefix(before, "ETCD_"):

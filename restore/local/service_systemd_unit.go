@@ -52,7 +52,7 @@ func (s systemd) execStart(p properties, o *startForecast) {
 		}
 		words, plain := splitWords(env.expand(m[2]))
 		for i, w := range words {
-			if !isEtcd(w) && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
+			if filepath.Base(w) != "etcd" && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
 				continue
 			}
 			program := w

@@ -70,8 +70,7 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 				start := "cd " + dir + " && " + fill(spelling.command)
 				forecast := commands{&memberDirs{member: restore.Member{Service: restore.Service{Start: start}}}}.
 					forecast(t.Context())
-				forecast.problems = append(forecast.problems,
-					askFlags(t.Context(), account{}, forecast.flags.Program, forecast.args)...)
+				forecast.problems = append(forecast.problems, forecast.askFlags(t.Context(), account{})...)
 				log := filepath.Join(dir, "log")
 				server := etcdtest.NewProgram(t, log)
 				server.Start(t, "sh", "-c", start)
@@ -107,6 +106,36 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 	}
 }
 
+func TestStartCommandsWithShell(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"etcd": "", "on.env": "export ETCD_FORCE_NEW_CLUSTER='true'\n",
+		"off.env": "# ETCD_FORCE_NEW_CLUSTER=true\nETCD_FORCE_NEW_CLUSTER=false\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for start, want := range map[string]string{
+		`@/etcd --data-dir "$REQUORUM_DATA_DIR" --name ${REQUORUM_MEMBER}`: "/d a, complete: true",
+		"@/etcd --data-dir /d \\\n --name a":                               "/d a, complete: true",
+		"@/etcd --data-dir $HOME/d --name $(hostname -s)":                  " , complete: false",
+		"set -a; . @/off.env; @/etcd --data-dir /d":                        "/d , complete: false",
+		"set -a; . @/on.env; @/etcd --data-dir /d":                         "refused",
+		"sh -c '@/etcd --force-new-cluster'":                               "refused",
+	} {
+		m := restore.Member{Name: "a", DataDir: "/d", Service: restore.Service{Start: strings.ReplaceAll(start, "@", dir)}}
+		o, got := commands{&memberDirs{member: m}}.forecast(t.Context()), "refused"
+		if len(o.problems) == 0 {
+			got = fmt.Sprint(o.flags.DataDir, " ", o.flags.Name, ", complete: ", o.flags.Complete)
+		}
+		if got != want {
+			t.Errorf("%s: %q, want %q: %v", start, got, want, o.problems)
+		}
+	}
+}
+
 // The commands that init writes find their own server in any spelling, and no other.
 func TestRepeatedCommands(t *testing.T) {
 	t.Parallel()
@@ -130,7 +159,7 @@ func TestRepeatedCommands(t *testing.T) {
 		pids = append(pids, cmd.Process.Pid)
 	}
 	for i, args := range lines {
-		s := repeatCommand(append([]string{"./etcd"}, args...), program, dir)
+		s := repeatCommand(append([]string{"./etcd"}, args...), program, dir+"/etcd")
 		if out, err := exec.Command("sh", "-c", s.Status).Output(); string(out) != fmt.Sprintln(pids[i]) {
 			t.Errorf("%s finds %q, not %d: %v", s.Status, out, pids[i], err)
 		}

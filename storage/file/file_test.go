@@ -149,7 +149,7 @@ func TestForeignFiles(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	storagetest.Put(t, s, "k/1", []byte("x"))
-	for _, name := range []string{".hidden", "k/.swp"} {
+	for _, name := range []string{".hidden", "k/.swp", "k/line\nbreak"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -61,7 +61,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
 		switch {
-		case e.Name()[0] == '.':
+		case storage.CheckKey(e.Name()) != nil: // hidden, or not of requorum
 		case e.IsDir():
 			names = append(names, head+e.Name()+"/")
 		case e.Type().IsRegular():
