@@ -100,7 +100,7 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	m.CompactRevision, m.HashKV = r.CompactRevision, catalog.HashKV(r.HashKV)
 	m.Keys, m.LeasedKeys, m.Rows, m.Leases = r.Keys, r.Index.Leased(), r.Rows, r.Leases
 	m.LeaseHash, m.AuthHash, m.AuthEnabled = r.LeaseHash, r.AuthHash, r.AuthEnabled
-	m.Census, m.AuthRevision = r.Census, r.AuthRevision
+	m.Census, m.AuthRevision, m.RaftIndex = r.Census, r.AuthRevision, r.ConsistentIndex
 	hash := fmt.Sprintf("%08x at revision %d, compacted at %d", r.HashKV.Hash, r.HashKV.Revision,
 		r.HashKV.CompactRevision)
 	m.Proofs = []catalog.Proof{

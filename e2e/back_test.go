@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -253,7 +254,7 @@ func TestStartedEmpty(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
-// serve has seen the lower revision. Afterwards, the cluster has only keys that the backup has too, and is compacted.
+// serve sees the lower revision while the store is away. Then no key shows it, and no hash.
 func TestServeRecordsThatClusterWentBack(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
@@ -261,12 +262,18 @@ func TestServeRecordsThatClusterWentBack(t *testing.T) {
 	full := s.backup()
 	await := s.serve()
 	await("went_back", false)
+	store := s.storeDir()
+	tool(t, "mv", store, store+".away")
+	s.file("store", "no directory")
 	s.restartEmpty()
-	await("went_back", true)
+	time.Sleep(3 * time.Second) // serve looks every second
 	for range 25 {
 		s.putEach("/data/", 1)
 	}
 	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+	tool(t, "rm", store)
+	tool(t, "mv", store+".away", store)
+	await("went_back", true)
 	s.critical("went_back")
 	s.backup()
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)

@@ -68,6 +68,36 @@ func TestRebuiltByHand(t *testing.T) {
 	}
 }
 
+// An older snapshot that was restored by hand stays critical until its first backup, however it passes the revision.
+func TestRebuiltByHandWhileServing(t *testing.T) {
+	t.Parallel()
+	for _, flags := range [][]string{{"--bump-revision", "1000000", "--mark-compacted"}, nil} {
+		s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+		s.putEach("/data/", 5)
+		s.backup()
+		snapshot, m := filepath.Join(s.dir, "snapshot.db"), s.Members[0]
+		s.run("export", "dcs", "-f", snapshot).Exits(t, command.ExitOK)
+		s.putEach("/later/", 5)
+		newest, await := s.backup(), s.serve()
+		await("went_back", false)
+		s.lose()
+		tool(t, append([]string{etcdutl(t), "snapshot", "restore", snapshot, "--name", m.Name, "--data-dir", m.DataDir,
+			"--initial-cluster", s.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL,
+			"--initial-cluster-token", s.Token()}, flags...)...)
+		s.Start(t)
+		await("went_back", true)
+		for range 10 {
+			s.putEach("/data/", 1)
+		}
+		etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+		advice, _ := s.critical("went_back")
+		if back := s.backup(); back.Line == newest.Line || !strings.Contains(advice, back.Line) {
+			t.Errorf("%v: line %s follows %s, and the advice was %s", flags, back.Line, newest.Line, advice)
+		}
+		s.healthy()
+	}
+}
+
 // If two clusters use the same name by mistake, requorum reports that. The backups of each cluster have their own line.
 func TestTwoClustersUnderOneName(t *testing.T) {
 	t.Parallel()

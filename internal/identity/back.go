@@ -21,7 +21,8 @@ type Continuity struct {
 	Line catalog.Line
 	New  bool
 
-	Backup catalog.Snapshot // the latest one
+	Backup   catalog.Snapshot // the latest one
+	Returned bool             // the cluster had gone back, and has the data of Backup again
 	// WentBack describes for a person that the cluster lacks what Backup has. It is empty if the cluster continues
 	// Backup, or if a person has accepted Line.
 	WentBack string
@@ -42,6 +43,12 @@ func (h Continuity) Advice(name string) string {
 // of the client's Status. What cannot be read or asked is no difference.
 func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus, stored Backups,
 	now time.Time) Continuity {
+	return CompareAfterFall(ctx, c, statuses, stored, now, catalog.Seen{})
+}
+
+// CompareAfterFall is [CompareHistory] for a caller that has seen the revision fall, and has not recorded that yet.
+func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus, stored Backups,
+	now time.Time, fall catalog.Seen) Continuity {
 	lines, linesErr := stored.Lines(ctx)
 	snaps, snapsErr := stored.Snapshots(ctx)
 	latest, _, err := catalog.Find(lines, snaps, "latest", now)
@@ -69,32 +76,51 @@ func CompareHistory(ctx context.Context, c *cluster.Client, statuses []cluster.M
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
-	if m.ClusterID != seen.ClusterID || !h.New && h.Line.Line != latest.Line { // a restore may go back on purpose
+	if m.ClusterID != seen.ClusterID || h.Line.Run != "" && h.Line.Line != latest.Line { // a restore may go back on purpose
 		m.Census = ""
+	}
+	// Without a run and without a backup, a line is the record of serve that the cluster went back.
+	recorded := !h.New && h.Line.Run == "" &&
+		!slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Line == h.Line.Line })
+	unconfirmed, continues := !h.New && h.Line.Unconfirmed(), h.Line.Line == latest.Line
+	leave := func(reason string) {
+		if !h.New && !unconfirmed && !recorded {
+			h.open(lines, seen, reason)
+		}
 	}
 	lacks := ""
 	switch {
 	case r.Revision < latest.Revision:
 		lacks = fmt.Sprintf("it is at revision %d", r.Revision)
-		if !h.New && !h.Line.Unconfirmed() { // it has the id of a line that has ended
-			h.open(lines, seen, fmt.Sprintf("revision %d is below that of backup %s", r.Revision, latest.ID))
-		}
-	case (h.New || h.Line.Line == latest.Line || h.Line.Unconfirmed()) && lostUsers(ctx, c, serving, m):
+		leave(fmt.Sprintf("revision %d is below that of backup %s", r.Revision, latest.ID))
+	case (h.New || continues || unconfirmed) && lostUsers(ctx, c, serving, m):
 		lacks = "it lacks changes of users or roles"
-		if !h.New && !h.Line.Unconfirmed() {
-			h.open(lines, seen, "changes of users or roles in backup "+latest.ID+" are missing")
+		leave("changes of users or roles in backup " + latest.ID + " are missing")
+	case unconfirmed || recorded && h.Line.FirstRevision < latest.Revision:
+		switch same := r.compare(ctx, m); {
+		case same == cluster.Equal && (m.AuthRevision <= 1 || c.AuthRevision(ctx, r.Endpoint) > 0):
+			h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
+			h.Returned = true
+			return h
+		case same == cluster.Different:
+			lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
+		default:
+			lacks = fmt.Sprintf("it was at revision %d, and whether its data is back since cannot be compared (if you have "+
+				"put its own disk back, keep what runs now)", h.Line.FirstRevision)
 		}
-	case !h.New && h.Line.Unconfirmed() && r.compare(ctx, m) == cluster.Equal &&
-		(m.AuthRevision <= 1 || c.AuthRevision(ctx, r.Endpoint) > 0):
-		h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
-		return h
-	case !h.New && h.Line.Unconfirmed():
-		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
+	case continues && fall.ClusterID == seen.ClusterID && fall.Revision < latest.Revision && fall.Time.After(latest.Time):
+		lacks, seen.Revision = fmt.Sprintf("it was at revision %d", fall.Revision), fall.Revision
+		leave(fmt.Sprintf("revision %d is below that of backup %s", fall.Revision, latest.ID))
+	case (h.New || continues || recorded) && r.hasJumped(m):
+		leave(fmt.Sprintf("revision %d was not reached by writes since backup %s", r.Revision, latest.ID))
+		keys, err := c.CountKeys(ctx, r.Endpoint)
+		if err != nil || keys >= m.Keys-m.LeasedKeys {
+			return h
+		}
+		lacks = fmt.Sprintf("it was restored by hand, and has %d of %d keys", keys, m.Keys)
 	case (m.ClusterID == seen.ClusterID || r.lostKeys(ctx, m)) && mostDiffer(ctx, c, serving, m):
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
-		if !h.New {
-			h.open(lines, seen, differsFrom(latest.ID))
-		}
+		leave(differsFrom(latest.ID))
 	default:
 		return h
 	}
@@ -192,6 +218,14 @@ func (r running) replaces(ctx context.Context, lines []catalog.Line, backup cata
 	}
 	relation := Lookup(ctx).Relate(Live("", r.ClusterID, members), Stored(m))
 	return relation == Same || relation == Rebuilt
+}
+
+// hasJumped reports whether the cluster of a backup has made more revisions than raft entries since. Only a restored
+// snapshot does that.
+func (r running) hasJumped(m catalog.Manifest) bool {
+	const slack = 1000 // a member does not read both numbers at once
+	return m.ClusterID == cluster.HexID(r.ClusterID) &&
+		r.Revision-m.Revision > int64(r.RaftIndex-m.RaftIndex)+slack //nolint:gosec // the difference can be negative
 }
 
 // lostKeys reports whether a small database has less than half of the keys of a backup.

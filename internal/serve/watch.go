@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -51,7 +52,9 @@ type watcher struct {
 	previous   health.Observation // the last one with a healthy member
 	difference cluster.Difference // between the members, when their hashes were last compared
 	history    identity.Continuity
-	historyDue time.Time // when the cluster is compared with its backups again; zero: only after a sign
+	last       catalog.Seen // of a cluster with a healthy member
+	fall       catalog.Seen // a lower revision than before, until it is compared with the backups
+	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
@@ -145,46 +148,70 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 	was := w.previous
 	w.previous = *o
 	due := w.details.At.Equal(o.Time) || o.Healthy != was.Healthy || o.Revision < was.Revision ||
-		o.RaftTerm != was.RaftTerm || !slices.Equal(o.ClusterIDs, was.ClusterIDs) || !slices.Equal(o.Alarms, was.Alarms)
+		raftIndex(*o) < raftIndex(was) || o.RaftTerm != was.RaftTerm ||
+		!slices.Equal(o.ClusterIDs, was.ClusterIDs) || !slices.Equal(o.Alarms, was.Alarms)
 	if due {
 		w.difference = w.client.CompareData(ctx, o.Statuses)
 	}
 	if o.Difference = w.difference; !due && o.Difference.What == "" {
 		o.Difference = w.client.CompareRevisions(ctx, o.Statuses)
 	}
-	if !due && (w.historyDue.IsZero() || o.Time.Before(w.historyDue)) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	switch h := identity.CompareHistory(ctx, w.client, o.Statuses, w.repo, o.Time); {
-	case h.Unknown: // what was known remains valid
-		w.historyDue = o.Time.Add(detailsAgainInterval)
-	case h.WentBack != "":
-		w.history, w.historyDue = h, o.Time.Add(historyAgainInterval)
-		if h.New {
-			w.record(ctx, o.Statuses, o.Time)
+	if len(o.ClusterIDs) == 1 {
+		seen := catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, Time: o.Time}
+		if seen.ClusterID == w.last.ClusterID && seen.Revision < w.last.Revision {
+			w.fall = seen
 		}
-	default:
-		w.history, w.historyDue = h, time.Time{}
+		w.last = seen
+	}
+	if due || !w.fall.Time.IsZero() || !w.historyDue.IsZero() && !o.Time.Before(w.historyDue) {
+		w.compareHistory(ctx, o)
 	}
 }
 
-// record stores the line of a cluster that went back, because writes and a compaction can remove every sign of that
-// before the next backup. A restore or a rollback opens its own line.
-func (w *watcher) record(ctx context.Context, statuses []cluster.MemberStatus, now time.Time) {
-	if holds, _ := w.repo.Holds(ctx); len(holds) > 0 { // every store that answers has them
+// raftIndex returns the highest one of the members.
+func raftIndex(o health.Observation) (index uint64) {
+	for _, s := range o.Statuses {
+		index = max(index, s.RaftIndex)
+	}
+	return index
+}
+
+// compareHistory compares the cluster with its backups. It stores the line of a cluster that went back or has returned,
+// because writes and a compaction can remove every sign of that before the next backup.
+func (w *watcher) compareHistory(ctx context.Context, o *health.Observation) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	compare := func() identity.Continuity {
+		return identity.CompareAfterFall(ctx, w.client, o.Statuses, w.repo, o.Time, w.fall)
+	}
+	isNews := func(h identity.Continuity) bool { return h.New && (h.WentBack != "" || h.Returned) }
+	h := compare()
+	if h.Unknown { // what was known remains valid
+		w.historyDue = o.Time.Add(detailsAgainInterval)
 		return
 	}
-	// A run that has ended since the comparison has opened its line before.
-	h := identity.CompareHistory(ctx, w.client, statuses, w.repo, now)
-	if h.WentBack == "" || !h.New {
-		return
+	if w.history, w.historyDue = h, (time.Time{}); h.WentBack != "" {
+		w.historyDue = o.Time.Add(historyAgainInterval)
 	}
-	h.Line.Cluster = w.repo.Cluster()
-	if err := w.repo.OpenLine(ctx, h.Line); err != nil {
-		w.log.Warn("that the cluster went back is not recorded", "error", err)
+	// A restore or a rollback opens its own line before it ends its hold, which every store that answers has.
+	if isNews(h) {
+		if holds, _ := w.repo.Holds(ctx); len(holds) == 0 {
+			if h = compare(); isNews(h) && !w.record(ctx, h.Line) {
+				return
+			}
+		}
 	}
+	w.fall = catalog.Seen{}
+}
+
+// record stores a line, and reports whether a store has taken it.
+func (w *watcher) record(ctx context.Context, line catalog.Line) bool {
+	line.Cluster = w.repo.Cluster()
+	err := w.repo.OpenLine(ctx, line)
+	if err != nil {
+		w.log.Warn("not every store has the record that the cluster went back", "error", err)
+	}
+	return !errors.Is(err, repository.ErrNoStore)
 }
 
 // reportAgents describes the agents for the page, by their keys in a cluster that serves. It reads them every

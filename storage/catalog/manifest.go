@@ -106,7 +106,8 @@ type Manifest struct {
 	AuthHash        string `json:"auth_hash,omitempty"`
 	AuthEnabled     bool   `json:"auth_enabled,omitempty"`
 
-	// AuthRevision and Census show whether a later state continues this one. Manifests of earlier versions lack them.
+	// These three show whether a later state continues this one. Manifests of earlier versions lack them.
+	RaftIndex    uint64 `json:"raft_index,omitempty"`
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	Census       string `json:"census,omitempty"`
 
