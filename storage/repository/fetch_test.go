@@ -156,16 +156,10 @@ func TestDamagedManifest(t *testing.T) {
 		"empty":             {nil, "not a manifest"},
 		"newer format": {bytes.Replace(good, []byte(`"format": 1`), []byte(`"format": 7`), 1),
 			"use a newer requorum"},
-		"too long": {bytes.Repeat([]byte(" "), maxSmall+1), ""},
+		"too long": {bytes.Repeat([]byte(" "), maxSmall+1), "requorum did not write it"},
 	} {
 		replace(t, inPath, snap.ManifestKey(), test.b)
 		_, err := r.Manifest(t.Context(), snap)
-		if name == "too long" {
-			if err == nil {
-				t.Error("a manifest without end was read")
-			}
-			continue
-		}
 		wantError(t, name, err, ErrVerify, test.words, "store main", snap.ID)
 	}
 }

@@ -130,10 +130,13 @@ func (r *Repository) manifest(ctx context.Context, s Named, snap catalog.Snapsho
 	if errors.Is(err, fs.ErrNotExist) {
 		return catalog.Manifest{}, nil, &VerifyError{snap.ID, s.Name, key, "missing", "it is not there", err}
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errNotSmall) {
 		return catalog.Manifest{}, nil, err
 	}
-	m, err := catalog.ParseManifest(b)
+	var m catalog.Manifest
+	if err == nil {
+		m, err = catalog.ParseManifest(b)
+	}
 	if err == nil {
 		err = m.Check(key)
 	}

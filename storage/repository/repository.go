@@ -252,6 +252,8 @@ func putOnce(ctx context.Context, s storage.Store, key string, b []byte) error {
 	return nil
 }
 
+var errNotSmall = errors.New("requorum did not write it")
+
 // get returns the content of a small object.
 func get(ctx context.Context, s storage.Store, key string) ([]byte, error) {
 	body, err := s.Get(ctx, key, 0)
@@ -264,7 +266,7 @@ func get(ctx context.Context, s storage.Store, key string) ([]byte, error) {
 		return nil, err
 	}
 	if len(b) > maxSmall {
-		return nil, fmt.Errorf("%s: longer than %d bytes: requorum did not write it", key, maxSmall)
+		return nil, fmt.Errorf("%s: longer than %d bytes: %w", key, maxSmall, errNotSmall)
 	}
 	return b, nil
 }
