@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -139,7 +140,8 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 		return "", 0, err
 	}
 	for _, b := range history.snaps {
-		isNew := b.Time.After(x.plan.LastServed.Time) || b.Revision > x.plan.Highest // times are whole seconds
+		isNew := b.Revision > x.plan.Highest || // times are whole seconds
+			b.Time.After(x.plan.LastServed.Time) && !b.Time.Before(x.plan.Started.Truncate(time.Second))
 		if isNew && !b.Imported && b.Revision > known {
 			return "backup " + b.ID, b.Revision, nil
 		}

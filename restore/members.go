@@ -111,7 +111,7 @@ func (m Member) check(s setting.Section, key string) {
 		return unicode.IsSpace(r) || !unicode.IsPrint(r) || strings.ContainsRune(",=/", r)
 	}) {
 		s.Add(key+".name", setting.Quote(m.Name)+" is no member's name",
-			"write what etcd has as --name, without spaces, commas, slashes and equals signs")
+			"give etcd a --name without spaces, commas, slashes and equals signs, and write it here")
 	}
 	if m.PeerURL != "" && m.PeerURL == m.ClientURL {
 		s.Add(key+".client_url", "it is the same as peer_url",

@@ -58,7 +58,8 @@ type Options struct {
 	// applied its raft log. Without Replay only stored backups can be restored, not members' data, and no rollback is
 	// possible.
 	Replay func(ctx context.Context, dataDir string) error
-	// Backup takes the first backup of the new line for a run, and returns its id. nil means no backup.
+	// Backup takes the first backup of the new line for a run, and returns its id. With an error too, not every store has
+	// it. nil means no backup.
 	Backup func(ctx context.Context, run string) (id string, err error)
 	// Save stores a checked database as a saved import, and returns it. [Restorer.Prune] calls it for old data dirs that
 	// no backup has. Without Save, it refuses to remove these.

@@ -386,6 +386,11 @@ func (x *execution) firstBackup(ctx context.Context) (string, error) {
 	if cause := context.Cause(ctx); cause != nil {
 		return "", cause
 	}
+	if err != nil && id != "" {
+		x.backup = id
+		x.partly = append(x.partly, omit("no_first_backup", "the first backup is not in every store: %v", err))
+		return id, nil
+	}
 	if err != nil {
 		// The new cluster's own command, also if its backups came from another cluster.
 		x.partly = append(x.partly, omit("no_first_backup", "%s: %v; take one with %s backup %s", NoFirstBackup, err,
@@ -398,7 +403,7 @@ func (x *execution) firstBackup(ctx context.Context) (string, error) {
 
 func (x *execution) openLine(ctx context.Context) error {
 	lines, err := x.Repository.Lines(ctx)
-	if err != nil {
+	if err != nil && len(lines) == 0 { // otherwise, one store has answered
 		return err
 	}
 	for _, l := range lines {
@@ -428,11 +433,10 @@ func (x *execution) lineReason() string {
 func (x *execution) end(ctx context.Context) error {
 	report := x.report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
-		x.partly = append(x.partly, omit("other", "the record of this run could not be written: %v", err))
+		x.partly = append(x.partly, omit("other", "the record of this run could not be written to every store: %v", err))
 	}
 	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
-		x.partly = append(x.partly, omit("other", "a hold could not be released, so nothing is expired until "+
-			"it is: %v", err))
+		x.partly = append(x.partly, omit("other", "a hold could not be released in every store: %v", err))
 	}
 	x.releaseEarlierHolds(ctx)
 	if err := x.removeSpool(x.plan.Run); err != nil {

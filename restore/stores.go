@@ -111,7 +111,7 @@ func (h *storedHistory) backupTimes() map[string]time.Time {
 	times := map[string]time.Time{}
 	for _, run := range h.runs {
 		if run.Kind == backupRun && run.Snapshot != "" {
-			times[run.Snapshot] = run.Started
+			times[run.Snapshot] = run.Started.Truncate(time.Second) // as the time of a backup
 		}
 	}
 	imports := map[string]bool{}

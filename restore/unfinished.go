@@ -82,7 +82,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	switch {
 	case u.opened:
 		return u, nil
-	case plan.Kind == PlanReplace && quorum == QuorumNo:
+	case plan.Kind == PlanReplace && (quorum == QuorumNo || len(o.healthy) == 0): // as in checkResumable
 		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
 		return u, nil
 	case plan.Kind == PlanReplace && o.servesOther(plan.Replace.ClusterID):
