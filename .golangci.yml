@@ -133,6 +133,7 @@ linters:
           allow:
             - $gostd
             - github.com/requorum/requorum/internal/etcdflags$
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/restore$

@@ -153,3 +153,21 @@ func TestStoreFailsDuringBackup(t *testing.T) {
 	}
 	s.run("verify", "dcs", "latest").Exits(t, command.ExitOK)
 }
+
+// A restore while the second store is away records its line and its first backup in the first one.
+func TestRestoreWithoutSecondStore(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	offsite := filepath.Join(s.dir, "offsite")
+	s.second = fmt.Sprintf("{file: {path: %s}}", offsite)
+	s.configure()
+	s.putEach("/data/", 3)
+	s.backup()
+	s.lose()
+	tool(t, "mv", offsite, offsite+".away")
+	s.file("offsite", "no directory")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitPartly, "the first backup is not in every store")
+	tool(t, "rm", offsite)
+	tool(t, "mv", offsite+".away", offsite)
+	s.run("lines", "dcs").Exits(t, command.ExitOK, "restore of")
+}

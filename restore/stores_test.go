@@ -53,6 +53,10 @@ func TestStoreChecks(t *testing.T) {
 		{"one does not answer, and has the newest backup", storedHistory{
 			snaps: []catalog.Snapshot{backup(2, "offsite")}, runs: []catalog.Run{record(2), record(1)}, err: away,
 		}, "", "", "main does not answer, and backup b04h"},
+		{"one does not answer, and a backup of the same second has expired", storedHistory{
+			snaps: []catalog.Snapshot{backup(2, "offsite")}, err: away,
+			runs: []catalog.Run{{Kind: backupRun, Started: backup(2).Time.Add(time.Millisecond), Snapshot: "gone"}},
+		}, "", "", ""},
 		{"there is no backup", storedHistory{}, "", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

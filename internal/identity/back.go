@@ -76,8 +76,8 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
-	if m.ClusterID != seen.ClusterID || h.Line.Run != "" && h.Line.Line != latest.Line { // a restore may go back on purpose
-		m.Census = ""
+	if m.ClusterID != seen.ClusterID || h.Line.Run != "" && h.Line.Line != latest.Line {
+		m.Census = "" // a restore may go back on purpose
 	}
 	// Without a run and without a backup, a line is the record of serve that the cluster went back.
 	recorded := !h.New && h.Line.Run == "" &&
