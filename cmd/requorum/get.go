@@ -178,9 +178,9 @@ func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Ke
 func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count int, err error) {
 	w := bufio.NewWriter(printed.Raw(a.out))
 	terminal := isTerminal(printed.Raw(a.out))
-	print := func(text string, end string) {
+	print := func(text, end string, clean func(string) string) {
 		if terminal {
-			text, end = printed.Text(text), "\n"
+			text, end = clean(text), "\n"
 		}
 		_, _ = w.WriteString(text + end) // Flush returns the error
 	}
@@ -189,11 +189,8 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 			return count, err
 		}
 		count++
-		if terminal {
-			k.Key = printed.Line(k.Key)
-		}
 		if !f.valueOnly {
-			print(k.Key, "\n")
+			print(k.Key, "\n", printed.Line)
 		}
 		if f.keysOnly {
 			continue
@@ -206,7 +203,7 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 		if f.valueOnly && !f.prefix {
 			end = ""
 		}
-		print(string(value), end)
+		print(string(value), end, printed.Text)
 	}
 	return count, w.Flush()
 }

@@ -156,10 +156,13 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 	return partly
 }
 
-// noteLines prints the newest backup of each line, if there are several lines.
+// noteLines prints damaged copies, saved imports, and the newest backup of each line if there are several.
 func (a *app) noteLines(snaps []catalog.Snapshot) {
 	newest := make(map[string]catalog.Snapshot)
 	for _, s := range snaps {
+		if len(s.Damaged) > 0 && !s.Failed() {
+			a.printNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
+		}
 		if s.SavedFor != "" {
 			a.printNote("%s was saved: %s", s.ID, printed.Line(s.SavedFor))
 		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts

@@ -114,6 +114,8 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	switch {
 	case snap.Failed():
 		line("verdict", "FAILED at %s", snap.FailedAt.Format(time.RFC3339))
+	case len(snap.Damaged) > 0:
+		line("verdict", "DAMAGED in store %s", strings.Join(snap.Damaged, " and "))
 	case !snap.VerifiedAt.IsZero():
 		line("verdict", "verified at %s", snap.VerifiedAt.Format(time.RFC3339))
 	default:

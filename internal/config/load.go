@@ -159,6 +159,11 @@ func document(file string, data []byte) (*yaml.Node, *Problem) {
 		}
 	}
 	if !errors.Is(err, io.EOF) && err != nil {
+		if m := unknownAnchor.FindStringSubmatch(err.Error()); m != nil { // it can be a password
+			before, _, _ := bytes.Cut(data, []byte("*"+m[1]))
+			return problem(1+bytes.Count(before, []byte("\n")), "not YAML: a value begins with *, and names no anchor",
+				"put it in quotes")
+		}
 		m := yamlLine.FindStringSubmatch(err.Error())
 		line, _ := strconv.Atoi(m[1])
 		if grammar.MatchString(m[2]) {
@@ -173,6 +178,8 @@ func document(file string, data []byte) (*yaml.Node, *Problem) {
 	}
 	return doc.Content[0], nil
 }
+
+var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
 
 // A document may have this many bytes after its aliases are replaced. Each value counts as at least valueCost.
 const (

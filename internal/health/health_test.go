@@ -452,6 +452,9 @@ func TestStored(t *testing.T) {
 		{"too old", drilled(Stored{Snapshots: []catalog.Snapshot{{ID: "b1", Time: ago(2 * time.Hour)}, failed}}),
 			"warning bad_backup bfailed, critical rpo", "b1 shows 2026-11-22 03:55:00 UTC, which is longer ago than " +
 				"the objective of 1h30m"},
+		{"one copy is damaged", drilled(Stored{Snapshots: []catalog.Snapshot{good,
+			{ID: "bhalf", Time: ago(time.Hour), Damaged: []string{"main"}}}}),
+			"warning bad_backup bhalf", "in store main is damaged"},
 		{"restored in a drill", drilled(Stored{Snapshots: []catalog.Snapshot{rehearsed(false)}}), "", ""},
 		{"failed in a drill", drilled(Stored{Snapshots: []catalog.Snapshot{rehearsed(true), good}}),
 			"warning bad_backup bdrilled", "failed in drill d0000000000a to see why: requorum show dcs bdrilled"},

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/problem"
@@ -98,12 +99,15 @@ func (j *storedJudgement) fail(severity problem.Severity, kind, what string, err
 // known reports whether Snapshots has all backups.
 func (j *storedJudgement) known() bool { return j.SnapshotsErr == nil || j.Complete }
 
-// badBackups finds backups that failed their last verification or drill.
+// badBackups finds backups that failed their last verification, in any store, or their last drill.
 func (j *storedJudgement) badBackups() {
 	for _, snap := range j.Snapshots {
 		if snap.Failed() {
 			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
 				"requorum verify "+j.name+" "+snap.ID)
+		} else if len(snap.Damaged) > 0 {
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("the copy of backup %s in store %s is damaged", snap.ID,
+				strings.Join(snap.Damaged, " and ")), "requorum verify "+j.name+" "+snap.ID)
 		} else if d := snap.Drilled; d.Failed {
 			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
 				fmt.Sprintf("to see why: requorum show %s %s; to try again: requorum drill %s --at %s", j.name, snap.ID,

@@ -88,7 +88,7 @@ func (d *definitions) defineBackups() {
 		"Duration of each stage of that backup; stages overlap.", "cluster", "stage")
 	d.storedBackups = d.gauge("requorum_backups", "Backups in a store.", "cluster", "store")
 	d.failedBackups = d.gauge("requorum_backups_failed_verification",
-		"Backups whose newest verdict is failed.", "cluster")
+		"Backups whose newest verdict is failed, in any store.", "cluster")
 	d.reachable = d.gauge("requorum_store_reachable",
 		"Whether the backups in a store could be listed the last time.", "cluster", "store")
 	d.verified = d.gauge("requorum_verification_last_timestamp_seconds",

@@ -150,7 +150,7 @@ func (e *events) StateChanged(s service.State) {
 		m.Last, m.LastBytes = newest.Time, newest.StoredBytes
 	}
 	for _, b := range s.Stored.Backups {
-		if b.Failed() {
+		if b.Failed() || len(b.Damaged) > 0 {
 			m.Failed++
 		}
 		for _, store := range b.Stores {

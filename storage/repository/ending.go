@@ -93,7 +93,7 @@ func end(ctx context.Context, s storage.Store, key string) error {
 		return err
 	}
 	switch err = st.remove(ctx, s); {
-	case !errors.Is(err, storage.ErrLocked) && !errors.Is(err, storage.ErrDenied):
+	case !errors.Is(err, storage.ErrLocked) && !errors.Is(err, storage.ErrDenied) && !errors.Is(err, storage.ErrRefused):
 		return err
 	case st.ended:
 		return nil

@@ -17,7 +17,7 @@ func TestStatementsEndWithoutDeleting(t *testing.T) {
 	for seed := range uint64(30) {
 		rnd, store, locks := rand.New(rand.NewPCG(seed, 0)), memory.New(nil), int(seed%3)
 		r := open(t, Options{Stores: named(storagetest.Break(store, storagetest.Faults{Delete: func(string) error {
-			return []error{storage.ErrLocked, storage.ErrDenied, nil, nil}[rnd.IntN(4-locks)]
+			return []error{storage.ErrLocked, storage.ErrDenied, storage.ErrRefused, nil, nil}[rnd.IntN(5-locks)]
 		}}))})
 		ctx, want := t.Context(), false
 		for range 60 {

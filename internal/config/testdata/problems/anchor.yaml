@@ -1,0 +1,3 @@
+clusters:
+  dcs:
+    password: *secret
