@@ -535,6 +535,7 @@ linters:
           files: ["${base-path}/internal/check/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/drills$
             - github.com/requorum/requorum/internal/cluster$

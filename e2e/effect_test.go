@@ -66,6 +66,8 @@ func TestMajorityReturnsDuringTheQuestion(t *testing.T) {
 	etcdtest.Put(t, s.Client(t), "/late", "x")
 	s.Kill(t)
 	answer().Exits(t, command.ExitRefused, "has taken writes since the plan")
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitNothing, "rolled back already")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK) // the member that was left out has no unfinished run
 }
 
 // Only a backup is left of what the cluster took while the question was open.

@@ -170,4 +170,5 @@ func TestRestoreWithoutSecondStore(t *testing.T) {
 	tool(t, "rm", offsite)
 	tool(t, "mv", offsite+".away", offsite)
 	s.run("lines", "dcs").Exits(t, command.ExitOK, "restore of")
+	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "requorum copy dcs --to offsite")
 }

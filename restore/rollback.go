@@ -142,6 +142,7 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 
 // allowAgain allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
 func (r *restoration) allowAgain(ctx context.Context, plan Plan) {
+	r.without = slices.Concat(r.without, plan.Without) // a lock would begin a journal there, which nothing ends
 	x := &execution{restoration: r, plan: &plan}
 	err := x.lockAll(ctx)
 	if err == nil {

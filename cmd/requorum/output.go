@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"text/tabwriter"
+	"unicode"
 
 	"golang.org/x/term"
 
@@ -32,7 +33,7 @@ func (a *app) printJSON(v any) error {
 }
 
 // encodeJSON returns v as JSON with a line break at its end. It escapes all control characters: package json leaves
-// U+007F to U+009F as they are, and some of them are commands to a terminal.
+// U+007F to U+009F and changes of direction as they are, which are commands to a terminal.
 func encodeJSON(v any, indent string) (string, error) {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
@@ -41,7 +42,7 @@ func encodeJSON(v any, indent string) (string, error) {
 	if err := e.Encode(v); err != nil {
 		return "", err
 	}
-	isControl := func(r rune) bool { return r >= 0x7f && r <= 0x9f }
+	isControl := func(r rune) bool { return r >= 0x7f && r <= 0x9f || unicode.Is(unicode.Bidi_Control, r) }
 	text := b.String()
 	if !strings.ContainsFunc(text, isControl) {
 		return text, nil

@@ -10,9 +10,11 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/unproven"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // checkBackups judges what the stores contain, and whether it belongs to the cluster that answers.
@@ -53,12 +55,36 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	now := time.Now()
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+		if s.SnapshotsErr == nil {
+			c.add(missingCopies(ctx, repo, c.Cluster, newest)...)
+		}
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 	if len(s.Holds) > 0 {
 		c.found = health.DuringRestore(c.found, s.Holds[0])
 	}
+}
+
+// missingCopies returns a problem for each store that has not taken the newest backup. Before its run has ended, a copy
+// may be under way.
+func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot) (
+	problems []health.Finding,
+) {
+	lacking := slices.DeleteFunc(repo.Stores(), func(store string) bool { return slices.Contains(newest.Stores, store) })
+	if len(lacking) == 0 {
+		return nil
+	}
+	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without the record, nothing is known
+	if !slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID && r.Outcome == "partly" }) {
+		return nil
+	}
+	for _, store := range lacking {
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			fmt.Sprintf("store %s has not taken backup %s", store, newest.ID),
+			printed.Command("requorum", "copy", name, "--to", store)).About(store))
+	}
+	return problems
 }
 
 // unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.

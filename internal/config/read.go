@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/setting"
 )
 
@@ -216,6 +217,9 @@ func (r *reader) convert(text string, t reflect.Type, number bool) (*yaml.Node, 
 // check validates a value with a type of its own, and returns its text. Paths are absolute then.
 func (r *reader) check(text string, t reflect.Type) (string, error) {
 	file := t == reflect.TypeFor[File]()
+	if file && seal.HasSecretKey(text) {
+		return "", setting.NewError("this is a secret key, not the name of a file", "write it into a file, and name that")
+	}
 	if text != "" && (file || t == reflect.TypeFor[Path]()) {
 		text = r.resolve(text)
 	}

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -176,7 +177,7 @@ func ParseFile(data []byte) (Settings, error) {
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 		name := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]
-		if _, needed := settings[name]; needed {
+		if _, needed := settings[name]; needed || wrong.Type.Kind() == reflect.Uint || wrong.Type.Kind() == reflect.Uint64 {
 			err = fmt.Errorf("%s must be of type %s, not %s", name, wrong.Type, wrong.Value)
 		} else {
 			err = nil // it may have this type in another version

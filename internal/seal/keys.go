@@ -108,9 +108,17 @@ func Names(recipients []age.Recipient) []string {
 	return names
 }
 
+// HasSecretKey reports whether a text contains a private key, and so must not be printed.
+func HasSecretKey(text string) bool {
+	return strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-1") || strings.Contains(text, "PRIVATE KEY-----")
+}
+
 // ReadIdentities reads an identity file. It contains either age identities, one per line, with comments after "#", or
 // an unencrypted SSH private key.
 func ReadIdentities(name string) ([]age.Identity, error) {
+	if HasSecretKey(name) {
+		return nil, errors.New("identity file: this is a secret key, not the name of a file")
+	}
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("identity file: %w", err)

@@ -44,6 +44,7 @@ var spellings = []struct{ name, command, file string }{
 	{"no level", "ETCD --logger zap --log-level loud" + urlFlags, ""},
 	{"log is lost", "ETCD --logger zap --log-outputs DIR/lost/log" + urlFlags, ""},
 	{"nothing advertised", "ETCD --listen-client-urls CLIENT --listen-peer-urls PEER", ""},
+	{"text as number", "ETCD --config-file DIR/etcd.yml", "snapshot-count: 10k" + urlKeys},
 	{"number as text", "ETCD --config-file DIR/etcd.yml", "auto-compaction-retention: 1" + urlKeys},
 	{"file is lost", "ETCD --config-file DIR/lost.yml", ""},
 	{"file is no YAML", "ETCD --config-file DIR/etcd.yml", "name: [" + urlKeys},
