@@ -134,7 +134,7 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 			if s.Revision <= chosen.Revision && s.Time.Before(chosen.Time) {
 				earlier = append(earlier, s)
 			}
-		case r.At == "" && s.Time.After(newest[s.Line].Time): // "latest" names the current history
+		case r.At == "" && !s.Time.Before(newest[s.Line].Time): // "latest" names the current history
 			newest[s.Line] = s
 		}
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"regexp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -155,7 +156,14 @@ func ParseStoreURL(raw string) (*Store, error) {
 	return c.Stores["main"], nil
 }
 
+// hasLogin matches a URL with a user, or with a password, which can have slashes.
+var hasLogin = regexp.MustCompile(`^[^/]*//([^/?#]*@|[^/?#]*:.*@)`)
+
 func storeNode(raw string) (*yaml.Node, error) {
+	if hasLogin.MatchString(raw) {
+		return nil, errors.New("a store's URL with a user or a key in it would be seen in ps; use the AWS " +
+			"environment variables or a profile")
+	}
 	u, err := url.Parse(raw)
 	if err != nil {
 		var ue *url.Error
@@ -163,10 +171,6 @@ func storeNode(raw string) (*yaml.Node, error) {
 			err = ue.Err
 		}
 		return nil, fmt.Errorf("a store's URL that is none: %w", err)
-	}
-	if u.User != nil {
-		return nil, errors.New("a store's URL with a user or a key in it would be seen in ps; use the AWS " +
-			"environment variables or a profile")
 	}
 	if u.Fragment != "" {
 		return nil, fmt.Errorf("%s: a # in a store's URL is written as %%23", quote(raw))

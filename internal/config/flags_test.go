@@ -78,6 +78,7 @@ func TestFromFlagsNamesFlags(t *testing.T) {
 			"no password; add --password-file"},
 		{Flags{Stores: []string{"s3://b?sse=x"}}, `command line: --store: "x" is no server-side encryption`},
 		{Flags{Stores: []string{"s3://b?regoin=x"}}, `the unknown parameter "regoin": did you mean region?`},
+		{Flags{Stores: []string{"s3://id:ab/c@b"}}, "with a user or a key in it would be seen in ps"},
 		{Flags{Stores: []string{"s3://b?secret_key=abc"}}, "secret_key in a store's URL would be seen in ps"},
 		{Flags{Stores: []string{"s3://b?access_key=abc"}}, "access_key in a store's URL would be seen in ps"},
 		{Flags{Stores: []string{"s3://key:abc@b"}}, "a store's URL with a user or a key in it"},

@@ -122,6 +122,8 @@ func describeNode(n *yaml.Node) string {
 		return n.Value
 	case n.Tag == "!!timestamp":
 		return "the date " + n.Value
+	case n.Tag == "!!str" && strings.Contains(n.Value, "://"): // it can be a secret
+		return "a URL"
 	case n.Tag == "!!str":
 		return "the text " + quote(n.Value)
 	}
@@ -298,6 +300,10 @@ func (r *reader) mapping(place, n *yaml.Node, key string, t reflect.Type) *yaml.
 	r.pairs(n, key, func(name string, k, value *yaml.Node) {
 		i := slices.IndexFunc(known, func(f field) bool { return f.name == name })
 		if i < 0 {
+			if before, _, found := strings.Cut(name, ":"); found { // the rest is a value, and can be a secret
+				r.problem(k, join2(key, before), "its colon has no space after it", "add one")
+				return
+			}
 			r.problem(k, join2(key, name), "unknown key", similarKey(name, t))
 			return
 		}
