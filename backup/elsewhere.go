@@ -47,7 +47,7 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
-	if h.WentBack == "" || !h.Line.Empty {
+	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
 		return alerts
 	}
 	s.line.Empty = true

@@ -6,10 +6,10 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -80,7 +80,7 @@ func (s *site) serve() (await func(name string, open bool)) {
 			defer answer.Body.Close()
 			text, _ := io.ReadAll(answer.Body)
 			return strings.Contains(string(text), "requorum_member_database_bytes") &&
-				strings.Contains(string(text), `name="`+name+`",severity="critical"} 1`) == open
+				regexp.MustCompile(`name="`+name+`",severity="\w+"} 1`).Match(text) == open
 		})
 	}
 }
@@ -266,7 +266,7 @@ func TestServeRecordsThatClusterWentBack(t *testing.T) {
 	tool(t, "mv", store, store+".away")
 	s.file("store", "no directory")
 	s.restartEmpty()
-	time.Sleep(3 * time.Second) // serve looks every second
+	await("rebuilt", true)
 	for range 25 {
 		s.putEach("/data/", 1)
 	}

@@ -34,9 +34,9 @@ func TestSystemdStartsAgain(t *testing.T) {
 				"RestartSec=3s").Replace(etcdUnit)
 			h.file(t, "/etc/systemd/system/etcd.service", unit, 0o644)
 			h.exec(t, "systemctl", "daemon-reload")
-			h.file(t, "/etc/default/etcd", strings.Replace(settings, "--logger zap", "--no-such-flag", 1), 0o644)
+			h.file(t, "/etc/default/etcd", strings.Replace(settings, "--logger zap", "--logger none", 1), 0o644)
 			r := d.run(t, "restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitError, c.says,
-				"flag provided but not defined: -no-such-flag", "stopped at")
+				"unknown logger option", "stopped at")
 			if strings.Contains(r.Stderr, "became healthy within") {
 				t.Errorf("it waited for the deadline:\n%s", r)
 			}

@@ -1,13 +1,13 @@
 package config
 
 import (
-	"regexp"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 

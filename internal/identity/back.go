@@ -20,6 +20,8 @@ type Continuity struct {
 	// Line is the line for the next backup. If New is true, it is not stored yet, and has no name of a cluster.
 	Line catalog.Line
 	New  bool
+	// Recorded reports that no run has opened Line, and that it has no backup: serve has seen the cluster go back.
+	Recorded bool
 
 	Backup   catalog.Snapshot // the latest one
 	Returned bool             // the cluster had gone back, and has the data of Backup again
@@ -53,7 +55,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	snaps, snapsErr := stored.Snapshots(ctx)
 	latest, _, err := catalog.Find(lines, snaps, "latest", now)
 	if err != nil || len(lines) == 0 {
-		return Continuity{Unknown: linesErr != nil || snapsErr != nil}
+		return Continuity{Unknown: linesErr != nil || snapsErr != nil || !fall.Time.IsZero()} // it may be unmounted
 	}
 	// A member without a leader may be what is left of the cluster that was replaced.
 	statuses = slices.DeleteFunc(slices.Clone(statuses), func(s cluster.MemberStatus) bool { return s.Leader == 0 })
@@ -79,12 +81,11 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	if m.ClusterID != seen.ClusterID || h.Line.Run != "" && h.Line.Line != latest.Line {
 		m.Census = "" // a restore may go back on purpose
 	}
-	// Without a run and without a backup, a line is the record of serve that the cluster went back.
-	recorded := !h.New && h.Line.Run == "" &&
+	h.Recorded = !h.New && h.Line.Run == "" &&
 		!slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Line == h.Line.Line })
 	unconfirmed, continues := !h.New && h.Line.Unconfirmed(), h.Line.Line == latest.Line
 	leave := func(reason string) {
-		if !h.New && !unconfirmed && !recorded {
+		if !h.New && !unconfirmed && !h.Recorded {
 			h.open(lines, seen, reason)
 		}
 	}
@@ -96,7 +97,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	case (h.New || continues || unconfirmed) && lostUsers(ctx, c, serving, m):
 		lacks = "it lacks changes of users or roles"
 		leave("changes of users or roles in backup " + latest.ID + " are missing")
-	case unconfirmed || recorded && h.Line.FirstRevision < latest.Revision:
+	case unconfirmed || h.Recorded && h.Line.FirstRevision < latest.Revision:
 		switch same := r.compare(ctx, m); {
 		case same == cluster.Equal && (m.AuthRevision <= 1 || c.AuthRevision(ctx, r.Endpoint) > 0):
 			h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
@@ -111,7 +112,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	case continues && fall.ClusterID == seen.ClusterID && fall.Revision < latest.Revision && fall.Time.After(latest.Time):
 		lacks, seen.Revision = fmt.Sprintf("it was at revision %d", fall.Revision), fall.Revision
 		leave(fmt.Sprintf("revision %d is below that of backup %s", fall.Revision, latest.ID))
-	case (h.New || continues || recorded) && r.hasJumped(m):
+	case (h.New || continues || h.Recorded) && r.hasJumped(m):
 		leave(fmt.Sprintf("revision %d was not reached by writes since backup %s", r.Revision, latest.ID))
 		keys, err := c.CountKeys(ctx, r.Endpoint)
 		if err != nil || keys >= m.Keys-m.LeasedKeys {
