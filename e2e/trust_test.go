@@ -119,6 +119,7 @@ func TestLimitsOfInput(t *testing.T) {
 		want string
 	}{
 		{[]string{"-c", file, "list"}, "larger than"},
+		{[]string{"restore", "dcs", "--plan", "--as", "other", "--members", file}, "larger than"},
 		{[]string{"-c", s.file("aliases.yaml", aliases), "config", "check"}, "use fewer aliases"},
 		{[]string{"-c", s.file("circle.yaml", "clusters: &c {dcs: *c}"), "config", "check"}, "use fewer aliases"},
 		{[]string{"drills", "verify", "--file", file, "--public-key", key}, "limit of 16 MiB"},

@@ -58,7 +58,7 @@ func loadMembers(file string, lookup func(string) (string, bool)) ([]Member, err
 		return nil, Problems{unreadable(file, err)}
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile))
+	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err != nil {
 		return nil, Problems{unreadable(file, err)}
 	}

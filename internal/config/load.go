@@ -57,10 +57,6 @@ func Load(file string, lookup func(string) (string, bool)) (*Config, error) {
 	if err != nil {
 		return nil, Problems{unreadable(file, err)}
 	}
-	if len(data) > maxFile {
-		return nil, Problems{{File: file, What: fmt.Sprintf("the file is larger than %d bytes", maxFile),
-			Advice: "is it a configuration?"}}
-	}
 	c, err := Parse(file, data, lookup)
 	if c != nil {
 		c.warnInline(f)
@@ -145,6 +141,9 @@ var grammar = regexp.MustCompile(`^did not find expected (<|node content|'-' ind
 func document(file string, data []byte) (*yaml.Node, *Problem) {
 	problem := func(line int, what, advice string) (*yaml.Node, *Problem) {
 		return nil, &Problem{File: file, Line: line, Column: min(line, 1), What: what, Advice: advice}
+	}
+	if len(data) > maxFile {
+		return problem(0, fmt.Sprintf("the file is larger than %d bytes", maxFile), "is it a configuration?")
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(data))
 	var doc, second yaml.Node
