@@ -16,7 +16,8 @@ func TestOtherVersions(t *testing.T) {
 		t.Errorf("flags: %v, %v", got, err)
 	}
 	log := filepath.Join(t.TempDir(), "log")
-	got, err = ParseFile([]byte("enable-v2: true\ncors: '*'\ngrpc-keepalive-timeout: 5s\nlog-outputs: [" + log + "]\nname: a\n"))
+	got, err = ParseFile([]byte("enable-v2: true\ncors: '*'\ngrpc-keepalive-timeout: 5s\nname: a\n" +
+		"log-outputs: [" + log + "]\n"))
 	if _, missing := os.Stat(log); err != nil || got["name"] != "a" || missing == nil {
 		t.Errorf("file: %v, %v; its log: %v", got, err, missing)
 	}
