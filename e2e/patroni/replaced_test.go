@@ -116,7 +116,7 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 	inLab(t)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
-	l.writer.more(20)
+	l.writer.more(100)
 	l.backup()
 	l.writer.stop()
 	l.streaming("a")
