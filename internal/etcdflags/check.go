@@ -45,15 +45,15 @@ func (s Settings) check() error {
 			return noNumber == nil || noDuration == nil
 		}},
 	} {
-		if value := s[c.name]; value != "" && !isUnexpanded(value) && !c.valid(value) {
+		if value := s[c.name]; value != "" && !IsUnexpanded(value) && !c.valid(value) {
 			errs = append(errs, fmt.Errorf("invalid value %q for %s", value, c.name))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// isUnexpanded reports whether a value has a variable that the caller could not expand.
-func isUnexpanded(value string) bool { return strings.ContainsAny(value, "$`") }
+// IsUnexpanded reports whether a value has a variable that the caller could not expand.
+func IsUnexpanded(value string) bool { return strings.ContainsAny(value, "$`") }
 
 // checkURLs returns an error for URLs that etcd would not listen at or advertise.
 func (s Settings) checkURLs() error {
@@ -61,7 +61,7 @@ func (s Settings) checkURLs() error {
 	for _, name := range []string{
 		"listen-peer-urls", "listen-client-urls", "initial-advertise-peer-urls", "advertise-client-urls",
 	} {
-		urls := slices.DeleteFunc(s.List(name), isUnexpanded)
+		urls := slices.DeleteFunc(s.List(name), IsUnexpanded)
 		if _, err := types.NewURLs(urls); err != nil && len(urls) > 0 {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}

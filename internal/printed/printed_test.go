@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-var pieces = []string{"a", " ", "'", `"`, `\`, "$(echo x)", "`", "!", "~", "*", "=", ";", "\n", "\x1b[2J", "\u009b", "é",
+var pieces = []string{"a", " ", "'", `"`, `\`, "$(echo x)", "`", "!", "~", "*", "=", ";", "\n", "\x1b[2J", "\u009b",
+	"é",
 	"\xff", "\u202e", "#", "{a,b}", "7"}
 
 func draw(rnd *rand.Rand) (text string) {

@@ -68,7 +68,7 @@ func (p process) origin() settingsOrigin {
 func (o *startForecast) addCommand(p *memberDirs, args, env []string, from settingsOrigin) {
 	set, err := etcdflags.Parse(args, env)
 	if from.shell {
-		maps.DeleteFunc(set, func(_, value string) bool { return strings.ContainsAny(value, "$`") })
+		maps.DeleteFunc(set, func(_, value string) bool { return etcdflags.IsUnexpanded(value) })
 	}
 	var fileErr error
 	o.flags, fileErr = p.flagsOf(set, from)
