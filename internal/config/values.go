@@ -87,7 +87,7 @@ func (h Host) Local() bool { return h == "local" }
 func (r *Recipient) UnmarshalText(b []byte) error {
 	text := string(b)
 	const advice = "write the public key that requorum keygen printed (age1…), or an SSH public key"
-	if strings.HasPrefix(strings.ToUpper(strings.TrimSpace(text)), "AGE-SECRET-KEY-") {
+	if seal.HasSecretKey(text) {
 		return setting.NewError("this is a secret key, not a public one",
 			"take it out of this file, keep it in identity_file, and "+advice)
 	}

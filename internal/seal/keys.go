@@ -1,6 +1,7 @@
 package seal
 
 import (
+	"regexp"
 	"bytes"
 	"errors"
 	"fmt"
@@ -110,8 +111,10 @@ func Names(recipients []age.Recipient) []string {
 
 // HasSecretKey reports whether a text contains a private key, and so must not be printed.
 func HasSecretKey(text string) bool {
-	return strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-1") || strings.Contains(text, "PRIVATE KEY-----")
+	return secretKey.MatchString(text)
 }
+
+var secretKey = regexp.MustCompile(`(?i:AGE-SECRET-KEY-(PQ-)?1)|PRIVATE KEY-----`)
 
 // ReadIdentities reads an identity file. It contains either age identities, one per line, with comments after "#", or
 // an unencrypted SSH private key.

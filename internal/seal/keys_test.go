@@ -125,3 +125,14 @@ func TestBadKeys(t *testing.T) {
 		t.Errorf("a missing identity file: %v", err)
 	}
 }
+
+func TestHasSecretKey(t *testing.T) {
+	for text, want := range map[string]bool{
+		" age-secret-key-1abc": true, "AGE-SECRET-KEY-PQ-1ABC": true, "-----BEGIN OPENSSH PRIVATE KEY-----": true,
+		"/etc/age-secret-key.txt": false, "age1abc": false,
+	} {
+		if HasSecretKey(text) != want {
+			t.Errorf("HasSecretKey(%q) is not %v", text, want)
+		}
+	}
+}
