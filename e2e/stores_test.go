@@ -316,3 +316,26 @@ func pause(after taken) {
 	time.Sleep(time.Until(after.Time.Add(time.Second)))
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 }
+
+// Mistakes about directories, and a damaged manifest, get a message with the cause or the next command.
+func TestStoreMistakesAreNamed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.backup()
+	offsite := filepath.Join(s.dir, "offsite")
+	s.second = fmt.Sprintf("{file: {path: %s}}", offsite)
+	s.configure()
+	tool(t, "ln", "-s", s.storeDir(), offsite)
+	s.run("config", "check").Exits(t, command.ExitOK, "main and offsite of dcs are one directory")
+
+	tool(t, "rm", offsite)
+	s.file("offsite", "")
+	s.run("config", "check").Exits(t, command.ExitUsage, "must be a directory")
+
+	s.second = ""
+	s.configure()
+	manifests, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*/manifest.json"))
+	write(t, manifests[0], []byte("damaged"))
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitVerify, "choose another backup with --at")
+}

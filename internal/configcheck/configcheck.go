@@ -63,7 +63,9 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 	}
 	for _, cl := range cfg.Sorted() {
 		if !o.Offline && !problems.Within("clusters."+cl.Name) {
-			clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}.warnKeyless(ctx)
+			c := clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}
+			c.warnKeyless(ctx)
+			c.warnSameDirectory()
 		}
 	}
 	return problems

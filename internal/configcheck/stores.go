@@ -72,6 +72,20 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 	return nil
 }
 
+// warnSameDirectory warns of stores of a cluster that are one directory, through a link or a mount.
+func (c clusterProbe) warnSameDirectory() {
+	dirs := make([]fs.FileInfo, len(c.settings.Stores))
+	for i, name := range c.settings.Stores {
+		if s := c.cfg.Stores[name]; s != nil && s.File != nil {
+			dirs[i], _ = os.Stat(string(s.File.Path)) // probeStore reports the error
+		}
+		if j := slices.IndexFunc(dirs[:i], func(d fs.FileInfo) bool { return os.SameFile(d, dirs[i]) }); j >= 0 {
+			c.warn("the stores %s and %s of %s are one directory, so its backups have no copy", c.settings.Stores[j],
+				name, c.Name)
+		}
+	}
+}
+
 // mayRecord reports whether a store accepts the records of a cluster that uses it.
 func mayRecord(ctx context.Context, cfg *config.Config, name string, s storage.Store) bool {
 	p, ok := s.(interface {

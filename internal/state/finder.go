@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // Backups are the stored backups of a cluster. *repository.Repository implements it.
@@ -112,7 +113,9 @@ func (f *Finder) backup(ctx context.Context, snap catalog.Snapshot) (*Source, er
 	if f.stored[snap.ID] == nil {
 		snap = f.listed(snap)
 		m, err := f.Backups.Manifest(ctx, snap)
-		if err != nil {
+		if errors.Is(err, repository.ErrVerify) {
+			return nil, fmt.Errorf("%w; choose another backup with --at: requorum list shows them", err)
+		} else if err != nil {
 			return nil, fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
 		}
 		if f.stored == nil {

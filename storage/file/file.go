@@ -60,6 +60,11 @@ func New(o Options) (*Store, error) {
 
 func (s *Store) path(key string) string { return filepath.Join(s.dir, filepath.FromSlash(key)) }
 
+func (s *Store) isDirectory() bool {
+	info, err := os.Stat(s.dir)
+	return err == nil && info.IsDir()
+}
+
 // wrapError gives err its class and advice.
 func (s *Store) wrapError(op, key string, err error) error {
 	e := &storage.Error{Op: op, Store: "file://" + filepath.ToSlash(s.dir), Key: key, Err: err}
@@ -74,6 +79,8 @@ func (s *Store) wrapError(op, key string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		e.Kind, e.Advice = storage.ErrDenied, "check the owner and the mode of the directory and of what is in "+
 			"it, or run as its owner; an immutable file needs chattr -i"
+	case errors.Is(err, syscall.ENOTDIR) && !s.isDirectory():
+		e.Kind, e.Advice = storage.ErrNoBucket, "the path of the store must be a directory"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EISDIR):
 		e.Kind, e.Advice = storage.ErrKey, "no object's name can be the directory of another"
 	case errors.Is(err, syscall.ENAMETOOLONG):
