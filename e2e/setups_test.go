@@ -74,6 +74,36 @@ $as $init; kill $!; wait $! || true; rm -r one
 $as requorum restore dcs --yes`).Exits(t, command.ExitOK)
 }
 
+// What init writes leads to a restore, and to a prune that saves the later write.
+func TestInitLeadsToRestore(t *testing.T) {
+	t.Parallel()
+	for name, flags := range map[string]string{
+		"log in the data dir":         "--wal-dir $PWD/one/wal",
+		"log at its default place":    "--wal-dir $PWD/one/member/wal",
+		"name with spaces and a call": "--name 'a $(>ran) b'",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inPrivate(t, `
+put() { exec 3<>/dev/tcp/127.0.0.1/2379; printf 'POST /v3/kv/put HTTP/1.0\nContent-Length: 14\n\n{"key":"%s"}' $1 >&3
+	grep -q revision <&3; }
+up one 2379 `+flags+`; put YWFh; $init; kill $!; wait $! || true; rm -r one
+requorum restore dcs --yes; put YmJi; kill $(pgrep -x etcd); timeout 60 pidwait -x etcd || true
+advice=$(requorum restore dcs --empty --yes 2>&1 | grep -o 'requorum -c .* --from .*')
+eval "$advice --plan"; test ! -e ran
+requorum restore dcs --at latest --yes; requorum runs prune dcs
+requorum get dcs bbb --at $(requorum list dcs 2>&1 | awk '/was saved/ {print $1}')`).Exits(t, command.ExitOK)
+		})
+	}
+}
+
+// init leaves out members that no configuration can have, so that backups work.
+func TestInitWithUnusableName(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, "up one 2379 --name a/b; $init; requorum backup dcs").
+		Exits(t, command.ExitOK, "a restore cannot rebuild", `"a/b" is no member's name`)
+}
+
 // A gRPC proxy is no member.
 func TestEndpointIsAProxy(t *testing.T) {
 	t.Parallel()

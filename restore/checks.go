@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // defaultQuota is etcd's own where it has no flag.
@@ -22,7 +23,7 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 		if !ok {
 			checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckFailed,
 				Detail: fmt.Sprintf("%v; repair that, or leave the member out with --without %s",
-					o.errs[m.Name], m.Name)})
+					o.errs[m.Name], printed.Command(m.Name))})
 			continue
 		}
 		checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckOK, Detail: describeUse(s)})
@@ -124,8 +125,13 @@ func checkFlags(m Member, s State) (checks []Check) {
 			Detail: "--force-new-cluster is set by " + f.From + ": the member would leave the others behind at " +
 				"its start; remove it"})
 	}
+	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient) // their ports can be forwarded
+	if len(f.AdvertisePeer) == 0 {
+		advertised = append(advertised, "http://localhost:2380") // etcd's default
+	}
 	for what, urls := range map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient} {
-		if len(urls) > 0 && !slices.ContainsFunc(urls, func(u string) bool { return samePort(u, what) }) {
+		if len(urls) > 0 && !slices.Contains(advertised, what) &&
+			!slices.ContainsFunc(urls, func(u string) bool { return samePort(u, what) }) {
 			differ("a URL", what, strings.Join(urls, ","))
 		}
 	}

@@ -237,9 +237,9 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 		}
 	case known.forked != "" && c.At+c.From == "" && (found.Removed+found.Reset > 0 || keys > 0 && !found.IsEmpty()):
 		if c.src.Kind == "survivor" {
-			named = "--from survivor:" + c.src.ID
+			named = survivorFlag(c.src.ID)
 		}
-		refuse(named+" or --from survivor:"+known.forked, "the data of %s is of another history than %s", known.forked,
+		refuse(named+" or "+survivorFlag(known.forked), "the data of %s is of another history than %s", known.forked,
 			c.src.from)
 	case c.choosesState(c.src) && remain*2 < keys:
 		refuse(named, "%s has %s, and %s has %d", c.src.describe(), catalog.Count(remain, "key"), known.name, keys)

@@ -50,7 +50,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	if refused := r.refuseQuorum(o, lists); len(refused) > 0 {
 		d := Diagnosis{State: StateUnknown, What: refused[0].What, Advice: "repair the connection"}
-		if destroyed, _, _ := strings.Cut(refused[0].Flag, " or "); strings.HasPrefix(destroyed, "--fenced") {
+		if destroyed, _, _ := strings.Cut(refused[0].Flag, " or --"); strings.HasPrefix(destroyed, "--fenced") {
 			d.Advice += "; if these machines are destroyed: " + r.commandLine("restore", destroyed)
 		}
 		return d, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Elsewhere is the cluster whose backups, or members' data, are restored under another name. Lines, records and the
@@ -103,6 +104,14 @@ func (r *restoration) commandLine(verb string, args ...string) string {
 	}
 	return strings.Join(append(words, args...), " ")
 }
+
+// replaceCommand returns the command that rebuilds a member.
+func (r *restoration) replaceCommand(member string, flags ...string) string {
+	return r.commandLine("replace-member", printed.Command(append([]string{member}, flags...)...))
+}
+
+// survivorFlag returns the flag that chooses the data of a member.
+func survivorFlag(member string) string { return printed.Command("--from", "survivor:"+member) }
 
 // addOwnHistory adds the history of the new cluster's own name: the revision must be above that, too.
 func (r *restoration) addOwnHistory(ctx context.Context, h *storedHistory) error {

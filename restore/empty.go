@@ -191,16 +191,15 @@ func (r *restoration) findMemberData(ctx context.Context, o *observation) (refus
 			refusals = append(refusals, agents.Refusal{
 				What: fmt.Sprintf("nobody could look at the disk of %s: %v", m.Name, unreachable),
 				Risk: "its data may be all that is left of the cluster",
-				Flag: fmt.Sprintf("repair the connection, or, if the machine is lost for good, --without %s "+
-					"--fenced %[1]s",
-					m.Name),
+				Flag: "repair the connection, or, if the machine is lost for good, " +
+					printed.Command("--without", m.Name, "--fenced", m.Name),
 			})
 		case s.Exists || s.Log != nil:
 			refusals = append(refusals, agents.Refusal{
 				What: fmt.Sprintf("member %s has data in %s", m.Name, s.DataDir),
 				Risk: "a new, empty etcd has nothing of it; only if a restore reports that the data is damaged, move " +
 					"it away and try again",
-				Flag: r.commandLine("restore", "--from survivor:"+m.Name),
+				Flag: r.commandLine("restore", survivorFlag(m.Name)),
 			})
 		case len(s.Kept) > 0:
 			refusals = append(refusals, agents.Refusal{

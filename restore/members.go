@@ -22,7 +22,7 @@ type Member struct {
 	PeerURL   string  `json:"peer_url"`
 	ClientURL string  `json:"client_url"`
 	DataDir   string  `json:"data_dir"`
-	WALDir    string  `json:"wal_dir,omitempty"` // empty: inside the data dir
+	WALDir    string  `json:"wal_dir,omitempty"` // empty: member/wal in the data dir
 	Service   Service `json:"service"`
 }
 
@@ -108,21 +108,16 @@ func checkDirs(s setting.Section, key, otherKey string, m, other Member) {
 
 func (m Member) check(s setting.Section, key string) {
 	if strings.ContainsFunc(m.Name, func(r rune) bool {
-		return unicode.IsSpace(r) || !unicode.IsPrint(r) || strings.ContainsRune(",=/", r)
+		return !unicode.IsPrint(r) || strings.ContainsRune(",=/", r)
 	}) {
 		s.Add(key+".name", setting.Quote(m.Name)+" is no member's name",
-			"give etcd a --name without spaces, commas, slashes and equals signs, and write it here")
+			"give etcd a --name without commas, slashes, equals signs and control characters, and write it here")
 	}
 	if m.PeerURL != "" && m.PeerURL == m.ClientURL {
 		s.Add(key+".client_url", "it is the same as peer_url",
 			"peers and clients have ports of their own, by habit 2380 and 2379")
 	}
-	switch {
-	case m.WALDir == "" || m.DataDir == "":
-	case disk.IsInside(m.WALDir, m.DataDir):
-		s.Add(key+".wal_dir", "it is inside data_dir",
-			"a restore needs etcd's --wal-dir outside of its --data-dir; remove the key if etcd has none")
-	case disk.IsInside(m.DataDir, m.WALDir):
+	if m.WALDir != "" && m.DataDir != "" && disk.IsInside(m.DataDir, m.WALDir) {
 		s.Add(key+".wal_dir", "data_dir is inside it", "name the directory that etcd has as --wal-dir")
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // outcome returns the report and the error of a run that has done all its steps.
@@ -62,7 +64,7 @@ func (x *execution) describeLeftOut() (partly []omission) {
 func (x *execution) addCommands(names []string) string {
 	var commands []string
 	for _, name := range names {
-		commands = append(commands, x.commandLine("replace-member", name))
+		commands = append(commands, x.replaceCommand(name))
 	}
 	return strings.Join(commands, " and ")
 }
@@ -105,7 +107,7 @@ func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *S
 		!x.plan.retires() {
 		flags := x.repeatFlags()
 		for _, name := range lost {
-			flags = append(flags, "--without "+name)
+			flags = append(flags, printed.Command("--without", name))
 		}
 		s.Next = append(s.Next, x.commandLine("rollback", flags...)+"  (if "+strings.Join(lost, ", ")+
 			" is lost: undoes it on the others)")

@@ -80,7 +80,7 @@ func (r *restoration) resumeCommand(plan Plan) string {
 	case plan.Kind == PlanRollback || plan.Abandoned:
 		return r.commandLine("rollback")
 	case plan.Kind == PlanReplace:
-		return r.commandLine("replace-member", plan.Replace.Member)
+		return r.replaceCommand(plan.Replace.Member)
 	}
 	return r.commandLine("restore")
 }

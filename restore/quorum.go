@@ -90,7 +90,7 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 	if h := o.history; h.WentBack != "" {
 		flag := h.RestoreFlags(r.Cluster)
 		if o.fuller != nil {
-			flag = fmt.Sprintf("--from survivor:%s --replace-healthy %s", o.fuller.Name, r.Cluster)
+			flag = survivorFlag(o.fuller.Name) + " --replace-healthy " + r.Cluster
 		}
 		return agents.Refusal{
 			What: fmt.Sprintf("cluster %s serves, but %s", r.Cluster, h.WentBack),
@@ -102,7 +102,7 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 	for _, m := range r.targets() {
 		if !slices.Contains(o.healthy, m.ClientURL) && len(o.hidden) == 0 && len(o.unnamed) == 0 {
 			risk += "; a single lost member is replaced instead, while the others serve on: " +
-				r.commandLine("replace-member", m.Name)
+				r.replaceCommand(m.Name)
 			break
 		}
 	}

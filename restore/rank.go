@@ -116,7 +116,7 @@ func refuseDisagreement(found []survivor) error {
 	var flags []string
 	for _, s := range found {
 		if found[0].isPeer(s) {
-			flags = append(flags, "--from survivor:"+s.Name)
+			flags = append(flags, survivorFlag(s.Name))
 		}
 	}
 	return agents.Refusal{

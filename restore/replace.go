@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Replace is the plan for the replacement of one member. All ids are 16 hex digits.
@@ -209,7 +210,7 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 				refusals = append(refusals, agents.Refusal{
 					What: fmt.Sprintf("member %s is healthy: it serves reads with a quorum", target.Name),
 					Risk: "until the new one has caught up, the cluster can lose one member less than now",
-					Flag: "--replace-healthy " + target.Name,
+					Flag: printed.Command("--replace-healthy", target.Name),
 				})
 			}
 		case m.IsLearner:
@@ -433,7 +434,7 @@ func (p Plan) describeReplacement(line lineWriter) {
 
 // nextOfReplacement returns the commands for a replacement that has stopped.
 func (x *execution) nextOfReplacement(bool) []string {
-	next := []string{x.commandLine("replace-member", x.plan.Replace.Member) + "  (continues from here)"}
+	next := []string{x.replaceCommand(x.plan.Replace.Member) + "  (continues from here)"}
 	if !x.plan.isRemovalBegun() {
 		next = append(next, x.commandLine("rollback")+"  (starts what was there before; the cluster has not "+
 			"removed it yet)")
@@ -457,7 +458,7 @@ func (r *restoration) refuseReplaced(plan Plan, ended bool) error {
 	case plan.isRemovalBegun():
 		return fmt.Errorf("run %s has begun to remove the old member %s from the cluster, which never lets it "+
 			"back in: continue with %q",
-			plan.Run, plan.Replace.Member, r.commandLine("replace-member", plan.Replace.Member))
+			plan.Run, plan.Replace.Member, r.replaceCommand(plan.Replace.Member))
 	}
 	return nil
 }

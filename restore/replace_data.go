@@ -30,7 +30,7 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 		if !isTarget(s) && (!outvoted || s.IsLeader()) {
 			return failed("the data of %s differs from that of the majority (%s), and the new member could get it; "+
 				"replace that member first: %s", s.Label(), d.What,
-				r.commandLine("replace-member", s.Label(), "--replace-healthy", s.Label()))
+				r.replaceCommand(s.Label(), "--replace-healthy", s.Label()))
 		}
 	}
 	if d.What != "" && !outvoted {

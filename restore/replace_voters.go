@@ -43,7 +43,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 	}
 	var endpoint string
 	var silent, remove []string
-	replace := []string{r.commandLine("replace-member", target.Name)}
+	replace := []string{r.replaceCommand(target.Name)}
 	voters := 0
 	for _, m := range members {
 		if m.IsLearner || target.is(m) {
@@ -57,7 +57,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 		silent = append(silent, labelOf(m))
 		remove = append(remove, "member remove "+cluster.HexID(m.ID))
 		if i := slices.IndexFunc(r.Members, func(known Placed) bool { return known.is(m) }); i >= 0 {
-			replace = append(replace, r.commandLine("replace-member", r.Members[i].Name))
+			replace = append(replace, r.replaceCommand(r.Members[i].Name))
 		}
 	}
 	check := Check{Name: "addition", Status: CheckOK}

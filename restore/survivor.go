@@ -225,7 +225,7 @@ func refuseSurvivorChoice(history *storedHistory, ahead []survivor, backup func(
 		other := backup()
 		for _, s := range ahead {
 			if !s.isDamaged() || other == "" {
-				flags = append(flags, "--from survivor:"+s.Name)
+				flags = append(flags, survivorFlag(s.Name))
 			}
 		}
 		if other != "" {
@@ -262,7 +262,7 @@ func addSurvivorFlag(refused error, s survivor) error {
 	}
 	refusals, _ := agents.SplitRefusals(refused)
 	for i := range refusals {
-		refusals[i].Flag += " or --from survivor:" + s.Name
+		refusals[i].Flag += " or "+survivorFlag(s.Name)
 	}
 	return agents.JoinRefusals(refusals)
 }
@@ -337,7 +337,7 @@ func (r *restoration) recoveredSource(s survivor, all []survivor, kind string) *
 	var others []string
 	for _, other := range all {
 		if other.Name != s.Name && kind == "survivor" {
-			others = append(others, "--from survivor:"+other.Name)
+			others = append(others, survivorFlag(other.Name))
 		}
 		src.serverVersion = cmp.Or(src.serverVersion, other.log.Version)
 		c := other.candidate(kind)
@@ -495,7 +495,7 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report, fork effect.Fork) (refu
 			What: fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s of %s, held %d", s.ID, r.Keys, b.ID,
 				stamp(b.Time), b.Keys),
 			Risk: "keys may have been deleted by mistake; the backup lacks what was written since",
-			Flag: fmt.Sprintf("--from survivor:%s or --from store", s.ID),
+			Flag: survivorFlag(s.ID) + " or --from store",
 		})
 	}
 	if r.Revision < b.Revision {
@@ -504,7 +504,7 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report, fork effect.Fork) (refu
 				r.Revision, b.ID,
 				stamp(b.Time), b.Revision),
 			Risk: "what was written between is lost",
-			Flag: fmt.Sprintf("--from store or --from survivor:%s", s.ID),
+			Flag: "--from store or " + survivorFlag(s.ID),
 		})
 	}
 	if len(refusals) == 0 && fork == effect.ProvenFork {
@@ -518,7 +518,7 @@ func (s *databaseSource) refuseOtherHistory() agents.Refusal {
 	flag := "--from store"
 	for _, c := range s.Candidates {
 		if c.Kind == "survivor" {
-			flag += " or --from survivor:" + c.ID
+			flag += " or "+survivorFlag(c.ID)
 		}
 	}
 	return agents.Refusal{

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/loopback"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 const (
@@ -169,7 +170,7 @@ func adviseReplacement(cluster string, problems []health.Finding, members []heal
 		if i >= 0 && slices.Contains(empty, m.Name) {
 			problems[i].What += ", and its data dir has no database"
 			problems[i].Advice = fmt.Sprintf("do not start it; once the cluster serves: requorum replace-member %s %s",
-				cluster, m.Name)
+				cluster, printed.Command(m.Name))
 		}
 	}
 }

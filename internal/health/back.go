@@ -1,11 +1,11 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // difference reports members that have applied the same raft entries and have other data.
@@ -16,7 +16,7 @@ func (j *judgement) difference() {
 	}
 	var outvoted, commands []string
 	for _, m := range d.Outvoted {
-		replace := fmt.Sprintf("requorum replace-member %s %s --replace-healthy %[2]s", j.name, m.Label())
+		replace := printed.Command("requorum", "replace-member", j.name, m.Label(), "--replace-healthy", m.Label())
 		if outvoted = append(outvoted, m.Label()); m.IsLeader() { // a new member gets the data of the leader
 			commands = slices.Insert(commands, 0, replace)
 		} else {

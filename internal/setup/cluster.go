@@ -3,6 +3,7 @@
 package setup
 
 import (
+	"os"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -28,6 +29,8 @@ type Cluster struct {
 	reached config.Flags // how it answered
 	members []foundMember
 	patroni []foundScope
+	// unusable is why a configuration cannot have the members as they run.
+	unusable error
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -52,7 +55,18 @@ type foundScope struct {
 }
 
 func (c *Cluster) complete() bool {
-	return !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
+	return c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
+}
+
+// checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
+func (c *Cluster) checkMembers() {
+	parse := func() error {
+		_, err := config.Parse("", []byte(c.Draft(c.reached, "").Text()), os.LookupEnv)
+		return err
+	}
+	if c.unusable = parse(); c.unusable != nil && parse() != nil {
+		c.unusable = nil // the members are not the cause
+	}
 }
 
 // String describes the cluster for a person, with warnings.
@@ -74,6 +88,9 @@ func (c *Cluster) String() string {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
 		}
+	}
+	if c.unusable != nil {
+		text += "\nwarning: backups work, but a restore cannot rebuild the members as they run: " + oneLine(c.unusable)
 	}
 	for _, s := range c.patroni {
 		name := strings.TrimPrefix(path.Join(s.namespace, s.name), patroniNamespace+"/")
@@ -147,7 +164,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return found, inspectHosts(ctx, hosts, o.User, found.members)
+	err = inspectHosts(ctx, hosts, o.User, found.members)
+	found.checkMembers()
+	return found, err
 }
 
 func clientURLs(s local.Server) []string {

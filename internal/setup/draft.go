@@ -119,8 +119,11 @@ func (m foundMember) isAt(endpoint string) bool { return findURL(m.ClientURLs, e
 func (d Draft) writeMembers(line func(string, ...any)) {
 	comment := ""
 	if !d.Complete() {
-		line("    # A restore needs the members. init could not see all of them: replace each ? and remove the " +
-			"# before these lines.")
+		what := "init could not see all of them: replace each ?"
+		if d.found.unusable != nil {
+			what = "init has warned of one: correct it"
+		}
+		line("    # A restore needs the members. %s and remove the # before these lines.", what)
 		comment = "# "
 	}
 	known := func(value string) string {

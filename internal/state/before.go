@@ -127,7 +127,7 @@ func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt st
 	case errors.Is(liveErr, errOtherHistory):
 		own := "if the running cluster is meant, take a backup and confirm its line with requorum lines accept"
 		if f.live.Kind != KindCluster {
-			own = fmt.Sprintf("add --from %s:%s", f.live.Kind, f.live.ID)
+			own = "add " + f.live.flag()
 		}
 		return nil, "", agents.Refusal{
 			What: liveErr.Error(),

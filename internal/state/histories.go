@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // nameHistory returns p, the point for a revision that was named alone. A cluster that was rebuilt by hand counts the
@@ -123,10 +124,13 @@ func (f *Finder) nameSaved(ctx context.Context, revision int64) string {
 	return ""
 }
 
+// flag returns the flag that names a source on a disk.
+func (s *Source) flag() string { return printed.Command("--from", fmt.Sprint(s.Kind, ":", s.ID)) }
+
 // adviseLive returns how a person names a revision that only the live source has.
 func adviseLive(live *Source, revision int64) string {
 	if live.Kind != KindCluster {
-		return fmt.Sprintf("--from %s:%s --at %d", live.Kind, live.ID, revision)
+		return fmt.Sprintf("%s --at %d", live.flag(), revision)
 	}
 	return fmt.Sprintf("--at ID@%d with the ID of a new backup for the running cluster", revision)
 }

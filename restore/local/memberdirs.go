@@ -43,7 +43,7 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	}
 	p.wal = filepath.Join(p.data, "member", "wal")
 	if m.WALDir != "" {
-		if p.wal, err = resolveLinks(m.WALDir); err != nil {
+		if p.wal, err = resolveLinksBelow(m.DataDir, m.WALDir); err != nil {
 			return nil, fmt.Errorf("%s: wal_dir %s: %w", m.Name, m.WALDir, err)
 		}
 	}
@@ -181,10 +181,22 @@ func resolveLinks(path string) (string, error) {
 		return "", fmt.Errorf("it is a symbolic link to nowhere: %w", err)
 	}
 	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
-	if err != nil {
+	if isMissing(err) {
+		return "", fmt.Errorf("its parent directory is missing (mount its disk, or create it): %w", err)
+	} else if err != nil {
 		return "", fmt.Errorf("its parent directory: %w", err)
 	}
 	return filepath.Join(parent, filepath.Base(path)), nil
+}
+
+// resolveLinksBelow is like [resolveLinks], but no element below the data dir need exist, because they are lost with it.
+func resolveLinksBelow(dataDir, path string) (string, error) {
+	path = filepath.Clean(path)
+	if _, err := os.Lstat(path); !isMissing(err) || !disk.IsInside(filepath.Dir(path), dataDir) {
+		return resolveLinks(path)
+	}
+	parent, err := resolveLinksBelow(dataDir, filepath.Dir(path))
+	return filepath.Join(parent, filepath.Base(path)), err
 }
 
 // writeFile replaces a file durably and atomically.

@@ -14,7 +14,7 @@ clusters:
     keep_leased: [""]
     target_version: "3.5"
     members:
-      - {name: a b, peer_url: http://a:1, client_url: http://a:1, data_dir: rel, service: {systemd: etcd, start: x}}
+      - {name: a/b, peer_url: http://a:1, client_url: http://a:1, data_dir: rel, service: {systemd: etcd, start: x}}
       - name: etcd2
         peer_url: http://a:1
         host: ssh://

@@ -15,7 +15,7 @@ clusters:
     sweep_after: 1h
     keep_leased: [/service/main/leader, /locks, /registry/]
     members:
-      - {name: m1, peer_url: http://a:2380, client_url: http://a:2379, data_dir: /var/lib/etcd, wal_dir: /var/lib/etcd/wal, service: {start: a, inhibit: b}}
+      - {name: m1, peer_url: http://a:2380, client_url: http://a:2379, data_dir: /var/lib/etcd, service: {start: a, inhibit: b}}
       - {name: m1, peer_url: http://b:2380, client_url: http://a:2379, data_dir: /var/lib/etcd/two, wal_dir: /var/lib/etcd, service: {}}
     agents:
       - patroni: {scope: main, namespace: service}
