@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // defaultQuota is etcd's own where it has no flag.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Elsewhere is the cluster whose backups, or members' data, are restored under another name. Lines, records and the

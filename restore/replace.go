@@ -11,8 +11,8 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Replace is the plan for the replacement of one member. All ids are 16 hex digits.

@@ -262,7 +262,7 @@ func addSurvivorFlag(refused error, s survivor) error {
 	}
 	refusals, _ := agents.SplitRefusals(refused)
 	for i := range refusals {
-		refusals[i].Flag += " or "+survivorFlag(s.Name)
+		refusals[i].Flag += " or " + survivorFlag(s.Name)
 	}
 	return agents.JoinRefusals(refusals)
 }
@@ -518,7 +518,7 @@ func (s *databaseSource) refuseOtherHistory() agents.Refusal {
 	flag := "--from store"
 	for _, c := range s.Candidates {
 		if c.Kind == "survivor" {
-			flag += " or "+survivorFlag(c.ID)
+			flag += " or " + survivorFlag(c.ID)
 		}
 	}
 	return agents.Refusal{

@@ -11,9 +11,9 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/loopback"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/internal/printed"
 )
 
 const (

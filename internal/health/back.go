@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/problem"
 )
 
 // difference reports members that have applied the same raft entries and have other data.

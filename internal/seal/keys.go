@@ -1,12 +1,12 @@
 package seal
 
 import (
-	"regexp"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 

@@ -3,12 +3,12 @@
 package setup
 
 import (
-	"os"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"os"
 	"path"
 	"slices"
 	"strings"

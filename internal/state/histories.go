@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // nameHistory returns p, the point for a revision that was named alone. A cluster that was rebuilt by hand counts the
