@@ -222,6 +222,14 @@ func TestQuorumLostDuringReplacement(t *testing.T) {
 	if holds, err := repo.Holds(t.Context()); err != nil || len(holds) != 1 || holds[0].Member != lost.Name {
 		t.Errorf("holds %+v, %v; want one that names %s", holds, err, lost.Name)
 	}
+	for _, m := range b.Members() {
+		if m != lost {
+			m.Pause(t)
+		}
+	}
+	if _, err := b.restorer(nil).Plan(t.Context()); strings.Contains(fmt.Sprint(err), "replace-member") {
+		t.Errorf("a restore sends back to the replacement while no member answers: %v", err)
+	}
 	killAll(t, b.Members())
 	_, err = b.restorer(nil).ReplaceMember(t.Context(), lost.Name)
 	if err == nil || !strings.Contains(err.Error(), "requorum restore dcs") ||

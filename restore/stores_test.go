@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -84,5 +85,32 @@ func TestStoreChecks(t *testing.T) {
 				t.Errorf("it asks %q, want %q", asks, tc.asks)
 			}
 		})
+	}
+}
+
+// withBackups is a repository that has these backups and nothing else.
+type withBackups struct {
+	Repository
+	snaps []catalog.Snapshot
+}
+
+func (r withBackups) Snapshots(context.Context) ([]catalog.Snapshot, error) { return r.snaps, nil }
+func (withBackups) Lines(context.Context) ([]catalog.Line, error)           { return nil, nil }
+func (withBackups) Runs(context.Context, time.Time) ([]catalog.Run, error)  { return nil, nil }
+
+// Without disks, a backup shows writes since the plan. One that the plan has seen does not, or no restore would end.
+func TestBackupShowsNewWrites(t *testing.T) {
+	started := time.Date(2026, 11, 22, 5, 55, 0, 5e8, time.UTC)
+	plan := &Plan{Started: started, Highest: 20, Source: Source{Revision: 10}}
+	for want, b := range map[string]catalog.Snapshot{
+		"":              {ID: "seen", Time: started.Add(-time.Minute), Revision: 20},
+		"backup later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 15},
+		"backup higher": {ID: "higher", Time: started.Add(-time.Minute), Revision: 21},
+	} {
+		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{b}}, Now: time.Now}
+		x := &execution{restoration: &restoration{Options: o}, plan: plan}
+		if got, _, err := x.findNewWrites(t.Context(), nil); got != want || err != nil {
+			t.Errorf("backup %s: the witness is %q, %v; want %q", b.ID, got, err, want)
+		}
 	}
 }
