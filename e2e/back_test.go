@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -257,6 +258,13 @@ func TestStartedEmpty(t *testing.T) {
 // serve sees the lower revision while the store is away. Then no key shows it, and no hash.
 func TestServeRecordsThatClusterWentBack(t *testing.T) {
 	t.Parallel()
+	for name, overtaken := range map[string]bool{"serve is first": false, "a backup is first": true} {
+		t.Run(name, func(t *testing.T) { testServeRecords(t, overtaken) })
+	}
+}
+
+func testServeRecords(t *testing.T, overtaken bool) {
+	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.putEach("/data/", 20)
 	full := s.backup()
@@ -267,16 +275,25 @@ func TestServeRecordsThatClusterWentBack(t *testing.T) {
 	s.file("store", "no directory")
 	s.restartEmpty()
 	await("rebuilt", true)
+	seen := time.Now()
 	for range 25 {
 		s.putEach("/data/", 1)
 	}
 	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+	latest := full
+	if overtaken {
+		until(t, "the next second", func() bool { return time.Now().Unix() > seen.Unix()+1 })
+		s.replace(store, store+".away")
+		latest = s.backup()
+		s.configure()
+	}
 	tool(t, "rm", store)
 	tool(t, "mv", store+".away", store)
 	await("went_back", true)
 	s.critical("went_back")
 	s.backup()
-	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, latest.ID)
+	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "--at "+full.ID)
 }
 
 // Two members restart empty and pass the revision of the third, which is stopped.
@@ -430,13 +447,36 @@ func TestDiskReturnsAfterEmptyStart(t *testing.T) {
 	dir := s.Members[0].DataDir
 	tool(t, "mv", dir, dir+".away")
 	s.Start(t)
-	s.backup()
+	empty := s.backup()
 	s.lose()
 	tool(t, "mv", dir+".away", dir)
 	s.Start(t)
 	s.healthy()
 	back := s.backup()
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, back.ID)
+	s.lose()
+	if r := s.run("restore", "dcs", "--yes"); strings.Count(r.Stderr, "two histories") != 1 ||
+		!strings.Contains(r.Stderr, empty.ID) {
+		t.Errorf("only the empty history is a rival: %s", r)
+	}
+}
+
+// The same keys and as many changes of users do not prove that the users are back.
+func TestOtherUsersAreNoReturn(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	fill := func(user string) {
+		s.putEach("/data/", 3)
+		if _, err := s.Client(t).UserAdd(t.Context(), user, "secret"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fill("first")
+	s.backup()
+	s.restartEmpty()
+	s.backup()
+	fill("second")
+	s.critical("went_back")
 }
 
 // Members that are behind while clients write, or that have not caught up after a pause, have no other data.

@@ -284,8 +284,9 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 		return nil, err
 	}
 	if len(found) == 0 {
-		err := fmt.Errorf("%w: run %s kept no database on any member, so there is nothing to go back to; "+
-			"restore the newest data with %s", ErrNothingToRestore, of.Run, r.commandLine("restore"))
+		err := fmt.Errorf("%w: run %s kept no database on any member, so there is nothing to go back to. If they were "+
+			"pruned, %s names the backup that has them, for --at; otherwise restore the newest data with %s",
+			ErrNothingToRestore, of.Run, r.commandLine("list"), r.commandLine("restore"))
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
 	src := r.oldDirSource(of, found[0], found)

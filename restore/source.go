@@ -140,9 +140,10 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 	}
 	for _, s := range newest {
 		// The line that a restore of ours left behind is no rival: its backups are older than the new line. Neither is
-		// the line that a person gave up for a new history of the same members.
+		// the line that a person gave up for a new history of the same members, or the one that is proven to continue.
 		line := opened[chosen.Line]
-		if (line.Run != "" || line.Accepted && !line.Elsewhere) && !s.Time.After(line.Time) {
+		continues := line.ParentKnown && line.Parent == s.Line
+		if (line.Run != "" || line.Accepted && !line.Elsewhere || continues) && !s.Time.After(line.Time) {
 			continue
 		}
 		if r.Now().Sub(s.Time) > recent && chosen.Time.Sub(s.Time) > 0 {

@@ -23,7 +23,7 @@ type Continuity struct {
 	// Recorded reports that no run has opened Line, and that it has no backup: serve has seen the cluster go back.
 	Recorded bool
 
-	Backup   catalog.Snapshot // the latest one
+	Backup   catalog.Snapshot // the latest one, or the last one before the cluster went back
 	Returned bool             // the cluster had gone back, and has the data of Backup again
 	// WentBack describes for a person that the cluster lacks what Backup has. It is empty if the cluster continues
 	// Backup, or if a person has accepted Line.
@@ -72,9 +72,16 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 			lines[i].ClusterID = seen.ClusterID
 		}
 	}
-	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
-	h := Continuity{Backup: latest}
+	var h Continuity
 	h.Line, h.New = lineFor(lines, snaps, seen)
+	unconfirmed, newest := !h.New && h.Line.Unconfirmed(), latest
+	if unconfirmed {
+		latest = lastBefore(snaps, latest, h.Line.Time)
+	} else if fall.ClusterID == seen.ClusterID {
+		latest = lastBefore(snaps, latest, fall.Time)
+	}
+	h.Backup = latest
+	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
@@ -83,7 +90,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	}
 	h.Recorded = !h.New && h.Line.Run == "" &&
 		!slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Line == h.Line.Line })
-	unconfirmed, continues := !h.New && h.Line.Unconfirmed(), h.Line.Line == latest.Line
+	continues := h.Line.Line == latest.Line
 	leave := func(reason string) {
 		if !h.New && !unconfirmed && !h.Recorded {
 			h.open(lines, seen, reason)
@@ -99,9 +106,9 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		leave("changes of users or roles in backup " + latest.ID + " are missing")
 	case unconfirmed || h.Recorded && h.Line.FirstRevision < latest.Revision:
 		switch same := r.compare(ctx, m); {
-		case same == cluster.Equal && (m.AuthRevision <= 1 || c.AuthRevision(ctx, r.Endpoint) > 0):
+		case same == cluster.Equal && latest.ID == newest.ID && m.AuthRevision <= 1 && !m.AuthEnabled: // no hash has users
 			h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
-			h.Returned = true
+			h.Returned, h.Line.Parent, h.Line.ParentKnown = true, latest.Line, true
 			return h
 		case same == cluster.Different:
 			lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
@@ -110,7 +117,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 				"put its own disk back, keep what runs now)", h.Line.FirstRevision)
 		}
 	case continues && fall.ClusterID == seen.ClusterID && fall.Revision < latest.Revision && fall.Time.After(latest.Time):
-		lacks, seen.Revision = fmt.Sprintf("it was at revision %d", fall.Revision), fall.Revision
+		lacks, seen.Revision, seen.Time = fmt.Sprintf("it was at revision %d", fall.Revision), fall.Revision, fall.Time
 		leave(fmt.Sprintf("revision %d is below that of backup %s", fall.Revision, latest.ID))
 	case (h.New || continues || h.Recorded) && r.hasJumped(m):
 		leave(fmt.Sprintf("revision %d was not reached by writes since backup %s", r.Revision, latest.ID))
@@ -135,6 +142,18 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
 		latest.Time.Format(time.RFC3339), latest.Revision)
 	return h
+}
+
+// lastBefore returns the last good backup in the line of latest from before the cluster went back, or else latest. Later
+// ones can be of the new history, if they were taken while no store had the record of that.
+func lastBefore(snaps []catalog.Snapshot, latest catalog.Snapshot, back time.Time) catalog.Snapshot {
+	earlier := slices.DeleteFunc(slices.Clone(snaps), func(s catalog.Snapshot) bool {
+		return s.Line != latest.Line || s.Failed() || s.Time.After(back)
+	})
+	if !latest.Time.After(back) || len(earlier) == 0 {
+		return latest
+	}
+	return slices.MaxFunc(earlier, func(a, b catalog.Snapshot) int { return cmp.Compare(a.Revision, b.Revision) })
 }
 
 // Contradicted returns the new line for a member whose database contradicts last, the last backup of its line.
