@@ -54,9 +54,9 @@ func (r *release) examineUnproven(ctx context.Context, w answer) bool {
 	if lost == 0 {
 		return false
 	}
-	written := r.readLastWrite(ctx, w)
-	early := time.Unix(lost, 0).Sub(written)
-	return !written.IsZero() && early > 0 && (r.base.node(w.base).Seen > 0 || early < 2*r.base.TTL)
+	own, written := r.base.node(w.base).Seen, r.readLastWrite(ctx, w)
+	early := time.Unix(max(lost, own+1), 0).Sub(written) // its Patroni gives the key up in the second of a crash
+	return !written.IsZero() && early > 0 && (own > 0 || early < 2*r.base.TTL)
 }
 
 // ledTimeline reports whether the backup or the history names a node as the leader of its timeline.

@@ -203,8 +203,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that have not registered"
 	}
-	waits := fmt.Sprintf("%s. Start what is down. If it is lost, and its Patroni is stopped, --accept-unverified %s "+
-		"promotes the most advanced node that answers, without the rows that only the lost one has",
+	waits := fmt.Sprintf("%s. Start what is down. If no such node exists, or it is lost and its Patroni is stopped, "+
+		"--accept-unverified %s promotes the most advanced node that answers, and gives up the rows that only a lost "+
+		"one has",
 		h.GivenUp, s.scope.word())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):

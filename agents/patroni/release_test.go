@@ -262,6 +262,8 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		{"its Patroni was restarted", restarted, -3 * time.Second, "paused"},
 		{"its Patroni was restarted, and it has led until the loss", restarted, 3 * time.Second, "db2"},
 		{"its Patroni was restarted, and it is idle", restarted, -time.Hour, "db2"},
+		{"it crashed in the second in which it last saw etcd", runsAs("replica", "running", 4, 0x5000, lostAt),
+			300 * time.Millisecond, "paused"},
 		{"it has followed nobody for long", runsAs("replica", "running", 4, 0x5000, lostAt.Add(-time.Hour)), -time.Hour,
 			"paused"},
 	} {

@@ -91,10 +91,10 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 const diskTime = 10 * time.Second
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
-const unreadNote = "the present settings cannot be read from the nodes, so older ones are used, also for " +
+const unreadNote = "the settings cannot be read from every node, so older ones may be used, also for " +
 	"synchronous_mode. ignore_slots is set, so that Patroni drops no replication slot: check the settings with " +
-	"`patronictl edit-config`, and remove it there. " +
-	"--patroni-config SCOPE=FILE takes them from a node's patroni.dynamic.json"
+	"`patronictl edit-config`, and remove it there. --patroni-config SCOPE=FILE takes them from a node's " +
+	"patroni.dynamic.json: copy that file before you start its Patroni, which overwrites it"
 
 // newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
 // operator's, or nil.
