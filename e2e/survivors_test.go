@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -115,4 +116,16 @@ func TestSurvivorElsewhere(t *testing.T) {
 	lost.Start(t)
 	lost.WaitHealthy(t)
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// A member that has lost its raft log has no cluster id. That does not make it another cluster.
+func TestSurvivorWithoutLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.putEach("/later/", 3)
+	s.Stop(t)
+	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
+	s.restore()
+	s.run("get", "dcs", "/later/", "--prefix").Exits(t, command.ExitOK, "/later/")
 }

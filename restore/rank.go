@@ -34,7 +34,8 @@ func rankSurvivors(found []survivor) {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b survivor) int {
-		return cmp.Or(cmp.Compare(min(1, len(a.passed)), min(1, len(b.passed))), b.log.compare(a.log))
+		emptyFirst := func(a, b string) int { return cmp.Compare(min(1, len(a)), min(1, len(b))) }
+		return cmp.Or(emptyFirst(a.passed, b.passed), b.log.compare(a.log), emptyFirst(a.log.Problem, b.log.Problem))
 	})
 }
 

@@ -219,7 +219,9 @@ func (r *restoration) backupFlag(ctx context.Context, history *storedHistory, o 
 func refuseSurvivorChoice(history *storedHistory, ahead []survivor, backup func() string) error {
 	var refusals []agents.Refusal
 	best := ahead[0]
-	several := slices.ContainsFunc(ahead, func(s survivor) bool { return s.log.ClusterID != best.log.ClusterID })
+	several := slices.ContainsFunc(ahead, func(s survivor) bool { // one without a log has no id
+		return s.log.ClusterID != "" && s.log.ClusterID != best.log.ClusterID
+	})
 	choice := func() string {
 		var flags []string
 		other := backup()
