@@ -100,8 +100,18 @@ requorum get dcs bbb --at $(requorum list dcs 2>&1 | awk '/was saved/ {print $1}
 // init leaves out members that no configuration can have, so that backups work.
 func TestInitWithUnusableName(t *testing.T) {
 	t.Parallel()
-	inPrivate(t, "up one 2379 --name a/b; $init; requorum backup dcs").
-		Exits(t, command.ExitOK, "a restore cannot rebuild", `"a/b" is no member's name`)
+	for name, want := range map[string]string{"a/b": "is no member's name", `$'a\033b'`: "complete members"} {
+		inPrivate(t, "up one 2379 --name "+name+"; $init; requorum backup dcs").Exits(t, command.ExitOK, want)
+	}
+}
+
+// config check warns of settings that have changed since init, if a restore would be refused with them.
+func TestConfigCheckWarnsOfSettings(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init; kill $!; wait $! || true
+mv one/member/wal wal; up one 2379 --wal-dir $PWD/wal; requorum config check`).
+		Exits(t, command.ExitOK, "a restore of dcs would be refused: one: flags", "/wal")
 }
 
 // A gRPC proxy is no member.

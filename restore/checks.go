@@ -1,10 +1,7 @@
 package restore
 
 import (
-	"cmp"
 	"fmt"
-	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -96,60 +93,22 @@ func checkPorts(m Member, s State) (checks []Check) {
 	return checks
 }
 
-// checkFlags compares the settings that the member's etcd has, or would have, with the configuration.
-func checkFlags(m Member, s State) (checks []Check) {
+// checkFlags reports how much the host has seen of etcd's settings, unless it has found them wrong.
+func checkFlags(m Member, s State) []Check {
 	f := s.Flags
 	if f == nil {
 		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
 			Detail: "etcd's flags are neither in a running process nor in the start command; nobody compared them " +
 				"with the configuration"}}
 	}
-	differ := func(what, configured, found string) {
-		checks = append(checks, Check{Name: "flags", Member: m.Name, Status: CheckFailed,
-			Detail: fmt.Sprintf("%s is %s in the configuration, %s by %s", what, configured, found, f.From)})
-	}
-	if f.Name != "" && f.Name != m.Name {
-		differ("name", m.Name, f.Name)
-	}
-	if f.DataDir != "" && filepath.Clean(f.DataDir) != filepath.Clean(m.DataDir) &&
-		filepath.Clean(f.DataDir) != s.DataDir {
-		differ("data dir", m.DataDir, f.DataDir)
-	}
-	inside := filepath.Join(m.DataDir, "member", "wal") // etcd's own place for it
-	if have, want := cmp.Or(f.WALDir, inside), cmp.Or(m.WALDir, inside); (f.WALDir != "" || f.Complete) &&
-		filepath.Clean(have) != filepath.Clean(want) {
-		differ("wal dir", want, have)
-	}
-	if f.ForceNewCluster {
-		checks = append(checks, Check{Name: "flags", Member: m.Name, Status: CheckFailed,
-			Detail: "--force-new-cluster is set by " + f.From + ": the member would leave the others behind at " +
-				"its start; remove it"})
-	}
-	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient) // their ports can be forwarded
-	if len(f.AdvertisePeer) == 0 {
-		advertised = append(advertised, "http://localhost:2380") // etcd's default
-	}
-	for what, urls := range map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient} {
-		if len(urls) > 0 && !slices.Contains(advertised, what) &&
-			!slices.ContainsFunc(urls, func(u string) bool { return samePort(u, what) }) {
-			differ("a URL", what, strings.Join(urls, ","))
-		}
-	}
-	if len(checks) == 0 && !f.Complete {
+	switch {
+	case slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" && !p.Warn }):
+		return nil
+	case !f.Complete:
 		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
 			Detail: "as configured, but not all of etcd's settings can be seen in " + f.From}}
 	}
-	if len(checks) == 0 {
-		return []Check{{Name: "flags", Member: m.Name, Status: CheckOK, Detail: "as configured, by " + f.From}}
-	}
-	return checks
-}
-
-// samePort compares scheme and port. The address often differs: a member listens on another one than it advertises.
-func samePort(a, b string) bool {
-	ua, err := url.Parse(a)
-	ub, errb := url.Parse(b)
-	return err == nil && errb == nil && ua.Port() == ub.Port() && ua.Scheme == ub.Scheme
+	return []Check{{Name: "flags", Member: m.Name, Status: CheckOK, Detail: "as configured, by " + f.From}}
 }
 
 // spareBytes is the room that a staged member needs beside its database, for WAL, snapshot and journal.

@@ -180,7 +180,7 @@ func clientURLs(s local.Server) []string {
 // URLs can be etcd's default, which other servers have too.
 func (m foundMember) isRunBy(s local.Server) bool {
 	f := s.Flags
-	if f == nil || f.Name != "" && m.Name != "" && f.Name != m.Name {
+	if f == nil || f.Name != "" && m.Name != "" && printed.Line(f.Name) != m.Name {
 		return false
 	}
 	if len(f.AdvertisePeer) == 0 {

@@ -134,7 +134,11 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 	}
 	line("    %smembers:", comment)
 	for _, m := range d.found.members {
-		line("    %s  - name: %s", comment, known(m.Name))
+		var flags restore.Flags
+		if m.flags != nil {
+			flags = *m.flags
+		}
+		line("    %s  - name: %s", comment, known(cmp.Or(flags.Name, m.Name))) // with its control characters
 		if m.problem != nil {
 			line("    %s    # %s", comment, oneLine(m.problem))
 		}
@@ -143,10 +147,6 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
 		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
-		var flags restore.Flags
-		if m.flags != nil {
-			flags = *m.flags
-		}
 		line("    %s    data_dir: %s", comment, known(flags.DataDir))
 		if flags.WALDir != "" {
 			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
@@ -154,7 +154,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		switch s := m.service; {
 		case s == restore.Service{}:
 			if m.flags != nil {
-				line("    %s    # No unit runs it, and init repeats only your own commands that have an absolute", comment)
+				line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
 				line("    %s    # --data-dir or --config-file and no ETCD_ variables. Write start, stop and status.", comment)
 			}
 			line("    %s    service: {systemd: ?}", comment)

@@ -138,6 +138,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	}
 	s.Problems = append(s.Problems, p.warnMisplaced(s)...)
 	if s.Flags != nil {
+		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
 		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags.TLSFiles, h.now())...)
 	}
 }

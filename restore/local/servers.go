@@ -128,16 +128,19 @@ func serverOf(ctx context.Context, proc process) Server {
 	if !proc.isPrivileged() {
 		dropUnreadable(proc.account, s.Flags)
 	}
-	if proc.root != "" && !useHostPaths(proc, s.Flags) {
-		return s
-	}
+	inside := proc.root + s.Flags.DataDir
+	isPlain := proc.root == "" || useHostPaths(proc, s.Flags)
 	if unit := proc.unit(); unit != "" {
 		service := systemd{&memberDirs{member: restore.Member{Name: unit}}, unit}
-		switch p, err := service.show(ctx, "MainPID"); {
-		case err != nil:
+		p, err := service.show(ctx, "MainPID")
+		would := service.forecast(ctx).flags
+		if !isPlain && would != nil && isSameFile(inside, would.DataDir) { // the unit mounts them
+			isPlain, s.Flags.DataDir, s.Flags.WALDir = true, would.DataDir, would.WALDir
+		}
+		switch {
+		case err != nil, !isPlain:
 			return s
-		// else a shell of sshd or the like
-		case p.get("MainPID") == strconv.Itoa(proc.pid) || service.forecast(ctx).flags != nil:
+		case p.get("MainPID") == strconv.Itoa(proc.pid) || would != nil: // else a shell of sshd or the like
 			s.Service.Systemd = strings.TrimSuffix(unit, ".service")
 			return s
 		}

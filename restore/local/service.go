@@ -84,23 +84,6 @@ func (p *memberDirs) service() service {
 	return commands{p}
 }
 
-// compareFlags returns the differences between the running etcd and the one that would be started: the restore builds
-// the data dir for the latter.
-func compareFlags(runs, would *restore.Flags) []restore.Problem {
-	var found []restore.Problem
-	for _, f := range []struct{ what, runs, would string }{
-		{"name", runs.Name, would.Name}, {"data dir", runs.DataDir, would.DataDir},
-		{"WAL dir", runs.WALDir, would.WALDir},
-	} {
-		if f.runs != f.would && f.runs != "" && f.would != "" {
-			found = append(found, restore.Problem{Check: "flags",
-				Detail: fmt.Sprintf("%s has %s %s, but %s would start it with %s: "+
-					"see which is right, and let both be the same", runs.From, f.what, f.runs, would.From, f.would)})
-		}
-	}
-	return found
-}
-
 // configuredPath returns the configured path of a directory in etcd's settings, if it is the same one seen through a
 // link, or from a container whose file system is at root.
 func (p *memberDirs) configuredPath(root, dir string) string {

@@ -337,8 +337,7 @@ func lastRun(journal string) []string {
 // forecast reads the unit as systemd has it.
 func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	p, err := s.show(ctx, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy", "ExecStart",
-		"ExecStartPre",
-		"Environment", "EnvironmentFiles",
+		"ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
 		"PassEnvironment", "WorkingDirectory", "RootDirectory", "RootImage", "User", "Group", "DynamicUser")
 	if err != nil {
 		o.problem("service", "%v", err)

@@ -90,7 +90,12 @@ func TestUnitSettings(t *testing.T) {
 				QuotaBytes: 8 << 30}},
 		{"a dollar sign and an unset variable", "ExecStart={ path=" + program + " ; argv[]=" + program +
 			" --name ${NOTHING}a$$b --data-dir /d" + rest,
-			restore.Flags{Name: "a$b", DataDir: "/d"}},
+			restore.Flags{DataDir: "/d"}},
+		{"a variable of systemd", "ExecStart={ path=" + program + " ; argv[]=" + program +
+			" --data-dir ${STATE_DIRECTORY} --name a" + rest, restore.Flags{Name: "a"}},
+		{"bind mounts", "BindPaths=/srv:/var:rbind -/srv/e:/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
+			program + " --name a --data-dir /var/lib/etcd --wal-dir /var/wal" + rest,
+			restore.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			show(t, systemctlText+c.text)

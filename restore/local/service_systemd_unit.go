@@ -63,8 +63,7 @@ func (s systemd) execStart(p properties, o *startForecast) {
 				o.problem("service", "unit %s starts %s, which is not there", s.unit, program)
 			}
 			from := settingsOrigin{from: "unit " + s.unit, program: program, complete: complete && plain,
-				defaults: complete &&
-					plain, cwd: "/"}
+				defaults: complete && plain, shell: !plain, cwd: "/", host: boundPaths(p)}
 			switch dir := p.get("WorkingDirectory"); {
 			case filepath.IsAbs(strings.TrimPrefix(dir, "!")):
 				from.cwd = strings.TrimPrefix(dir, "!")
@@ -75,6 +74,24 @@ func (s systemd) execStart(p properties, o *startForecast) {
 			o.addCommand(s.memberDirs, words[i+1:], env.list(), from)
 			return
 		}
+	}
+}
+
+// boundPaths returns a function that finds the paths of a unit on this machine, or nil if they are the same.
+func boundPaths(p properties) func(string) string {
+	mounts := strings.Fields(p.get("BindPaths") + " " + p.get("BindReadOnlyPaths")) // SOURCE:TARGET[:rbind]
+	if len(mounts) == 0 {
+		return nil
+	}
+	return func(path string) string {
+		found, longest := path, ""
+		for _, mount := range mounts {
+			source, rest, _ := strings.Cut(strings.TrimPrefix(mount, "-"), ":")
+			if target, _, _ := strings.Cut(rest, ":"); len(target) > len(longest) && disk.IsInside(path, target) {
+				found, longest = filepath.Join(source, strings.TrimPrefix(path, target)), target
+			}
+		}
+		return found
 	}
 }
 
@@ -97,13 +114,20 @@ func (e environment) list() []string {
 
 var variable = regexp.MustCompile(`\$\$|\$\{(\w+)\}|\$(\w+)`)
 
-// expand replaces variables like systemd. Missing variables are empty.
+// setBySystemd matches the variables that systemd itself gives to a unit.
+var setBySystemd = regexp.MustCompile(`^((STATE|RUNTIME|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY|HOME|USER)$`)
+
+// expand replaces variables like systemd. Missing variables are empty, except that those of systemd stay.
 func (e environment) expand(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(v string) string {
 		if v == "$$" {
 			return "$"
 		}
-		return e[strings.Trim(v, "${}")]
+		name := strings.Trim(v, "${}")
+		if value, ok := e[name]; ok || !setBySystemd.MatchString(name) {
+			return value
+		}
+		return v
 	})
 }
 

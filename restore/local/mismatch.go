@@ -1,0 +1,79 @@
+package local
+
+import (
+	"cmp"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/restore"
+)
+
+// defaultPeerURL is what etcd advertises without a flag.
+const defaultPeerURL = "http://localhost:2380"
+
+// walDirOf returns the directory of the raft log, by etcd's two settings.
+func walDirOf(dataDir, walDir string) string {
+	return filepath.Clean(cmp.Or(walDir, filepath.Join(dataDir, "member", "wal")))
+}
+
+// compareFlags returns the differences between the running etcd and the one that would be started: the restore builds
+// the data dir for the latter.
+func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
+	for _, f := range []struct{ what, runs, would string }{
+		{"name", runs.Name, would.Name}, {"data dir", runs.DataDir, would.DataDir},
+		{"WAL dir", walDirOf(would.DataDir, runs.WALDir), walDirOf(would.DataDir, would.WALDir)},
+	} {
+		if f.runs != f.would && f.runs != "" && f.would != "" && runs.Complete {
+			found = append(found, problem("flags", "%s has %s %s, but %s would start it with %s: see which is right, "+
+				"and let both be the same", runs.From, f.what, f.runs, would.From, f.would))
+		}
+	}
+	return found
+}
+
+// compareWithMember returns the differences between the configuration and the settings that the member's etcd has, or
+// would have. ports are those of the member's URLs that are in use.
+func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (found []restore.Problem) {
+	m := p.member
+	differ := func(what, configured, actual string) {
+		found = append(found, problem("flags", "%s is %s in the configuration, %s by %s", what, configured, actual, f.From))
+	}
+	if f.Name != "" && f.Name != m.Name {
+		differ("name", m.Name, f.Name)
+	}
+	if dir := filepath.Clean(f.DataDir); f.DataDir != "" && dir != filepath.Clean(m.DataDir) && dir != p.data {
+		differ("data dir", m.DataDir, f.DataDir)
+	}
+	have, want := walDirOf(m.DataDir, f.WALDir), walDirOf(m.DataDir, m.WALDir)
+	if (f.WALDir != "" || f.Complete) && have != want {
+		differ("wal dir", want, have)
+	}
+	if f.ForceNewCluster {
+		found = append(found, problem("flags", "--force-new-cluster is set by %s: the member would leave the others "+
+			"behind at its start; remove it", f.From))
+	}
+	advertised := slices.Concat(f.AdvertisePeer, f.AdvertiseClient)
+	if len(f.AdvertisePeer) == 0 {
+		advertised = append(advertised, defaultPeerURL)
+	}
+	for configured, listens := range map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient} {
+		switch {
+		case len(listens) == 0, slices.ContainsFunc(listens, func(u string) bool { return samePort(u, configured) }):
+		case !slices.Contains(advertised, configured):
+			differ("a URL", configured, strings.Join(listens, ","))
+		case configured != defaultPeerURL && slices.ContainsFunc(ports, func(port restore.Port) bool { return port.URL == configured }):
+			found = append(found, problem("flags", "another program serves %s, so its port cannot show that etcd is "+
+				"stopped: if that program forwards to etcd, let etcd advertise the port of %s instead", configured, listens[0]))
+		}
+	}
+	return found
+}
+
+// samePort compares scheme and port. The address often differs: a member listens on another one than it advertises.
+func samePort(a, b string) bool {
+	ua, err := url.Parse(a)
+	ub, errb := url.Parse(b)
+	return err == nil && errb == nil && ua.Port() == ub.Port() && ua.Scheme == ub.Scheme
+}
