@@ -472,11 +472,15 @@ func TestOtherUsersAreNoReturn(t *testing.T) {
 		}
 	}
 	fill("first")
-	s.backup()
+	first := s.backup()
 	s.restartEmpty()
 	s.backup()
 	fill("second")
 	s.critical("went_back")
+
+	other := s.backup()
+	s.lose()
+	s.run("restore", "dcs", "--at", first.ID, "--plan").Exits(t, command.ExitOK, "what only backup "+other.ID+" has")
 }
 
 // Members that are behind while clients write, or that have not caught up after a pause, have no other data.

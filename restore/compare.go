@@ -53,6 +53,9 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		doubts = append(doubts, describeUnconfirmed(backup))
 	case effect.NoFork:
 	}
+	if id := g.history.undecidedBackup(g.src.Line); id != "" && found.Later == "" && found.IsEmpty() {
+		found.Later = "what only backup " + id + " has, which is of another history"
+	}
 	if repo, named := r.backupRepository().(interface{ Stores() []string }); named && known.File == file &&
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = append(doubts, r.newFinder(g.history, "").Doubts(repo.Stores())...)
@@ -63,6 +66,9 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}
 	plan.Effect = found.Summarize()
+	if g.src.Kind == "survivor" && !plan.Source.Past && !plan.isComplete() {
+		g.history.dateByBackup(&plan.Source, db.State.Revision)
+	}
 	return append(refusals, c.refuseEffect(plan, db.State, known)...), nil
 }
 
@@ -280,6 +286,35 @@ func (h *storedHistory) laterBackup(src *databaseSource, revision int64) string 
 		return ""
 	}
 	return fmt.Sprintf("what changed up to backup %s of %s", last.ID, stamp(last.Time))
+}
+
+// undecidedBackup returns the id of the newest backup with writes of a cluster that was started empty after the current
+// line began, unless it is of this line; or "".
+func (h *storedHistory) undecidedBackup(line string) string {
+	current, _ := catalog.Current(h.lines)
+	var last catalog.Snapshot
+	for _, s := range h.snaps {
+		if s.Line != line && s.Revision > 1 && isNewer(s, last) && slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
+			return l.Line == s.Line && l.Empty && l.Unconfirmed() && l.Time.After(current.Time)
+		}) {
+			last = s
+		}
+	}
+	return last.ID
+}
+
+// dateByBackup gives a survivor that may lack writes the time of the last backup that it contains, or no time. Its
+// files do not show since when it lacks them, because every start of etcd writes to these.
+func (h *storedHistory) dateByBackup(s *Source, revision int64) {
+	var last catalog.Snapshot
+	for _, b := range h.snaps {
+		if b.Line == s.Line && b.Revision <= revision && isNewer(b, last) {
+			last = b
+		}
+	}
+	if s.Time = last.Time; last.ID != "" {
+		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", whose time counts for the RPO")
+	}
 }
 
 // choosesState reports whether the program has chosen the state, and not a person by an id, a revision or a moment.

@@ -270,7 +270,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		until, basis = p.Started, "the start of this run; "+p.Source.Gap
 	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
-	case p.Source.Kind == "survivor" && !p.Source.Past && (p.Effect == nil || p.Effect.IsEmpty() && p.Effect.Later == ""):
+	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
 		until, basis = p.Source.Time, "the freshest member's own raft log, restored to its last entry"
 		for _, c := range p.Source.Candidates {
 			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&
@@ -281,6 +281,12 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		}
 	}
 	return until, basis
+}
+
+// isComplete reports whether nothing shows that the source lacks writes, or may.
+func (p *Plan) isComplete() bool {
+	e := p.Effect
+	return p.Source.Gap == "" && (e == nil || e.IsEmpty() && !e.Forked && e.Later+e.Doubt == "")
 }
 
 // addTimes adds how long the run took until etcd was healthy, agents were back, and writes were possible. Waiting for

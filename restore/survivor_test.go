@@ -173,8 +173,8 @@ func TestSurvivorOfPowerLoss(t *testing.T) {
 					log.Index, plan.Text())
 			}
 			report := b.run()
-			if report.Source.Kind != "survivor" || report.RPOSeconds == 0 || !strings.Contains(report.RPOBasis,
-				"only 1 of 3 members") {
+			if report.Source.Kind != "survivor" || report.RPOSeconds == 0 || !report.Source.Time.Equal(taken.Time) ||
+				!strings.Contains(report.RPOBasis, "only 1 of 3 members") {
 				// Others may have had more.
 				t.Errorf("source %+v, RPO %v s (%s)", report.Source, report.RPOSeconds, report.RPOBasis)
 			}
