@@ -89,6 +89,8 @@ type baseline struct {
 	Keyless   bool              `json:"keyless,omitempty"`   // the backup has no settings
 	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
 	TTL       time.Duration     `json:"ttl,omitempty"`
+	// Listed reports that a node has named the members of a scope that was not held, so no successor is unknown.
+	Listed bool `json:"listed,omitempty"`
 	// Unasked are the nodes of which only the name is known.
 	Unasked []string `json:"unasked,omitempty"`
 	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
@@ -247,6 +249,8 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
 	}
+	_, held := holdOf(now.config)
+	known.Listed = len(now.members) > 0 && !held
 	if now.leads {
 		leader = now.then.Leader
 	}

@@ -14,15 +14,17 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 	for _, w := range s.answers {
 		gate := r.base.node(w.base)
 		_, examined := r.stopped[w.base]
+		timeline, remembered := h.Stopped[w.base]
 		switch {
 		case examined, w.err != nil, w.isPrimary():
 		case gate.Seen > 0 && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() && w.whyPrimary(gate.Seen) != "":
 			r.stopped[w.base] = r.examineDemoted(ctx, s, h, w)
-		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
+		case !known && !r.base.Listed && !slices.Contains(h.Primaries, w.base) &&
+			(w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
 			r.stopped[w.base] = r.examineUnproven(ctx, w)
 		}
-		if r.stopped[w.base] {
-			r.handedOver[w.base] = cmp.Or(r.handedOver[w.base], w.Timeline)
+		if r.stopped[w.base] || remembered {
+			r.handedOver[w.base] = cmp.Or(timeline, r.handedOver[w.base], w.Timeline)
 		}
 	}
 }

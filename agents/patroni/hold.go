@@ -36,6 +36,9 @@ type hold struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Primaries are the URLs of the nodes that had the data directory of a primary. A start may hide that.
 	Primaries []string `json:"primaries,omitempty"`
+	// Stopped has the former primaries that had stopped before etcd was lost, by URL, with their timelines or 0. A start
+	// may hide that, too.
+	Stopped map[string]int64 `json:"stopped,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
 	Split    string `json:"split,omitempty"`
 	Replaced string `json:"replaced,omitempty"` // the name of this primary

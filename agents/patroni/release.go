@@ -187,10 +187,11 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
 	}
 	for _, n := range nodes {
-		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process must examine it again
+		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
 			h.addPrimary(n.URL)
 		}
 	}
+	h.Stopped = r.handedOver
 	remember := s.scope.remember(h)
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }

@@ -248,8 +248,20 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		}
 		w.again()
 		w.expect(60, "paused", "db2 had stopped before etcd was lost", "--accept-unverified")
+		w.done.PatroniNodes = nil // a crash recovery, too, removes the sign from the disk
+		w.again()
+		w.expect(60, "paused", "db2 had stopped before etcd was lost")
 		w.again("main")
 		w.expect(11, "db2")
+	})
+	t.Run("a node has listed the members", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), runsAs("replica", "running", 4, 0x5000, lostAt))
+		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt}}, nil
+		}
+		w.base.Then, w.base.Listed = promotion{Timeline: 4, Leader: "db2"}, true
+		w.again()
+		w.expect(60, "db2")
 	})
 	restarted := demotedAt(4, 0x5000)
 	restarted.DCSLastSeen = 0
