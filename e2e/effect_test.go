@@ -508,3 +508,16 @@ func TestOtherRevisionAfterAnUnfinishedRun(t *testing.T) {
 	s.run("restore", "dcs", "--plan", "--replace-healthy", "dcs", "--at", "3").
 		Exits(t, command.ExitOK, "the last known one before 3")
 }
+
+// An import is never the source by itself, but the effect must not hide that it has more.
+func TestEffectNamesLaterImport(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 3)
+	s.backup()
+	s.putEach("/later/", 3)
+	s.Stop(t)
+	s.run("import", "dcs", filepath.Join(s.Members[0].DataDir, "member", "snap", "db")).Exits(t, command.ExitOK)
+	s.lose()
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "has revision 7, and was not compared")
+}

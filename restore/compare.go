@@ -60,8 +60,10 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = append(doubts, r.newFinder(g.history, "").Doubts(repo.Stores())...)
 	}
-	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread(),
-		c.describeLostBackup(max(db.State.Revision, known.Revision)))...)
+	if found.Later == "" {
+		doubts = append(doubts, c.describeUncompared(max(db.State.Revision, known.Revision)))
+	}
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread())...)
 	if g.src.Kind == state.KindStore && len(g.o.healthy) == 0 && len(g.o.disks) > 0 {
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}
@@ -156,26 +158,32 @@ func (c comparison) describeUnread() string {
 	return ""
 }
 
-// describeLostBackup returns a doubt if a backup after the source had a later revision than the one that was compared,
-// and is damaged or gone, or "".
-func (c comparison) describeLostBackup(revision int64) (doubt string) {
-	if len(c.o.healthy) > 0 || c.history.laterBackup(c.src, revision) != "" {
-		return ""
-	}
-	note := func(id string, at time.Time, reached int64) {
-		if id != "" && id != c.src.ID && at.After(c.src.Time.Add(-time.Second)) && reached > revision {
-			revision, doubt = reached, fmt.Sprintf("backup %s had revision %d, and is damaged or gone", id, reached)
+// describeUncompared returns a doubt if anything from after the source shows a later revision than the one that was
+// compared, or "".
+func (c comparison) describeUncompared(revision int64) (doubt string) {
+	note := func(at time.Time, reached int64, format, id string) {
+		if id != c.src.ID && at.After(c.src.Time.Add(-time.Second)) && reached > revision {
+			revision, doubt = reached, fmt.Sprintf(format, id, reached)
 		}
 	}
+	const lost = "backup %s had revision %d, and is damaged or gone"
 	listed := map[string]bool{}
 	for _, s := range c.history.snaps {
-		if listed[s.ID] = true; s.Failed() && !s.Imported {
-			note(s.ID, s.Time, s.Revision)
+		if listed[s.ID] = true; s.Failed() {
+			note(s.Time, s.Revision, lost, s.ID)
+		} else {
+			note(s.Time, s.Revision, "backup %s has revision %d, and was not compared", s.ID)
 		}
 	}
+	last := findLastRestore(c.groundwork)
+	note(last.Started, last.TargetRevision, "restore %s opened revision %d, which was not compared", last.Run)
 	for _, run := range c.history.runs {
-		if run.Kind == backupRun && run.Seen != nil && !listed[run.Snapshot] {
-			note(run.Snapshot, run.Seen.Time, run.Seen.Revision)
+		switch {
+		case run.Seen == nil, run.Kind == backupRun && listed[run.Snapshot]:
+		case run.Kind == backupRun && run.Snapshot != "":
+			note(run.Seen.Time, run.Seen.Revision, lost, run.Snapshot)
+		default:
+			note(run.Seen.Time, run.Seen.Revision, "run %s saw revision %d, which was not compared", run.ID)
 		}
 	}
 	return doubt

@@ -108,7 +108,7 @@ func TestRPOOfSurvivors(t *testing.T) {
 		rpo    float64
 		basis  string
 	}{
-		{"the freshest", []Candidate{behind, same, stored}, 0, "the freshest member's own raft log"},
+		{"the freshest", []Candidate{behind, same, stored}, 0, "the freshest raft log"},
 		{"one is ahead", []Candidate{behind, ahead, stored}, 40, "raft log of ahead"},
 	} {
 		x := &execution{restoration: newRestoration(&Options{Now: time.Now}), plan: &Plan{Kind: PlanRestore,

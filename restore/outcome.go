@@ -271,7 +271,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
-		until, basis = p.Source.Time, "the freshest member's own raft log, restored to its last entry"
+		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
 		for _, c := range p.Source.Candidates {
 			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&
 				!c.Time.Before(until) {
