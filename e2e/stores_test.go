@@ -317,6 +317,22 @@ func pause(after taken) {
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 }
 
+// A restore whose store has taken nothing leaves a cluster without a backup.
+func TestRestoredClusterWithoutBackup(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 3)
+	s.backup()
+	store := s.storeDir()
+	tool(t, "cp", "-a", store, store+".before")
+	s.lose()
+	s.restore()
+	s.replace(store, store+".before")
+	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "has no backup since")
+	s.backup()
+	s.healthy()
+}
+
 // Mistakes about directories, and a damaged manifest, get a message with the cause or the next command.
 func TestStoreMistakesAreNamed(t *testing.T) {
 	t.Parallel()

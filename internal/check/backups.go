@@ -42,7 +42,12 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		}
 	}
 	if c.Serving == health.ServingYes {
-		c.found = WentBack(c.Cluster, t.history(ctx, repo, c.statuses), c.found)
+		h := t.history(ctx, repo, c.statuses)
+		c.found = WentBack(c.Cluster, h, c.found)
+		if h.New && h.WentBack == "" && h.Line.Parent == "" { // its cluster id is new
+			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
+				"the cluster was rebuilt, and has no backup since", "requorum backup "+c.Cluster))
+		}
 	}
 	restores, err := repo.Restores(ctx)
 	s.Verdicts, s.VerdictsErr = unproven.Verdicts(restores, s.Snapshots), err
