@@ -71,7 +71,8 @@ func TestTrialWithoutRoot(t *testing.T) {
 as="setpriv --reuid 65534 --regid 65534 --clear-groups env HOME=$PWD"
 up one 2379 --initial-advertise-peer-urls http://127.0.0.1:12379 --initial-cluster one=http://127.0.0.1:12379
 $as $init; kill $!; wait $! || true; rm -r one
-$as requorum restore dcs --yes`).Exits(t, command.ExitOK)
+$as requorum restore dcs --yes; rm -r one.requorum
+requorum restore dcs --plan --replace-healthy dcs`).Exits(t, command.ExitOK, "would run etcd as root")
 }
 
 // What init writes leads to a restore, and to a prune that saves the later write.
@@ -112,6 +113,15 @@ func TestConfigCheckWarnsOfSettings(t *testing.T) {
 up one 2379; $init; kill $!; wait $! || true
 mv one/member/wal wal; up one 2379 --wal-dir $PWD/wal; requorum config check`).
 		Exits(t, command.ExitOK, "a restore of dcs would be refused: one: flags", "/wal")
+}
+
+// A file that was edited since the start of etcd does not show its data dir.
+func TestInitWithEditedFile(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+printf 'name: one\ndata-dir: %s/one\n' $PWD >etcd.yaml; up one 2379 --config-file $PWD/etcd.yaml
+cp -a one copy; sed -i 's|/one|/copy|' etcd.yaml; $init; grep data_dir requorum.yaml`).
+		Exits(t, command.ExitOK, "/one\n", "a restore of dcs would be refused", "would start it with")
 }
 
 // A gRPC proxy is no member.

@@ -180,7 +180,11 @@ func clientURLs(s local.Server) []string {
 // URLs can be etcd's default, which other servers have too.
 func (m foundMember) isRunBy(s local.Server) bool {
 	f := s.Flags
-	if f == nil || f.Name != "" && m.Name != "" && printed.Line(f.Name) != m.Name {
+	if f == nil {
+		return false
+	}
+	hasURLs := len(f.AdvertisePeer) > 0 && len(f.AdvertiseClient) > 0 && len(m.ClientURLs) > 0
+	if !hasURLs && f.Name != "" && m.Name != "" && printed.Line(f.Name) != m.Name { // its file may have a new name
 		return false
 	}
 	if len(f.AdvertisePeer) == 0 {

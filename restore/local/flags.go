@@ -52,9 +52,31 @@ func (p process) settings() etcdflags.Settings {
 	return set
 }
 
-// flagsOfProcess returns the settings of an etcd process.
+// flagsOfProcess returns the settings of an etcd process. Its config file may have changed since its start, so the files
+// that it has open decide about its directories.
 func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
 	f, _ := p.flagsOf(proc.settings(), proc.origin()) // it has read its file before
+	var data, wal string
+	openFiles(proc.pid, func(_, target string) bool {
+		if dir, ok := strings.CutSuffix(target, "/member/snap/db"); ok {
+			data = dir
+		} else if strings.HasSuffix(target, ".wal") {
+			wal = filepath.Dir(target)
+		}
+		return data != "" && wal != ""
+	})
+	differs := func(open, named string) bool {
+		return f.DataDir != "" && open != "" && !isSameFile(proc.root+open, named) &&
+			!isSameFile(proc.root+open, proc.root+named)
+	}
+	if differs(data, f.DataDir) {
+		f.DataDir = p.configuredPath(proc.root, data)
+	}
+	if differs(wal, walDirOf(f.DataDir, f.WALDir)) {
+		if f.WALDir = ""; differs(wal, walDirOf(f.DataDir, "")) {
+			f.WALDir = p.configuredPath(proc.root, wal)
+		}
+	}
 	return f
 }
 
@@ -174,6 +196,8 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		data, err := o.readFile(file(name))
 		if errors.Is(err, fs.ErrNotExist) && file(name) != "" && filepath.IsAbs(abs(name)) {
 			wrong = fmt.Errorf("its config file %s is not there: put it back", file(name))
+		} else if errors.Is(err, errTooLarge) {
+			wrong = err
 		}
 		if err != nil {
 			return &restore.Flags{From: o.from + ", whose config file cannot be read", Program: o.program}, wrong

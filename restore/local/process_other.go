@@ -79,6 +79,9 @@ func (p *memberDirs) processes() ([]restore.Process, error) {
 // findOpeners returns the other processes that have a file in dir open.
 func findOpeners(string) ([]restore.Process, error) { return nil, nil }
 
+// openFiles finds no files, because only Linux lists them.
+func openFiles(int, func(fd, target string) bool) {}
+
 // findPrograms returns processes by their command lines, which are not empty.
 func findPrograms(func([]string) string) ([]restore.Process, error) { return nil, nil }
 

@@ -102,6 +102,10 @@ func (c commands) readStart(words []string, plain bool) (o startForecast) {
 			return startForecast{}
 		}
 		o.addCommand(c.memberDirs, args, env, from)
+		if keeper := findKeeper(c.data); !from.prepared && os.Geteuid() == 0 && !keeper.isPrivileged() {
+			o.warn("service", "the start command would run etcd as root, but %s belongs to user %d, who then cannot use it: "+
+				"run requorum as that user, or start etcd with runuser", c.data, keeper.uid)
+		}
 		return o
 	}
 	return startForecast{}

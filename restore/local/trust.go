@@ -133,6 +133,8 @@ func (a account) open(path string) (*os.File, error) {
 
 const openFlags = os.O_RDONLY | syscall.O_NONBLOCK | syscall.O_NOCTTY // a pipe would block
 
+var errTooLarge = errors.New("larger than 1 MiB, the limit for files of settings")
+
 // readFile reads a regular file with the rights of the account. It returns an error for a file that is larger than
 // 1 MiB.
 func (a account) readFile(path string) ([]byte, error) {
@@ -147,7 +149,7 @@ func (a account) readFile(path string) ([]byte, error) {
 	const limit = 1 << 20
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && len(data) > limit {
-		err = fmt.Errorf("%s is larger than %d bytes", path, limit)
+		err = fmt.Errorf("%s is %w", path, errTooLarge)
 	}
 	return data, err
 }
