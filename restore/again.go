@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // This file looks again at the last moment. Minutes can pass between a plan and its first change, and meanwhile a
@@ -139,6 +140,7 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 	if err != nil {
 		return "", 0, err
 	}
+	catalog.Mark(history.snaps, history.lines)
 	for _, b := range history.snaps {
 		isNew := b.Revision > x.plan.Highest || // times are whole seconds
 			b.Time.After(x.plan.LastServed.Time) && !b.Time.Before(x.plan.Started.Truncate(time.Second))

@@ -211,6 +211,28 @@ func TestClusterRebuiltDuringReplacement(t *testing.T) {
 	b.run(overHealthy)
 }
 
+// The member returns while the question is open, so the plan is no longer true.
+func TestReplacementLooksAgain(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{})
+	m := b.Followers(t)[0]
+	id := m.ID(t)
+	m.Kill(t)
+	var waited time.Duration
+	_, err := b.restorer(nil, func(o *restore.Options) {
+		o.Now = func() time.Time { return time.Now().Add(waited) }
+		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
+			m.Start(t)
+			b.WaitHealthy(t)
+			waited = 2 * time.Second
+			return true, nil
+		}
+	}).ReplaceMember(t.Context(), m.Name)
+	if err == nil || !strings.Contains(err.Error(), "is healthy") || m.ID(t) != id {
+		t.Errorf("a member that has returned was not kept: %v", err)
+	}
+}
+
 // The quorum is lost while a replacement is unfinished. The command that it left behind names the restore at once.
 func TestQuorumLostDuringReplacement(t *testing.T) {
 	t.Parallel()

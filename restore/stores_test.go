@@ -95,8 +95,11 @@ type withBackups struct {
 }
 
 func (r withBackups) Snapshots(context.Context) ([]catalog.Snapshot, error) { return r.snaps, nil }
-func (withBackups) Lines(context.Context) ([]catalog.Line, error)           { return nil, nil }
-func (withBackups) Runs(context.Context, time.Time) ([]catalog.Run, error)  { return nil, nil }
+func (withBackups) Lines(context.Context) ([]catalog.Line, error) {
+	return []catalog.Line{{Line: "imported", Source: catalog.LineImport}}, nil
+}
+
+func (withBackups) Runs(context.Context, time.Time) ([]catalog.Run, error) { return nil, nil }
 
 // Without disks, a backup shows writes since the plan. One that the plan has seen does not, or no restore would end.
 func TestBackupShowsNewWrites(t *testing.T) {
@@ -107,7 +110,8 @@ func TestBackupShowsNewWrites(t *testing.T) {
 		"backup later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 15},
 		"backup higher": {ID: "higher", Time: started.Add(-time.Minute), Revision: 21},
 	} {
-		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{b}}, Now: time.Now}
+		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
+		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}
 		x := &execution{restoration: &restoration{Options: o}, plan: plan}
 		if got, _, err := x.findNewWrites(t.Context(), nil); got != want || err != nil {
 			t.Errorf("backup %s: the witness is %q, %v; want %q", b.ID, got, err, want)
