@@ -426,6 +426,7 @@ linters:
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/writeback$
             - github.com/requorum/requorum/storage/catalog$

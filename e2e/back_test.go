@@ -461,6 +461,20 @@ func TestDiskReturnsAfterEmptyStart(t *testing.T) {
 	}
 }
 
+// An etcd that was started empty with another token has more keys than the backup before anyone looks.
+func TestStartedEmptyWithAnotherToken(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 5)
+	full := s.backup()
+	s.Members[0].Args = append(s.Members[0].Args, "--initial-cluster-token=other")
+	s.restartEmpty()
+	s.putEach("/new/", 10)
+	s.critical("went_back")
+	s.backup()
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+}
+
 // The same keys and as many changes of users do not prove that the users are back.
 func TestOtherUsersAreNoReturn(t *testing.T) {
 	t.Parallel()

@@ -126,6 +126,9 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 			return h
 		}
 		lacks = fmt.Sprintf("it was restored by hand, and has %d of %d keys", keys, m.Keys)
+	case h.New && m.ClusterID != "" && m.ClusterID != seen.ClusterID && BeganEmpty(r.MemberStatus) &&
+		r.compare(ctx, m) != cluster.Equal:
+		lacks = "it has another cluster id, and was not restored from a snapshot"
 	case (m.ClusterID == seen.ClusterID || r.lostKeys(ctx, m)) && mostDiffer(ctx, c, serving, m):
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
 		leave(differsFrom(latest.ID))
@@ -144,8 +147,8 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	return h
 }
 
-// lastBefore returns the last good backup in the line of latest from before the cluster went back, or else latest. Later
-// ones can be of the new history, if they were taken while no store had the record of that.
+// lastBefore returns the last good backup in the line of latest from before the cluster went back, or else latest.
+// Later ones can be of the new history, if they were taken while no store had the record of that.
 func lastBefore(snaps []catalog.Snapshot, latest catalog.Snapshot, back time.Time) catalog.Snapshot {
 	earlier := slices.DeleteFunc(slices.Clone(snaps), func(s catalog.Snapshot) bool {
 		return s.Line != latest.Line || s.Failed() || s.Time.After(back)

@@ -52,8 +52,8 @@ func (p process) settings() etcdflags.Settings {
 	return set
 }
 
-// flagsOfProcess returns the settings of an etcd process. Its config file may have changed since its start, so the files
-// that it has open decide about its directories.
+// flagsOfProcess returns the settings of an etcd process. Its config file may have changed since its start, so the
+// files that it has open decide about its directories.
 func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
 	f, _ := p.flagsOf(proc.settings(), proc.origin()) // it has read its file before
 	var data, wal string

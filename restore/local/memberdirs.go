@@ -189,7 +189,7 @@ func resolveLinks(path string) (string, error) {
 	return filepath.Join(parent, filepath.Base(path)), nil
 }
 
-// resolveLinksBelow is like [resolveLinks], but no element below the data dir need exist, because they are lost with it.
+// resolveLinksBelow is like [resolveLinks], but nothing below the data dir need exist, because it is lost with it.
 func resolveLinksBelow(dataDir, path string) (string, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Lstat(path); !isMissing(err) || !disk.IsInside(filepath.Dir(path), dataDir) {

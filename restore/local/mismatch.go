@@ -59,11 +59,12 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 		advertised = append(advertised, defaultPeerURL)
 	}
 	for configured, listens := range map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient} {
+		isServed := slices.ContainsFunc(ports, func(port restore.Port) bool { return port.URL == configured })
 		switch {
 		case len(listens) == 0, slices.ContainsFunc(listens, func(u string) bool { return samePort(u, configured) }):
 		case !slices.Contains(advertised, configured):
 			differ("a URL", configured, strings.Join(listens, ","))
-		case configured != defaultPeerURL && slices.ContainsFunc(ports, func(port restore.Port) bool { return port.URL == configured }):
+		case isServed && configured != defaultPeerURL:
 			found = append(found, problem("flags", "another program serves %s, so its port cannot show that etcd is "+
 				"stopped: if that program forwards to etcd, let etcd advertise the port of %s instead", configured, listens[0]))
 		}
