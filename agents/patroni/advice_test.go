@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
@@ -37,6 +38,8 @@ func TestPlanAdvisesACopy(t *testing.T) {
 		{name: "failsafe", key: "failsafe", value: `{"db1":"","db3":""}`, copy: "db3"},
 		{name: "history", key: "history", value: failover, copy: "old"},
 		{name: "history of a node that rest omits", key: "history", value: failover, rest: true},
+		{name: "it was replaced today", key: "history", rest: true, copy: "old",
+			value: strings.ReplaceAll(failover, `"t"`, time.Now().Format(`"2006-01-02T15:04:05.000000-07:00"`))},
 		{name: "no backup and no answer", rest: true, empty: true, copy: "http://",
 			change: func(l *lab) { l.nodes[0].says, l.nodes[1].says = "not yet", "not yet" }},
 	} {
@@ -91,7 +94,8 @@ func TestReportNamesAnUnaskedNode(t *testing.T) {
 			l.do(func() { l.nodes[0].streams = append(l.nodes[0].streams, "db-3") })
 		}
 		r := <-l.verify(base, l.restored()).result
-		if !r.OK || strings.Contains(list(r.Verdict), adviseCopy([]string{"db_3"})) == back {
+		if !r.OK || strings.Contains(list(r.Verdict), adviseCopy([]string{"db_3"})) == back ||
+			!back && r.Verdict.Verdict == agents.NoLoss {
 			t.Errorf("back %v: %v\n%s", back, r.err, list(r.Verdict))
 		}
 	}

@@ -91,6 +91,8 @@ type baseline struct {
 	TTL       time.Duration     `json:"ttl,omitempty"`
 	// Listed reports that a node has named the members of a scope that was not held, so no successor is unknown.
 	Listed bool `json:"listed,omitempty"`
+	// Earlier is the hold of another run in which the scope was. No node was promoted since that began.
+	Earlier *hold `json:"earlier,omitempty"`
 	// Unasked are the nodes of which only the name is known.
 	Unasked []string `json:"unasked,omitempty"`
 	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
@@ -164,7 +166,7 @@ func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 	all := scopeInfo{members: map[string]string{}}
 	for _, t := range askAll(a.rest, func(e *endpoint) scopeInfo { return a.client.scopeInfo(ctx, e) }) {
 		if t.then.Timeline > all.then.Timeline {
-			all.then, all.leads = t.then, t.leads
+			all.then, all.leads, all.history = t.then, t.leads, t.history
 		}
 		maps.Copy(all.members, t.members)
 		if all.config == nil {
@@ -231,11 +233,9 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 // findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
 // has the leader key as far as the nodes still know, or "".
 func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answers []answer, leader string) {
-	var leaders []string
-	if len(a.rest) == 0 { // history never forgets a node, so rest is the only way to declare it removed
-		for _, c := range s.history() {
-			leaders = append(leaders, c.Leader)
-		}
+	var since time.Time
+	if len(a.rest) > 0 { // history never forgets a node, so rest is the only way to declare it removed
+		since = time.Now().Add(-24 * time.Hour)
 	}
 	a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	var wait sync.WaitGroup
@@ -249,8 +249,11 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
 	}
-	_, held := holdOf(now.config)
-	known.Listed = len(now.members) > 0 && !held
+	if h, held := holdOf(now.config); held {
+		known.Earlier = &h
+	} else {
+		known.Listed = len(now.members) > 0
+	}
 	if now.leads {
 		leader = now.then.Leader
 	}
@@ -267,7 +270,8 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	for _, m := range s.facts().Members {
 		known.Overwrites = known.Overwrites || isVersionBelow(m.Version, 3, 0, 3)
 	}
-	known.Unasked = unmatched(answers, s.nodeNames(append(leaders, known.Then.Leader)...))
+	known.Unasked = unmatched(answers, s.nodeNames(slices.Concat(replacedLeaders(s.history(), since),
+		replacedLeaders(now.history, since), []string{known.Then.Leader})...))
 	return known, answers, leader
 }
 

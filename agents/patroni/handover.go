@@ -15,12 +15,14 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		gate := r.base.node(w.base)
 		_, examined := r.stopped[w.base]
 		timeline, remembered := h.Stopped[w.base]
+		if earlier := r.base.Earlier; !remembered && earlier != nil {
+			timeline, remembered = earlier.Stopped[w.base]
+		}
 		switch {
 		case examined, w.err != nil, w.isPrimary():
 		case gate.Seen > 0 && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() && w.whyPrimary(gate.Seen) != "":
 			r.stopped[w.base] = r.examineDemoted(ctx, s, h, w)
-		case !known && !r.base.Listed && !slices.Contains(h.Primaries, w.base) &&
-			(w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
+		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
 			r.stopped[w.base] = r.examineUnproven(ctx, w)
 		}
 		if r.stopped[w.base] || remembered {
@@ -46,17 +48,32 @@ func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answe
 	return written.Before(seen) && exact
 }
 
+// lostAt returns the last time at which any node saw an etcd in which an unknown node could be promoted, in unix
+// seconds, or 0.
+func (b baseline) lostAt() (lost int64) {
+	switch {
+	case b.Listed:
+		return 0
+	case b.Earlier != nil && b.Earlier.Lost != nil:
+		return *b.Earlier.Lost
+	}
+	for _, n := range b.Agents {
+		lost = max(lost, n.Seen)
+	}
+	return lost
+}
+
 // examineUnproven reports whether the WAL of a former primary ends before the last time at which any node saw etcd.
 // If it ends long before, and its own Patroni did not run, the database was idle: that node would follow a successor.
 func (r *release) examineUnproven(ctx context.Context, w answer) bool {
-	var lost int64
-	for _, n := range r.base.Agents {
-		lost = max(lost, n.Seen)
-	}
+	lost := r.base.lostAt()
 	if lost == 0 {
 		return false
 	}
 	own, written := r.base.node(w.base).Seen, r.readLastWrite(ctx, w)
+	if own > lost { // it has only seen the etcd of an earlier hold
+		own = 0
+	}
 	early := time.Unix(max(lost, own+1), 0).Sub(written) // its Patroni gives the key up in the second of a crash
 	return !written.IsZero() && early > 0 && (own > 0 || early < 2*r.base.TTL)
 }

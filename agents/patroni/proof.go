@@ -129,7 +129,7 @@ func (p *proof) whyIncomparable() string {
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
-	case !known && len(p.unasked) > 0:
+	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
 	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():
 		return ""

@@ -191,7 +191,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 			h.addPrimary(n.URL)
 		}
 	}
-	h.Stopped = r.handedOver
+	h.Stopped, h.Lost = r.handedOver, new(r.base.lostAt())
 	remember := s.scope.remember(h)
 	h.GivenUp = c.risk()
 	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }
@@ -204,10 +204,12 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that have not registered"
 	}
-	waits := fmt.Sprintf("%s. Start what is down. If no such node exists, or it is lost and its Patroni is stopped, "+
-		"--accept-unverified %s promotes the most advanced node that answers, and gives up the rows that only a lost "+
-		"one has",
-		h.GivenUp, s.scope.word())
+	start := "Start what is down. If it is lost, and its Patroni is stopped"
+	if len(c.missing) == 0 {
+		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
+	}
+	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
+		"rows that only a lost one has", h.GivenUp, start, s.scope.word())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +

@@ -254,15 +254,26 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		w.again("main")
 		w.expect(11, "db2")
 	})
-	t.Run("a node has listed the members", func(t *testing.T) {
-		w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), runsAs("replica", "running", 4, 0x5000, lostAt))
-		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
-			return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt}}, nil
-		}
-		w.base.Then, w.base.Listed = promotion{Timeline: 4, Leader: "db2"}, true
-		w.again()
-		w.expect(60, "db2")
-	})
+	before, found := new(lostAt.Unix()-10), map[string]int64{"http://db2": 4}
+	for name, test := range map[string]struct {
+		listed  bool
+		earlier *hold
+		state   string
+	}{
+		"a node has listed the members":     {true, nil, "db2"},
+		"it stopped during an earlier hold": {false, &hold{Lost: before}, "db2"},
+		"an earlier hold has found that":    {false, &hold{Lost: before, Stopped: found}, "paused"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), runsAs("replica", "running", 4, 0x5000, lostAt))
+			w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+				return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: lostAt}}, nil
+			}
+			w.base.Then, w.base.Listed, w.base.Earlier = promotion{Timeline: 4, Leader: "db2"}, test.listed, test.earlier
+			w.again()
+			w.expect(60, test.state)
+		})
+	}
 	restarted := demotedAt(4, 0x5000)
 	restarted.DCSLastSeen = 0
 	for _, test := range []struct {

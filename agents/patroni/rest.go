@@ -178,7 +178,8 @@ func (c *client) status(ctx context.Context, e *endpoint) (status, error) {
 // scopeInfo is what an agent knows of its scope. Without etcd, it knows the settings and the history only for a moment,
 // and the members only in failsafe mode.
 type scopeInfo struct {
-	config  []byte            // its settings, or nil
+	config  []byte // its settings, or nil
+	history []change
 	then    promotion         // the last promotion
 	leads   bool              // the promoted node has the leader key
 	members map[string]string // the base URLs of their REST APIs by name
@@ -201,8 +202,8 @@ func (c *client) scopeInfo(ctx context.Context, e *endpoint) (t scopeInfo) {
 	if len(parseConfig(config)) == 0 { // and it would not answer what follows either
 		return t
 	}
-	changes, _ := parseHistory(c.tryGet(ctx, e, "/history"))
-	t.config, t.then = config, lastPromotion(changes)
+	t.history, _ = parseHistory(c.tryGet(ctx, e, "/history"))
+	t.config, t.then = config, lastPromotion(t.history)
 	var cluster struct {
 		Members []struct {
 			member

@@ -181,6 +181,7 @@ func parseSystemID(value []byte) (string, bool) {
 type change struct {
 	Timeline int64  // the one that ended
 	LSN      uint64 // where it ended
+	Time     string // when it ended, "" if unknown
 	Leader   string // who led next, "" if unknown
 }
 
@@ -197,6 +198,9 @@ func parseHistory(value []byte) ([]change, bool) {
 			json.Unmarshal(row[1], &changes[i].LSN) != nil {
 			return nil, false
 		}
+		if len(row) >= 4 {
+			_ = json.Unmarshal(row[3], &changes[i].Time) // any other value is no time
+		}
 		if len(row) >= 5 && json.Unmarshal(row[4], &changes[i].Leader) != nil {
 			return nil, false
 		}
@@ -212,6 +216,17 @@ func lastPromotion(changes []change) (last promotion) {
 		}
 	}
 	return last
+}
+
+// replacedLeaders returns the nodes that were replaced as the leader at since or later.
+func replacedLeaders(changes []change, since time.Time) (names []string) {
+	for i := 1; i < len(changes); i++ {
+		at, _ := time.Parse(time.RFC3339, changes[i].Time) // the zero time if this fails
+		if !at.Before(since) {
+			names = append(names, changes[i-1].Leader)
+		}
+	}
+	return names
 }
 
 // syncState is the value of sync.

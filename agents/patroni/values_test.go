@@ -105,7 +105,8 @@ func FuzzScope(f *testing.F) {
 
 func TestParseHistory(t *testing.T) {
 	got, ok := parseHistory([]byte(history))
-	if !ok || len(got) != 2 || got[1] != (change{Timeline: 2, LSN: 33554592, Leader: "db1"}) {
+	want := change{Timeline: 2, LSN: 33554592, Time: "2026-11-21T10:00:00+00:00", Leader: "db1"}
+	if !ok || len(got) != 2 || got[1] != want {
 		t.Errorf("got %+v, %v", got, ok)
 	}
 	if got, ok := parseHistory([]byte(`[[1,25110200,"no recovery target specified"]]`)); !ok || got[0].LSN != 25110200 {
