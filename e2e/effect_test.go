@@ -521,3 +521,22 @@ func TestEffectNamesLaterImport(t *testing.T) {
 	s.lose()
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "has revision 7, and was not compared")
 }
+
+// A higher revision under another cluster id does not show that a source contains the backup.
+func TestEffectOfAnotherClusterID(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 5)
+	full := s.backup()
+	s.Members[0].Args = append(s.Members[0].Args, "--initial-cluster-token=other")
+	s.restartEmpty()
+	s.putEach("/new/", 10)
+	s.Stop(t)
+	file := filepath.Join(s.dir, "db")
+	tool(t, "cp", filepath.Join(s.Members[0].DataDir, "member", "snap", "db"), file)
+	want := "what only backup " + full.ID + " has"
+	s.run("restore", "dcs", "--plan", "--from", "survivor:"+s.Members[0].Name).Exits(t, command.ExitOK, want)
+	s.lose()
+	s.run("restore", "dcs", "--plan", "--from", "file:"+file, "--target-version", etcdtest.Latest).
+		Exits(t, command.ExitOK, want)
+}

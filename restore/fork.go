@@ -29,7 +29,12 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		isSuspect := c.isSuspect(s, disks[0])
 		switch {
 		case isSuspect:
-		case s.log.ClusterID != c.src.from.ClusterID || slices.ContainsFunc(disks[:i], s.endedWith):
+		case s.log.ClusterID != c.src.from.ClusterID:
+			if c.src.Kind == "survivor" && s.log.ClusterID != "" {
+				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" has another cluster id, and was not compared")
+			}
+			continue
+		case slices.ContainsFunc(disks[:i], s.endedWith):
 			continue
 		case s.log.DBBytes > cluster.SmallDatabase:
 			if c.src.Kind != state.KindStore {
@@ -108,11 +113,11 @@ func describeUnconfirmed(what string) string {
 		"another history"
 }
 
-// compareWithLatest compares a survivor with the latest backup, and returns the name of that. If their hashes cannot
-// decide, it reads a small backup. One that cannot be read contradicts nothing.
+// compareWithLatest compares a survivor or a file with the latest backup, and returns the name of that. If their hashes
+// cannot decide, it reads a small backup. One that cannot be read contradicts nothing.
 func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) (fork effect.Fork, name string) {
 	latest := c.src.rival
-	if latest == nil && c.src.Kind == "survivor" && c.At == "" { // a person has named the survivor
+	if latest == nil && (c.src.Kind == "survivor" || c.src.Kind == "file") && c.At == "" { // a person has named it
 		c.closeProbe()
 		latest, _ = c.resolve(ctx, c.history, c.o, "", nil)
 	}
@@ -120,7 +125,8 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		return effect.NoFork, ""
 	}
 	m := latest.from.Manifest
-	if m.ClusterID != c.src.from.ClusterID || m.Revision > whole.Revision {
+	if m.Revision > whole.Revision || c.history.restoredSince(m.Time, c.src.from.ClusterID) &&
+		m.ClusterID != c.src.from.ClusterID { // a restore may have gone back on purpose
 		return effect.NoFork, ""
 	}
 	switch byHash := whole.CompareHistory(*m); {

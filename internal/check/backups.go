@@ -46,7 +46,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		c.found = WentBack(c.Cluster, h, c.found)
 		if h.New && h.WentBack == "" && h.Line.Parent == "" { // its cluster id is new
 			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
-				"the cluster was rebuilt, and has no backup since", "requorum backup "+c.Cluster))
+				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
+				"if it has the right data: requorum backup "+c.Cluster))
 		}
 	}
 	restores, err := repo.Restores(ctx)

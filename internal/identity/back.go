@@ -129,7 +129,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	case h.New && m.ClusterID != "" && m.ClusterID != seen.ClusterID && BeganEmpty(r.MemberStatus) &&
 		r.compare(ctx, m) != cluster.Equal:
 		lacks = "it has another cluster id, and was not restored from a snapshot"
-	case (m.ClusterID == seen.ClusterID || r.lostKeys(ctx, m)) && mostDiffer(ctx, c, serving, m):
+	case mostDiffer(ctx, c, serving, m):
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
 		leave(differsFrom(latest.ID))
 	default:
@@ -249,15 +249,6 @@ func (r running) hasJumped(m catalog.Manifest) bool {
 	const slack = 1000 // a member does not read both numbers at once
 	return m.ClusterID == cluster.HexID(r.ClusterID) &&
 		r.Revision-m.Revision > int64(r.RaftIndex-m.RaftIndex)+slack //nolint:gosec // the difference can be negative
-}
-
-// lostKeys reports whether a small database has less than half of the keys of a backup.
-func (r running) lostKeys(ctx context.Context, m catalog.Manifest) bool {
-	if r.DBSizeInUse > cluster.SmallDatabase {
-		return false
-	}
-	keys, err := r.client.CountKeys(ctx, r.Endpoint)
-	return err == nil && 2*keys < m.Keys
 }
 
 // compare compares a small database with a backup: by its hash, or after a compaction by its census.
