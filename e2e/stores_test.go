@@ -350,6 +350,10 @@ func TestStoreMistakesAreNamed(t *testing.T) {
 
 	s.second = ""
 	s.configure()
+	tool(t, "mkdir", "-p", filepath.Join(s.storeDir(), "dcs", "holds"))
+	s.file("store/dcs/holds/stray.json", "no hold")
+	s.healthy()
+
 	manifests, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*/manifest.json"))
 	write(t, manifests[0], []byte("damaged"))
 	s.lose()

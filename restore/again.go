@@ -50,6 +50,23 @@ func (r *restoration) watchedCluster(plan *Plan) (*restoration, string, error) {
 	return r, plan.Run, nil
 }
 
+// checkAgain repeats the checks of the hosts after a question was open. A replacement has nothing to put back, so it
+// repeats all of its plan.
+func (x *execution) checkAgain(ctx context.Context) error {
+	if x.plan.Kind == PlanReplace {
+		_, err := x.planReplace(ctx, x.plan.Replace.Member)
+		return err
+	}
+	if !slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == "host" }) {
+		return nil
+	}
+	states, errs, err := x.inspectHosts(ctx, "", true, false)
+	if err != nil {
+		return err
+	}
+	return obstacles(x.checkHosts(&observation{states: states, errs: errs}), nil)
+}
+
 // stopUnlessServing stops the members of a restore, unless they have a quorum that no flag has given up.
 func (x *execution) stopUnlessServing(ctx context.Context) error {
 	if x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster || x.Sandbox {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,5 +106,29 @@ func TestPreparedAgainWithOtherContents(t *testing.T) {
 	}
 	if err := run(files[0], ""); err != nil {
 		t.Errorf("with the first source again: %v", err)
+	}
+}
+
+// Another program takes a member's port while the question is open.
+func TestHostsAreCheckedAgain(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	b.backup()
+	killAll(t, b.Members())
+	var waited time.Duration
+	_, err := b.restorer(nil, func(o *restore.Options) {
+		o.Now = func() time.Time { return time.Now().Add(waited) }
+		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
+			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", b.Members()[0].Addr())
+			if err == nil {
+				t.Cleanup(func() { _ = l.Close() })
+			}
+			waited = 2 * time.Second
+			return true, err
+		}
+	}).Run(t.Context())
+	if !errors.As(err, new(*restore.ChecksError)) {
+		t.Errorf("want failed checks before the first change: %v", err)
 	}
 }

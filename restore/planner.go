@@ -197,6 +197,11 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 		return nil, err
 	}
 	plan.Checks = slices.Concat(r.checkStopped(o), r.checkHosts(o), r.checkOldCluster(ctx))
+	for _, c := range plan.Checks {
+		if c.Name == "service" && c.Status == CheckWarning {
+			r.warnIfUnseen(c.Member + ": " + c.Detail)
+		}
+	}
 	lists := r.listVoters(ctx, o)
 	if r.ReplaceHealthy != r.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
 		o.history = r.compareHistory(ctx, o)

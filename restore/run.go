@@ -88,9 +88,8 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 			if err == nil && !yes {
 				err = ErrDeclined
 			}
-			// A replacement has nothing to put back, so it looks again before it begins.
-			if err == nil && x.plan.Kind == PlanReplace && x.Now().Sub(asked) > time.Second {
-				_, err = x.planReplace(ctx, x.plan.Replace.Member)
+			if err == nil && x.Now().Sub(asked) > time.Second {
+				err = x.checkAgain(ctx)
 			}
 		}
 		if err != nil {

@@ -59,7 +59,7 @@ func TestStrangeHosts(t *testing.T) {
 		h.again(t)
 	}
 	if err := os.WriteFile(h1.disk("srv", "op", ".bashrc"),
-		[]byte("echo \"Welcome. requorum:dir /\"\necho and a word on stderr >&2\n"), 0o644); err != nil {
+		[]byte("echo \"Welcome. requorum:dir /\"\necho and a word on stderr >&2\nprintf title\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	h2.exec(t, "mkdir", "-p", "/srv/wal")

@@ -178,7 +178,7 @@ func resolveLinks(path string) (string, error) {
 		return "", err
 	}
 	if info, lerr := os.Lstat(path); lerr == nil && info.Mode()&fs.ModeSymlink != 0 {
-		return "", fmt.Errorf("it is a symbolic link to nowhere: %w", err)
+		return "", fmt.Errorf("it is a symbolic link to nowhere (mount or create its target): %w", err)
 	}
 	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
 	if isMissing(err) {

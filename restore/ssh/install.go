@@ -29,7 +29,7 @@ import (
 // that file or NEED kB of free space. The script needs only sh and coreutils.
 const probeScript = `LC_ALL=C; export LC_ALL; u=$(id -u) || exit 1;
 say() { echo "requorum:$1 $2"; };
-say uid "$u"; say os "$(uname -s)"; say arch "$(uname -m)";
+echo; say uid "$u"; say os "$(uname -s)"; say arch "$(uname -m)";
 if [ "$u" != 0 ] && [ SUDO = yes ]; then
   if e=$(sudo -n true 2>&1); then say sudo ok; else say sudo "$(echo "$e" | tail -n 1)"; fi;
 fi;

@@ -96,7 +96,11 @@ func (r *Repository) CreateHold(ctx context.Context, h catalog.Hold) error {
 // Holds returns the running restores that any store knows. The error is about holds that could not be read; the others
 // are valid.
 func (r *Repository) Holds(ctx context.Context) ([]catalog.Hold, error) {
-	holds, err := readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isJSON, 0, catalog.ParseHold)
+	isHold := func(key string) bool {
+		_, ok := catalog.ParseHoldKey(key)
+		return ok
+	}
+	holds, err := readAll(ctx, r, "holds", catalog.HoldsPrefix, "", isHold, 0, catalog.ParseHold)
 	return slices.DeleteFunc(holds, func(h catalog.Hold) bool { return r.hasFinished(ctx, h.Run) }), err
 }
 
