@@ -44,7 +44,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if c.Serving == health.ServingYes {
 		h := t.history(ctx, repo, c.statuses)
 		c.found = WentBack(c.Cluster, h, c.found)
-		if h.New && h.WentBack == "" && h.Line.Parent == "" { // its cluster id is new
+		if h.New && h.WentBack == "" && h.Line.Parent == "" && len(s.Holds) == 0 { // its cluster id is new
 			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
 				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
 				"if it has the right data: requorum backup "+c.Cluster))

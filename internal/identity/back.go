@@ -126,8 +126,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 			return h
 		}
 		lacks = fmt.Sprintf("it was restored by hand, and has %d of %d keys", keys, m.Keys)
-	case h.New && m.ClusterID != "" && m.ClusterID != seen.ClusterID && BeganEmpty(r.MemberStatus) &&
-		r.compare(ctx, m) != cluster.Equal:
+	case h.New && r.replacesEmpty(m) && r.compare(ctx, m) != cluster.Equal:
 		lacks = "it has another cluster id, and was not restored from a snapshot"
 	case mostDiffer(ctx, c, serving, m):
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
@@ -241,6 +240,14 @@ func (r running) replaces(ctx context.Context, lines []catalog.Line, backup cata
 	}
 	relation := Lookup(ctx).Relate(Live("", r.ClusterID, members), Stored(m))
 	return relation == Same || relation == Rebuilt
+}
+
+// replacesEmpty reports whether the cluster has another id than a backup, and began empty. A restore by requorum raises
+// the raft index as well as the revision, by a billion.
+func (r running) replacesEmpty(m catalog.Manifest) bool {
+	const restored = 500_000_000
+	return m.ClusterID != "" && m.ClusterID != cluster.HexID(r.ClusterID) && BeganEmpty(r.MemberStatus) &&
+		r.Revision-m.Revision < restored
 }
 
 // hasJumped reports whether the cluster of a backup has made more revisions than raft entries since. Only a restored
