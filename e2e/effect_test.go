@@ -526,11 +526,11 @@ func TestEffectNamesLaterImport(t *testing.T) {
 func TestEffectOfAnotherClusterID(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	s.putEach("/data/", 5)
+	s.fill(34, 1<<20) // too large to be compared by its rows
 	full := s.backup()
 	s.Members[0].Args = append(s.Members[0].Args, "--initial-cluster-token=other")
 	s.restartEmpty()
-	s.putEach("/new/", 10)
+	s.putEach("/new/", int(full.Revision))
 	s.Stop(t)
 	file := filepath.Join(s.dir, "db")
 	tool(t, "cp", filepath.Join(s.Members[0].DataDir, "member", "snap", "db"), file)

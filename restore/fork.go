@@ -109,18 +109,14 @@ func (s survivor) endedWith(o survivor) bool {
 
 // describeUnconfirmed describes an [effect.PossibleFork].
 func describeUnconfirmed(what string) string {
-	return "the last writes of " + what + " are not in the source: they were replaced or deleted since, or are of " +
-		"another history"
+	return "the source does not show the last writes of " + what + ": they were replaced, deleted or compacted since, " +
+		"or are of another history"
 }
 
 // compareWithLatest compares a survivor or a file with the latest backup, and returns the name of that. If their hashes
 // cannot decide, it reads a small backup. One that cannot be read contradicts nothing.
 func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) (fork effect.Fork, name string) {
-	latest := c.src.rival
-	if latest == nil && (c.src.Kind == "survivor" || c.src.Kind == "file") && c.At == "" { // a person has named it
-		c.closeProbe()
-		latest, _ = c.resolve(ctx, c.history, c.o, "", nil)
-	}
+	latest := cmp.Or(c.src.rival, c.src.latest)
 	if latest == nil {
 		return effect.NoFork, ""
 	}
@@ -140,7 +136,7 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		}
 	case whole.LacksUsers(*m, c.src.ID):
 		fork = effect.ProvenFork
-	case m.AuthRevision > max(1, whole.AuthRevision):
+	case m.AuthRevision > max(1, whole.AuthRevision), byHash == dbfile.Unknown && m.ClusterID != c.src.from.ClusterID:
 		fork = effect.PossibleFork
 	}
 	return fork, "backup " + m.ID

@@ -25,6 +25,8 @@ type databaseSource struct {
 	undoneAuth    string   // with a rollback: the hash of the users and roles that this cluster began with
 	// rival is the newest backup, if a survivor is preferred to it.
 	rival *databaseSource
+	// latest is the newest backup, if a person has named a survivor or a file.
+	latest *databaseSource
 }
 
 // recent is the age up to which a backup of another line is a real alternative.
@@ -54,6 +56,11 @@ func (r *restoration) chooseSource(ctx context.Context, history *storedHistory, 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if r.At == "" && r.Elsewhere == nil {
+		if src.latest, _ = r.resolve(ctx, history, o, "", nil); src.latest != nil { // without one, nothing is compared
+			src.from.Follows = src.latest.from.Manifest
+		}
 	}
 	return r.resolve(ctx, history, o, "", src)
 }
