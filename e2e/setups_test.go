@@ -124,6 +124,18 @@ cp -a one copy; sed -i 's|/one|/copy|' etcd.yaml; $init; grep data_dir requorum.
 		Exits(t, command.ExitOK, "/one\n", "a restore of dcs would be refused", "would start it with")
 }
 
+// The etcd of another user on a member's port is neither the cluster nor a source of settings.
+func TestStrangerOnThePort(t *testing.T) {
+	t.Parallel()
+	r := inPrivate(t, `
+up one 2379; $init; kill $!; wait $! || true
+as="setpriv --reuid 65534 --regid 65534 --clear-groups" up stranger 2379
+requorum restore dcs --plan`).Exits(t, command.ExitRefused, "is taken by process", "not from a configured data dir")
+	if all := r.Stdout + r.Stderr; strings.Contains(all, "is healthy") || strings.Contains(all, "runs on") {
+		t.Error(r)
+	}
+}
+
 // A gRPC proxy is no member.
 func TestEndpointIsAProxy(t *testing.T) {
 	t.Parallel()

@@ -116,15 +116,12 @@ func TestHostsAreCheckedAgain(t *testing.T) {
 	b.fill(3)
 	b.backup()
 	killAll(t, b.Members())
-	var waited time.Duration
 	_, err := b.restorer(nil, func(o *restore.Options) {
-		o.Now = func() time.Time { return time.Now().Add(waited) }
 		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
 			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", b.Members()[0].Addr())
 			if err == nil {
 				t.Cleanup(func() { _ = l.Close() })
 			}
-			waited = 2 * time.Second
 			return true, err
 		}
 	}).Run(t.Context())

@@ -87,6 +87,16 @@ func (r *restoration) refuseQuorum(o *observation, lists []voterList) []agents.R
 
 // refuseHealthy returns the refusal for a cluster that serves.
 func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
+	isForeign := func(m Placed) bool { return len(checkPorts(m.Member, o.states[m.Name])) > 0 }
+	if len(o.healthy) > 0 && len(o.healthy) == len(slices.DeleteFunc(r.targets(), func(m Placed) bool {
+		return !slices.Contains(o.healthy, m.ClientURL) || !isForeign(m)
+	})) {
+		return agents.Refusal{
+			What: "an etcd serves at " + strings.Join(o.healthy, ", ") + ", but not from a configured data dir",
+			Risk: "it may be this cluster, or another one that has taken the port",
+			Flag: "correct data_dir, or end that process",
+		}
+	}
 	if h := o.history; h.WentBack != "" {
 		flag := h.RestoreFlags(r.Cluster)
 		if o.fuller != nil {

@@ -218,13 +218,10 @@ func TestReplacementLooksAgain(t *testing.T) {
 	m := b.Followers(t)[0]
 	id := m.ID(t)
 	m.Kill(t)
-	var waited time.Duration
 	_, err := b.restorer(nil, func(o *restore.Options) {
-		o.Now = func() time.Time { return time.Now().Add(waited) }
 		o.Confirm = func(context.Context, restore.Plan) (bool, error) {
 			m.Start(t)
 			b.WaitHealthy(t)
-			waited = 2 * time.Second
 			return true, nil
 		}
 	}).ReplaceMember(t.Context(), m.Name)

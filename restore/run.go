@@ -88,7 +88,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 			if err == nil && !yes {
 				err = ErrDeclined
 			}
-			if err == nil && x.Now().Sub(asked) > time.Second {
+			if err == nil {
 				err = x.checkAgain(ctx)
 			}
 		}

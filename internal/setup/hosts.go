@@ -37,10 +37,10 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []
 	return ctx.Err()
 }
 
-// inspectHost logs in as user or as root, whichever works.
+// inspectHost logs in as user, as root, or as the SSH configuration has it, whichever works.
 func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMember) error {
 	var failed error
-	for _, user := range slices.Compact([]string{user, "root"}) {
+	for _, user := range slices.Compact([]string{user, "root", ""}) {
 		m.host = SSHHost(user, m.PeerURLs)
 		host, err := hosts.Host(m.host)
 		var line []byte
@@ -63,6 +63,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 		}
 		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
 	}
+	m.host = SSHHost("root", m.PeerURLs)
 	return failed
 }
 
@@ -76,7 +77,7 @@ func SSHHost(user string, peerURLs []string) string {
 	if ip := net.ParseIP(host); ip != nil && ip.To4() == nil {
 		host = "[" + host + "]"
 	}
-	return "ssh://" + user + "@" + host
+	return "ssh://" + strings.TrimPrefix(user+"@", "@") + host
 }
 
 // oneLine returns the text of an error for a comment or a warning.

@@ -22,17 +22,19 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
+// isUserOf reports whether a process belongs to the user of the member's etcd.
+func (p *memberDirs) isUserOf(ctx context.Context, proc process) bool {
+	if p.isOwnedBy(proc) {
+		return true
+	}
+	user := p.service().forecast(ctx).owner // who gets a data dir that is lost
+	return user != nil && user.uid == proc.uid
+}
+
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
 func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, account) {
-	owns := func(proc process) bool {
-		if p.isOwnedBy(proc) {
-			return true
-		}
-		user := p.service().forecast(ctx).owner // who gets a data dir that is lost
-		return user != nil && user.uid == proc.uid
-	}
 	for _, found := range running {
-		proc, ok := readProcess(found.PID, owns)
+		proc, ok := readProcess(found.PID, func(proc process) bool { return p.isUserOf(ctx, proc) })
 		if !ok {
 			continue
 		}

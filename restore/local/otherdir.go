@@ -18,12 +18,12 @@ const otherDirPoll = 2 * time.Second
 
 // findOtherDir returns the data dir of an etcd that serves the member's URLs, if it differs from the configured one. It
 // returns "" without such a directory, or if that is unknown.
-func (p *memberDirs) findOtherDir(u placeUse) string {
+func (p *memberDirs) findOtherDir(ctx context.Context, u placeUse) string {
 	if len(u.processes) > 0 {
 		return ""
 	}
 	for _, port := range u.ports {
-		proc, ok := readProcess(port.PID, ownsNamedDirs)
+		proc, ok := readProcess(port.PID, func(proc process) bool { return p.isUserOf(ctx, proc) && ownsNamedDirs(proc) })
 		if !ok {
 			continue
 		}
@@ -54,7 +54,7 @@ func (p *memberDirs) runStart(ctx context.Context) error {
 		if err != nil {
 			continue // the command reports what is wrong
 		}
-		if dir := p.findOtherDir(u); dir != "" {
+		if dir := p.findOtherDir(ctx, u); dir != "" {
 			cancel()
 			<-ended
 			return p.hostError(restore.HostCommand, "correct data_dir or the start command, and run the same "+

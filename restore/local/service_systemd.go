@@ -338,7 +338,7 @@ func lastRun(journal string) []string {
 func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	p, err := s.show(ctx, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy", "ExecStart",
 		"ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
-		"PassEnvironment", "WorkingDirectory", "RootDirectory", "RootImage", "User", "Group", "DynamicUser")
+		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage", "User", "Group", "DynamicUser")
 	if err != nil {
 		o.problem("service", "%v", err)
 		return o
@@ -358,6 +358,9 @@ func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	if p.get("NeedDaemonReload") == "yes" {
 		o.problem("service", "the files of unit %s were changed since systemd read them, so nobody knows how "+
 			"it would be started: systemctl daemon-reload", s.unit)
+	}
+	if p.get("UnitFileState") == "transient" {
+		o.problem("service", "unit %s is transient, so it is gone once it has stopped: give it a unit file", s.unit)
 	}
 	if p.get("UnitFileState") == "disabled" {
 		o.warn("service", "unit %s is disabled: nothing starts it after a reboot", s.unit)

@@ -45,6 +45,11 @@ func (s systemd) execStart(p properties, o *startForecast) {
 			}
 		}
 	}
+	for _, unset := range unquote(p.get("UnsetEnvironment")) {
+		if name, value, ok := strings.Cut(unset, "="); !ok || env[name] == value {
+			delete(env, name)
+		}
+	}
 	for _, line := range p["ExecStart"] {
 		m := command.FindStringSubmatch(line)
 		if m == nil || runtimes[filepath.Base(m[1])] {
@@ -69,6 +74,9 @@ func (s systemd) execStart(p properties, o *startForecast) {
 				from.cwd = strings.TrimPrefix(dir, "!")
 			case dir != "": // a user's home
 				from.cwd = ""
+			}
+			for _, before := range words[:i] { // as with /usr/bin/env
+				env.add(before)
 			}
 			from.prepared = i > 0 || len(p["ExecStartPre"]) > 0 || len(p["ExecStart"]) > 1
 			o.addCommand(s.memberDirs, words[i+1:], env.list(), from)
