@@ -179,7 +179,7 @@ func (c *checkedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// copyLine copies the object of a line if the store does not have it.
+// copyLine copies the object of a line, with its confirmation, if the store does not have it.
 func (r *Repository) copyLine(ctx context.Context, from, to Named, line string) error {
 	key, err := findLine(ctx, to, line)
 	if err != nil {
@@ -201,11 +201,35 @@ func (r *Repository) copyLine(ctx context.Context, from, to Named, line string) 
 	if err != nil {
 		return err
 	}
-	if _, err := catalog.ParseLine(key, b); err != nil {
+	l, err := catalog.ParseLine(key, b)
+	if err != nil {
+		return err
+	}
+	if err := r.copyAcceptance(ctx, from, to, l); err != nil { // first, so that an interrupted copy repeats it
 		return err
 	}
 	if err := put(ctx, to.Store, key, b); err != nil {
 		return &localError{&StoreError{to.Name, err}}
+	}
+	return nil
+}
+
+// copyAcceptance confirms a line in a store if it is confirmed in the other.
+func (r *Repository) copyAcceptance(ctx context.Context, from, to Named, l catalog.Line) error {
+	for o, err := range listInForce(ctx, from.Store, catalog.LinesPrefix, "") {
+		if err != nil {
+			return err
+		}
+		if id, ok := catalog.ParseAcceptanceKey(o.Key); !ok || id != l.Line {
+			continue
+		}
+		b, err := encode(r.acceptance(l))
+		if err == nil {
+			err = putInForce(ctx, to.Store, o.Key, b)
+		}
+		if err != nil {
+			return &localError{&StoreError{to.Name, err}}
+		}
 	}
 	return nil
 }

@@ -87,11 +87,15 @@ func (r *Repository) OpenLine(ctx context.Context, l catalog.Line) error {
 // AcceptLine records in every store that a person confirmed the line as a history of this cluster. An error names the
 // stores that failed; it is [ErrNoStore] if all did.
 func (r *Repository) AcceptLine(ctx context.Context, l catalog.Line) error {
-	if err := r.putAll(ctx, catalog.AcceptanceKey(l), map[string]string{"line": l.Line, "cluster": r.cluster},
-		putInForce); err != nil {
+	if err := r.putAll(ctx, catalog.AcceptanceKey(l), r.acceptance(l), putInForce); err != nil {
 		return fmt.Errorf("accepting line %s: %w", l.Line, err)
 	}
 	return nil
+}
+
+// acceptance returns the contents of the object that confirms a line.
+func (r *Repository) acceptance(l catalog.Line) map[string]string {
+	return map[string]string{"line": l.Line, "cluster": r.cluster}
 }
 
 // WithdrawLine ends the confirmation of a line in every store. It is no error if there is none. An error names the

@@ -92,3 +92,17 @@ func TestCopyHasMarks(t *testing.T) {
 		t.Errorf("the copy has the marks %v, want %v; error %v", marks.In("offsite"), want, err)
 	}
 }
+
+// Without its confirmation, the line of a copy would not be the current one in the new store.
+func TestCopyHasConfirmation(t *testing.T) {
+	stores := named(memory.New(nil), memory.New(nil))
+	first, second := open(t, Options{Stores: stores[:1]}), open(t, Options{Stores: stores[1:]})
+	snap, _ := take(t, first, testTime, 100, []byte("db"))
+	line := catalog.Line{Format: catalog.Format, Line: snap.Line, Cluster: first.Cluster(), Time: testTime,
+		ClusterID: "0123456789abcdef", Source: catalog.LineLive, Empty: true}
+	err := errors.Join(first.OpenLine(t.Context(), line), first.AcceptLine(t.Context(), line),
+		open(t, Options{Stores: stores}).Copy(t.Context(), snap, "offsite", nil))
+	if lines, _ := second.Lines(t.Context()); err != nil || len(lines) != 1 || !lines[0].Accepted {
+		t.Errorf("the copy has the lines %+v; error %v", lines, err)
+	}
+}
