@@ -540,3 +540,15 @@ func TestEffectOfAnotherClusterID(t *testing.T) {
 	s.run("restore", "dcs", "--plan", "--from", "file:"+file, "--target-version", etcdtest.Latest).
 		Exits(t, command.ExitOK, want)
 }
+
+// A large backup cannot be compared with a compacted disk, so nothing is proven.
+func TestEffectBesideALargeBackup(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.fill(34, 1<<20)
+	full := s.backup()
+	s.putEach("/later/", 2)
+	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+	s.Stop(t)
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "the last writes of backup "+full.ID)
+}

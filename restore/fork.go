@@ -136,7 +136,7 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		}
 	case whole.LacksUsers(*m, c.src.ID):
 		fork = effect.ProvenFork
-	case m.AuthRevision > max(1, whole.AuthRevision), byHash == dbfile.Unknown && m.ClusterID != c.src.from.ClusterID:
+	case m.AuthRevision > max(1, whole.AuthRevision), byHash == dbfile.Unknown:
 		fork = effect.PossibleFork
 	}
 	return fork, "backup " + m.ID
