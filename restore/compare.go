@@ -69,7 +69,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	}
 	plan.Effect = found.Summarize()
 	if g.src.Kind == "survivor" && !plan.Source.Past && !plan.isComplete() {
-		g.history.dateByBackup(&plan.Source, db.State.Revision)
+		g.history.dateByBackup(plan, db.State.Revision)
 	}
 	return append(refusals, c.refuseEffect(plan, db.State, known)...), nil
 }
@@ -313,15 +313,16 @@ func (h *storedHistory) undecidedBackup(line string) string {
 
 // dateByBackup gives a survivor that may lack writes the time of the last backup that it contains, or no time. Its
 // files do not show since when it lacks them, because every start of etcd writes to these.
-func (h *storedHistory) dateByBackup(s *Source, revision int64) {
+func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
+	s := &plan.Source
 	var last catalog.Snapshot
 	for _, b := range h.snaps {
-		if b.Line == s.Line && b.Revision <= revision && isNewer(b, last) {
+		if b.Line == s.Line && b.Revision <= revision && isNewer(b, last) && !plan.Effect.Forked {
 			last = b
 		}
 	}
 	if s.Time = last.Time; last.ID != "" {
-		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", whose time counts for the RPO")
+		s.Note = state.JoinNotes(s.Note, "it has reached the revision of backup "+last.ID+", whose time counts for the RPO")
 	}
 }
 
