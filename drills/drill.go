@@ -355,7 +355,9 @@ func (d *drill) tryRestore(ctx context.Context, answered bool) (restore.Report, 
 	o.Cluster, o.At, o.From = d.Cluster, d.at, "store"
 	o.Members = d.box.restoreMembers(d.Host, d.Serve)
 	for _, m := range d.manifest.Members { // the old members cannot reach the sandbox
-		o.Fenced = append(o.Fenced, m.Name)
+		if !m.Learner { // it has no vote, so a restore does not know it
+			o.Fenced = append(o.Fenced, m.Name)
+		}
 	}
 	o.SpoolDir = d.box.dir
 	o.Repository = readOnlyRepository{d.Repository}

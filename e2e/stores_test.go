@@ -52,7 +52,7 @@ func TestTwoStores(t *testing.T) {
 	s.run("copy", "dcs", "--to", "nowhere").Exits(t, command.ExitUsage, "main, offsite")
 	s.run("copy", "dcs", "--to", "offsite", "--dry-run").Exits(t, command.ExitOK, "would copy "+all[1].ID)
 	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "1 of 1")
-	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "offsite lacks no backup")
+	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "offsite lacks no good backup")
 
 	// A copy that is damaged in one store is found there, and restored from the other.
 	data, err := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*"+all[1].ID+"/db.zst.age"))
@@ -120,7 +120,7 @@ func TestMarksTravelWithCopies(t *testing.T) {
 	offsite := filepath.Join(s.dir, "offsite")
 	s.second = fmt.Sprintf("{file: {path: %s}}", offsite)
 	s.configure()
-	for _, result := range []string{"4 of 4", "lacks no backup"} {
+	for _, result := range []string{"4 of 4", "lacks no good backup"} {
 		if err := os.RemoveAll(filepath.Join(offsite, "dcs/marks")); err != nil {
 			t.Fatal(err)
 		}
@@ -353,6 +353,12 @@ func TestStoreMistakesAreNamed(t *testing.T) {
 	tool(t, "mkdir", "-p", filepath.Join(s.storeDir(), "dcs", "holds"))
 	s.file("store/dcs/holds/stray.json", "no hold")
 	s.healthy()
+
+	lines, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs/lines/*.json"))
+	whole := read(t, lines[0])
+	write(t, lines[0], whole[:9])
+	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "a line cannot be read")
+	write(t, lines[0], whole)
 
 	manifests, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*/manifest.json"))
 	write(t, manifests[0], []byte("damaged"))

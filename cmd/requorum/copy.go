@@ -85,10 +85,10 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			return err
 		}
 	case len(missing) == 0 && damaged == nil:
-		fmt.Fprintf(a.out, "%s lacks no backup\n", to)
+		fmt.Fprintf(a.out, "%s lacks no good backup\n", to)
 	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
-			catalog.Count(len(missing), "backup"))
+			catalog.Count(len(missing), "good backup"))
 	}
 	if err != nil && len(copied) > 0 {
 		fmt.Fprintf(a.err, "requorum: %v\n", err)

@@ -28,7 +28,11 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	var s health.Stored
 	s.Snapshots, s.SnapshotsErr = repo.Marked(ctx)
 	s.Holds, s.HoldsErr = repo.Holds(ctx)
-	lines, _ := repo.Lines(ctx) // an unreachable store is reported with the backups
+	lines, err := repo.Lines(ctx)
+	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
+		c.add(health.NewFinding(problem.Warning, health.Stores, "backups can fail, because a line cannot be read: "+
+			err.Error(), "put the object back from another store or version, or move it away"))
+	}
 	unconfirmed := unconfirmedLines(c.Cluster, lines)
 	c.add(unconfirmed...)
 	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" }) {

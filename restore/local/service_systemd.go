@@ -338,7 +338,8 @@ func lastRun(journal string) []string {
 func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	p, err := s.show(ctx, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy", "ExecStart",
 		"ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
-		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage", "User", "Group", "DynamicUser")
+		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage",
+		"User", "Group", "DynamicUser")
 	if err != nil {
 		o.problem("service", "%v", err)
 		return o
@@ -376,7 +377,7 @@ func (s systemd) forecast(ctx context.Context) (o startForecast) {
 		o.owner = s.ownerOf(ctx, p.get("User"), p.get("Group"))
 	}
 	if p.get("RootDirectory") == "" && p.get("RootImage") == "" {
-		s.execStart(p, &o)
+		s.execStart(ctx, p, &o)
 	}
 	return o
 }

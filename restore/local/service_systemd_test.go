@@ -96,6 +96,8 @@ func TestUnitSettings(t *testing.T) {
 		{"variables that are unset, or set by env", "Environment=ETCD_NAME=a\nUnsetEnvironment=ETCD_NAME\n" +
 			"ExecStart={ path=/usr/bin/env ; argv[]=/usr/bin/env ETCD_DATA_DIR=/d " + program + rest,
 			restore.Flags{Name: "default", DataDir: "/d", Complete: true}},
+		{"the environment of systemd", "ETCD_NAME=all\nExecStart={ path=" + program + " ; argv[]=" + program +
+			" --data-dir /d" + rest, restore.Flags{Name: "all", DataDir: "/d", Complete: true}},
 		{"bind mounts", "BindPaths=/srv:/var:rbind -/srv/e:/var/lib/etcd\nExecStart={ path=" + program + " ; argv[]=" +
 			program + " --name a --data-dir /var/lib/etcd --wal-dir /var/wal" + rest,
 			restore.Flags{Name: "a", DataDir: "/srv/e", WALDir: "/srv/wal", Complete: true}},

@@ -19,8 +19,14 @@ var runtimes = map[string]bool{"docker": true, "podman": true, "nerdctl": true, 
 	"systemd-nspawn": true, "machinectl": true}
 
 // execStart reads etcd's settings in the unit and its environment files.
-func (s systemd) execStart(p properties, o *startForecast) {
+func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) {
 	env := environment{}
+	all, _ := s.systemctl(ctx, s.timeout(), "show-environment") // without it, less is known
+	for line := range strings.Lines(all) {
+		if strings.HasPrefix(line, "ETCD_") { // every unit gets these
+			env.add(strings.TrimSpace(line))
+		}
+	}
 	for _, e := range unquote(p.get("Environment")) {
 		env.add(e)
 	}
@@ -57,7 +63,7 @@ func (s systemd) execStart(p properties, o *startForecast) {
 		}
 		words, plain := splitWords(env.expand(m[2]))
 		for i, w := range words {
-			if filepath.Base(w) != "etcd" && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
+			if !isEtcd(w) && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
 				continue
 			}
 			program := w
