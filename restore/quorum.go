@@ -87,10 +87,13 @@ func (r *restoration) refuseQuorum(o *observation, lists []voterList) []agents.R
 
 // refuseHealthy returns the refusal for a cluster that serves.
 func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
-	isForeign := func(m Placed) bool { return len(checkPorts(m.Member, o.states[m.Name])) > 0 }
-	if len(o.healthy) > 0 && len(o.healthy) == len(slices.DeleteFunc(r.targets(), func(m Placed) bool {
-		return !slices.Contains(o.healthy, m.ClientURL) || !isForeign(m)
-	})) {
+	foreign := 0 // members whose URL another process serves
+	for _, m := range r.targets() {
+		if slices.Contains(o.healthy, m.ClientURL) && len(checkPorts(m.Member, o.states[m.Name])) > 0 {
+			foreign++
+		}
+	}
+	if foreign > 0 && foreign == len(o.healthy) {
 		return agents.Refusal{
 			What: "an etcd serves at " + strings.Join(o.healthy, ", ") + ", but not from a configured data dir",
 			Risk: "it may be this cluster, or another one that has taken the port",

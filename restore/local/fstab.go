@@ -18,7 +18,11 @@ func (p *memberDirs) checkMounts(fstab string) (problems []restore.Problem) {
 		if len(fields) < 4 || strings.HasPrefix(fields[0], "#") || slices.Contains(strings.Split(fields[3], ","), "noauto") {
 			continue
 		}
-		point, err := filepath.EvalSymlinks(strings.ReplaceAll(fields[1], `\040`, " "))
+		written := strings.ReplaceAll(fields[1], `\040`, " ")
+		if mounted, _ := isMountPoint(filepath.Clean(written)); mounted { // a look into it can hang, as on NFS
+			continue
+		}
+		point, err := filepath.EvalSymlinks(written)
 		if err != nil || point == "/" || !disk.IsInside(p.data, point) && !disk.IsInside(p.wal, point) {
 			continue
 		}
