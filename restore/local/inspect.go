@@ -109,9 +109,6 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 // inspectDeep finds out how etcd is run, and what on the host would make a restore fail.
 func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State) {
 	s.Problems = append(s.Problems, p.inspectPlaces(s)...)
-	if p.child == nil { // a drill keeps nothing
-		s.Problems = append(s.Problems, p.checkMounts("/etc/fstab")...)
-	}
 	s.Listed = readMembers(p.dbPath(p.unitDir()))
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.problems...)
@@ -169,9 +166,14 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 		if s.WALFree, err = disk.Free(beside); err != nil {
 			add("disk space", "%v", err)
 		}
-		if mount, err := isMountPoint(p.wal); err == nil && mount {
-			add("wal dir", "%s is a mount point, so it cannot be exchanged, and etcd could not make it "+
-				"either: use a directory inside it", p.wal)
+	}
+	if mount, err := isMountPoint(p.wal); err == nil && mount {
+		add("wal dir", "%s is a mount point, so it cannot be exchanged, and etcd could not make it "+
+			"either: use a directory inside it", p.wal)
+	}
+	for _, dir := range []string{filepath.Join(p.data, "member"), filepath.Join(p.data, "member", "snap")} {
+		if mount, err := isMountPoint(dir); err == nil && mount {
+			add("mount", "%s is a mount point, so it cannot be exchanged: mount the disk at %s instead", dir, p.data)
 		}
 	}
 	for _, d := range dirs {

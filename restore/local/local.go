@@ -64,10 +64,14 @@ func Owner(token string) restore.Owner {
 // openDirs returns the directories of a member, with what runs it.
 func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 	p, err := newMemberDirs(m, run)
-	if err == nil && h.child != nil {
-		p.child = h.child(m)
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	if h.child != nil { // a drill keeps nothing
+		p.child = h.child(m)
+		return p, nil
+	}
+	return p, p.refuseUnmounted(expectedMounts("/"))
 }
 
 // Apply implements [restore.Host].
