@@ -150,6 +150,7 @@ linters:
           files: ["${base-path}/storage/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
             - golang.org/x/sys
         stores:
@@ -194,6 +195,7 @@ linters:
           files: ["${base-path}/storage/repository/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/storage$
@@ -621,7 +623,7 @@ linters:
             - github.com/requorum/requorum/storage$
         clock:
           list-mode: strict
-          files: ["${base-path}/internal/clock/**", "!$test"]
+          files: ["${base-path}/internal/clock/**", "${base-path}/internal/locked/**", "!$test"]
           allow:
             - $gostd
         disk:
@@ -672,6 +674,7 @@ linters:
           files: ["${base-path}/internal/metrics/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/storage/catalog$

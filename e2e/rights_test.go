@@ -61,6 +61,21 @@ func TestLockedBackup(t *testing.T) {
 		t.Errorf("list shows %+v", all)
 	}
 	s.run("verify", "dcs", locked.ID).Exits(t, command.ExitOK)
+
+	held := s.backup() // a legal hold on only the database keeps the manifest too
+	for _, key := range s.snapshots() {
+		if strings.Contains(key, held.ID+"/db.") {
+			_, err := s.s3.Client.PutObjectLegalHold(t.Context(), &s3.PutObjectLegalHoldInput{Bucket: &s.bucket, Key: &key,
+				LegalHold: &types.ObjectLockLegalHold{Status: types.ObjectLockLegalHoldStatusOn}})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	pause(held)
+	s.backup()
+	s.run("expire", "dcs").Exits(t, command.ExitOK)
+	s.run("verify", "dcs", held.ID).Exits(t, command.ExitOK)
 	for _, key := range s.snapshots() {
 		if strings.HasPrefix(key, "upload of ") {
 			t.Errorf("%s is left", key)

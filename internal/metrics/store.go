@@ -8,6 +8,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -125,6 +126,10 @@ func (s *measuredStore) Delete(ctx context.Context, key string) error {
 	err := s.s.Delete(ctx, key)
 	s.record("delete", start, err)
 	return err
+}
+
+func (s *measuredStore) IsLocked(ctx context.Context, key string) bool {
+	return locked.Is(ctx, s.s, key)
 }
 
 // Confirm implements storage.Confirmer. If s does not, Confirm reads the object back.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -15,9 +16,9 @@ import (
 // Delete removes a backup from the stores that snap names: the manifest first, then the other objects. If it is
 // interrupted, a sweep removes the rest.
 //
-// During a restore, Delete does nothing and returns [ErrHeld]. For a protected backup it returns [ErrProtected]. If the
-// manifest is locked (storage.ErrLocked) or may not be deleted, the store keeps the whole backup. The error names each
-// store that kept something.
+// During a restore, Delete does nothing and returns [ErrHeld]. For a protected backup it returns [ErrProtected]. If an
+// object is locked (storage.ErrLocked), or the manifest may not be deleted, the store keeps the whole backup. The error
+// names each store that kept something.
 func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 	stores, err := r.selectStores(snap.Stores)
 	if err != nil {
@@ -27,6 +28,15 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 		return fmt.Errorf("deleting %s: %w", snap.ID, err)
 	}
 	err = r.each(stores, func(_ int, s Named) error {
+		there, err := sizes(ctx, s, snap)
+		if err != nil {
+			return err
+		}
+		for key, size := range there {
+			if size > 0 && !catalog.IsManifest(key) && locked.Is(ctx, s.Store, key) {
+				return fmt.Errorf("%s: %w", key, storage.ErrLocked)
+			}
+		}
 		if err := s.Store.Delete(ctx, snap.ManifestKey()); err != nil {
 			return err
 		}

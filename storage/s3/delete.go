@@ -31,7 +31,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 		failed := s.wrapError(ctx, "delete", key, err)
 		switch {
 		case errors.Is(failed, fs.ErrNotExist):
-		case s.isLocked(ctx, key, version, err):
+		case s.refusedForLock(ctx, key, version, err):
 			return &storage.Error{Op: "delete", Store: s.name, Key: key, Kind: storage.ErrLocked,
 				Err:    shortenError(err),
 				Advice: "it can go when its retention has passed or its hold is lifted"}
@@ -90,9 +90,30 @@ func (s *Store) versionToDelete(ctx context.Context, key string, err error) ([]*
 	return []*string{head.VersionId}, nil
 }
 
-// isLocked reports whether a retention or a legal hold was the reason for a refused delete. Servers use different words
-// for this, or only deny access. Then isLocked asks for the state of the object.
-func (s *Store) isLocked(ctx context.Context, key string, version *string, err error) bool {
+// IsLocked reports whether a version of the object is known to have a retention or a legal hold. It needs no right to
+// read the object.
+func (s *Store) IsLocked(ctx context.Context, key string) bool {
+	versions, _ := s.versions(ctx, key) // Delete reports the error
+	return slices.ContainsFunc(versions, func(version *string) bool {
+		// Locks need versions, and a server without them may answer these requests with the whole object.
+		if id := aws.ToString(version); id == "" || id == "null" {
+			return false
+		}
+		hold, err := s.client.GetObjectLegalHold(ctx,
+			&s3.GetObjectLegalHoldInput{Bucket: &s.o.Bucket, Key: &key, VersionId: version})
+		if err == nil && hold.LegalHold != nil && hold.LegalHold.Status == "ON" {
+			return true
+		}
+		kept, err := s.client.GetObjectRetention(ctx,
+			&s3.GetObjectRetentionInput{Bucket: &s.o.Bucket, Key: &key, VersionId: version})
+		return err == nil && kept.Retention != nil &&
+			aws.ToTime(kept.Retention.RetainUntilDate).After(serverTime(kept.ResultMetadata))
+	})
+}
+
+// refusedForLock reports whether a retention or a legal hold was the reason for a refused delete. Servers use different
+// words for this, or only deny access. Then it asks for the state of the object.
+func (s *Store) refusedForLock(ctx context.Context, key string, version *string, err error) bool {
 	if st := status(err); st != http.StatusForbidden && st != http.StatusBadRequest && st != http.StatusConflict {
 		return false
 	}
