@@ -358,6 +358,7 @@ func TestStoreMistakesAreNamed(t *testing.T) {
 	whole := read(t, lines[0])
 	write(t, lines[0], whole[:9])
 	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "a line cannot be read")
+	s.run("config", "check").Exits(t, command.ExitUsage, "backups can fail", "put the object back")
 	write(t, lines[0], whole)
 
 	manifests, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs/snapshots/*/*/manifest.json"))

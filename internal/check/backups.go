@@ -31,7 +31,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	lines, err := repo.Lines(ctx)
 	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
 		c.add(health.NewFinding(problem.Warning, health.Stores, "backups can fail, because a line cannot be read: "+
-			err.Error(), "put the object back from another store or version, or move it away"))
+			err.Error(), ""))
 	}
 	unconfirmed := unconfirmedLines(c.Cluster, lines)
 	c.add(unconfirmed...)

@@ -60,8 +60,8 @@ func probeRoot(ctx context.Context, client *cluster.Client, endpoint string) err
 	return err
 }
 
-// probeIdentity finds endpoints and members of two clusters. A cluster that has moved is only a warning, because the
-// configuration may be right.
+// probeIdentity finds damaged lines, and endpoints and members of two clusters. A cluster that has moved is only a
+// warning, because the configuration may be right.
 func (c clusterProbe) probeIdentity(ctx context.Context) (problems []config.Problem) {
 	if len(c.settings.Endpoints) == 0 {
 		return nil
@@ -69,6 +69,11 @@ func (c clusterProbe) probeIdentity(ctx context.Context) (problems []config.Prob
 	repo, err := c.Repository(ctx)
 	if err != nil {
 		return nil // probeStore reports it
+	}
+	if _, err := repo.Lines(ctx); err != nil {
+		if _, unreachable := repo.Holds(ctx); unreachable == nil {
+			problems = append(problems, c.problem("", "backups can fail: "+err.Error(), ""))
+		}
 	}
 	for _, f := range c.CompareRunning(ctx, repo) {
 		if f.Kind == identity.MixedUp {

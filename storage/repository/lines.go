@@ -39,8 +39,13 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			}
 			l := catalog.Line{Line: id, Time: t}
 			b, err := get(ctx, s.Store, o.Key)
+			damaged := errors.Is(err, errNotSmall)
 			if err == nil {
 				l, err = catalog.ParseLine(o.Key, b)
+				damaged = err != nil
+			}
+			if damaged {
+				err = fmt.Errorf("%w (put the object back from another store or version, or move it away)", err)
 			}
 			if err != nil && !errors.Is(err, storage.ErrDenied) {
 				bad = append(bad, err)
