@@ -102,6 +102,12 @@ func TestVerify(t *testing.T) {
 			check: "nothing below the baseline", says: "has promoted db2 since, and then replaced it by db1",
 		},
 		{
+			name: "a primary between the backup's and the last one", verdict: agents.Converged, ok: true,
+			base:  baseline{Furthest: behind.Furthest, Complete: true, Agents: found, Then: promotion{Timeline: 1}},
+			spoil: func(l *lab) { l.etcd.Put(dir+"history", `[[1,25110200,"x"],[2,33554400,"x"]]`, 0) },
+			check: "nothing below the baseline", says: "the primary of timeline 2 is unknown",
+		},
+		{
 			name: "history that does not reach the baseline", base: behind, verdict: agents.Converged, ok: true,
 			spoil: func(l *lab) {
 				for _, n := range l.nodes {
