@@ -3,6 +3,7 @@ package local
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -13,7 +14,14 @@ func TestUnmountedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &memberDirs{data: filepath.Join(dir, "etcd")}
-	const fstab, unit = "etc/fstab", "etc/systemd/system/data.mount"
+	const fstab = "etc/fstab"
+	unit := "etc/systemd/system/" + strings.ReplaceAll(strings.ReplaceAll(dir[1:], "-", `\x2d`), "/", "-")
+	if err := os.MkdirAll(filepath.Join(p.data, "member"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("../../fast/wal", filepath.Join(p.data, "member", "wal")); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		file, text string
 		refused    bool
@@ -21,8 +29,10 @@ func TestUnmountedDisk(t *testing.T) {
 		{fstab, "/dev/sdb " + dir + " ext4 nofail 0 2", true},
 		{fstab, "/dev/sdb " + dir + "/ ext4 ro,noauto 0 2", true},
 		{fstab, "/dev/sdb " + dir + "/etcd/member/snap ext4 defaults", true},
-		{unit, "[Mount]\nWhat=/dev/sdb\nWhere = " + dir + "/etcd", true},
-		{unit, "[Mount]\nWhat=/dev/sdb\nWhere=" + dir + "/other", false},
+		{fstab, "/dev/sdb " + dir + "/fast ext4 noauto", true},
+		{unit + "-etcd.mount", "[Mount]\nWhat = /dev/sdb", true},
+		{unit + "-etcd.mount", "", false},
+		{unit + "-other.mount", "[Mount]\nWhat=/dev/sdb", false},
 		{fstab, "#/dev/sdb " + dir + " ext4 nofail 0 2", false},
 		{fstab, "/dev/sda / ext4 defaults 0 1\n/dev/sdb /usr xfs defaults\n/swap none swap sw", false},
 	} {
@@ -36,6 +46,16 @@ func TestUnmountedDisk(t *testing.T) {
 		}
 		if err := p.refuseUnmounted(expectedMounts(root)); (err != nil) != c.refused {
 			t.Errorf("%s: %v", c.text, err)
+		}
+	}
+}
+
+// A bind shows another directory if it was made before the disk was mounted.
+func TestBindOfAnotherDirectory(t *testing.T) {
+	p := &memberDirs{data: "/proc/etcd"}
+	for bound, refused := range map[string]bool{"/proc/.": false, t.TempDir(): true} {
+		if err := p.refuseUnmounted([]mount{newMount(bound, "/proc", "ro,bind", "fstab")}); (err != nil) != refused {
+			t.Errorf("%s: %v", bound, err)
 		}
 	}
 }

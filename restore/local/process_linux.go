@@ -96,6 +96,16 @@ func isMountPoint(path string) (bool, error) {
 	return false, nil
 }
 
+// isVisibleMount reports whether path is a mount point that no later mount covers.
+func isVisibleMount(path string) bool {
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+		return st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	}
+	listed, err := isMountPoint(path) // Linux before 5.8 tells no more
+	return listed || err != nil
+}
+
 // processes returns the other processes that use the member's directories: they have a file in these open, wherever the
 // dirs were renamed to, or name the data dir in their command line or environment.
 func (p *memberDirs) processes() ([]restore.Process, error) {

@@ -62,6 +62,11 @@ func isMountPoint(path string) (bool, error) {
 	return ok && okb && a.Dev != b.Dev, nil
 }
 
+func isVisibleMount(path string) bool {
+	mounted, err := isMountPoint(path)
+	return mounted || err != nil
+}
+
 // processes returns the other processes that use the member's directories: they have a file in these open, wherever the
 // dirs were renamed to, or name the data dir in their command line or environment.
 func (p *memberDirs) processes() ([]restore.Process, error) {
