@@ -68,7 +68,8 @@ func leaveHeld(l *lab) []string {
 	l.node("b").start()
 	l.fenced()
 	begun.Kill(l.t)
-	repair()
+	timer := time.AfterFunc(15*time.Second, repair) // that hold does not record the primary, and a start hides it
+	l.t.Cleanup(func() { timer.Stop() })
 	return []string{"--open-paused"}
 }
 

@@ -306,6 +306,9 @@ func (l *lab) epilogue() {
 	if !l.t.Failed() {
 		return
 	}
+	if l.begun != nil {
+		l.t.Logf("the last command:\n%s", l.begun.Kill(l.t))
+	}
 	for _, n := range l.nodes {
 		l.t.Logf("log of %s ends (%s):\n%s", n.name, l.dir, n.tail(25))
 	}

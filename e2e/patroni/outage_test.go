@@ -45,6 +45,7 @@ func TestColdStart(t *testing.T) {
 }
 
 // The true primary is down until after the restore, and the recorded owner of the leader key, which lags behind, is up.
+// It died before etcd did, so only the operator knows that no unknown node has succeeded it.
 func TestTruePrimaryIsDown(t *testing.T) {
 	inLab(t)
 	t.Parallel()
@@ -53,12 +54,14 @@ func TestTruePrimaryIsDown(t *testing.T) {
 	l.requorum("check", "dcs", "--wait", "5s").Exits(t, exitCritical, "agent patroni /service/main: "+agents.NotBack,
 		"b does not answer")
 	l.lose()
-	done := l.restoring()
+	begun := l.begin("restore", "dcs", "--yes", "--agent-deadline", "45s")
 	l.alone("a", "c")
 	l.node("b").start()
+	begun.Wait(t).Exits(t, command.ExitAgents, "b had stopped before etcd was lost", "All known nodes answer")
+	done := l.restoring("--accept-unverified", "main")
 	l.reelected()
 	l.letIn("a")
-	done(agents.NoLoss)
+	done(agents.Converged)
 	l.standing("after")
 	l.writer.more(20)
 	l.accounted("b")

@@ -217,8 +217,8 @@ func (c combination) run(t *testing.T) {
 	if o.archive {
 		verdict = "" // a node that reads the archive never has what a primary writes when it stops
 	}
-	if verdict != "" && c[disaster] == "power failure" && slices.ContainsFunc(l.nodes, isRemoved) {
-		verdict = agents.Converged // no Patroni has run that could show that the silent node was not promoted
+	if verdict != "" && slices.ContainsFunc(l.nodes, isRemoved) {
+		verdict = agents.Converged // nothing shows that the silent node was not promoted
 	}
 	done(verdict)
 	l.standing("after")
