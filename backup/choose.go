@@ -19,6 +19,8 @@ type clusterState struct {
 
 	asked    time.Time // when the members had reported their revisions
 	revision int64     // the highest of them
+
+	unseen [][2]time.Time // for the manifest
 }
 
 // checkHolds looks for a restore of this cluster. Its data may be discarded soon, and its members may be half restored.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -73,6 +75,7 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 	manifest := catalog.Manifest{
 		Revision: report.Revision, Source: catalog.SourceLive, Version: r.Version, Host: r.Host,
 		ClusterID: cluster.HexID(m.ClusterID), RaftTerm: r.seen.RaftTerm, Config: r.Config,
+		Unseen: source.unseen,
 		Member: &catalog.Origin{
 			Name: m.Name, ID: cluster.HexID(m.MemberID), Endpoint: m.Endpoint, ServerVersion: m.Version,
 			StorageVersion: storageVersion,
@@ -111,8 +114,9 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	}
 }
 
-// previousBackup returns the manifest of the last backup of the line, or of the line before a new one. It returns nil
-// if there is none, or if it cannot be read.
+// previousBackup returns the manifest of the last backup of the line, or of the line before a new one. If that one did
+// not see a backup before it, it returns that instead. It returns nil if there is none, or if it cannot be read. It
+// notes in source which backups are out of sight now.
 func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *catalog.Manifest {
 	line := source.line.Line
 	if source.newLine {
@@ -127,10 +131,23 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil
 	}
 	last, ok := lastOfLine(snaps, line)
+	source.unseen = nil
+	if stores := r.Repository.Stores(); len(stores) > 1 &&
+		(err != nil || len(snaps) == 0 || len(state.EmptyStores(stores, snaps)) > 0) {
+		source.unseen = [][2]time.Time{{last.Time, source.asked.Truncate(time.Second)}}
+	}
 	if !ok {
 		return nil
 	}
 	m, err := r.Repository.Manifest(ctx, last)
+	unseen, ok := identity.Unseen(snaps, m)
+	if !source.newLine {
+		source.unseen = append(identity.OpenGaps(m, unseen.Time), source.unseen...)
+	}
+	if ok {
+		last = unseen
+		m, err = r.Repository.Manifest(ctx, last)
+	}
 	if errors.Is(err, storage.ErrDenied) || ctx.Err() != nil {
 		return nil // rights to put and list are enough to take backups
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -131,6 +132,9 @@ func (r *expireRun) run(ctx context.Context) error {
 	}
 	others, own := splitForeign(lines, r.snaps)
 	r.decide(own, others)
+	if err := r.keepUnseen(ctx, own); err != nil {
+		return err
+	}
 	if r.Cautious {
 		if err := r.refuseUnusual(ctx, own); err != nil {
 			return err
@@ -205,6 +209,29 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 			r.out.Verdicts = append(r.out.Verdicts, Verdict{Store: store, Decision: d})
 		}
 	}
+}
+
+// keepUnseen keeps a backup that the later ones of its line have not seen, because they may be of another history.
+func (r *expireRun) keepUnseen(ctx context.Context, own []catalog.Snapshot) error {
+	examined := map[string]bool{}
+	for _, v := range r.out.Verdicts {
+		last, ok := lastOfLine(own, v.Snapshot.Line)
+		if v.Keep || !ok || examined[last.Line] {
+			continue
+		}
+		examined[last.Line] = true
+		m, err := r.Repository.Manifest(ctx, last)
+		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
+			return fmt.Errorf("nothing is expired, because not all is known: %w", err)
+		}
+		unseen, ok := identity.Unseen(own, m)
+		for i := range r.out.Verdicts {
+			if v := &r.out.Verdicts[i]; ok && v.Snapshot.ID == unseen.ID {
+				v.Keep, v.Reasons = true, append(v.Reasons, "later backups did not see it, and may be of another history")
+			}
+		}
+	}
+	return nil
 }
 
 // refuseUnusual returns an [UnusualError] if the verdicts may come from a mistake. In a dry run, or if a person accepts

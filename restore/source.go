@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -162,6 +163,15 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 				chosen.ID, stamp(chosen.Time), chosen.Revision, chosen.Line, s.ID, stamp(s.Time), s.Revision, s.Line),
 			Risk: "the one that is not restored is lost, apart from its backups; they may also be two clusters " +
 				"under one name",
+			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
+		})
+	}
+	if s, ok := identity.Unseen(snaps, m); ok && (r.At == "" || r.At == "latest") {
+		refusals = append(refusals, agents.Refusal{
+			What: fmt.Sprintf("backup %s of %s was taken while the store with %s of %s was away, and no backup has "+
+				"compared them since", chosen.ID, stamp(chosen.Time), s.ID, stamp(s.Time)),
+			Risk: fmt.Sprintf("if the cluster was started empty or on old disks between them, the later one lacks data; "+
+				"see: requorum diff %s %s %s", r.Cluster, s.ID, chosen.ID),
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
 		})
 	}

@@ -80,8 +80,13 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	} else if fall.ClusterID == seen.ClusterID {
 		latest = lastBefore(snaps, latest, fall.Time)
 	}
-	h.Backup = latest
 	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
+	if unseen, ok := Unseen(snaps, m); ok {
+		if earlier, err := stored.Manifest(ctx, unseen); err == nil && r.compare(ctx, earlier) == cluster.Different {
+			latest, m = unseen, earlier
+		}
+	}
+	h.Backup = latest
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}

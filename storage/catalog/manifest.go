@@ -111,6 +111,10 @@ type Manifest struct {
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	Census       string `json:"census,omitempty"`
 
+	// Unseen are the gaps between backups of the line, each from one time to another, for which a store did not answer
+	// or was empty. A backup in such a gap was not compared with this one, which may be of another history.
+	Unseen [][2]time.Time `json:"unseen,omitempty"`
+
 	// Moments show when the cluster had the revisions in the database's history, and those since the last backup.
 	Moments Moments `json:"moments,omitempty"`
 
