@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -20,7 +21,7 @@ type clusterState struct {
 	asked    time.Time // when the members had reported their revisions
 	revision int64     // the highest of them
 
-	unseen [][2]time.Time // for the manifest
+	gaps identity.Gaps // for the manifest
 }
 
 // checkHolds looks for a restore of this cluster. Its data may be discarded soon, and its members may be half restored.

@@ -75,7 +75,7 @@ func (r *backupRun) describe(source *clusterState, m cluster.MemberStatus, stora
 	manifest := catalog.Manifest{
 		Revision: report.Revision, Source: catalog.SourceLive, Version: r.Version, Host: r.Host,
 		ClusterID: cluster.HexID(m.ClusterID), RaftTerm: r.seen.RaftTerm, Config: r.Config,
-		Unseen: source.unseen,
+		Gaps: source.gaps.Last, BlindGaps: source.gaps.Blind,
 		Member: &catalog.Origin{
 			Name: m.Name, ID: cluster.HexID(m.MemberID), Endpoint: m.Endpoint, ServerVersion: m.Version,
 			StorageVersion: storageVersion,
@@ -116,7 +116,7 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 
 // previousBackup returns the manifest of the last backup of the line, or of the line before a new one. If that one did
 // not see a backup before it, it returns that instead. It returns nil if there is none, or if it cannot be read. It
-// notes in source which backups are out of sight now.
+// notes the gaps for the manifest in source.
 func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *catalog.Manifest {
 	line := source.line.Line
 	if source.newLine {
@@ -126,15 +126,17 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 	if ctx.Err() != nil {
 		return nil // this member has failed, and a warning would be wrong in the backup of the next one
 	}
+	last, ok := lastOfLine(snaps, line)
+	gap := [][2]time.Time{{last.Time, source.asked.Truncate(time.Second)}}
+	if !ok && len(snaps) > 0 {
+		gap[0][0] = source.line.Time
+	}
+	source.gaps = identity.Gaps{Last: gap}
+	if err != nil || len(snaps) == 0 || len(state.EmptyStores(r.Repository.Stores(), snaps)) > 0 {
+		source.gaps.Blind = gap
+	}
 	if err != nil && len(snaps) == 0 {
 		r.warn("the number of keys was not compared with the last backup: %v", err)
-		return nil
-	}
-	last, ok := lastOfLine(snaps, line)
-	source.unseen = nil
-	if stores := r.Repository.Stores(); len(stores) > 1 &&
-		(err != nil || len(snaps) == 0 || len(state.EmptyStores(stores, snaps)) > 0) {
-		source.unseen = [][2]time.Time{{last.Time, source.asked.Truncate(time.Second)}}
 	}
 	if !ok {
 		return nil
@@ -142,7 +144,7 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 	m, err := r.Repository.Manifest(ctx, last)
 	unseen, ok := identity.Unseen(snaps, m)
 	if !source.newLine {
-		source.unseen = append(identity.OpenGaps(m, unseen.Time), source.unseen...)
+		source.gaps.Inherit(m, unseen.Time)
 	}
 	if ok {
 		last = unseen

@@ -211,15 +211,19 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 	}
 }
 
-// keepUnseen keeps a backup that the later ones of its line have not seen, because they may be of another history.
+// keepUnseen keeps a backup that the later ones have not seen, because they may be of another history.
 func (r *expireRun) keepUnseen(ctx context.Context, own []catalog.Snapshot) error {
-	examined := map[string]bool{}
+	lines := map[string]bool{}
 	for _, v := range r.out.Verdicts {
-		last, ok := lastOfLine(own, v.Snapshot.Line)
-		if v.Keep || !ok || examined[last.Line] {
+		if !v.Keep {
+			lines[v.Snapshot.Line], lines[r.current] = true, true
+		}
+	}
+	for line := range lines {
+		last, ok := lastOfLine(own, line)
+		if !ok {
 			continue
 		}
-		examined[last.Line] = true
 		m, err := r.Repository.Manifest(ctx, last)
 		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
 			return fmt.Errorf("nothing is expired, because not all is known: %w", err)

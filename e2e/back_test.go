@@ -580,20 +580,34 @@ func TestReleasedProgramOnAnEmptyLine(t *testing.T) {
 // An etcd starts empty and passes the old revision, and is backed up while the only store with a backup is away.
 func TestStartedEmptyWhileAStoreIsAway(t *testing.T) {
 	t.Parallel()
+	for _, how := range []string{"not mounted", "not configured"} {
+		t.Run(how, func(t *testing.T) { testStoreIsAway(t, how == "not mounted") })
+	}
+}
+
+func testStoreIsAway(t *testing.T, unmounted bool) {
+	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
 		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
 	s.putEach("/data/", 5)
 	full := s.backup()
 	pause(full)
-	s.second = "{file: {path: " + filepath.Join(s.dir, "offsite") + "}}"
+	main, offsite := s.store, "{file: {path: "+filepath.Join(s.dir, "offsite")+"}}"
+	if unmounted {
+		s.second = offsite
+	} else {
+		s.store = offsite
+	}
 	s.configure()
 	tool(t, "mv", s.storeDir(), s.storeDir()+".away")
 	s.restartEmpty()
 	s.putEach("/new/", 10)
 	s.backup()
 	pause(s.backup())
-	tool(t, "rm", "-r", s.storeDir())
+	tool(t, "rm", "-rf", s.storeDir())
 	tool(t, "mv", s.storeDir()+".away", s.storeDir())
+	s.store, s.second = main, offsite
+	s.configure()
 	s.run("copy", "dcs", "--to", "main").Exits(t, command.ExitOK)
 	s.critical("went_back")
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
@@ -601,6 +615,6 @@ func TestStartedEmptyWhileAStoreIsAway(t *testing.T) {
 	s.critical("went_back")
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
 	s.lose()
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "was away", "--at "+full.ID)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "out of sight", "--at "+full.ID)
 	s.run("get", "dcs", "--prefix", "/data/", "--at", full.ID).Exits(t, command.ExitOK, "/data/")
 }

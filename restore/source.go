@@ -168,7 +168,7 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 	}
 	if s, ok := identity.Unseen(snaps, m); ok && (r.At == "" || r.At == "latest") {
 		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("backup %s of %s was taken while the store with %s of %s was away, and no backup has "+
+			What: fmt.Sprintf("backup %s of %s was taken while %s of %s was out of sight, and no backup has "+
 				"compared them since", chosen.ID, stamp(chosen.Time), s.ID, stamp(s.Time)),
 			Risk: fmt.Sprintf("if the cluster was started empty or on old disks between them, the later one lacks data; "+
 				"see: requorum diff %s %s %s", r.Cluster, s.ID, chosen.ID),

@@ -7,33 +7,39 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A gap is the time between two backups of a line.
+// A gap is the time between two backups that were compared with each other.
 type gap = [2]time.Time
 
-// A manifest passes its gaps on for this long, because a bare mount point can pass for a store. It keeps the oldest.
 const (
-	gapsFor = 30 * 24 * time.Hour
-	maxGaps = 32
+	maxGaps  = 24 // of each kind
+	blindFor = 30 * 24 * time.Hour
 )
 
 func isIn(g gap, t time.Time) bool { return t.After(g[0]) && t.Before(g[1]) }
 
-// Unseen returns the last good backup in the line of m that was out of sight when m was taken, because its store was
-// away. Until they are compared, m may be of another history. ok is false if there is none.
+// Unseen returns the last good backup that was out of sight when m, or one before it, was taken. Until they are
+// compared, m may be of another history. ok is false if there is none.
 func Unseen(snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
+	gaps := slices.Concat(m.Gaps, m.BlindGaps)
 	for _, s := range snaps {
-		if s.Line == m.Line && s.ID != m.ID && !s.Failed() && s.Time.After(last.Time) &&
-			slices.ContainsFunc(m.Unseen, func(g gap) bool { return isIn(g, s.Time) }) {
+		hides := func(g gap) bool { return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported) }
+		if s.ID != m.ID && !s.Failed() && s.Time.After(last.Time) && slices.ContainsFunc(gaps, hides) {
 			last, ok = s, true
 		}
 	}
 	return last, ok
 }
 
-// OpenGaps returns the gaps of m that the next backup passes on, if that is compared with the backup of a given time.
-func OpenGaps(m catalog.Manifest, compared time.Time) [][2]time.Time {
-	open := slices.DeleteFunc(slices.Clone(m.Unseen), func(g gap) bool {
-		return isIn(g, compared) || m.Time.Sub(g[1]) > gapsFor
-	})
-	return open[:min(len(open), maxGaps-1)]
+// Gaps are those of a [catalog.Manifest].
+type Gaps struct{ Last, Blind []gap }
+
+// Inherit adds the gaps of the backup before, except those in which the backup of a given time has been compared now.
+func (own *Gaps) Inherit(before catalog.Manifest, compared time.Time) {
+	open := func(gaps []gap) []gap {
+		return slices.DeleteFunc(slices.Clone(gaps), func(g gap) bool {
+			return isIn(g, compared) || before.Time.Sub(g[1]) > blindFor
+		})
+	}
+	last, blind := append(open(before.Gaps), own.Last...), append(open(before.BlindGaps), own.Blind...)
+	own.Last, own.Blind = last[max(0, len(last)-maxGaps):], blind[:min(len(blind), maxGaps)] // an outage's first matters
 }

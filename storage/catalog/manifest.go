@@ -111,9 +111,11 @@ type Manifest struct {
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	Census       string `json:"census,omitempty"`
 
-	// Unseen are the gaps between backups of the line, each from one time to another, for which a store did not answer
-	// or was empty. A backup in such a gap was not compared with this one, which may be of another history.
-	Unseen [][2]time.Time `json:"unseen,omitempty"`
+	// Gaps are the last periods between two backups of the line that were compared with each other. BlindGaps are those
+	// at whose end a store did not answer or was empty, which are kept longer. A backup that turns up in a gap was not
+	// compared with this one. A gap begins at the zero time if no backup at all was seen.
+	Gaps      [][2]time.Time `json:"gaps,omitempty"`
+	BlindGaps [][2]time.Time `json:"blind_gaps,omitempty"`
 
 	// Moments show when the cluster had the revisions in the database's history, and those since the last backup.
 	Moments Moments `json:"moments,omitempty"`
