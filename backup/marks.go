@@ -128,7 +128,10 @@ func removeMarks(ctx context.Context, repo *repository.Repository, verdicts []Ve
 // [ErrPartial] the backup is protected, but not every store did all of that.
 func Protect(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot, why string) error {
 	done, err := putMark(ctx, repo, catalog.BackupMark{Kind: catalog.MarkKeep, Backup: snap.ID}, why)
-	if !done {
+	if !done && errors.Is(err, storage.ErrFull) { // without the usual advice, which would delete it
+		return fmt.Errorf("protecting backup %s: %w, so expire can still delete it: make room otherwise, or export it "+
+			"first", snap.ID, storage.ErrFull)
+	} else if !done {
 		return fmt.Errorf("protecting backup %s: %w", snap.ID, err)
 	}
 	marks, listErr := repo.Marks(ctx)

@@ -237,3 +237,15 @@ func BenchmarkGracePeriod(b *testing.B) {
 		})
 	}
 }
+
+// The usual advice for a full store would delete the backup that is to be protected.
+func TestProtectInAFullStore(t *testing.T) {
+	inner := memory.New(time.Now)
+	s := newTestStores(t, 1, inner)
+	s.stores[0].Store = storagetest.Refused(inner, &storage.Error{Kind: storage.ErrFull, Advice: "run expire --now"})
+	snaps, _ := s.repo.Snapshots(t.Context())
+	err := backup.Protect(t.Context(), s.open(t), snaps[0], "test")
+	if !errors.Is(err, storage.ErrFull) || strings.Contains(err.Error(), "--now") {
+		t.Errorf("%v", err)
+	}
+}
