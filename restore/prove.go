@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -360,7 +361,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 			back++
 		}
 		if v.Unfinished != "" {
-			unfinished += "\n  " + v.Name + ": " + v.Unfinished
+			unfinished += "\n  " + printed.Line(v.Name+": "+v.Unfinished)
 		}
 	}
 	if unfinished != "" {
