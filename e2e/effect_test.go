@@ -368,9 +368,7 @@ func TestDatabaseCountsWithoutItsLog(t *testing.T) {
 	for _, m := range s.Members {
 		if m != behind {
 			m.Kill(t)
-			if err := os.RemoveAll(filepath.Join(m.DataDir, "member", "wal")); err != nil {
-				t.Fatal(err)
-			}
+			tool(t, "find", filepath.Join(m.DataDir, "member", "wal"), "-type", "f", "-delete")
 		}
 	}
 	s.restore()

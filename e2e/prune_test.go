@@ -203,6 +203,8 @@ func newSiteWithWALDir(t *testing.T) (s *site, wal string) {
 func TestPruneKeepsTheLogOfAnotherDatabase(t *testing.T) {
 	s, wal := newSiteWithWALDir(t)
 	s.Kill(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "no raft log", "set wal_dir")
+	tool(t, "mkdir", filepath.Join(s.Members[0].DataDir, "member", "wal")) // the wrong answer
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError)
 	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "was wal_dir not configured then?")

@@ -125,7 +125,7 @@ func TestSurvivorWithoutLog(t *testing.T) {
 	s.backup()
 	s.putEach("/later/", 3)
 	s.Stop(t)
-	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
+	tool(t, "find", filepath.Join(s.Members[0].DataDir, "member", "wal"), "-type", "f", "-delete")
 	s.restore()
 	s.run("get", "dcs", "/later/", "--prefix").Exits(t, command.ExitOK, "/later/")
 }

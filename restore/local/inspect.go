@@ -137,6 +137,11 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Version = o.version
 	}
 	s.Problems = append(s.Problems, p.warnMisplaced(s)...)
+	if _, err := os.Lstat(p.wal); isMissing(err) && s.Exists && p.member.WALDir == "" &&
+		(s.Flags == nil || !s.Flags.Complete) {
+		s.Problems = append(s.Problems, problem("wal dir", "%s has a database but no raft log, so etcd may keep that "+
+			"elsewhere: set wal_dir; if the log is lost: mkdir %s", p.data, p.wal))
+	}
 	if s.Flags != nil {
 		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
 		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags.TLSFiles, h.now())...)
