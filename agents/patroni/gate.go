@@ -95,6 +95,8 @@ type baseline struct {
 	Earlier *hold `json:"earlier,omitempty"`
 	// Unasked are the nodes of which only the name is known.
 	Unasked []string `json:"unasked,omitempty"`
+	// Nameless is a timeline since the backup whose primary the nodes' history does not name, or 0.
+	Nameless int64 `json:"nameless,omitempty"`
 	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
 	Overwrites bool `json:"overwrites,omitempty"`
 }
@@ -246,6 +248,7 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
 		Keyless: s.config == nil, Names: map[string]string{},
 		Unused: !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
+	known.Nameless = findNameless(now.history, known.Then.Timeline, now.then.Timeline)
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
 	}

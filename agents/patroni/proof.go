@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,11 +117,7 @@ func (p *proof) whyIncomparable() string {
 	replaced := slices.IndexFunc(history, func(c change) bool {
 		return c.Timeline >= p.release.furthest.Timeline && c.Leader != "" && c.Leader != leader
 	})
-	between := slices.IndexFunc(history, func(c change) bool { // a primary after the last known one, and before the last
-		_, asked := p.now.names[c.Leader]
-		return !asked && p.base.Then.Timeline > 0 && c.Timeline >= p.base.Then.Timeline &&
-			c.Timeline+1 < p.release.furthest.Timeline
-	})
+	nameless := cmp.Or(p.base.Nameless, findNameless(history, p.base.Then.Timeline, p.release.furthest.Timeline))
 	switch {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp
@@ -136,9 +133,8 @@ func (p *proof) whyIncomparable() string {
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
-	case between >= 0:
-		return fmt.Sprintf("the primary of timeline %d is unknown, and may have rows that %s lacks",
-			history[between].Timeline+1, leader)
+	case nameless > 0:
+		return fmt.Sprintf("the primary of timeline %d is unknown, and may have rows that %s lacks", nameless, leader)
 	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():
 		return ""
 	}
@@ -382,5 +378,6 @@ func (p *proof) loss(s *sample) lossVerdict {
 	if why := p.whyIncomparable(); why != "" {
 		return lossOf(agents.Converged, "at %s, not below %s; but %s, so loss is unknown", final, want, why)
 	}
-	return lossOf(agents.NoLoss, "at %s; at the gate the furthest of the known nodes was at %s", final, want)
+	return lossOf(agents.NoLoss, "at %s; at the gate the furthest of the known nodes was at %s. What Patroni's own "+
+		"failovers dropped before etcd was lost is not known", final, want)
 }

@@ -108,6 +108,11 @@ func TestVerify(t *testing.T) {
 			check: "nothing below the baseline", says: "the primary of timeline 2 is unknown",
 		},
 		{
+			name: "such a primary in the history that the nodes remembered", verdict: agents.Converged, ok: true,
+			base:  baseline{Furthest: behind.Furthest, Complete: true, Agents: found, Nameless: 2},
+			check: "nothing below the baseline", says: "the primary of timeline 2 is unknown",
+		},
+		{
 			name: "history that does not reach the baseline", base: behind, verdict: agents.Converged, ok: true,
 			spoil: func(l *lab) {
 				for _, n := range l.nodes {

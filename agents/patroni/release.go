@@ -205,7 +205,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 		return remember, "waits a moment for nodes that have not registered"
 	}
 	start := "Start what is down. If it is lost, and its Patroni is stopped"
-	if len(c.missing) == 0 {
+	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
+		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, and its Patroni is stopped"
+	} else if len(c.missing) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
 	}
 	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
