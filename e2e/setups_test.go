@@ -193,3 +193,14 @@ func TestServeKnowsItsRestore(t *testing.T) {
 		t.Error(alerts)
 	}
 }
+
+// Two addresses of one directory are not two disks, as when a configuration is used on another member's machine.
+func TestTwoMembersInOneDirectory(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.Stop(t)
+	tool(t, "rm", "-r", s.Members[0].DataDir)
+	tool(t, "ln", "-s", s.Members[1].DataDir, s.Members[0].DataDir)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "is also the data dir of "+s.Members[0].Name)
+}

@@ -15,6 +15,7 @@ const defaultQuota = 2 << 30
 
 // checkHosts checks every host on which a member is to be built.
 func (r *restoration) checkHosts(o *observation) (checks []Check) {
+	owners := map[string]string{} // by DirID
 	for _, m := range r.targets() {
 		s, ok := o.states[m.Name]
 		if !ok {
@@ -24,6 +25,12 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 			continue
 		}
 		checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckOK, Detail: describeUse(s)})
+		if other := owners[s.DirID]; other != "" && s.DirID != "" {
+			checks = append(checks, Check{Name: "data dir", Member: m.Name, Status: CheckFailed,
+				Detail: fmt.Sprintf("%s on %s is also the data dir of %s: correct host or data_dir; a member without host "+
+					"is on the machine where requorum runs", s.DataDir, s.Host, other)})
+		}
+		owners[s.DirID] = m.Name
 		checks = append(checks, checkPorts(m.Member, s)...)
 		for _, p := range s.Problems {
 			status := CheckFailed

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -163,6 +164,9 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	var st unix.Stat_t
 	if err := unix.Stat(beside, &st); err == nil {
 		s.Device = fmt.Sprint(st.Dev)
+		if boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil { // cloned machines share all else
+			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, filepath.Base(p.unitDir()))
+		}
 	}
 	dirs := []string{beside, filepath.Dir(p.state)}
 	if p.apart {
