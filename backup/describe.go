@@ -143,6 +143,10 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 	}
 	m, err := r.Repository.Manifest(ctx, last)
 	unseen, ok := identity.Unseen(snaps, m)
+	if ok && unseen.Line != line { // it may be an import
+		snaps, _ = r.Repository.Marked(ctx)
+		unseen, ok = identity.Unseen(snaps, m)
+	}
 	if !source.newLine {
 		source.gaps.Inherit(m, unseen.Time)
 	}

@@ -166,7 +166,9 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
 		})
 	}
-	if s, ok := identity.Unseen(snaps, m); ok && (r.At == "" || r.At == "latest") {
+	marked := slices.Clone(snaps)
+	catalog.Mark(marked, history.lines)
+	if s, ok := identity.Unseen(marked, m); ok && (r.At == "" || r.At == "latest") {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("backup %s of %s was taken while %s of %s was out of sight, and no backup has "+
 				"compared them since", chosen.ID, stamp(chosen.Time), s.ID, stamp(s.Time)),

@@ -81,6 +81,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		latest = lastBefore(snaps, latest, fall.Time)
 	}
 	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
+	catalog.Mark(snaps, lines)
 	if unseen, ok := Unseen(snaps, m); ok {
 		if earlier, err := stored.Manifest(ctx, unseen); err == nil && r.compare(ctx, earlier) == cluster.Different {
 			latest, m = unseen, earlier

@@ -18,7 +18,8 @@ const (
 func isIn(g gap, t time.Time) bool { return t.After(g[0]) && t.Before(g[1]) }
 
 // Unseen returns the last good backup that was out of sight when m, or one before it, was taken. Until they are
-// compared, m may be of another history. ok is false if there is none.
+// compared, m may be of another history. ok is false if there is none. snaps must be marked by
+// [catalog.Mark].
 func Unseen(snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
 	gaps := slices.Concat(m.Gaps, m.BlindGaps)
 	for _, s := range snaps {
