@@ -18,6 +18,7 @@ func TestNewerSettings(t *testing.T) {
 	for _, test := range []struct {
 		name      string
 		silent    bool
+		noPrimary bool
 		remembers string
 		disks     int
 		given     string
@@ -26,6 +27,7 @@ func TestNewerSettings(t *testing.T) {
 	}{
 		{name: "given", given: given, remembers: told, disks: 2, ttl: "33"},
 		{name: "a node remembers them", remembers: told, disks: 2, ttl: "31"},
+		{name: "only a replica remembers them", noPrimary: true, remembers: told, ttl: "31", protected: true},
 		{name: "the disk of a node that runs", disks: 1, ttl: "32"},
 		{name: "all disks after a power failure", silent: true, disks: 2, ttl: "32"},
 		{name: "one disk after a power failure", silent: true, disks: 1, ttl: "32", protected: true},
@@ -37,7 +39,7 @@ func TestNewerSettings(t *testing.T) {
 			var disks []agents.PatroniNode
 			for i, n := range l.nodes {
 				kv.Put(dir+"members/"+n.name, `{"state":"running","api_url":"`+n.server.URL+`/patroni"}`, 1)
-				if n.config = test.remembers; test.silent {
+				if n.config = test.remembers; test.silent || test.noPrimary && i == 0 {
 					n.says = "not yet"
 					n.config = ""
 				}

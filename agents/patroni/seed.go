@@ -107,6 +107,9 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if len(known.Agents) > 0 { // a node that runs has seen every change, and the others would only cost time
 		nodes.rest = slices.DeleteFunc(nodes.rest, func(e *endpoint) bool { return known.node(e.base).URL == "" })
 	}
+	if _, proven := known.primary(); config == nil && len(known.Agents) > 0 && !proven {
+		seed.Note = unreadNote // a replica's Patroni may have hung while they were changed
+	}
 	if config == nil && known.Remembers {
 		config = nodes.askScopeInfo(ctx).config
 	}
