@@ -226,7 +226,7 @@ func (r *expireRun) keepUnseen(ctx context.Context, own []catalog.Snapshot) erro
 		}
 		m, err := r.Repository.Manifest(ctx, last)
 		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
-			return fmt.Errorf("nothing is expired, because not all is known: %w", err)
+			return fmt.Errorf("nothing is expired: whether keys were lost is unknown: %w", err)
 		}
 		unseen, ok := identity.Unseen(own, m)
 		for i := range r.out.Verdicts {
