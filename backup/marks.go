@@ -131,7 +131,8 @@ func Protect(ctx context.Context, repo *repository.Repository, snap catalog.Snap
 	if !done && errors.Is(err, storage.ErrFull) { // without the usual advice, which would delete it
 		return fmt.Errorf("protecting backup %s: %w, so expire can still delete it: make room otherwise, or export it "+
 			"first", snap.ID, storage.ErrFull)
-	} else if !done {
+	}
+	if !done {
 		return fmt.Errorf("protecting backup %s: %w", snap.ID, err)
 	}
 	marks, listErr := repo.Marks(ctx)

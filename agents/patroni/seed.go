@@ -104,7 +104,7 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		return seed, err
 	}
 	nodes := a.withAgentsOf(known)
-	if len(known.Agents) > 0 { // a node that runs has seen every change, and the others would only cost time
+	if len(known.Agents) > 0 { // the nodes that did not answer would only cost time
 		nodes.rest = slices.DeleteFunc(nodes.rest, func(e *endpoint) bool { return known.node(e.base).URL == "" })
 	}
 	if _, proven := known.primary(); config == nil && len(known.Agents) > 0 && !proven {

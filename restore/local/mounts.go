@@ -60,9 +60,8 @@ func unescape(path string) string {
 	return cmp.Or(plain, path)
 }
 
-// refuseUnmounted returns an error if a disk of the member is not mounted. It may have the newest data and the journal
-// of a run, and would cover restored data later.
-func (p *memberDirs) refuseUnmounted(mounts []mount) error {
+// usedPaths returns the directories of the member, and those to which its links lead. They need not exist.
+func (p *memberDirs) usedPaths() []string {
 	paths := []string{p.data, p.wal}
 	for _, dir := range []string{"member", "member/snap", "member/wal"} {
 		dir = filepath.Join(p.data, dir)
@@ -73,6 +72,13 @@ func (p *memberDirs) refuseUnmounted(mounts []mount) error {
 		}
 		paths = append(paths, dir)
 	}
+	return paths
+}
+
+// refuseUnmounted returns an error if a disk of the member is not mounted. It may have the newest data and the journal
+// of a run, and would cover restored data later.
+func (p *memberDirs) refuseUnmounted(mounts []mount) error {
+	paths := p.usedPaths()
 	for round := 0; round < 4 && len(paths) > 0; round++ { // each follows the binds of the one before
 		var sources []string
 		for _, m := range mounts {
@@ -89,7 +95,10 @@ func (p *memberDirs) refuseUnmounted(mounts []mount) error {
 				return fmt.Errorf("%s: %s is not mounted as %s has it: mount it, or remove it there if the disk is "+
 					"lost; do not start etcd before", p.member.Name, point, m.namedIn)
 			}
-			if source, err := resolveLinks(m.bound); m.bound != "" && err == nil {
+			if m.bound == "" {
+				continue
+			}
+			if source, err := resolveLinks(m.bound); err == nil {
 				sources = append(sources, source)
 			}
 		}
