@@ -28,6 +28,8 @@ type hold struct {
 	Pauses bool `json:"pauses,omitempty"`
 	// Mode is the scope's own synchronous_mode, or null if it has none. It is nil until the hold replaces the mode.
 	Mode json.RawMessage `json:"synchronous_mode,omitempty"`
+	// Ignores is the same for ignore_slots. Without the pause, a node would drop slots that the settings do not name.
+	Ignores json.RawMessage `json:"ignore_slots,omitempty"`
 	// Optime is the position that status had before the hold.
 	Optime uint64 `json:"optime,omitempty"`
 	// Unused reports that the backup had no member, and that no node answered.
@@ -82,10 +84,12 @@ func withoutHold(config []byte) []byte {
 	if h.Pauses {
 		config = with(config, "pause", nil)
 	}
-	if string(h.Mode) == "null" {
-		config = with(config, "synchronous_mode", nil)
-	} else if h.Mode != nil {
-		config = with(config, "synchronous_mode", h.Mode)
+	for name, own := range map[string]json.RawMessage{"synchronous_mode": h.Mode, "ignore_slots": h.Ignores} {
+		if string(own) == "null" {
+			config = with(config, name, nil)
+		} else if own != nil {
+			config = with(config, name, own)
+		}
 	}
 	return with(config, holdSetting, nil)
 }
@@ -121,10 +125,12 @@ func (s *scope) reserveFor(name string) []agents.Change {
 // replaces the pause by synchronous mode, in which Patroni promotes no node that the key sync does not name.
 func (s *scope) admit(h hold, name string, at position) []agents.Change {
 	config := withoutHold(h.mark(s.value("config")))
-	h.Pauses, h.Mode = false, parseConfig(config).mode()
+	own := parseConfig(config).own
+	h.Pauses, h.Mode, h.Ignores = false, own("synchronous_mode"), own("ignore_slots")
+	config = with(protectSlots(config), "synchronous_mode", []byte("true"))
 	sync, _ := json.Marshal(map[string]any{"leader": name, "sync_standby": nil}) // strings always marshal
 	keys := map[string][]byte{
-		"config": h.mark(with(config, "synchronous_mode", []byte("true"))), "sync": sync, "status": s.statusAt(at.LSN),
+		"config": h.mark(config), "sync": sync, "status": s.statusAt(at.LSN),
 		"failsafe": nil, // Patroni promotes no node that is missing there
 	}
 	if at.Timeline > 0 && at.Timeline < lastPromotion(s.history()).Timeline {
@@ -196,12 +202,12 @@ func (s *scope) unmarkedHold(paused bool) (h hold, held bool) {
 		h.Pauses = paused && s.config.isPaused()
 		return h, h.Pauses || at == unreachable
 	}
-	return hold{Mode: sync.Requorum.Config.mode()}, true
+	return hold{Mode: sync.Requorum.Config.own("synchronous_mode")}, true
 }
 
-// mode returns the value of [hold.Mode] for these settings.
-func (c config) mode() json.RawMessage {
-	return json.RawMessage(cmp.Or(string(c["synchronous_mode"]), "null"))
+// own returns a setting as a hold saves it: null if it is not set.
+func (c config) own(name string) json.RawMessage {
+	return json.RawMessage(cmp.Or(string(c[name]), "null"))
 }
 
 // isHeld reports whether the keys show a hold.

@@ -256,6 +256,10 @@ func (p *proof) verdict() (v agents.Verdict) {
 	if len(p.absent)+len(p.unasked) > 0 {
 		v.Checks = append(v.Checks, p.absenceCheck())
 	}
+	if p.release.protects {
+		v.Checks = append(v.Checks, agents.Check{Name: "the primary's settings were read",
+			Detail: p.release.primary + " was missing in the plan, so older settings may be in use. " + protectedNote})
+	}
 	v.Unfinished = p.release.waits
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""

@@ -30,6 +30,9 @@ type release struct {
 	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
 	handedOver map[string]int64    // by URL, the timeline on which it had
 
+	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
+	protects bool     // the primary is none of them, so the release has set ignore_slots
+
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
 	waits    string   // what the hold waits for, or ""
@@ -42,6 +45,10 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
 		stopped: map[string]bool{}, handedOver: map[string]int64{}}
+	_, hasPrimary := base.primary()
+	r.read = slices.DeleteFunc(slices.Clone(base.Asked), func(url string) bool {
+		return base.Unused || hasPrimary && base.node(url).URL == ""
+	})
 	for _, n := range base.Agents {
 		r.lastSeen[n.URL] = n.Position
 		if n.Led != "" && !base.isBehind(n) {
@@ -260,6 +267,10 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 		if h.Pauses && n.err == nil && s.scope.members[n.Name] == nil && s.at.Sub(r.done.HealthyAt) < r.wait {
 			return nil, "waits for " + n.label + " to register"
 		}
+	}
+	if own := withoutHold(s.scope.value("config")); !slices.Contains(r.read, leader.URL) {
+		h.Ignores = parseConfig(protectSlots(own)).own("ignore_slots")
+		r.protects = len(parseConfig(own).settings().changes(parseConfig(protectSlots(own)).settings())) > 0
 	}
 	r.primary, r.last = leader.label, h
 	if !r.furthest.isKnown() {

@@ -146,6 +146,8 @@ func (w *world) state() string {
 		return "paused"
 	case s.config.synchronousMode() != "on" || sync.SyncStandby != "" || s.config.isPaused():
 		return fmt.Sprintf("no fence: config %s, sync %s", s.value("config"), s.value("sync"))
+	case s.config["ignore_slots"] == nil:
+		return "without the pause, slots can be dropped"
 	case sync.Leader == noNode:
 		return "starting"
 	}
@@ -540,6 +542,18 @@ func TestSettingsAfterTheHold(t *testing.T) {
 	w.etcd.Put(dir+"config", strings.Replace(string(w.scope().value("config")), `"pause": true, `, "", 1), 0)
 	w.expect(1, "db1")
 	w.lead("db1", 4, `{"ttl":30,"loop_wait":10}`)
+}
+
+// A primary that the plan did not know may have slots that the settings of the others lack.
+func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.nodes["db1"], w.nodes["db2"], w.nodes["db3"] = replicaAt(4, 0x4000), replicaAt(4, 0x4000), demotedAt(4, 0x5000)
+	w.base.Names["http://db3"] = "db3"
+	w.expect(15, "db3")
+	w.lead("db3", 5, string(protectSlots([]byte(dynamic))))
+	if !w.r.protects {
+		t.Error("the report would not name ignore_slots")
+	}
 }
 
 func TestSystemIdentifier(t *testing.T) {

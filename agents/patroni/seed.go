@@ -92,9 +92,11 @@ const diskTime = 10 * time.Second
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
 const unreadNote = "the settings cannot be read from every node, so older ones may be used, also for " +
-	"synchronous_mode. ignore_slots is set, so that Patroni drops no replication slot: check the settings with " +
-	"`patronictl edit-config`, and remove it there. --patroni-config SCOPE=FILE takes them from a node's " +
+	"synchronous_mode. " + protectedNote + ". --patroni-config SCOPE=FILE takes them from a node's " +
 	"patroni.dynamic.json: copy that file before you start its Patroni, which overwrites it"
+
+const protectedNote = "ignore_slots is set, so that Patroni drops no replication slot: check the settings with " +
+	"`patronictl edit-config`, and remove it there"
 
 // newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
 // operator's, or nil.

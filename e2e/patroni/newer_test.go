@@ -16,6 +16,19 @@ import (
 // unreadChanges is how many changes the logical slot has that no client has read.
 const unreadChanges = 300
 
+// feedSlot is the setting slots with that slot.
+var feedSlot = map[string]any{
+	"feed": map[string]string{"type": "logical", "database": "postgres", "plugin": "test_decoding"},
+}
+
+func (l *lab) awaitSlot(n *node) {
+	l.t.Helper()
+	l.until("the slot on "+n.name, func() bool {
+		count, _ := n.sql("SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed'")
+		return count == "1"
+	})
+}
+
 // changedAfterBackup is a scope that has got synchronous mode and a permanent logical slot after its backup. It also
 // returns the key config from before and after this change.
 func changedAfterBackup(t *testing.T) (l *lab, before, after string) {
@@ -23,26 +36,22 @@ func changedAfterBackup(t *testing.T) (l *lab, before, after string) {
 	l = newLab(t, labOptions{twoNodes: true, logical: true})
 	l.backup()
 	before = l.get("config")
-	slot := map[string]string{"type": "logical", "database": "postgres", "plugin": "test_decoding"}
-	after = l.changed(l.changed(before, "synchronous_mode", true), "slots", map[string]any{"feed": slot})
+	after = l.changed(l.changed(before, "synchronous_mode", true), "slots", feedSlot)
 	l.put("config", after)
 	for _, n := range l.nodes { // Patroni restarts a replica to copy the slot
-		l.until("the slot on "+n.name, func() bool {
-			count, _ := n.sql("SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed'")
-			return count == "1"
-		})
+		l.awaitSlot(n)
 	}
 	l.until("a synchronous standby", func() bool { return l.syncStandby() == "b" })
 	l.writer.more(unreadChanges)
 	return l, before, after
 }
 
-// keepsSlot fails the test unless a leads with all rows, and its slot has the unread changes.
-func (l *lab) keepsSlot() {
+// keepsSlot fails the test unless a node leads with all rows, and its slot has the unread changes.
+func (l *lab) keepsSlot(name string) {
 	l.t.Helper()
 	l.writer.more(20)
-	l.accounted("a")
-	enough := l.node("a").mustSQL(fmt.Sprintf("SELECT count(*) >= %d FROM pg_logical_slot_peek_changes('feed', NULL, "+
+	l.accounted(name)
+	enough := l.node(name).mustSQL(fmt.Sprintf("SELECT count(*) >= %d FROM pg_logical_slot_peek_changes('feed', NULL, "+
 		"NULL) WHERE data LIKE 'table public.acked%%'", unreadChanges))
 	if enough != "t" {
 		l.t.Error("the slot has lost its changes")
@@ -68,7 +77,7 @@ func TestNewerSettingsStay(t *testing.T) {
 			if wrong := l.leftovers(settings); wrong != "" {
 				t.Error(wrong)
 			}
-			l.keepsSlot()
+			l.keepsSlot("a")
 		})
 	}
 }
@@ -92,7 +101,29 @@ func TestUnreadSettingsKeepSlots(t *testing.T) {
 	if wrong := l.leftovers(l.protected(settings)); wrong != "" {
 		t.Error(wrong)
 	}
-	l.keepsSlot()
+	l.keepsSlot("a")
+}
+
+// After a power failure the plan reads the disks of a and b. The primary c, which it does not know, has a newer slot.
+func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{later: []string{"c"}, logical: true, discover: true})
+	l.backup()
+	l.join("c")
+	l.switchover("c")
+	l.node("a").kill()
+	l.node("b").kill()
+	l.put("config", l.changed(l.get("config"), "slots", feedSlot))
+	l.awaitSlot(l.node("c"))
+	l.writer.more(unreadChanges)
+	l.lose()
+	l.startWithoutEtcd("a")
+	l.startWithoutEtcd("b")
+	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "ignore_slots is set") {
+		t.Errorf("no note on the settings: %+v", r)
+	}
+	l.keepsSlot("c")
 }
 
 // snapshotWith returns the flags to restore a snapshot of the scope's lasting keys, of which one has another value.
