@@ -14,7 +14,7 @@ import (
 // host returns the host on which a member runs.
 func (t *target) host(m config.Member, reporter *progress.Reporter) (restore.Host, error) {
 	if m.Host.Local() {
-		return local.New(local.Options{}), nil
+		return local.Among(config.Restored(t.cluster.Members)), nil
 	}
 	if err := t.prepareHosts(t.cfg, reporter); err != nil {
 		return nil, err

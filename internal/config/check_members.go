@@ -4,11 +4,16 @@ import "github.com/requorum/requorum/restore"
 
 func (k *checker) members(key string, members []Member) {
 	k.reportEmpty(key, len(members))
+	restore.CheckMembers(k.Section, key, Restored(members))
+}
+
+// Restored returns members as package restore has them.
+func Restored(members []Member) []restore.Member {
 	all := make([]restore.Member, len(members))
 	for i, m := range members {
 		all[i] = m.Restored()
 	}
-	restore.CheckMembers(k.Section, key, all)
+	return all
 }
 
 // Restored returns the member as package restore has it.

@@ -19,6 +19,9 @@ import (
 // Inspect implements [restore.Host].
 func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
 	p, err := h.openDirs(req.Member, req.Run)
+	if err == nil {
+		err = p.refuseOtherMachine(ctx, h.cluster)
+	}
 	if err != nil {
 		return restore.State{}, err
 	}

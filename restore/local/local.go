@@ -30,8 +30,9 @@ import (
 
 // Host is this machine. It is safe for concurrent use.
 type Host struct {
-	now   func() time.Time
-	child func(restore.Member) Child
+	now     func() time.Time
+	child   func(restore.Member) Child
+	cluster []restore.Member
 }
 
 var _ restore.Host = (*Host)(nil)
@@ -49,6 +50,12 @@ func New(o Options) *Host {
 		o.Now = time.Now
 	}
 	return &Host{now: o.Now, child: o.Child}
+}
+
+// Among returns this machine as the host of the members of a cluster that have no other host. It does not inspect one
+// that the addresses of the members show to be elsewhere.
+func Among(cluster []restore.Member) *Host {
+	return &Host{now: time.Now, cluster: cluster}
 }
 
 // Owner returns the calling process as the owner of locks.

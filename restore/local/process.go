@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,35 +75,29 @@ func hostPort(ctx context.Context, raw string) (addrs []net.IP, port int, err er
 	if port, err = strconv.Atoi(u.Port()); err != nil {
 		return nil, 0, fmt.Errorf("%s has no port", raw)
 	}
-	if ip := net.ParseIP(u.Hostname()); ip != nil {
-		addrs = []net.IP{ip}
-	} else {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		found, err := net.DefaultResolver.LookupIPAddr(ctx, u.Hostname())
-		if err != nil {
-			return nil, port, nil // the name may be known elsewhere only: any process on the port counts
-		}
-		for _, a := range found {
-			addrs = append(addrs, a.IP)
-		}
-	}
-	mine, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, port, nil
-	}
-	var here []net.IP
-	for _, a := range addrs {
-		if a.IsLoopback() {
-			here = append(here, a)
-		}
-		for _, m := range mine {
-			if n, ok := m.(*net.IPNet); ok && n.IP.Equal(a) && !a.IsLoopback() {
-				here = append(here, a)
-			}
+	return ownAddresses(lookUp(ctx, u.Hostname())), port, nil // none: known elsewhere only, or translated
+}
+
+// lookUp returns the addresses of a host, or none if they are unknown.
+func lookUp(ctx context.Context, host string) []net.IP {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	found, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	return found
+}
+
+// ownAddresses returns those of the addresses that this machine has.
+func ownAddresses(all []net.IP) (own []net.IP) {
+	mine, _ := net.InterfaceAddrs()
+	for _, a := range all {
+		if a.IsLoopback() || slices.ContainsFunc(mine, func(m net.Addr) bool {
+			n, ok := m.(*net.IPNet)
+			return ok && n.IP.Equal(a)
+		}) {
+			own = append(own, a)
 		}
 	}
-	return here, port, nil // none: an address translated elsewhere
+	return own
 }
 
 func listensOn(listener net.IP, addrs []net.IP) bool {

@@ -1,0 +1,39 @@
+package local
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/restore"
+)
+
+// A configuration that was copied to another machine must not take that machine for the member without a host.
+func TestMemberOfAnotherMachine(t *testing.T) {
+	const here, there, further = "http://127.0.0.1:2380", "http://192.0.2.1:2380", "http://192.0.2.2:2380"
+	const ssh = "ssh://root@192.0.2.2"
+	for _, c := range []struct {
+		name, own, other, otherHost string
+		hasData                     bool
+		refusal                     string
+	}{
+		{"its own machine", here, further, ssh, false, ""},
+		{"another member's machine", there, here, ssh, true, "this is the machine of b"},
+		{"no member has a host", there, here, "", true, `"host: ssh://root@192.0.2.1"`},
+		{"IPv6", "http://[2001:db8::1]:2380", here, ssh, true, "ssh://root@[2001:db8::1]"},
+		{"a laptop", there, further, ssh, false, "create its data dir"},
+		{"a translated address", there, further, ssh, true, ""},
+		{"containers", there, further, restore.HostLocal, false, ""},
+	} {
+		m := restore.Member{Name: "a", PeerURL: c.own, ClientURL: c.own, DataDir: t.TempDir(),
+			Service: restore.Service{Start: "true", Stop: "true", Status: "false"}}
+		if !c.hasData {
+			m.DataDir = filepath.Join(m.DataDir, "lost")
+		}
+		host := Among([]restore.Member{m, {Name: "b", Host: c.otherHost, PeerURL: c.other}})
+		_, err := host.Inspect(t.Context(), restore.InspectRequest{Member: m})
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
