@@ -127,14 +127,7 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil // this member has failed, and a warning would be wrong in the backup of the next one
 	}
 	last, ok := lastOfLine(snaps, line)
-	gap := [][2]time.Time{{last.Time, source.asked.Truncate(time.Second)}}
-	if !ok && len(snaps) > 0 {
-		gap[0][0] = source.line.Time
-	}
-	source.gaps = identity.Gaps{Last: gap}
-	if err != nil || len(snaps) == 0 || len(state.EmptyStores(r.Repository.Stores(), snaps)) > 0 {
-		source.gaps.Blind = gap
-	}
+	source.gaps = r.gapSince(last, source, snaps, err)
 	if err != nil && len(snaps) == 0 {
 		r.warn("the number of keys was not compared with the last backup: %v", err)
 	}
@@ -142,17 +135,20 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil
 	}
 	m, err := r.Repository.Manifest(ctx, last)
-	unseen, ok := identity.Unseen(snaps, m)
+	unseen, ok := identity.Unseen(nil, snaps, m)
 	if ok && unseen.Line != line { // it may be an import
-		snaps, _ = r.Repository.Marked(ctx)
-		unseen, ok = identity.Unseen(snaps, m)
+		lines, _ := r.Repository.Lines(ctx)
+		unseen, ok = identity.Unseen(lines, snaps, m)
 	}
-	if !source.newLine {
-		source.gaps.Inherit(m, unseen.Time)
-	}
+	before := m
 	if ok {
 		last = unseen
-		m, err = r.Repository.Manifest(ctx, last)
+		if m, err = r.Repository.Manifest(ctx, last); err != nil {
+			unseen = catalog.Snapshot{} // its gap stays open
+		}
+	}
+	if !source.newLine {
+		source.gaps.Inherit(before, unseen.Time)
 	}
 	if errors.Is(err, storage.ErrDenied) || ctx.Err() != nil {
 		return nil // rights to put and list are enough to take backups
@@ -162,6 +158,19 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil
 	}
 	return &m
+}
+
+// gapSince returns the time since the last backup, which can be zero. snaps and err are the listing that has it.
+func (r *backupRun) gapSince(last catalog.Snapshot, source *clusterState, snaps []catalog.Snapshot,
+	err error) identity.Gaps {
+	gap := [][2]time.Time{{last.Time, source.asked.Truncate(time.Second)}}
+	if last.ID == "" && len(snaps) > 0 {
+		gap[0][0] = source.line.Time
+	}
+	if err != nil || len(snaps) == 0 || len(state.EmptyStores(r.Repository.Stores(), snaps)) > 0 {
+		return identity.Gaps{Last: gap, Blind: gap}
+	}
+	return identity.Gaps{Last: gap}
 }
 
 // compareKeys alerts if the cluster has lost more than half of its keys since the last backup, which can be nil.

@@ -52,7 +52,8 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	}
 	s.line.Empty = true
 	h.Line = s.line
-	return []string{strings.Join(append(alerts, h.WentBack+", and stays the latest: "+h.Advice(r.Cluster)), "; ")}
+	alerts = append(alerts, h.WentBack+". The new backup does not become the latest: "+h.Advice(r.Cluster))
+	return []string{strings.Join(alerts, "; ")}
 }
 
 // errNewLine means that a backup must begin again, because the keys of its objects contain the line.
@@ -82,6 +83,7 @@ func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m cluster.Me
 	s.line.Empty = true
 	lines, _ := r.Repository.Lines(ctx)
 	snaps, _ := r.Repository.Snapshots(ctx)
+	lines = append(lines, s.line)
 	latest, _, err := catalog.Find(lines, snaps, "latest", r.Now()) // last can belong to an unconfirmed line itself
 	if err != nil {
 		latest = last.Snapshot()

@@ -132,7 +132,7 @@ func (r *expireRun) run(ctx context.Context) error {
 	}
 	others, own := splitForeign(lines, r.snaps)
 	r.decide(own, others)
-	if err := r.keepUnseen(ctx, own); err != nil {
+	if err := r.keepUnseen(ctx, lines, own); err != nil {
 		return err
 	}
 	if r.Cautious {
@@ -211,28 +211,35 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 	}
 }
 
-// keepUnseen keeps a backup that the later ones have not seen, because they may be of another history.
-func (r *expireRun) keepUnseen(ctx context.Context, own []catalog.Snapshot) error {
-	lines := map[string]bool{}
+// keepUnseen keeps the backups that may be of another history than the last one of their line, until that line ends.
+func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []catalog.Snapshot) error {
+	shrinks := map[string]bool{}
 	for _, v := range r.out.Verdicts {
 		if !v.Keep {
-			lines[v.Snapshot.Line], lines[r.current] = true, true
+			shrinks[v.Snapshot.Line], shrinks[r.current] = true, true
 		}
 	}
-	for line := range lines {
+	keep := func(s catalog.Snapshot, why string) {
+		for i := range r.out.Verdicts {
+			if v := &r.out.Verdicts[i]; v.Snapshot.ID == s.ID {
+				v.Keep, v.Reasons = true, append(v.Reasons, why)
+			}
+		}
+	}
+	for line := range shrinks {
 		last, ok := lastOfLine(own, line)
-		if !ok {
+		if !ok || !slices.ContainsFunc(r.out.Verdicts, func(v Verdict) bool { return v.Snapshot.Line == line && v.Keep }) {
 			continue
 		}
 		m, err := r.Repository.Manifest(ctx, last)
 		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
 			return fmt.Errorf("nothing is expired: whether keys were lost is unknown: %w", err)
 		}
-		unseen, ok := identity.Unseen(own, m)
-		for i := range r.out.Verdicts {
-			if v := &r.out.Verdicts[i]; ok && v.Snapshot.ID == unseen.ID {
-				v.Keep, v.Reasons = true, append(v.Reasons, "later backups did not see it, and may be of another history")
-			}
+		if s, ok := identity.Unseen(lines, own, m); ok {
+			keep(s, "later backups did not see it, and may be of another history")
+		}
+		if s, ok := identity.Behind(own, last, r.now); ok {
+			keep(s, "it is newer than "+last.ID+", has a lower revision, and may be of another history")
 		}
 	}
 	return nil

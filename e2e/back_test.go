@@ -603,7 +603,8 @@ func testStoreIsAway(t *testing.T, unmounted bool) {
 	s.restartEmpty()
 	s.putEach("/new/", 10)
 	s.backup()
-	pause(s.backup())
+	blind := s.backup()
+	pause(blind)
 	tool(t, "rm", "-rf", s.storeDir())
 	tool(t, "mv", s.storeDir()+".away", s.storeDir())
 	s.store, s.second = main, offsite
@@ -611,10 +612,38 @@ func testStoreIsAway(t *testing.T, unmounted bool) {
 	s.run("copy", "dcs", "--to", "main").Exits(t, command.ExitOK)
 	s.critical("went_back")
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
-	s.backup()
+	empty := s.backup()
 	s.critical("went_back")
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
 	s.lose()
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "out of sight", "--at "+full.ID)
-	s.run("get", "dcs", "--prefix", "/data/", "--at", full.ID).Exits(t, command.ExitOK, "/data/")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "two histories", "--at "+full.ID)
+	s.run("get", "dcs", "--prefix", "/data/", "--at", "latest").Exits(t, command.ExitOK, "/data/", full.ID)
+	s.run("restore", "dcs", "--plan", "--at", blind.Line).Exits(t, command.ExitOK, "store "+full.ID)
+	tool(t, "rm", "-r", s.storeDir())
+	tool(t, "touch", s.storeDir())
+	s.run("lines", "accept", "dcs", empty.Line).Exits(t, command.ExitPartly, "is confirmed")
+}
+
+// The same, but the new history stays below the old revision, and only its backup is left of it.
+func TestLowerBackupWhileAStoreIsAway(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
+	s.putEach("/data/", 10)
+	full := s.backup()
+	pause(full)
+	main, offsite := s.store, "{file: {path: "+filepath.Join(s.dir, "offsite")+"}}"
+	s.store = offsite
+	s.configure()
+	s.restartEmpty()
+	s.putEach("/new/", 7)
+	lower := s.backup()
+	s.lose()
+	s.store, s.second = main, offsite
+	s.configure()
+	s.run("copy", "dcs", "--to", "main").Exits(t, command.ExitOK)
+	s.run("expire", "dcs").Exits(t, command.ExitOK)
+	s.run("get", "dcs", "--prefix", "/new/", "--at", lower.ID).Exits(t, command.ExitOK, "/new/")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "out of sight", "--at "+full.ID, "--at "+lower.ID)
+	s.run("restore", "dcs", "--plan", "--at", full.ID).Exits(t, command.ExitOK, lower.ID+" may be of another history")
 }

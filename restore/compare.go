@@ -53,8 +53,13 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		doubts = append(doubts, describeUnconfirmed(backup))
 	case effect.NoFork:
 	}
-	if id := g.history.undecidedBackup(g.src.Line); id != "" && found.Later == "" && found.IsEmpty() {
+	if id := g.history.undecidedBackup(g.src.Source); id != "" && found.Later == "" && found.IsEmpty() {
 		found.Later = "what only backup " + id + " has, which is of another history"
+	}
+	if m := g.src.from.Manifest; m != nil {
+		if s, ok := g.history.findUncompared(*m, r.Now()); ok {
+			doubts = append(doubts, "backup "+s.ID+" may be of another history, and what only it has is not restored")
+		}
 	}
 	if repo, named := r.backupRepository().(interface{ Stores() []string }); named && known.File == file &&
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
@@ -297,8 +302,12 @@ func (h *storedHistory) laterBackup(src *databaseSource, revision int64) string 
 }
 
 // undecidedBackup returns the id of the newest backup with writes of a cluster that was started empty after the current
-// line began, unless it is of this line; or "".
-func (h *storedHistory) undecidedBackup(line string) string {
+// line began, unless it is of the history of the source; or "".
+func (h *storedHistory) undecidedBackup(src Source) string {
+	line := src.Line
+	if src.Kind == state.KindStore {
+		line = catalog.HistoryOf(h.lines, catalog.Snapshot{Line: line, Time: src.Time})
+	}
 	current, _ := catalog.Current(h.lines)
 	var last catalog.Snapshot
 	for _, s := range h.snaps {

@@ -166,18 +166,28 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
 		})
 	}
-	marked := slices.Clone(snaps)
-	catalog.Mark(marked, history.lines)
-	if s, ok := identity.Unseen(marked, m); ok && (r.At == "" || r.At == "latest") {
+	if s, ok := history.findUncompared(m, r.Now()); ok {
+		first, second := s, chosen
+		if s.Time.After(chosen.Time) {
+			first, second = chosen, s
+		}
 		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("backup %s of %s was taken while %s of %s was out of sight, and no backup has "+
-				"compared them since", chosen.ID, stamp(chosen.Time), s.ID, stamp(s.Time)),
-			Risk: fmt.Sprintf("if the cluster was started empty or on old disks between them, the later one lacks data; "+
-				"see: requorum diff %s %s %s", r.Cluster, s.ID, chosen.ID),
+			What: fmt.Sprintf("backup %s of %s was taken while %s of %s was out of sight, so it may be of another history",
+				second.ID, stamp(second.Time), first.ID, stamp(first.Time)),
+			Risk: fmt.Sprintf("if the cluster was started empty or on old disks between them, each lacks data of the "+
+				"other; see: requorum diff %s %s %s", r.Cluster, first.ID, second.ID),
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
 		})
 	}
 	return agents.JoinRefusals(append(refusals, r.refuseUnusual(ctx, earlier, chosen, m)...))
+}
+
+// findUncompared returns a backup that may be of another history than m, although no line shows that.
+func (h *storedHistory) findUncompared(m catalog.Manifest, now time.Time) (catalog.Snapshot, bool) {
+	if s, ok := identity.Behind(h.snaps, m.Snapshot(), now); ok {
+		return s, true
+	}
+	return identity.Unseen(h.lines, h.snaps, m)
 }
 
 // listCandidates returns the best backups of each line, and why each was not chosen.

@@ -7,6 +7,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/seal"
@@ -55,7 +56,7 @@ func exitCode(err error, caught syscall.Signal) int {
 	var problems config.Problems
 	var problem config.Problem
 	var refusal agents.Refusal
-	var check *dbfile.CheckError
+	var damage *dbfile.CheckError
 	var kept *drills.StoreFailure
 	switch {
 	case err == nil:
@@ -78,15 +79,15 @@ func exitCode(err error, caught syscall.Signal) int {
 		return exitLocked
 	case errors.Is(err, seal.ErrCannotDecrypt):
 		return exitDecrypt
-	case errors.Is(err, repository.ErrVerify), errors.Is(err, seal.ErrDamaged), errors.As(err, &check):
+	case errors.Is(err, repository.ErrVerify), errors.Is(err, seal.ErrDamaged), errors.As(err, &damage):
 		return exitVerify
 	case errors.As(err, &refusal), errors.Is(err, backup.ErrHeld), errors.Is(err,
 		backup.ErrForeign): // after what no flag allows
 		return exitRefused
 	case errors.Is(err, restore.ErrAgents):
 		return exitAgents
-	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err,
-		drills.ErrObjective), errors.As(err, &kept):
+	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err, check.ErrPartly),
+		errors.Is(err, drills.ErrObjective), errors.As(err, &kept):
 		return exitPartly
 	}
 	return exitError

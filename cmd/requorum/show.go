@@ -144,8 +144,7 @@ func (a *app) showFacts(f catalog.Facts) {
 		printed.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
 			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
 		for _, k := range g.Owners {
-			printed.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key,
-				shorten(k.Value, 60), k.Lease)
+			printed.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key, shorten(k.Value, 60), k.Lease)
 		}
 		if g.Truncated > 0 {
 			printed.Linef(a.out, "%-14s   and %d more", "", g.Truncated)

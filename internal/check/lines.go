@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,10 +11,14 @@ import (
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // ErrNoLine means that a cluster has no line with an id.
 var ErrNoLine = errors.New("no such line")
+
+// ErrPartly means that only some stores have a confirmation.
+var ErrPartly = errors.New("partly done")
 
 // history compares the running cluster with its backups. If statuses is nil, it asks the members first.
 func (t Target) history(ctx context.Context, stored identity.Backups,
@@ -49,7 +54,9 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 		switch h := t.history(ctx, repo, nil); {
 		case h.WentBack != "" && h.Line.Line == id:
 			line, line.Cluster = h.Line, repo.Cluster()
-			err = repo.OpenLine(ctx, line)
+			if err = repo.OpenLine(ctx, line); !errors.Is(err, repository.ErrNoStore) {
+				err = nil // the confirmation reports the stores that fail
+			}
 		case err == nil:
 			return "line " + id + " needs no confirmation", nil
 		}
@@ -57,7 +64,11 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "line " + id + " is confirmed as a history of " + t.Name, repo.AcceptLine(ctx, line)
+	result := "line " + id + " is confirmed as a history of " + t.Name
+	if err = repo.AcceptLine(ctx, line); err != nil && !errors.Is(err, repository.ErrNoStore) {
+		err = fmt.Errorf("%w: %s, but not in every store: %w", ErrPartly, result, err)
+	}
+	return result, err
 }
 
 // WithdrawLine undoes [Target.AcceptLine], and returns the result for a person.

@@ -81,10 +81,14 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		latest = lastBefore(snaps, latest, fall.Time)
 	}
 	m, _ := stored.Manifest(ctx, latest) // without it, only lines and revisions are compared
-	catalog.Mark(snaps, lines)
-	if unseen, ok := Unseen(snaps, m); ok {
-		if earlier, err := stored.Manifest(ctx, unseen); err == nil && r.compare(ctx, earlier) == cluster.Different {
-			latest, m = unseen, earlier
+	lacksData := func(m catalog.Manifest) bool {
+		return r.compare(ctx, m) == cluster.Different || m.ClusterID == seen.ClusterID && lostUsers(ctx, c, serving, m)
+	}
+	var since time.Time
+	if unseen, ok := Unseen(lines, snaps, m); ok {
+		if earlier, err := stored.Manifest(ctx, unseen); err == nil && lacksData(earlier) && !lacksData(m) &&
+			r.Revision >= latest.Revision {
+			latest, m, since = unseen, earlier, unseen.Time
 		}
 	}
 	h.Backup = latest
@@ -100,6 +104,7 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	leave := func(reason string) {
 		if !h.New && !unconfirmed && !h.Recorded {
 			h.open(lines, seen, reason)
+			h.Line.Since = since
 		}
 	}
 	lacks := ""
@@ -169,6 +174,7 @@ func Contradicted(lines []catalog.Line, line catalog.Line, last catalog.Manifest
 	h := Continuity{Line: line, Backup: last.Snapshot()}
 	lines = slices.DeleteFunc(slices.Clone(lines), func(l catalog.Line) bool { return l.Line == line.Line })
 	h.open(append(lines, line), seen, differsFrom(last.ID))
+	h.Line.Since = last.Time
 	return h
 }
 

@@ -18,10 +18,10 @@ const (
 func isIn(g gap, t time.Time) bool { return t.After(g[0]) && t.Before(g[1]) }
 
 // Unseen returns the last good backup that was out of sight when m, or one before it, was taken. Until they are
-// compared, m may be of another history. ok is false if there is none. snaps must be marked by
-// [catalog.Mark].
-func Unseen(snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
-	gaps := slices.Concat(m.Gaps, m.BlindGaps)
+// compared, m may be of another history. ok is false if there is none.
+func Unseen(lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
+	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
+	catalog.Mark(snaps, lines)
 	for _, s := range snaps {
 		hides := func(g gap) bool { return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported) }
 		if s.ID != m.ID && !s.Failed() && s.Time.After(last.Time) && slices.ContainsFunc(gaps, hides) {
@@ -29,6 +29,17 @@ func Unseen(snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot
 		}
 	}
 	return last, ok
+}
+
+// Behind returns the newest good backup of the line of high if it has a lower revision: the cluster went back while
+// high was out of sight. A backup from the future only shows a wrong clock.
+func Behind(snaps []catalog.Snapshot, high catalog.Snapshot, now time.Time) (newest catalog.Snapshot, ok bool) {
+	for _, s := range snaps {
+		if s.Line == high.Line && !s.Failed() && s.Time.After(newest.Time) && !s.Time.After(now) {
+			newest = s
+		}
+	}
+	return newest, newest.Time.After(high.Time) && newest.Revision < high.Revision
 }
 
 // Gaps are those of a [catalog.Manifest].

@@ -40,6 +40,9 @@ type Line struct {
 	// Empty reports that its cluster began without data, in the place of a cluster that has backups: a service manager
 	// may have started etcd on a lost disk.
 	Empty bool `json:"empty,omitempty"`
+	// Since is the time of the last backup that is known to be of Parent. Later ones in Parent were taken while that one
+	// was out of sight, and are of this line's history. It can be zero.
+	Since time.Time `json:"since,omitzero"`
 	// Accepted reports that a person confirmed the line. It is no part of the object, but one of its own beside it.
 	Accepted bool `json:"-"`
 }
@@ -47,6 +50,16 @@ type Line struct {
 // Unconfirmed reports whether the line may be another cluster's, or the result of a lost disk. Until a person accepts
 // it, it is never current, it is restored only if it is named, and nothing is expired because of it.
 func (l Line) Unconfirmed() bool { return (l.Elsewhere || l.Empty) && !l.Accepted }
+
+// HistoryOf returns the line to whose history a backup belongs: its own, or an unconfirmed one that was opened later.
+func HistoryOf(lines []Line, s Snapshot) string {
+	for _, l := range lines {
+		if l.Unconfirmed() && l.Parent == s.Line && !l.Since.IsZero() && s.Time.After(l.Since) {
+			return l.Line
+		}
+	}
+	return s.Line
+}
 
 // Check returns an error unless l is complete and agrees with its key.
 func (l Line) Check(key string) error {

@@ -124,7 +124,7 @@ func FindAny(lines []Line, snaps []Snapshot, ref string, now time.Time) (found S
 }
 
 func (f finder) find(lines []Line, snaps []Snapshot, ref string) (found Snapshot, note string, err error) {
-	f.imports = map[string]bool{}
+	f.lines, f.imports = lines, map[string]bool{}
 	if current, ok := Current(lines); ok {
 		f.current = current.Line
 	}
@@ -157,6 +157,7 @@ type finder struct {
 	now     time.Time
 	any     bool // failed ones too
 	current string
+	lines   []Line
 	imports map[string]bool
 	snaps   []Snapshot
 }
@@ -166,7 +167,7 @@ func (f finder) pick(fits func(Snapshot) bool) (found Snapshot, note string, ok 
 	failed := 0
 	for _, s := range f.snaps {
 		switch {
-		case !fits(s):
+		case !fits(s), HistoryOf(f.lines, s) != s.Line:
 		case s.Failed() && !f.any:
 			failed++
 			note = fmt.Sprintf("%s was passed over: it failed its verification", s.ID)
