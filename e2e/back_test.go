@@ -585,14 +585,22 @@ func TestStartedEmptyWhileAStoreIsAway(t *testing.T) {
 	}
 }
 
+// siteWithOneBackup returns a site that retains one backup, that backup with keys below /data/, and a second store that
+// is not configured yet.
+func siteWithOneBackup(t *testing.T, keys int) (s *site, full taken, offsite string) {
+	t.Helper()
+	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
+	s.putEach("/data/", keys)
+	full = s.backup()
+	pause(full)
+	return s, full, "{file: {path: " + filepath.Join(s.dir, "offsite") + "}}"
+}
+
 func testStoreIsAway(t *testing.T, unmounted bool) {
 	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
-		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
-	s.putEach("/data/", 5)
-	full := s.backup()
-	pause(full)
-	main, offsite := s.store, "{file: {path: "+filepath.Join(s.dir, "offsite")+"}}"
+	s, full, offsite := siteWithOneBackup(t, 5)
+	main := s.store
 	if unmounted {
 		s.second = offsite
 	} else {
@@ -627,12 +635,8 @@ func testStoreIsAway(t *testing.T, unmounted bool) {
 // The same, but the new history stays below the old revision, and only its backup is left of it.
 func TestLowerBackupWhileAStoreIsAway(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
-		cluster: "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"})
-	s.putEach("/data/", 10)
-	full := s.backup()
-	pause(full)
-	main, offsite := s.store, "{file: {path: "+filepath.Join(s.dir, "offsite")+"}}"
+	s, full, offsite := siteWithOneBackup(t, 10)
+	main := s.store
 	s.store = offsite
 	s.configure()
 	s.restartEmpty()

@@ -268,9 +268,11 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	if own := withoutHold(s.scope.value("config")); !slices.Contains(r.read, leader.URL) {
-		h.Ignores = parseConfig(protectSlots(own)).own("ignore_slots")
-		r.protects = len(parseConfig(own).settings().changes(parseConfig(protectSlots(own)).settings())) > 0
+	if !slices.Contains(r.read, leader.URL) {
+		own := withoutHold(s.scope.value("config"))
+		protected := parseConfig(protectSlots(own))
+		h.Ignores = protected.own("ignore_slots")
+		r.protects = !maps.Equal(parseConfig(own).settings(), protected.settings())
 	}
 	r.primary, r.last = leader.label, h
 	if !r.furthest.isKnown() {

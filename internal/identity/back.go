@@ -85,9 +85,8 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		return r.compare(ctx, m) == cluster.Different || m.ClusterID == seen.ClusterID && lostUsers(ctx, c, serving, m)
 	}
 	var since time.Time
-	if unseen, ok := Unseen(lines, snaps, m); ok {
-		if earlier, err := stored.Manifest(ctx, unseen); err == nil && lacksData(earlier) && !lacksData(m) &&
-			r.Revision >= latest.Revision {
+	if unseen, ok := Unseen(lines, snaps, m); ok && r.Revision >= latest.Revision {
+		if earlier, err := stored.Manifest(ctx, unseen); err == nil && lacksData(earlier) && !lacksData(m) {
 			latest, m, since = unseen, earlier, unseen.Time
 		}
 	}
