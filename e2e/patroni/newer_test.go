@@ -118,6 +118,7 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 	l.awaitSlot(l.node("c"))
 	l.writer.more(unreadChanges)
 	l.lose()
+	l.demoted("c")
 	l.startWithoutEtcd("a")
 	l.startWithoutEtcd("b")
 	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "ignore_slots is set") {
