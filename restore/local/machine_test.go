@@ -10,8 +10,8 @@ import (
 
 // A configuration that was copied to another machine must not take that machine for the member without a host.
 func TestMemberOfAnotherMachine(t *testing.T) {
-	const here, there, further = "http://127.0.0.1:2380", "http://192.0.2.1:2380", "http://192.0.2.2:2380"
-	const ssh = "ssh://root@192.0.2.2"
+	const here, there, further = "http://127.0.0.1:2380", "http://203.0.113.1:2380", "http://203.0.113.2:2380"
+	const ssh = "ssh://root@203.0.113.2"
 	for _, c := range []struct {
 		name, own, other, otherHost string
 		hasData                     bool
@@ -19,7 +19,7 @@ func TestMemberOfAnotherMachine(t *testing.T) {
 	}{
 		{"its own machine", here, further, ssh, false, ""},
 		{"another member's machine", there, here, ssh, true, "this is the machine of b"},
-		{"no member has a host", there, here, "", true, `"host: ssh://root@192.0.2.1"`},
+		{"no member has a host", there, here, "", true, `"host: ssh://root@203.0.113.1"`},
 		{"IPv6", "http://[2001:db8::1]:2380", here, ssh, true, "ssh://root@[2001:db8::1]"},
 		{"a laptop", there, further, ssh, false, "create its data dir"},
 		{"a translated address", there, further, ssh, true, ""},
