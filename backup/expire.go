@@ -235,7 +235,7 @@ func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []
 		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
 			return fmt.Errorf("nothing is expired: whether keys were lost is unknown: %w", err)
 		}
-		if s, ok := identity.Unseen(lines, own, m); ok {
+		for _, s := range identity.AllUnseen(lines, own, m) {
 			keep(s, "later backups did not see it, and may be of another history")
 		}
 		if s, ok := identity.Behind(own, last, r.now); ok {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -222,4 +223,21 @@ func TestPruneKeepsALogWithoutDataDir(t *testing.T) {
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "may have had more")
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "a raft log whose database is missing")
 	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "removed "+wal+".before-")
+}
+
+// A backup that expire is about to delete is no copy of an old data dir.
+func TestPruneDoesNotRelyOnAMarkedBackup(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: "    retention: {last: 1, minimum: 1, old_lines: 1s}\n"})
+	s.putEach("/data/", 5)
+	first := s.backup()
+	s.putEach("/later/", 1)
+	last := s.backup()
+	s.restore("--at", first.ID, "--replace-healthy", "dcs")
+	until(t, "the old line to be marked", func() bool {
+		r := s.run("expire", "dcs", "--accept-unusual").Exits(t, command.ExitOK)
+		return regexp.MustCompile(last.ID + ".* marked ").MatchString(r.Stdout)
+	})
+	s.prune(1)
 }

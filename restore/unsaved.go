@@ -149,7 +149,8 @@ func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state
 }
 
 // selectBackups returns the good backups that can have the contents of a dir at a revision: those of its cluster id
-// around this revision, the first one since the run, and imports of this revision or this run.
+// around this revision, the first one since the run, and imports of this revision or this run. A backup that is marked
+// for deletion does not count.
 func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.Snapshot {
 	var before, after, since catalog.Snapshot
 	var imports []catalog.Snapshot
@@ -158,7 +159,7 @@ func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.
 			return l.Line == b.Line && l.ClusterID == s.log.ClusterID
 		})
 		switch {
-		case b.Failed():
+		case b.Failed(), !b.DeleteAt.IsZero():
 		case b.Imported:
 			if b.Revision == revision || strings.HasSuffix(b.SavedFor, " run "+of.Run) {
 				imports = append(imports, b)

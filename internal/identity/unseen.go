@@ -17,18 +17,27 @@ const (
 
 func isIn(g gap, t time.Time) bool { return t.After(g[0]) && t.Before(g[1]) }
 
-// Unseen returns the last good backup that was out of sight when m, or one before it, was taken. Until they are
-// compared, m may be of another history. ok is false if there is none.
-func Unseen(lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
+// AllUnseen returns the backups that were out of sight when m, or one before it, was taken: the last good one of each
+// gap, the newest first. Until they are compared, m may be of another history.
+func AllUnseen(lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest) (unseen []catalog.Snapshot) {
 	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
 	catalog.Mark(snaps, lines)
+	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	for _, s := range snaps {
 		hides := func(g gap) bool { return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported) }
-		if s.ID != m.ID && !s.Failed() && s.Time.After(last.Time) && slices.ContainsFunc(gaps, hides) {
-			last, ok = s, true
+		if s.ID != m.ID && !s.Failed() && slices.ContainsFunc(gaps, hides) {
+			unseen, gaps = append(unseen, s), slices.DeleteFunc(gaps, hides)
 		}
 	}
-	return last, ok
+	return unseen
+}
+
+// Unseen returns the first of [AllUnseen]. ok is false if there is none.
+func Unseen(lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest) (last catalog.Snapshot, ok bool) {
+	if all := AllUnseen(lines, snaps, m); len(all) > 0 {
+		return all[0], true
+	}
+	return last, false
 }
 
 // Behind returns the newest good backup of the line of high if it has a lower revision: the cluster went back while
