@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -123,6 +126,9 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 		flag, given = "--discard-writes", x.DiscardWrites
 	}
 	if run != "" && given {
+		if err := x.refuseOutdatedKeys(ctx, found); err != nil {
+			return err
+		}
 		if e := x.plan.Effect; e != nil {
 			e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", revision)
 			e.Summarize()
@@ -133,6 +139,37 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	return overtakenError{agents.Refusal{What: what,
 		Risk: "these writes would be lost; see whether the cluster serves: " + x.commandLine("check"),
 		Flag: "the same command, which plans anew, or " + flag}}
+}
+
+// refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
+// its value from the agents. No flag gives that up: agents destroy data of their own when they find older settings.
+func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) error {
+	var planned int64
+	for _, log := range x.plan.Disks {
+		planned = max(planned, log.DBRevision)
+	}
+	if len(x.plan.Source.Keys) == 0 || len(disks) == 0 || planned == 0 {
+		return nil
+	}
+	changed := ""
+	db, remove, err := x.openDisk(ctx, disks[0])
+	if err == nil {
+		defer remove()
+		err = dbfile.ReadChanges(db.Name(), planned, func(e *mvccpb.Event) {
+			if x.plan.Source.Keys[string(e.Kv.Key)] != nil {
+				changed = string(e.Kv.Key)
+			}
+		})
+	}
+	if err != nil {
+		x.addNote("whether the settings of the agents have changed since the plan is unknown: %v", err)
+	}
+	if changed == "" {
+		return context.Cause(ctx)
+	}
+	return overtakenError{agents.Refusal{What: "the settings in " + changed + " have changed since the plan",
+		Risk: "with the earlier ones, the agents may delete data of their own, such as a replication slot",
+		Flag: "the same command, which plans anew"}}
 }
 
 // findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as

@@ -14,6 +14,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/leased"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
 )
@@ -127,5 +129,43 @@ func TestHostsAreCheckedAgain(t *testing.T) {
 	}).Run(t.Context())
 	if !errors.As(err, new(*restore.ChecksError)) {
 		t.Errorf("want failed checks before the first change: %v", err)
+	}
+}
+
+// answering is a seeder whose programs answer, so that a restore writes their keys.
+type answering struct{ seeder }
+
+func (answering) Gate(context.Context, agents.Known) (agents.Baseline, error) {
+	return agents.Baseline{Data: []byte("{}")}, nil
+}
+
+// --replace-healthy gives up later writes, but not a later change of the settings that the plan has taken from agents.
+func TestSettingsChangeAfterThePlan(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	general, err := leased.New(leased.Options{Prefix: "/app/"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	agent := answering{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}}
+	restoreWhile := func(key string) error {
+		_, err := b.restorer(func(at string) {
+			if at == "done:stage" {
+				etcdtest.Put(t, b.Client(t), key, "later")
+			}
+		}, overHealthy, func(o *restore.Options) {
+			o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
+		}).Run(t.Context())
+		b.WaitHealthy(t)
+		return err
+	}
+	id := b.clusterID(t)
+	if err := restoreWhile("/app/config"); !errors.As(err, new(agents.Refusal)) || b.clusterID(t) != id {
+		t.Fatalf("want a refusal, and the old cluster: %v", err)
+	}
+	if err := restoreWhile("/app/other"); err != nil {
+		t.Errorf("with a write to another key: %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -193,4 +194,37 @@ func (r *restoration) killedPlanning() (at time.Time) {
 		}
 	})
 	return at
+}
+
+// openBriefly writes the database of a source to the spool and checks it. The caller calls remove.
+func (r *restoration) openBriefly(ctx context.Context, src *state.Source) (db *state.Database, remove func(),
+	err error) {
+	name := catalog.NewID(catalog.KindRun)
+	lock, err := r.lockSpool(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := os.OpenFile(r.spoolFile(name, "db"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	remove = func() {
+		if err := errors.Join(f.Close(), r.removeSpool(name), lock.Close()); err != nil {
+			r.Log.Warn("remove a database from the spool", "error", err)
+		}
+	}
+	if err == nil {
+		db, err = state.Open(ctx, state.Point{Source: src}, f, state.OpenOptions{Progress: progress.Discard{}})
+	}
+	if err != nil {
+		remove()
+		return nil, nil, err
+	}
+	return db, remove, nil
+}
+
+// openDisk is openBriefly for the data of a member, with what only its raft log has.
+func (r *restoration) openDisk(ctx context.Context, s survivor) (db *state.Database, remove func(), err error) {
+	return r.openBriefly(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
+		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
+			_, err := r.recoverCopy(ctx, s, dst, progress)
+			return err
+		}})
 }

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -66,11 +64,7 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 }
 
 func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare bool) dirCopy {
-	dir, remove, err := d.open(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
-		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
-			_, err := d.r.recoverCopy(ctx, s, dst, progress)
-			return err
-		}})
+	dir, remove, err := d.r.openDisk(ctx, s)
 	if err != nil {
 		return dirCopy{unsaved: "what cannot be read", err: err}
 	}
@@ -94,29 +88,6 @@ func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare
 	}
 	d.known[print] = c
 	return c
-}
-
-// open writes the database of a source to the spool and checks it. The caller calls remove.
-func (d *dirSaver) open(ctx context.Context, src *state.Source) (db *state.Database, remove func(), err error) {
-	name := catalog.NewID(catalog.KindRun)
-	lock, err := d.r.lockSpool(name)
-	if err != nil {
-		return nil, nil, err
-	}
-	f, err := os.OpenFile(d.r.spoolFile(name, "db"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	remove = func() {
-		if err := errors.Join(f.Close(), d.r.removeSpool(name), lock.Close()); err != nil {
-			d.r.Log.Warn("remove a database from the spool", "error", err)
-		}
-	}
-	if err == nil {
-		db, err = state.Open(ctx, state.Point{Source: src}, f, state.OpenOptions{Progress: progress.Discard{}})
-	}
-	if err != nil {
-		remove()
-		return nil, nil, err
-	}
-	return db, remove, nil
 }
 
 // findCopy looks for a backup with the contents of a dir. The earlier values in the history of the dir must be in
@@ -191,7 +162,7 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *stat
 		*covered = old.Revision
 		return e, nil
 	}
-	stored, remove, err := d.open(ctx, state.Stored(d.r.Repository, snap, m))
+	stored, remove, err := d.r.openBriefly(ctx, state.Stored(d.r.Repository, snap, m))
 	if err != nil {
 		return e, err
 	}

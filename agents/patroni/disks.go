@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,17 +48,42 @@ func readDisk(ctx context.Context, read machineReader, dir string, e *endpoint) 
 	return disk{endpoint: e, err: cmp.Or(err, errors.New("no Patroni of this scope runs there"))}
 }
 
-// newestSettings returns the settings that changed last, because a node that was down has older ones. note names the
-// node.
-func newestSettings(disks []disk) (config []byte, note string) {
-	var saved time.Time
+// A version is the settings of one node, and the last time at which they are known to have been current.
+type version struct {
+	node   string
+	config []byte
+	at     time.Time
+}
+
+func versionsOn(disks []disk) (all []version) {
 	for _, d := range disks {
-		if parseConfig(d.node.Config).looksDynamic() && (config == nil || d.node.Saved.After(saved)) {
-			config, saved = d.node.Config, d.node.Saved
-			note = fmt.Sprintf("with the settings that %s saved at %s", d.base, saved.UTC().Format(time.RFC3339))
+		if parseConfig(d.node.Config).looksDynamic() {
+			all = append(all, version{d.base, d.node.Config, d.node.Saved})
 		}
 	}
-	return config, note
+	return all
+}
+
+// askVersions returns the settings that the nodes of a baseline still remember.
+func (a *Scope) askVersions(ctx context.Context, known baseline) []version {
+	return slices.DeleteFunc(askAll(a.rest, func(e *endpoint) (v version) {
+		if n := known.node(e.base); n.URL != "" {
+			v = version{e.base, a.client.tryGet(ctx, e, "/config"), time.Unix(n.Seen, 0)}
+		}
+		return v
+	}), func(v version) bool { return len(parseConfig(v.config)) == 0 })
+}
+
+// newest returns the latest version, because a node that was down or hung has an older one. Clocks can mislead, so
+// differ reports that there are others.
+func newest(all []version) (last version, differ bool) {
+	for _, v := range all {
+		differ = differ || !maps.Equal(settingsOf(v.config), settingsOf(all[0].config))
+		if last.config == nil || v.at.After(last.at) {
+			last = v
+		}
+	}
+	return last, differ
 }
 
 // problems returns why settings are missing, for the end of a sentence.

@@ -106,6 +106,8 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 		config, whose = with(protectSlots(config), "pause", nil), whose+", with ignore_slots"
 		if known.isPaused() {
 			config = with(config, "pause", []byte("true"))
+		} else if parseConfig(withoutHold(t.value("config"))).isPaused() {
+			whose += ", and without the backup's pause, which no node confirms"
 		}
 	}
 	if h.Pauses = !parseConfig(config).isPaused(); h.Pauses {

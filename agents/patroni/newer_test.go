@@ -22,6 +22,7 @@ func TestNewerSettings(t *testing.T) {
 		remembers string
 		disks     int
 		given     string
+		outdated  bool // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
 	}{
@@ -31,6 +32,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the disk of a node that runs", disks: 1, ttl: "32"},
 		{name: "all disks after a power failure", silent: true, disks: 2, ttl: "32"},
 		{name: "one disk after a power failure", silent: true, disks: 1, ttl: "32", protected: true},
+		{name: "the disks differ", silent: true, disks: 2, outdated: true, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -47,6 +49,9 @@ func TestNewerSettings(t *testing.T) {
 					disks = append(disks, agents.PatroniNode{Scope: "main", REST: n.server.Listener.Addr().String(),
 						Saved: time.Unix(1, 0), Config: []byte(saved)})
 				}
+			}
+			if test.outdated {
+				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(told)
 			}
 			a := l.agent(Options{})
 			base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})

@@ -58,7 +58,10 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	wait.Wait()
 	if config == nil && opt.PatroniNodes != nil {
 		disks = a.readDisks(ctx, opt.PatroniNodes)
-		config, seed.Note = newestSettings(disks)
+		if last, _ := newest(versionsOn(disks)); last.config != nil {
+			config = last.config
+			seed.Note = fmt.Sprintf("with the settings that %s saved at %s", last.node, last.at.UTC().Format(time.RFC3339))
+		}
 	}
 	ids := nodesByID{}
 	ids.addAnswers(answers)
@@ -91,12 +94,12 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 const diskTime = 10 * time.Second
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
-const unreadNote = "the settings cannot be read from every node, so older ones may be used, also for " +
-	"synchronous_mode. " + protectedNote + ". --patroni-config SCOPE=FILE takes them from a node's " +
-	"patroni.dynamic.json: copy that file before you start its Patroni, which overwrites it"
+const unreadNote = "the settings cannot be read from every node, or differ, so older ones may be used, also for " +
+	"synchronous_mode and slots. " + protectedNote + ". When a restore begins, --patroni-config SCOPE=FILE takes " +
+	"them from a node's patroni.dynamic.json: copy that file before you start its Patroni, which overwrites it"
 
-const protectedNote = "ignore_slots is set, so that Patroni drops no replication slot: check the settings with " +
-	"`patronictl edit-config`, and remove it there"
+const protectedNote = "ignore_slots is set, so that Patroni keeps the replication slots that they do not name: check " +
+	"the settings with `patronictl edit-config`, and remove it there"
 
 // newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
 // operator's, or nil.
@@ -112,10 +115,13 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if _, proven := known.primary(); config == nil && len(known.Agents) > 0 && !proven {
 		seed.Note = unreadNote // a replica's Patroni may have hung while they were changed
 	}
-	if config == nil && known.Remembers {
-		config = nodes.askScopeInfo(ctx).config
+	var versions []version
+	if config != nil {
+		versions = []version{{config: config}}
+	} else if known.Remembers {
+		versions = nodes.askVersions(ctx, known)
 	}
-	if config == nil && opt.PatroniNodes != nil {
+	if len(versions) == 0 && opt.PatroniNodes != nil {
 		reading, cancel := context.WithTimeout(ctx, diskTime)
 		defer cancel()
 		disks := nodes.readDisks(reading, opt.PatroniNodes)
@@ -124,17 +130,18 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 			disks = slices.DeleteFunc(disks, func(d disk) bool { return known.Names[d.base] == "" && !known.Keyless })
 			seed.Note = unreadNote
 		}
-		config, _ = newestSettings(disks)
+		versions = versionsOn(disks)
 	}
+	last, differ := newest(versions)
 	switch {
-	case config == nil && known.Keyless:
+	case last.config == nil && known.Keyless:
 		return agents.Seed{}, ctx.Err()
-	case config == nil:
+	case last.config == nil:
 		return agents.Seed{Note: unreadNote}, ctx.Err()
-	case seed.Note != "":
-		config = protectSlots(config)
+	case seed.Note != "" || differ:
+		last.config, seed.Note = protectSlots(withoutHold(last.config)), unreadNote
 	}
-	seed.Keys = map[string][]byte{a.dir + "config": config}
+	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()
 }
 

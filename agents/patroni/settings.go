@@ -69,6 +69,9 @@ func (s settings) changes(now settings) []string {
 	return changed
 }
 
+// settingsOf returns the settings in the value of a config key, without its hold.
+func settingsOf(config []byte) settings { return parseConfig(withoutHold(config)).settings() }
+
 // protectSlots returns a config with which Patroni drops no replication slot. Otherwise it drops every slot that its
 // settings do not name.
 func protectSlots(value []byte) []byte {

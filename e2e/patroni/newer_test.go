@@ -186,3 +186,27 @@ func TestStatusIsAhead(t *testing.T) {
 		t.Error(wrong)
 	}
 }
+
+// The settings change while the members of a healthy etcd are stopped. The restore puts everything back, and its
+// repetition keeps them.
+func TestSettingsChangeAfterThePlan(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{twoNodes: true, logical: true})
+	l.backup()
+	l.block(planned)
+	begun := l.begin("restore", "dcs", "--yes", "--replace-healthy", "dcs")
+	l.reach(planned)
+	settings := l.changed(l.get("config"), "slots", feedSlot)
+	l.put("config", settings)
+	l.awaitSlot(l.node("a"))
+	l.writer.more(unreadChanges)
+	l.unblock(planned)
+	begun.Wait(t).Exits(t, command.ExitRefused, "have changed since the plan")
+	l.serving()
+	l.restore(agents.NoLoss, "--replace-healthy", "dcs")
+	if wrong := l.leftovers(settings); wrong != "" {
+		t.Error(wrong)
+	}
+	l.keepsSlot("a")
+}
