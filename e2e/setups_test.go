@@ -204,3 +204,10 @@ func TestTwoMembersInOneDirectory(t *testing.T) {
 	tool(t, "ln", "-s", s.Members[1].DataDir, s.Members[0].DataDir)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "is also the data dir of "+s.Members[0].Name)
 }
+
+// etcd's open files are elsewhere if the directory member is a link. The data dir is the one that etcd was given.
+func TestInitWithLinkedMember(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir -p one big/member; ln -s ../big/member one/member; up one 2379; $init
+grep 'data_dir: .*/one$' requorum.yaml`).Exits(t, command.ExitOK)
+}

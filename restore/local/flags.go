@@ -71,7 +71,7 @@ func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
 		return f.DataDir != "" && open != "" && !isSameFile(proc.root+open, named) &&
 			!isSameFile(proc.root+open, proc.root+named)
 	}
-	if differs(data, f.DataDir) {
+	if data != "" && differs(data+"/member", f.DataDir+"/member") { // member can be a link
 		f.DataDir = p.configuredPath(proc.root, data)
 	}
 	if differs(wal, walDirOf(f.DataDir, f.WALDir)) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -34,6 +35,20 @@ func TestMemberOfAnotherMachine(t *testing.T) {
 		_, err := host.Inspect(t.Context(), restore.InspectRequest{Member: m})
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+// An address that this machine lacks may be translated to it, but not if the data dir shows other addresses.
+func TestDataOfAnotherMember(t *testing.T) {
+	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
+	c.Stop(t)
+	for _, peer := range []string{"http://203.0.113.1:2380", c.Members[0].PeerURL} {
+		m := restore.Member{Name: "a", PeerURL: peer, ClientURL: "http://203.0.113.1:2379", DataDir: c.Members[0].DataDir,
+			Service: restore.Service{Start: "true", Stop: "true", Status: "false"}}
+		_, err := Among([]restore.Member{m}).Inspect(t.Context(), restore.InspectRequest{Member: m})
+		if err == nil || !strings.Contains(err.Error(), "is that of "+c.Members[0].Name) {
+			t.Errorf("with the peer URL %s: %v", peer, err)
 		}
 	}
 }

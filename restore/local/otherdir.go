@@ -81,17 +81,20 @@ func (p *memberDirs) findMisplaced() string {
 	return ""
 }
 
-// isOwnData reports whether a data dir is this member's, by the member id in its log and the member list in its
-// database.
+// isOwnData reports whether a data dir is this member's.
 func (p *memberDirs) isOwnData(dir string) bool {
-	_, id, err := dbfile.ReadLogIDs(filepath.Join(dir, "member", "wal"))
-	if err != nil {
-		return false
+	return slices.Contains(memberIn(dir, walDirOf(dir, "")).PeerURLs, p.member.PeerURL)
+}
+
+// memberIn returns whose a data dir is, by the member id in its log and the member list in its database. The result is
+// zero if that cannot be read.
+func memberIn(dir, wal string) dbfile.ListedMember {
+	_, id, err := dbfile.ReadLogIDs(wal)
+	members, _ := dbfile.ReadMembers(filepath.Join(dir, "member", "snap", "db"))
+	if i := slices.IndexFunc(members, func(m dbfile.ListedMember) bool { return m.ID == id }); err == nil && i >= 0 {
+		return members[i]
 	}
-	members, err := dbfile.ReadMembers(filepath.Join(dir, "member", "snap", "db"))
-	return err == nil && slices.ContainsFunc(members, func(m dbfile.ListedMember) bool {
-		return m.ID == id && slices.Contains(m.PeerURLs, p.member.PeerURL)
-	})
+	return dbfile.ListedMember{}
 }
 
 // warnMisplaced warns of an empty data dir if the member's data is beside it, unless etcd is known to use the

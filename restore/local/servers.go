@@ -228,7 +228,8 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	if all := cwd + strings.Join(argv, ""); !filepath.IsAbs(set[flag]) || printed.Line(all) != all {
 		return s
 	}
-	find := printed.Command("pgrep", "-U", strconv.Itoa(os.Geteuid()), "-f", "--",
+	// The etcd of a container can have the same arguments.
+	find := "pgrep --ns $$ --nslist pid " + printed.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--",
 		"-"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( -|$)")
 	return restore.Service{Start: printed.Command("cd", cwd) + " && exec " + printed.Command(argv...) + " &",
 		Stop: "kill $(" + find + ")", Status: find}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -84,6 +85,10 @@ func (c commands) readStart(words []string, plain bool) (o startForecast) {
 				env = append(env, before)
 			case k == 1 && words[0] == "cd":
 				from.cwd = filepath.Join("/", before)
+				if _, err := os.Stat(from.cwd); plain && isMissing(err) && !disk.IsInside(from.cwd, c.data) {
+					o.problem("service", "the start command changes to a directory that is gone: %s",
+						printed.Command("mkdir", "-p", from.cwd))
+				}
 			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
 				from.prepared = true
 			}

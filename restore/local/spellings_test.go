@@ -169,6 +169,11 @@ func TestRepeatedCommands(t *testing.T) {
 			t.Errorf("%s is read as %+v", s.Start, f)
 		}
 	}
+	s := repeatCommand(append([]string{"./etcd"}, lines[0]...), program, dir+"/gone")
+	if o := (commands{&memberDirs{member: restore.Member{Service: s}, data: dir + "/d"}}).forecast(t.Context()); !strings.Contains(
+		fmt.Sprint(o), "mkdir -p") {
+		t.Errorf("after a reboot has removed its directory, %s is read as %+v", s.Start, o)
+	}
 }
 
 // isForced reports whether a server has logged force-new-cluster.
