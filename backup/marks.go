@@ -150,6 +150,27 @@ func Protect(ctx context.Context, repo *repository.Repository, snap catalog.Snap
 	return nil
 }
 
+// deleteTime is how long after its last look at the marks an expiry may still delete a backup.
+const deleteTime = 2 * time.Second
+
+// Keep is [Protect] for a backup that an expiry may be deleting at this moment. It fails if the backup is gone then.
+func Keep(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot, why string) error {
+	err := Protect(ctx, repo, snap, why)
+	if err != nil && !errors.Is(err, ErrPartial) {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(deleteTime):
+	}
+	snaps, listErr := repo.Snapshots(ctx)
+	if listErr == nil && !slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == snap.ID }) {
+		return fmt.Errorf("backup %s is gone: expire was already deleting it", snap.ID)
+	}
+	return err
+}
+
 // Release ends the protection of a backup: from now on the retention decides. If it is the last one before a large loss
 // of keys, that also confirms the loss, and no older backup is protected because of it. An error names the stores that
 // still protect the backup.

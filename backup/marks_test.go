@@ -170,6 +170,18 @@ func TestProtect(t *testing.T) {
 	}
 }
 
+// An expiry that has looked at the marks just before deletes the backup all the same.
+func TestKeepComesTooLate(t *testing.T) {
+	s := newTestStores(t, 2, memory.New(nil), memory.New(nil))
+	snap := s.snapshot(t, s.ids[0])
+	if err := s.repo.Delete(t.Context(), snap); err != nil {
+		t.Fatal(err)
+	}
+	if err := backup.Keep(t.Context(), s.repo, snap, "test"); err == nil || !strings.Contains(err.Error(), "is gone") {
+		t.Errorf("keep of a deleted backup: %v", err)
+	}
+}
+
 // A store that joins later must learn which backups are protected, so that it protects them if it is the only one left.
 func TestProtectionReachesEveryStore(t *testing.T) {
 	s := newTestStores(t, 3, memory.New(nil), memory.New(nil))

@@ -54,7 +54,7 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 		err = backup.Release(ctx, repo, snap, describeAction("released"))
 		message = fmt.Sprintf("backup %s is released: the retention decides about it again", snap.ID)
 	} else {
-		err = backup.Protect(ctx, repo, snap, describeAction("protected"))
+		err = backup.Keep(ctx, repo, snap, describeAction("protected"))
 	}
 	if err == nil {
 		err = t.reportEmptyStores(ctx)

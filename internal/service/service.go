@@ -153,7 +153,7 @@ func (s *Service) reportAlert(a Alert) {
 	level, text := slog.LevelWarn, "problem"
 	switch {
 	case a.Unseen:
-		level, text = slog.LevelInfo, "problem is not observed any more"
+		level, text = slog.LevelInfo, "problem is no longer watched, and may still exist"
 	case a.Over:
 		level, text = slog.LevelInfo, "problem has ended"
 	case slices.ContainsFunc(Kinds, isRunProblem):

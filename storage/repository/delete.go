@@ -24,7 +24,7 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(r.refuseHeld(ctx), r.refuseProtected(ctx, snap.ID)); err != nil {
+	if err := r.refuseHeld(ctx); err != nil {
 		return fmt.Errorf("deleting %s: %w", snap.ID, err)
 	}
 	err = r.each(stores, func(_ int, s Named) error {
@@ -36,6 +36,9 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 			if size > 0 && !catalog.IsManifest(key) && locked.Is(ctx, s.Store, key) {
 				return fmt.Errorf("%s: %w", key, storage.ErrLocked)
 			}
+		}
+		if err := r.refuseProtected(ctx, snap.ID); err != nil { // last, because a person may protect it right now
+			return err
 		}
 		if err := s.Store.Delete(ctx, snap.ManifestKey()); err != nil {
 			return err
