@@ -397,7 +397,11 @@ func TestEmptyHistoryIsAccepted(t *testing.T) {
 func TestWentBackAndCompacted(t *testing.T) {
 	t.Parallel()
 	for _, version := range etcdtest.UsualVersions() {
-		for _, kind := range []string{"empty", "old disk", "empty and large", "users"} {
+		kinds := []string{"empty", "old disk", "users"}
+		if version == etcdtest.Latest || etcdtest.Thorough() {
+			kinds = append(kinds, "empty and large")
+		}
+		for _, kind := range kinds {
 			t.Run(version+" "+kind, func(t *testing.T) {
 				t.Parallel()
 				s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: version}})

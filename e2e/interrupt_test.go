@@ -106,9 +106,8 @@ func TestKilledBackup(t *testing.T) {
 			s.backup()
 			took := time.Since(begun)
 			left := 0
-			for i := range 8 {
-				// Spread over the whole run, and a little at random.
-				at := took*time.Duration(i+1)/9 + rand.N(took/9)
+			for _, ninths := range etcdtest.Variations([]time.Duration{3, 6, 8}, 1, 2, 4, 5, 7) {
+				at := took*ninths/9 + rand.N(took/9)
 				backup := s.start("backup", "dcs")
 				time.Sleep(at) // the moment is what is tested
 				backup.Signal(t, syscall.SIGKILL)

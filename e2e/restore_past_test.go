@@ -57,7 +57,7 @@ func TestRestoreBeforeMistake(t *testing.T) {
 func TestKilledPastRestoreGoesOn(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{})
-	for i, stage := range etcdtest.Variations([]string{"stage", "exchange"}, "start", "stop") {
+	for i, stage := range etcdtest.Variations([]string{"stage"}, "exchange", "start", "stop") {
 		t.Run(stage, func(t *testing.T) {
 			s := s.in(t)
 			client := s.Client(t)

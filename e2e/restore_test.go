@@ -30,7 +30,7 @@ func TestKilledRestoreGoesOn(t *testing.T) {
 	s.fill(50, 500)
 	s.backup()
 	want := s.rows()
-	for _, stage := range []string{"predict", "exchange", "prove"} {
+	for _, stage := range etcdtest.Variations([]string{"exchange"}, "predict", "prove") {
 		t.Run(stage, func(t *testing.T) {
 			s := s.in(t)
 			s.killed(stage, "restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", s.list()[0].ID)
@@ -55,7 +55,7 @@ func TestKilledRestoreIsRolledBack(t *testing.T) {
 	s := newSite(t, siteOptions{})
 	s.fill(50, 500)
 	b := s.backup()
-	for _, stage := range []string{"stop", "start"} {
+	for _, stage := range etcdtest.Variations([]string{"stop"}, "start") {
 		t.Run(stage, func(t *testing.T) {
 			s := s.in(t)
 			etcdtest.Put(t, s.Client(t), "/data/late", stage)

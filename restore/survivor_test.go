@@ -145,7 +145,7 @@ func logOf(t *testing.T, m *etcdtest.Member) dbfile.Log {
 func TestSurvivorOfPowerLoss(t *testing.T) {
 	t.Parallel()
 	// internal/dbfile compares what all versions wrote
-	for _, version := range []string{etcdtest.V34, etcdtest.Latest} {
+	for _, version := range etcdtest.Variations([]string{etcdtest.V34}, etcdtest.Latest) {
 		t.Run(version, func(t *testing.T) {
 			b := newBed(t, etcdtest.Options{Version: version})
 			b.fill(50)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
+	"github.com/requorum/requorum/internal/etcdtest"
 )
 
 // A world is a scope whose nodes are values, and whose clock is a number. In its backup db1 leads timeline 3.
@@ -612,11 +613,7 @@ func TestLookingAtAHold(t *testing.T) {
 // Nodes come, go and crash at random, and so does requorum. No node is ever released but the last primary, and it is
 // released when all nodes run.
 func TestRandomOutages(t *testing.T) {
-	seeds := uint64(300)
-	if testing.Short() { // as under the race detector, which makes it several times slower
-		seeds = 20
-	}
-	for seed := range seeds {
+	for seed := range uint64(etcdtest.Rounds(300)) {
 		rnd := rand.New(rand.NewPCG(seed, seed))
 		timeline := int64(3 + rnd.IntN(2))
 		last := 0

@@ -227,7 +227,8 @@ func TestStaticPods(t *testing.T) {
 	})
 
 	// The hosts lose their power with the manifests away; then everything goes back, or on.
-	for point, verb := range map[string]string{"stop": "restore", "exchange": "rollback"} {
+	for _, point := range etcdtest.Variations([]string{"stop"}, "exchange") {
+		verb := map[string]string{"stop": "restore", "exchange": "rollback"}[point]
 		t.Run("power cut after "+point+", then "+verb, func(t *testing.T) {
 			etcdtest.Put(t, client, "/late", point)
 			before := s.rows(t, s.hosts...)

@@ -10,11 +10,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // fixedSeeds are the stories of an ordinary test run.
-const fixedSeeds = "1,3,5,6,16,20,269"
+var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269"}, "1", "5", "6"), ",")
 
 // program is the requorum that runs.
 var program string

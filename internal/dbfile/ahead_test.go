@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/requorum/requorum/internal/etcdtest"
 )
 
 // TestEachLeafAhead checks that eachLeafAhead passes on the same pages as eachLeaf, with and without a file, up to
@@ -210,10 +212,7 @@ func TestCheckThroughWindows(t *testing.T) {
 		return r, err
 	}
 	var rejected int
-	rounds := 300
-	if testing.Short() {
-		rounds = 30
-	}
+	rounds := etcdtest.Rounds(300)
 	for round := range rounds {
 		rnd := rand.New(rand.NewPCG(uint64(round), 5))
 		data := bytes.Clone(samples[round%2])

@@ -13,6 +13,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
+
+	"github.com/requorum/requorum/internal/etcdtest"
 )
 
 // TestCheckAgreesWithStore compares the check of snapshots with etcd's own store after random workloads: HashKV,
@@ -23,7 +25,7 @@ func TestCheckAgreesWithStore(t *testing.T) {
 		"unfinished": {CompactionBatchLimit: 15, CompactionSleepInterval: 4 * time.Millisecond},
 	}
 	for name, cfg := range configs {
-		for seed := range uint64(12) {
+		for seed := range uint64(max(3, etcdtest.Rounds(12))) {
 			t.Run(fmt.Sprintf("%s-%d", name, seed), func(t *testing.T) {
 				t.Parallel()
 				rnd := rand.New(rand.NewPCG(seed, 1))

@@ -18,6 +18,8 @@ import (
 	"go.etcd.io/etcd/pkg/v3/traceutil"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/requorum/requorum/internal/etcdtest"
 )
 
 var storeDefaults = mvcc.StoreConfig{}
@@ -313,10 +315,7 @@ func freelistOf(b []byte) int {
 // that crashes it. Neither check may find damage in an unchanged file.
 func TestStructureAgreesWithBbolt(t *testing.T) {
 	samples := [][]byte{sample(t, 900, false), sample(t, 900, true)}
-	rounds := 240
-	if testing.Short() {
-		rounds = 40
-	}
+	rounds := etcdtest.Rounds(300)
 	var found, died, stricter int
 	var bbolt bboltChild
 	for round := range rounds {

@@ -141,12 +141,9 @@ func TestCheckAgreesWithServers(t *testing.T) {
 		version string
 		slow    []string // flags that slow down compactions
 	}
-	servers := []server{
-		{etcdtest.V35, []string{"--experimental-compaction-batch-limit=2",
-			"--experimental-compaction-sleep-interval=200ms"}},
-		{etcdtest.V36, []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=200ms"}},
-		{etcdtest.V37, []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=200ms"}},
-	}
+	slow := []string{"--compaction-batch-limit=2", "--compaction-sleep-interval=200ms"}
+	servers := etcdtest.Variations([]server{{etcdtest.V35, []string{"--experimental-compaction-batch-limit=2",
+		"--experimental-compaction-sleep-interval=200ms"}}}, server{etcdtest.V36, slow}, server{etcdtest.V37, slow})
 	for _, version := range etcdtest.UsualVersions() {
 		servers = append(servers, server{version: version})
 	}

@@ -18,7 +18,7 @@ import (
 
 func TestVersions(t *testing.T) {
 	t.Parallel()
-	for _, version := range Versions() {
+	for _, version := range UsualVersions() {
 		t.Run(version, func(t *testing.T) {
 			c := StartCluster(t, Options{Version: version})
 			for _, m := range c.Members {

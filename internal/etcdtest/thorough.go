@@ -28,3 +28,15 @@ func OnlyThorough(t testing.TB) {
 		t.Skip("make test-thorough runs it")
 	}
 }
+
+// Rounds returns how often a seeded test repeats itself: a quarter as often outside of a thorough run, and a tenth as
+// often with -short, as under the race detector.
+func Rounds(thorough int) int {
+	switch {
+	case testing.Short():
+		return thorough / 10
+	case Thorough():
+		return thorough
+	}
+	return thorough / 4
+}
