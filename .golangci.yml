@@ -428,6 +428,7 @@ linters:
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/identity$
             - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/writeback$

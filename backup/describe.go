@@ -114,8 +114,8 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	}
 }
 
-// previousBackup returns the manifest of the last backup of the line, or of the line before a new one. If that one did
-// not see a backup before it, it returns that instead. It returns nil if there is none, or if it cannot be read. It
+// previousBackup returns the manifest of the last backup of the line, or of the line before a new one. If that one has
+// rivals, it returns the first instead. It returns nil if there is none, or if it cannot be read. It
 // notes the gaps for the manifest in source.
 func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *catalog.Manifest {
 	line := source.line.Line
@@ -135,20 +135,20 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil
 	}
 	m, err := r.Repository.Manifest(ctx, last)
-	unseen, ok := identity.Unseen(nil, snaps, m)
-	if ok && unseen.Line != line { // it may be an import
+	rivals := identity.Rivals(ctx, r.Repository, nil, snaps, m, r.Now())
+	if slices.ContainsFunc(rivals, func(s catalog.Snapshot) bool { return s.Line != line }) { // it may be an import
 		lines, _ := r.Repository.Lines(ctx)
-		unseen, ok = identity.Unseen(lines, snaps, m)
+		rivals = identity.Rivals(ctx, r.Repository, lines, snaps, m, r.Now())
 	}
-	before := m
-	if ok {
-		last = unseen
-		if m, err = r.Repository.Manifest(ctx, last); err != nil {
-			unseen = catalog.Snapshot{} // its gap stays open
+	before, compared := m, catalog.Manifest{}
+	if len(rivals) > 0 {
+		last = rivals[0]
+		if m, err = r.Repository.Manifest(ctx, last); err == nil { // else its gap stays open
+			compared = m
 		}
 	}
 	if !source.newLine {
-		source.gaps.Inherit(before, unseen.Time)
+		source.gaps.Inherit(before, compared)
 	}
 	if errors.Is(err, storage.ErrDenied) || ctx.Err() != nil {
 		return nil // rights to put and list are enough to take backups

@@ -235,11 +235,9 @@ func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []
 		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
 			return fmt.Errorf("nothing is expired: whether keys were lost is unknown: %w", err)
 		}
-		for _, s := range identity.AllUnseen(lines, own, m) {
-			keep(s, "later backups did not see it, and may be of another history")
-		}
-		if s, ok := identity.Behind(own, last, r.now); ok {
-			keep(s, "it is newer than "+last.ID+", has a lower revision, and may be of another history")
+		m.ID, m.Line, m.Time, m.Revision = last.ID, last.Line, last.Time, last.Revision // also if it cannot be read
+		for _, s := range identity.Rivals(ctx, r.Repository, lines, own, m, r.now) {
+			keep(s, "it was not compared with "+last.ID+", and may be of another history")
 		}
 	}
 	return nil

@@ -654,4 +654,35 @@ func TestLowerBackupWhileAStoreIsAway(t *testing.T) {
 	s.run("get", "dcs", "--prefix", "/new/", "--at", lower.ID).Exits(t, command.ExitOK, "/new/")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "out of sight", "--at "+full.ID, "--at "+lower.ID)
 	s.run("restore", "dcs", "--plan", "--at", full.ID).Exits(t, command.ExitOK, lower.ID+" may be of another history")
+	s.run("restore", "dcs", "--yes", "--at", "5").Exits(t, command.ExitRefused, full.ID+"@5", lower.ID+"@5")
+}
+
+// The good disk returns after such a backup. The cluster lacks its writes, until a person decides.
+func TestDiskReturnsAfterALowerBackup(t *testing.T) {
+	t.Parallel()
+	s, _, offsite := siteWithOneBackup(t, 10)
+	main, dir := s.store, s.Members[0].DataDir
+	s.Stop(t)
+	tool(t, "mv", dir, dir+".good")
+	s.store = offsite
+	s.configure()
+	s.Start(t)
+	s.putEach("/new/", 3)
+	lower := s.backup()
+	pause(lower)
+	s.Stop(t)
+	s.Wipe(t)
+	tool(t, "mv", dir+".good", dir)
+	s.Start(t)
+	s.store, s.second = main, offsite
+	s.configure()
+	s.critical("went_back")
+	first := s.backup()
+	pause(first)
+	if second := s.backup(); second.Line != first.Line {
+		t.Errorf("each backup opens a line: %s, %s", first.Line, second.Line)
+	}
+	s.critical("went_back")
+	s.run("lines", "accept", "dcs", first.Line).Exits(t, command.ExitOK)
+	s.healthy()
 }

@@ -57,7 +57,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		found.Later = "what only backup " + id + " has, which is of another history"
 	}
 	if m := g.src.from.Manifest; m != nil {
-		if s, ok := g.history.findUncompared(*m, r.Now()); ok {
+		for _, s := range r.findRivals(ctx, g.history, *m) {
 			doubts = append(doubts, "backup "+s.ID+" may be of another history, and what only it has is not restored")
 		}
 	}

@@ -166,7 +166,7 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
 		})
 	}
-	if s, ok := history.findUncompared(m, r.Now()); ok {
+	for _, s := range r.findRivals(ctx, history, m) {
 		first, second := s, chosen
 		if s.Time.After(chosen.Time) {
 			first, second = chosen, s
@@ -182,12 +182,9 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 	return agents.JoinRefusals(append(refusals, r.refuseUnusual(ctx, earlier, chosen, m)...))
 }
 
-// findUncompared returns a backup that may be of another history than m, although no line shows that.
-func (h *storedHistory) findUncompared(m catalog.Manifest, now time.Time) (catalog.Snapshot, bool) {
-	if s, ok := identity.Behind(h.snaps, m.Snapshot(), now); ok {
-		return s, true
-	}
-	return identity.Unseen(h.lines, h.snaps, m)
+// findRivals returns the backups that may be of another history than m, although no line shows that.
+func (r *restoration) findRivals(ctx context.Context, h *storedHistory, m catalog.Manifest) []catalog.Snapshot {
+	return identity.Rivals(ctx, r.backupRepository(), h.lines, h.snaps, m, r.Now())
 }
 
 // listCandidates returns the best backups of each line, and why each was not chosen.

@@ -77,6 +77,11 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	unconfirmed, newest := !h.New && h.Line.Unconfirmed(), latest
 	if unconfirmed {
 		latest = lastBefore(snaps, latest, h.Line.Time)
+		for _, s := range snaps { // a rival can have a lower revision
+			if s.Line == latest.Line && s.Time.Equal(h.Line.Since) && s.Time.After(latest.Time) && !s.Failed() {
+				latest, newest = s, s
+			}
+		}
 	} else if fall.ClusterID == seen.ClusterID {
 		latest = lastBefore(snaps, latest, fall.Time)
 	}
@@ -85,9 +90,11 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		return r.compare(ctx, m) == cluster.Different || m.ClusterID == seen.ClusterID && lostUsers(ctx, c, serving, m)
 	}
 	var since time.Time
-	if unseen, ok := Unseen(lines, snaps, m); ok && r.Revision >= latest.Revision {
-		if earlier, err := stored.Manifest(ctx, unseen); err == nil && lacksData(earlier) && !lacksData(m) {
-			latest, m, since = unseen, earlier, unseen.Time
+	for _, rival := range Rivals(ctx, stored, lines, snaps, m, now) {
+		if other, err := stored.Manifest(ctx, rival); err == nil && r.Revision >= latest.Revision && lacksData(other) &&
+			!lacksData(m) {
+			latest, m, since = rival, other, rival.Time
+			break
 		}
 	}
 	h.Backup = latest

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -17,7 +18,7 @@ import (
 // nameHistory returns p, the point for a revision that was named alone. A cluster that was rebuilt by hand counts the
 // same revisions again. If another history has the revision, the note of p names both, or the request is refused.
 func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision int64) (Point, error) {
-	others := f.otherHistories(ctx, p.Line, revision)
+	others := slices.Concat(f.otherHistories(ctx, p.Line, revision), f.rivalHistories(ctx, p, revision))
 	if len(others) == 0 {
 		return p, nil
 	}
@@ -58,6 +59,28 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 	if len(flags) == 0 && errors.Is(f.liveErr, errOtherHistory) && f.live.contains(revision) {
 		if _, err := f.Open(ctx, f.live); err != nil || f.live.contains(revision) { // only its file shows the compaction
 			flags = append(flags, adviseLive(f.live, revision))
+		}
+	}
+	return flags
+}
+
+// rivalHistories is otherHistories for the line of p, whose backups may not all be of one history.
+func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (flags []string) {
+	t := f.timeline(p.Line)
+	if len(t) == 0 {
+		return nil
+	}
+	last, err := f.backup(ctx, t[len(t)-1])
+	if err != nil {
+		return nil
+	}
+	tips := append(identity.Rivals(ctx, f.Backups, f.Lines, f.Snaps, *last.Manifest, f.Now), last.Backup)
+	if len(tips) == 1 || !slices.ContainsFunc(tips, func(s catalog.Snapshot) bool { return !s.Time.After(p.Backup.Time) }) {
+		return nil
+	}
+	for _, tip := range tips {
+		if s, err := f.backup(ctx, tip); err == nil && tip.ID != p.ID && tip.Line == p.Line && s.contains(revision) {
+			flags = append(flags, fmt.Sprintf("--at %s@%d, which was not compared with it", tip.ID, revision))
 		}
 	}
 	return flags

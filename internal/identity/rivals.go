@@ -1,0 +1,94 @@
+package identity
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A gap is the time between two backups that were compared with each other.
+type gap = [2]time.Time
+
+const (
+	maxGaps  = 24 // of each kind
+	blindFor = 30 * 24 * time.Hour
+)
+
+func isIn(g gap, t time.Time) bool { return t.After(g[0]) && t.Before(g[1]) }
+
+// within returns what is left of a gap when a backup in it is compared: what that has missed, and the time since.
+func within(g gap, compared time.Time, missed []gap) (parts []gap) {
+	for _, part := range append(slices.Clone(missed), gap{compared, g[1]}) {
+		if part[0].Before(g[0]) {
+			part[0] = g[0]
+		}
+		if part[1].After(part[0]) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// Manifests reads manifests. [Backups] has its method.
+type Manifests interface {
+	Manifest(ctx context.Context, snap catalog.Snapshot) (catalog.Manifest, error)
+}
+
+// Rivals returns the good backups that may be of another history than m, although no line shows that, the newest
+// first. These were out of sight when m, one before it or another rival was taken, and have not been compared since.
+// The newest of the line is a rival too if its revision is lower: the cluster went back while m was out of sight.
+func Rivals(ctx context.Context, stored Manifests, lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest,
+	now time.Time) (rivals []catalog.Snapshot) {
+	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
+	catalog.Mark(snaps, lines)
+	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	newest := slices.IndexFunc(snaps, func(s catalog.Snapshot) bool { // one from the future only shows a wrong clock
+		return s.Line == m.Line && !s.Failed() && !s.Time.After(now)
+	})
+	for i, s := range snaps {
+		hides := func(g gap) bool { return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported) }
+		if i == newest && s.Time.After(m.Time) && s.Revision < m.Revision {
+			gaps = append(gaps, gap{m.Time, s.Time.Add(time.Second)})
+		}
+		if s.ID == m.ID || s.Failed() || !slices.ContainsFunc(gaps, hides) {
+			continue
+		}
+		rivals = append(rivals, s)
+		if own, err := stored.Manifest(ctx, s); err == nil { // else it may have missed every earlier one
+			gaps = closeGaps(gaps, s.Time, slices.Concat(own.Gaps, own.BlindGaps))
+		}
+	}
+	return rivals
+}
+
+// closeGaps returns what is left of gaps when the backup of a time is compared. missed are its own gaps.
+func closeGaps(gaps []gap, compared time.Time, missed []gap) (open []gap) {
+	for _, g := range gaps {
+		parts := []gap{g}
+		if isIn(g, compared) {
+			parts = within(g, compared, missed)
+		}
+		for _, part := range parts {
+			if !slices.Contains(open, part) {
+				open = append(open, part)
+			}
+		}
+	}
+	return open
+}
+
+// Gaps are those of a [catalog.Manifest].
+type Gaps struct{ Last, Blind []gap }
+
+// Inherit adds the gaps of the backup before. compared is a rival of it that is compared now, or zero.
+func (own *Gaps) Inherit(before, compared catalog.Manifest) {
+	open := func(gaps, missed []gap) []gap {
+		gaps = slices.DeleteFunc(slices.Clone(gaps), func(g gap) bool { return before.Time.Sub(g[1]) > blindFor })
+		return closeGaps(gaps, compared.Time, missed)
+	}
+	last := open(slices.Concat(before.Gaps, own.Last), compared.Gaps)
+	blind := open(slices.Concat(before.BlindGaps, own.Blind), compared.BlindGaps)
+	own.Last, own.Blind = last[max(0, len(last)-maxGaps):], blind[:min(len(blind), maxGaps)] // an outage's first matters
+}

@@ -1,0 +1,76 @@
+package identity
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func hour(n int) time.Time { return time.Date(2026, 1, 1, n, 0, 0, 0, time.UTC) }
+
+// chain has backups of one line. Each is taken at the hour of its index, and has seen the backup of the hour in the
+// slice; -1 means that its manifest cannot be read.
+type chain []int
+
+func (c chain) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Manifest, error) {
+	m := catalog.Manifest{ID: s.ID, Line: s.Line, Time: s.Time, Revision: s.Revision}
+	for at := s.Time.Hour(); at > 0; at = c[at] {
+		if c[at] < 0 {
+			return catalog.Manifest{}, errors.New("damaged")
+		}
+		m.Gaps = slices.Insert(m.Gaps, 0, gap{hour(c[at]), hour(at)})
+	}
+	return m, nil
+}
+
+func (c chain) rivals(t *testing.T, m catalog.Manifest) (hours []int) {
+	t.Helper()
+	var snaps []catalog.Snapshot
+	for i := range c {
+		snaps = append(snaps, c.backup(i))
+	}
+	for _, s := range Rivals(t.Context(), c, nil, snaps, m, hour(23)) {
+		hours = append(hours, s.Time.Hour())
+	}
+	return hours
+}
+
+func (chain) backup(at int) catalog.Snapshot {
+	return catalog.Snapshot{ID: hour(at).String(), Line: "line", Time: hour(at), Revision: int64(at)}
+}
+
+// Each later backup compares one rival, until none is left.
+func TestRivals(t *testing.T) {
+	for name, c := range map[string]struct {
+		chain chain
+		want  []int
+	}{
+		"each saw the one before":     {chain{0, 0, 1, 2}, nil},
+		"the last of a missed chain":  {chain{0, 0, 1, 0}, []int{2}},
+		"one in each gap":             {chain{0, 0, 0, 2, 2}, []int{3, 1}},
+		"missed twice":                {chain{0, 0, 0, 0}, []int{2, 1}},
+		"only the rival missed it":    {chain{0, 0, 0, 1}, []int{2}},
+		"the rival's manifest is bad": {chain{0, 0, -1, 0}, []int{2, 1}},
+	} {
+		m, _ := c.chain.Manifest(t.Context(), c.chain.backup(len(c.chain)-1))
+		for want := c.want; ; want = want[1:] {
+			if got := c.chain.rivals(t, m); !slices.Equal(got, want) {
+				t.Errorf("%s: the rivals are %v, want %v", name, got, want)
+			}
+			if len(want) == 0 {
+				break
+			}
+			compared, err := c.chain.Manifest(t.Context(), c.chain.backup(want[0]))
+			if err != nil {
+				break
+			}
+			var next Gaps
+			next.Inherit(m, compared)
+			m.Gaps = next.Last
+		}
+	}
+}
