@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"flag"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -13,7 +15,14 @@ import (
 var program string
 
 func TestMain(m *testing.M) {
-	os.Exit(command.Main(m, func(built, _ string) { program = built }))
+	os.Exit(command.Main(m, func(built, _ string) {
+		program = built
+		// This package takes longest, and one of its tests is nearly always waiting for a timeout.
+		parallel := flag.Lookup("test.parallel").Value
+		if n, _ := strconv.Atoi(parallel.String()); n > 1 {
+			_ = parallel.Set(strconv.Itoa(n + 1)) // it is a number
+		}
+	}))
 }
 
 // start starts the program in dir. env is added to the environment.

@@ -75,7 +75,8 @@ func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (f
 		return nil
 	}
 	tips := append(identity.Rivals(ctx, f.Backups, f.Lines, f.Snaps, *last.Manifest, f.Now), last.Backup)
-	if len(tips) == 1 || !slices.ContainsFunc(tips, func(s catalog.Snapshot) bool { return !s.Time.After(p.Backup.Time) }) {
+	isShared := !slices.ContainsFunc(tips, func(s catalog.Snapshot) bool { return !s.Time.After(p.Backup.Time) })
+	if len(tips) == 1 || isShared {
 		return nil
 	}
 	for _, tip := range tips {

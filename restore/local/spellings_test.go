@@ -170,8 +170,8 @@ func TestRepeatedCommands(t *testing.T) {
 		}
 	}
 	s := repeatCommand(append([]string{"./etcd"}, lines[0]...), program, dir+"/gone")
-	if o := (commands{&memberDirs{member: restore.Member{Service: s}, data: dir + "/d"}}).forecast(t.Context()); !strings.Contains(
-		fmt.Sprint(o), "mkdir -p") {
+	o := commands{&memberDirs{member: restore.Member{Service: s}, data: dir + "/d"}}.forecast(t.Context())
+	if !strings.Contains(fmt.Sprint(o), "mkdir -p") {
 		t.Errorf("after a reboot has removed its directory, %s is read as %+v", s.Start, o)
 	}
 }
