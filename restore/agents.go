@@ -41,7 +41,7 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 	for i, c := range held {
 		group.Go(func() (err error) {
 			opt, base := r.agentOptions(), plan.Gate[c.Name]
-			opt.Baseline = &base
+			opt.Baseline, opt.Source, opt.SourceTime = &base, index, plan.Source.Time
 			if seeds[i], err = c.Agent.(agents.Seeder).Seed(ctx, opt); err != nil {
 				return fmt.Errorf("ask agent %s for its settings: %w", c.Name, err)
 			}

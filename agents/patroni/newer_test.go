@@ -22,6 +22,7 @@ func TestNewerSettings(t *testing.T) {
 		remembers string
 		disks     int
 		given     string
+		edited    bool // the source is later than the disks
 		outdated  bool // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
@@ -33,6 +34,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "all disks after a power failure", silent: true, disks: 2, ttl: "32"},
 		{name: "one disk after a power failure", silent: true, disks: 1, ttl: "32", protected: true},
 		{name: "the disks differ", silent: true, disks: 2, outdated: true, ttl: "32", protected: true},
+		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -51,7 +53,7 @@ func TestNewerSettings(t *testing.T) {
 				}
 			}
 			if test.outdated {
-				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(told)
+				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(`{"ttl":31,"loop_wait":1,"synchronous_mode":true}`)
 			}
 			a := l.agent(Options{})
 			base, err := a.Gate(t.Context(), agents.Known{Keys: kv.Keys})
@@ -65,6 +67,9 @@ func TestNewerSettings(t *testing.T) {
 					}
 					return disks, nil
 				}}
+			if opt.Source = kv; test.edited {
+				opt.SourceTime = time.Unix(2, 0)
+			}
 			if test.given != "" {
 				opt.PatroniConfig = map[string][]byte{"main": []byte(test.given)}
 			}
@@ -78,7 +83,7 @@ func TestNewerSettings(t *testing.T) {
 				t.Fatalf("%v, %v", edits, err)
 			}
 			got := parseConfig(edits[0].Value)
-			if got.word("ttl") != test.ttl ||
+			if got.word("ttl") != test.ttl || (got.synchronousMode() == "on") != test.outdated ||
 				(got.word("ignore_slots") == `[{"type":"logical"},{"type":"physical"}]`) != test.protected {
 				t.Errorf("config is %s", edits[0].Value)
 			}

@@ -133,13 +133,20 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		versions = versionsOn(disks)
 	}
 	last, differ := newest(versions)
+	if config == nil && last.config != nil && opt.Source != nil && opt.SourceTime.After(last.at) {
+		// They may have been changed in etcd while no Patroni ran.
+		if own := readScope(a.dir, opt.Source.Keys(a.dir)).value("config"); parseConfig(own) != nil &&
+			!maps.Equal(settingsOf(own), settingsOf(last.config)) {
+			versions, last.config, differ = append(versions, version{config: own}), own, true
+		}
+	}
 	switch {
 	case last.config == nil && known.Keyless:
 		return agents.Seed{}, ctx.Err()
 	case last.config == nil:
 		return agents.Seed{Note: unreadNote}, ctx.Err()
 	case seed.Note != "" || differ:
-		last.config, seed.Note = protectSlots(withoutHold(last.config)), unreadNote
+		last.config, seed.Note = keepSynchronous(protectSlots(withoutHold(last.config)), versions), unreadNote
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()

@@ -85,3 +85,14 @@ func protectSlots(value []byte) []byte {
 	all, _ := json.Marshal(matchers) // they come from JSON
 	return with(value, "ignore_slots", all)
 }
+
+// keepSynchronous returns a config in which synchronous mode is on if it is in any of the versions.
+func keepSynchronous(value []byte, versions []version) []byte {
+	for _, v := range versions {
+		other := parseConfig(withoutHold(v.config))
+		if parseConfig(value).synchronousMode() == "off" && other.synchronousMode() != "off" {
+			value = with(value, "synchronous_mode", other["synchronous_mode"])
+		}
+	}
+	return value
+}
