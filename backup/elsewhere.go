@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/identity"
@@ -43,6 +44,10 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []cluster.MemberStatus,
 	alerts []string) []string {
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
+	// Only their seconds tell the order of two backups of one revision, which can differ in users and roles.
+	if wait := h.Backup.Time.Add(time.Second).Sub(r.Now()); h.Backup.Revision == s.revision && wait <= time.Second {
+		time.Sleep(wait)
+	}
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}

@@ -184,3 +184,17 @@ func TestBackupsInQuickSuccession(t *testing.T) {
 		line = r.Line
 	}
 }
+
+// Backups of one revision can differ in users and roles, so their times must show which is the later one.
+func TestBackupsOfOneRevisionHaveAnOrder(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.StartCluster(t, etcdtest.Options{Members: 1}))
+	last := b.take(t).Time
+	for range 2 {
+		next := b.take(t).Time
+		if !next.After(last) {
+			t.Errorf("a backup of %s follows one of %s", next, last)
+		}
+		last = next
+	}
+}

@@ -143,8 +143,9 @@ func TestMemberWithOtherData(t *testing.T) {
 				if r := s.run("log", "dcs").Exits(t, command.ExitOK); strings.Contains(r.Stderr, "are unknown") {
 					t.Errorf("log reads the outvoted member:\n%s", r.Stderr)
 				}
-				s.run("restore-keys", "dcs", "--prefix", "/data/", "--yes").Exits(t, command.ExitError, "different data")
 			}
+			s.run("restore-keys", "dcs", "--prefix", "/data/", "--overwrite", "--yes").Exits(t, command.ExitError,
+				"different data")
 			b := s.backup()
 			if b.Member.Name == bad.Name || b.Keys != good.Keys || b.Line != good.Line || len(b.Alerts) != 1 {
 				t.Errorf("the backup is %+v; want %d keys, not of %s, and an alert", b, good.Keys, bad.Name)

@@ -177,7 +177,8 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witness string, revision int64, err error) {
 	var unchanged []survivor
 	for _, s := range disks {
-		if seen, ok := x.plan.Disks[s.Name]; s.log.Change != 0 && s.log.Change != seen.Change {
+		seen, ok := x.plan.Disks[s.Name]
+		if s.log.Change != 0 && (s.log.Change != seen.Change || seen.ChangeSum != 0 && s.log.ChangeSum != seen.ChangeSum) {
 			return "the raft log of " + s.Name, s.revision, nil
 		} else if ok && s.log.Change == seen.Change {
 			unchanged = append(unchanged, s)

@@ -54,4 +54,14 @@ func TestOtherLogIsNotOutvoted(t *testing.T) {
 			t.Errorf("with checksum %d: %q, want %q", sum, found[2].passed, want)
 		}
 	}
+	// Nor does it win against them without a question.
+	found := []survivor{disk(7, 1), disk(5, 2), disk(5, 2)}
+	if rankSurvivors(found); refuseDisagreement(found) == nil {
+		t.Error("one member is chosen against two")
+	}
+	// A disk of the other history is put in its place after the plan.
+	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": found[0].log}}}
+	if witness, _, _ := x.findNewWrites(t.Context(), found[1:]); witness == "" {
+		t.Error("another log of the same length counts as unchanged")
+	}
 }

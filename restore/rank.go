@@ -108,20 +108,26 @@ func (r *restoration) disks(ctx context.Context, o *observation) (found []surviv
 	return o.disks, o.unreadable, nil
 }
 
-// refuseDisagreement refuses to choose the best survivor if as many of its peers have other contents as the same.
+// refuseDisagreement refuses to choose the best survivor if as many members have other contents at its raft index as
+// the same. Members with another log cannot outvote it, because they may be the ones that went back.
 func refuseDisagreement(found []survivor) error {
 	agree, differ := found[0].votes(found)
-	if differ == 0 || agree > differ {
-		return nil
-	}
 	var flags []string
 	for _, s := range found {
-		if found[0].isPeer(s) {
+		forked := !s.isDamaged() && found[0].sharesHistory(s) && found[0].hasOtherLog(s)
+		if forked {
+			differ++
+		}
+		if forked || found[0].isPeer(s) {
 			flags = append(flags, survivorFlag(s.Name))
 		}
 	}
+	if differ == 0 || agree > differ {
+		return nil
+	}
 	return agents.Refusal{
-		What: "members have other data at the same raft index, and no majority agrees:" + survivorTable(found),
+		What: "members have other data at the same raft index, and no majority agrees with " + found[0].Name + ":" +
+			survivorTable(found),
 		Risk: "what only the others have is lost, apart from their data dirs, which are kept",
 		Flag: strings.Join(flags, " or "),
 	}
