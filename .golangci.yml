@@ -85,6 +85,7 @@ linters:
             - $gostd
             - golang.org/x/sync
             - golang.org/x/sys
+            - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/state$
@@ -164,6 +165,7 @@ linters:
           allow:
             - $gostd
             - github.com/requorum/requorum/internal/disk$
+            - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/owner$
@@ -617,6 +619,7 @@ linters:
             - github.com/requorum/requorum/internal/check$
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/config$
+            - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/identity$
             - github.com/requorum/requorum/internal/receivers$
             - github.com/requorum/requorum/restore$

@@ -121,6 +121,8 @@ type expireRun struct {
 	snaps   []catalog.Snapshot
 	current string // the current line
 
+	unreadable map[string]bool // by prefix, whether a manifest that was read is none of its backup
+
 	out    Expiry
 	failed []error // what could not be deleted
 }
@@ -131,7 +133,14 @@ func (r *expireRun) run(ctx context.Context) error {
 		return err
 	}
 	others, own := splitForeign(lines, r.snaps)
-	r.decide(own, others)
+	for r.decide(own, others); r.findUnreadable(ctx, own); r.decide(own, others) {
+		own = slices.DeleteFunc(own, func(s catalog.Snapshot) bool {
+			if r.unreadable[s.Prefix] {
+				others = append(others, s)
+			}
+			return r.unreadable[s.Prefix]
+		})
+	}
 	if err := r.keepUnseen(ctx, lines, own); err != nil {
 		return err
 	}
@@ -195,6 +204,7 @@ func (r *expireRun) load(ctx context.Context) (lines []catalog.Line, err error) 
 
 // decide applies the policy to the cluster's own backups in each store, and keeps all others.
 func (r *expireRun) decide(own, others []catalog.Snapshot) {
+	r.out.Verdicts = r.out.Verdicts[:0]
 	for _, store := range r.Repository.Stores() {
 		copies := copiesIn(store, own)
 		decisions := decide(r.policy, r.now, r.current, copies, r.marks)
@@ -203,12 +213,38 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 		}
 		for _, s := range copiesIn(store, others) {
 			why := []string{"it may be another cluster's: nobody has confirmed its line"}
+			if r.unreadable[s.Prefix] {
+				why[0] = "it does not count, because its manifest is damaged or another backup's: requorum verify tells why"
+			}
 			decisions = append(decisions, catalog.Decision{Snapshot: s, Keep: true, Reasons: why})
 		}
 		for _, d := range decisions {
 			r.out.Verdicts = append(r.out.Verdicts, Verdict{Store: store, Decision: d})
 		}
 	}
+}
+
+// findUnreadable reads the manifests of the minimum of each line that loses backups, because a stray directory can have
+// the name of a backup. It reports whether it has added to r.unreadable.
+func (r *expireRun) findUnreadable(ctx context.Context, own []catalog.Snapshot) (found bool) {
+	shrinks := map[string]bool{}
+	for _, v := range r.out.Verdicts {
+		shrinks[v.Snapshot.Line] = shrinks[v.Snapshot.Line] || !v.Keep
+	}
+	if r.unreadable == nil {
+		r.unreadable = map[string]bool{}
+	}
+	for line, loses := range shrinks {
+		good := catalog.NewTimeline([]catalog.Line{{Line: line}}, own)
+		for _, s := range good[max(0, len(good)-max(1, r.policy.Minimum)):] {
+			if _, known := r.unreadable[s.Prefix]; loses && !known {
+				_, err := r.Repository.Manifest(ctx, s)
+				r.unreadable[s.Prefix] = errors.Is(err, ErrVerify)
+				found = found || r.unreadable[s.Prefix]
+			}
+		}
+	}
+	return found
 }
 
 // keepUnseen keeps the backups that may be of another history than the last one of their line, until that line ends.

@@ -383,3 +383,20 @@ func TestAnEmptyClusterDoesNotAgeTheGoodBackupsOut(t *testing.T) {
 		t.Error("nothing was expired, so this test says nothing")
 	}
 }
+
+// Directories that only have the names of later backups do not displace the real ones, and are not deleted either.
+func TestStrayBackupsDoNotCount(t *testing.T) {
+	store := memory.New(nil)
+	s := newTestStores(t, 3, store)
+	for i := range int64(3) {
+		stray := catalog.NewSnapshot(s.line.Line, s.now.Add(-time.Minute), 990+i, false).At(990 + i)
+		storagetest.Put(t, store, "dcs/"+stray.DataKey(), []byte("x"))
+		storagetest.Put(t, store, "dcs/"+stray.ManifestKey(), []byte("x"))
+	}
+	if _, err := s.expire(t, catalog.Policy{Last: 2, Minimum: 2}, false); err != nil {
+		t.Fatal(err)
+	}
+	if left := s.left(t, "main"); len(left) != 5 || !slices.Equal(left[:2], s.ids[1:]) {
+		t.Errorf("%q are left of %q and three stray ones", left, s.ids)
+	}
+}

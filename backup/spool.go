@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/unnamed"
 	"github.com/requorum/requorum/storage/catalog"
@@ -32,12 +33,6 @@ const (
 
 // ErrSpool means that the spool directory cannot take the database: it has no space, is in memory, or is not writable.
 var ErrSpool = errors.New("spool directory")
-
-// File systems in memory, from linux/magic.h.
-const (
-	tmpfsMagic = 0x01021994
-	ramfsMagic = 0x858458f6
-)
 
 // Create returns an empty file without a name, after it has checked that there is space for size bytes. The caller
 // closes the file.
@@ -78,7 +73,7 @@ func (s Spool) Ready(size int64) error {
 	if err := unix.Statfs(s.Dir, &fs); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrSpool, s.Dir, err)
 	}
-	if kind := uint32(fs.Type); !s.AllowMemory && (kind == tmpfsMagic || kind == ramfsMagic) {
+	if !s.AllowMemory && disk.IsInMemory(s.Dir) {
 		return fmt.Errorf("%w %s is in memory (tmpfs), and a database there takes memory from etcd: "+
 			"set spool_dir to a directory on disk, or allow it with allow_tmpfs_spool", ErrSpool, s.Dir)
 	}

@@ -67,7 +67,7 @@ func TestSpoolRefusesWhatItCannotHold(t *testing.T) {
 	}
 	const memory = "/dev/shm"
 	var fs unix.Statfs_t
-	if unix.Statfs(memory, &fs) != nil || uint32(fs.Type) != tmpfsMagic {
+	if unix.Statfs(memory, &fs) != nil || fs.Type != 0x01021994 {
 		t.Skip("no tmpfs at " + memory)
 	}
 	dir, err := os.MkdirTemp(memory, "requorum-test-")

@@ -211,3 +211,33 @@ func TestInitWithLinkedMember(t *testing.T) {
 	inPrivate(t, `mkdir -p one big/member; ln -s ../big/member one/member; up one 2379; $init
 grep 'data_dir: .*/one$' requorum.yaml`).Exits(t, command.ExitOK)
 }
+
+// The etcd of a container has the same path for its data dir. It is neither stopped nor waited for. The store is in
+// memory, which init warns of.
+func TestContainerWithTheSamePath(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir -m 700 one inner b; mount -t tmpfs b b; up one 2379
+unshare -mnpf sh -c "ip link set lo up; mount --bind inner one; etcd --data-dir $PWD/one 2>inner.log" &
+for i in $(seq 600); do grep -qs "ready to serve client" inner.log && break; sleep .1; done
+$init --endpoints 127.0.0.1:2379; requorum restore dcs --yes --replace-healthy dcs; kill -0 $!`).Exits(t,
+		command.ExitOK, "a reboot deletes its backups")
+}
+
+// etcd was moved to another wal_dir, and the configuration still leads to the old log.
+func TestOutdatedLogProvesNothing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	wal := filepath.Join(s.Members[0].DataDir, "member", "wal")
+	s.backup()
+	s.Stop(t)
+	tool(t, "cp", "-a", wal, s.dir+"/old")
+	s.Start(t)
+	s.putEach("/later/", 3)
+	s.Stop(t)
+	tool(t, "rm", "-r", wal)
+	tool(t, "mv", s.dir+"/old", wal)
+	if r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "is wal_dir right?"); strings.Contains(r.Stdout,
+		"restored to its last entry") {
+		t.Errorf("the old log proves the RPO:\n%s", r)
+	}
+}

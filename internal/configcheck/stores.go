@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -63,6 +64,9 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 			return problem(err)
 		}
 		break
+	}
+	if st.File != nil && disk.IsInMemory(string(st.File.Path)) {
+		o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
 	}
 	if err = storage.Probe(ctx, s); errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
 		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)

@@ -204,6 +204,11 @@ func storeText(raw string) string {
 
 // absolute returns a path that does not depend on the working directory, or "" for an empty one.
 func absolute[P ~string](path P) string {
+	if path == "/dev/stdin" || strings.HasPrefix(string(path), "/dev/fd/") { // in the next process, it is another file
+		if file, err := filepath.EvalSymlinks(string(path)); err == nil {
+			return file
+		}
+	}
 	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
 		return abs
 	}

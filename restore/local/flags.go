@@ -172,7 +172,7 @@ type settingsOrigin struct {
 // would not start.
 func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *restore.Flags, wrong error) {
 	abs := func(path string) string {
-		if path == "" || filepath.IsAbs(path) || o.cwd == "" {
+		if path = strings.TrimPrefix(path, "/proc/self/cwd/"); path == "" || filepath.IsAbs(path) || o.cwd == "" {
 			return path
 		}
 		return filepath.Join(o.cwd, path)

@@ -185,8 +185,11 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 		if !strings.HasPrefix(target, "/") {
 			return false
 		}
-		target = strings.TrimSuffix(target, " (deleted)")
+		target, deleted := strings.CutSuffix(target, " (deleted)")
 		found := slices.ContainsFunc(dirs, func(d string) bool { return disk.IsInside(target, d) })
+		if found && !deleted && isNamesake(pid, fd, target) {
+			found = false
+		}
 		if !found && db != nil && filepath.Base(target) == "db" {
 			info, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
 			found = err == nil && os.SameFile(info, db)
@@ -197,6 +200,18 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 		return found
 	})
 	return how
+}
+
+// isNamesake reports whether an open file of a process in another mount namespace only has the path of a file here.
+func isNamesake(pid int, fd, path string) bool {
+	proc := fmt.Sprint("/proc/", pid)
+	theirs, err := os.Readlink(proc + "/ns/mnt")
+	if ours, _ := os.Readlink("/proc/self/ns/mnt"); err != nil || theirs == ours {
+		return false
+	}
+	open, err := os.Stat(proc + "/fd/" + fd)
+	here, hereErr := os.Stat(path)
+	return err == nil && (isMissing(hereErr) || hereErr == nil && !os.SameFile(open, here))
 }
 
 // openFiles calls f with the number and the target of each open file of a process until f returns true. It does nothing

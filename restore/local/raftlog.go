@@ -74,6 +74,8 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		l.Change, l.ChangeSum = log.Change, log.ChangeSum
 		if at != nil && at.IsRestoredAfter(log) {
 			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
+		} else if at != nil && at.Index > log.Index && l.Damage == "" {
+			l.Damage = fmt.Sprintf("it ends at index %d, and the database has %d: is wal_dir right?", log.Index, at.Index)
 		}
 	default:
 		l.Problem = logErr.Error()

@@ -273,8 +273,7 @@ func ParseManifest(b []byte) (Manifest, error) {
 	}
 	if contained != "" && contained != computed {
 		return Manifest{}, fmt.Errorf("the manifest was changed after it was written: its fields have the "+
-			"checksum %s, expected %s",
-			computed, contained)
+			"checksum %s, expected %.100s", computed, printed.Line(contained))
 	}
 	m.Time = m.Time.UTC()
 	return m, nil

@@ -328,10 +328,10 @@ func (s *Store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 	if err := s.checkMounted(); err != nil {
 		return nil, s.wrapError("get", key, err)
 	}
-	f, err := os.Open(s.path(key))
+	f, err := os.OpenFile(s.path(key), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe would wait for a writer
 	if err == nil {
 		var info fs.FileInfo
-		if info, err = f.Stat(); err == nil && info.IsDir() {
+		if info, err = f.Stat(); err == nil && !info.Mode().IsRegular() {
 			err = fs.ErrNotExist
 		}
 		if err == nil {

@@ -398,3 +398,17 @@ func TestCancelledWhileWriting(t *testing.T) {
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// A named pipe or a device in the place of an object would never end.
+func TestSpecialFiles(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir)
+	if err := errors.Join(syscall.Mkfifo(dir+"/pipe", 0o600), os.Symlink("/dev/zero", dir+"/device")); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"pipe", "device"} {
+		if _, err := s.Get(t.Context(), key, 0); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("get %s: %v", key, err)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -52,9 +53,9 @@ func shortenError(err error) error {
 		}
 		return err
 	}
-	text := api.ErrorCode()
+	text := fmt.Sprintf("%.100s", api.ErrorCode())
 	if m := api.ErrorMessage(); m != "" {
-		text += ": " + strings.TrimSuffix(m, ".")
+		text += fmt.Sprintf(": %.500s", strings.TrimSuffix(m, "."))
 	}
 	if st := status(err); st != 0 {
 		text += fmt.Sprintf(" (HTTP %d", st)
@@ -63,7 +64,7 @@ func shortenError(err error) error {
 		}
 		text += ")"
 	}
-	return &shortError{text, err}
+	return &shortError{printed.Line(text), err}
 }
 
 // shortError wraps a long error with a short text.
