@@ -120,9 +120,11 @@ type Options struct {
 	// PatroniNodes returns what the Patroni nodes on the machine with this name or address have on their disks. It is
 	// nil if machines cannot be read.
 	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
-	// Source, for [Seeder.Seed], has the keys that are restored, as they were at SourceTime. It can be nil.
+	// For [Seeder.Seed], Source has the keys that are restored, as they were at SourceTime, and Replaced reads the
+	// cluster that still serves. Each can be nil.
 	Source     Reader
 	SourceTime time.Time
+	Replaced   Live
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
 	Seeded map[string][]byte
 	// Elsewhere reports that the restore builds a cluster on other members, which no program uses yet.

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -37,11 +38,19 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 		return nil
 	}
 	seeds := make([]agents.Seed, len(held))
+	all := r.agentOptions()
+	all.Source, all.SourceTime = index, plan.Source.Time
+	if plan.Gate[held[0].Name].Served {
+		if c, err := r.Connect(clientURLs(r.targets())); err == nil { // else it is unknown
+			defer func() { _ = c.Close() }() // only reads
+			all.Replaced = c
+		}
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range held {
 		group.Go(func() (err error) {
-			opt, base := r.agentOptions(), plan.Gate[c.Name]
-			opt.Baseline, opt.Source, opt.SourceTime = &base, index, plan.Source.Time
+			opt, base := all, plan.Gate[c.Name]
+			opt.Baseline = &base
 			if seeds[i], err = c.Agent.(agents.Seeder).Seed(ctx, opt); err != nil {
 				return fmt.Errorf("ask agent %s for its settings: %w", c.Name, err)
 			}
@@ -96,7 +105,20 @@ func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source ag
 		for kv := range source.Keys(key) {
 			if string(kv.Key) == key {
 				p.Source.Keys[key] = kv.Value
+				p.Notes = append(p.Notes, key+" gets its earlier value, as --before asks: the agents may delete what only "+
+					"the present one names, such as a replication slot")
 			}
+		}
+	}
+}
+
+// noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
+func (x *execution) noteLateSettings() {
+	planned := slices.Collect(maps.Values(x.plan.Source.Keys))
+	for scope, given := range x.AgentOptions.PatroniConfig {
+		if !slices.ContainsFunc(planned, func(value []byte) bool { return bytes.Equal(value, given) }) {
+			x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
+				"with `patronictl edit-config --replace`", scope)
 		}
 	}
 }

@@ -122,6 +122,7 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 		return Report{}, err
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: true}
+	x.noteLateSettings()
 	return x.execute(ctx)
 }
 

@@ -23,6 +23,7 @@ func TestNewerSettings(t *testing.T) {
 		disks     int
 		given     string
 		edited    bool // the source is later than the disks
+		live      bool // etcd serves, and has other settings
 		outdated  bool // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
@@ -35,6 +36,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "one disk after a power failure", silent: true, disks: 1, ttl: "32", protected: true},
 		{name: "the disks differ", silent: true, disks: 2, outdated: true, ttl: "32", protected: true},
 		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
+		{name: "only etcd has them", silent: true, live: true, ttl: "34", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -69,6 +71,10 @@ func TestNewerSettings(t *testing.T) {
 				}}
 			if opt.Source = kv; test.edited {
 				opt.SourceTime = time.Unix(2, 0)
+			}
+			if test.live {
+				l.etcd.Put(dir+"config", `{"ttl":34}`, 0)
+				opt.Replaced = l.etcd
 			}
 			if test.given != "" {
 				opt.PatroniConfig = map[string][]byte{"main": []byte(test.given)}

@@ -133,12 +133,9 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		versions = versionsOn(disks)
 	}
 	last, differ := newest(versions)
-	if config == nil && last.config != nil && opt.Source != nil && opt.SourceTime.After(last.at) {
-		// They may have been changed in etcd while no Patroni ran.
-		if own := readScope(a.dir, opt.Source.Keys(a.dir)).value("config"); parseConfig(own) != nil &&
-			!maps.Equal(settingsOf(own), settingsOf(last.config)) {
-			versions, last.config, differ = append(versions, version{config: own}), own, true
-		}
+	if own := a.versionInEtcd(ctx, opt); config == nil && own.at.After(last.at) &&
+		(last.config != nil || own.node != "") && !maps.Equal(settingsOf(own.config), settingsOf(last.config)) {
+		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
 	}
 	switch {
 	case last.config == nil && known.Keyless:
@@ -150,6 +147,22 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()
+}
+
+// versionInEtcd returns the settings in the cluster that still serves, or else those of the source, which have no node.
+// It is zero if neither has any.
+func (a *Scope) versionInEtcd(ctx context.Context, opt agents.Options) version {
+	if opt.Replaced != nil {
+		if s, err := a.readLive(ctx, agents.Restored{Live: opt.Replaced}); err == nil && s.config != nil {
+			return version{"etcd", s.value("config"), time.Now()}
+		}
+	}
+	if opt.Source != nil {
+		if s := readScope(a.dir, opt.Source.Keys(a.dir)); s.config != nil {
+			return version{config: s.value("config"), at: opt.SourceTime}
+		}
+	}
+	return version{}
 }
 
 // givenConfig returns the settings that the operator gives for the scope, or nil.
