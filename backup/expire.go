@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
@@ -121,7 +123,8 @@ type expireRun struct {
 	snaps   []catalog.Snapshot
 	current string // the current line
 
-	unreadable map[string]bool // by prefix, whether a manifest that was read is none of its backup
+	read       map[string]bool // the copies whose manifests were read
+	unreadable map[string]bool // the prefixes of backups with a copy that is not what its manifest describes
 
 	out    Expiry
 	failed []error // what could not be deleted
@@ -133,7 +136,8 @@ func (r *expireRun) run(ctx context.Context) error {
 		return err
 	}
 	others, own := splitForeign(lines, r.snaps)
-	for r.decide(own, others); r.findUnreadable(ctx, own); r.decide(own, others) {
+	r.read, r.unreadable = map[string]bool{}, map[string]bool{}
+	for r.decide(own, others); r.findUnreadable(ctx); r.decide(own, others) {
 		own = slices.DeleteFunc(own, func(s catalog.Snapshot) bool {
 			if r.unreadable[s.Prefix] {
 				others = append(others, s)
@@ -214,7 +218,7 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 		for _, s := range copiesIn(store, others) {
 			why := []string{"it may be another cluster's: nobody has confirmed its line"}
 			if r.unreadable[s.Prefix] {
-				why[0] = "it does not count, because its manifest is damaged or another backup's: requorum verify tells why"
+				why[0] = "it does not count, because it is not what its manifest describes: requorum verify tells why"
 			}
 			decisions = append(decisions, catalog.Decision{Snapshot: s, Keep: true, Reasons: why})
 		}
@@ -224,24 +228,30 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 	}
 }
 
-// findUnreadable reads the manifests of the minimum of each line that loses backups, because a stray directory can have
-// the name of a backup. It reports whether it has added to r.unreadable.
-func (r *expireRun) findUnreadable(ctx context.Context, own []catalog.Snapshot) (found bool) {
+// findUnreadable reads the manifests of the backups that are kept in a line that loses others, because a stray or cut
+// directory can have the name of a backup. It reports whether it has found such a directory.
+func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 	shrinks := map[string]bool{}
 	for _, v := range r.out.Verdicts {
 		shrinks[v.Snapshot.Line] = shrinks[v.Snapshot.Line] || !v.Keep
 	}
-	if r.unreadable == nil {
-		r.unreadable = map[string]bool{}
+	var group errgroup.Group
+	group.SetLimit(marksAtOnce)
+	unreadable := make([]bool, len(r.out.Verdicts))
+	for i, v := range r.out.Verdicts {
+		if s := v.Snapshot; v.Keep && shrinks[s.Line] && !s.Failed() && !r.read[v.Store+" "+s.Prefix] {
+			r.read[v.Store+" "+s.Prefix] = true
+			group.Go(func() error {
+				m, err := r.Repository.Manifest(ctx, s)
+				unreadable[i] = errors.Is(err, ErrVerify) || err == nil && s.StoredBytes < m.Data.StoredBytes
+				return nil
+			})
+		}
 	}
-	for line, loses := range shrinks {
-		good := catalog.NewTimeline([]catalog.Line{{Line: line}}, own)
-		for _, s := range good[max(0, len(good)-max(1, r.policy.Minimum)):] {
-			if _, known := r.unreadable[s.Prefix]; loses && !known {
-				_, err := r.Repository.Manifest(ctx, s)
-				r.unreadable[s.Prefix] = errors.Is(err, ErrVerify)
-				found = found || r.unreadable[s.Prefix]
-			}
+	_ = group.Wait() // what cannot be asked is unknown
+	for i, v := range r.out.Verdicts {
+		if unreadable[i] {
+			r.unreadable[v.Snapshot.Prefix], found = true, true
 		}
 	}
 	return found

@@ -393,7 +393,7 @@ func TestStrayBackupsDoNotCount(t *testing.T) {
 		storagetest.Put(t, store, "dcs/"+stray.DataKey(), []byte("x"))
 		storagetest.Put(t, store, "dcs/"+stray.ManifestKey(), []byte("x"))
 	}
-	if _, err := s.expire(t, catalog.Policy{Last: 2, Minimum: 2}, false); err != nil {
+	if _, err := s.expire(t, catalog.Policy{Last: 2, Minimum: 1}, false); err != nil {
 		t.Fatal(err)
 	}
 	if left := s.left(t, "main"); len(left) != 5 || !slices.Equal(left[:2], s.ids[1:]) {

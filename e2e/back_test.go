@@ -143,9 +143,8 @@ func TestMemberWithOtherData(t *testing.T) {
 				if r := s.run("log", "dcs").Exits(t, command.ExitOK); strings.Contains(r.Stderr, "are unknown") {
 					t.Errorf("log reads the outvoted member:\n%s", r.Stderr)
 				}
+				s.run("restore-keys", "dcs", "--prefix", "/data/", "--yes").Exits(t, command.ExitError, "different data")
 			}
-			s.run("restore-keys", "dcs", "--prefix", "/data/", "--overwrite", "--yes").Exits(t, command.ExitError,
-				"different data")
 			b := s.backup()
 			if b.Member.Name == bad.Name || b.Keys != good.Keys || b.Line != good.Line || len(b.Alerts) != 1 {
 				t.Errorf("the backup is %+v; want %d keys, not of %s, and an alert", b, good.Keys, bad.Name)
@@ -686,4 +685,16 @@ func TestDiskReturnsAfterALowerBackup(t *testing.T) {
 	s.critical("went_back")
 	s.run("lines", "accept", "dcs", first.Line).Exits(t, command.ExitOK)
 	s.healthy()
+}
+
+// restore-keys saves what one member has, so it writes no key in which another one differs.
+func TestRestoreKeysOnMembersThatDiffer(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	etcdtest.Put(t, s.Client(t), "/data/a", "old")
+	s.backup()
+	etcdtest.Put(t, s.Client(t), "/data/a", "new")
+	s.damage(s.Followers(t)[0], changeValue)
+	s.run("restore-keys", "dcs", "--prefix", "/data/", "--overwrite", "--yes").Exits(t, command.ExitError,
+		"different data in /data/a")
 }

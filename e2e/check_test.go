@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,4 +23,17 @@ func TestCheckAdvisesNoStartWithoutData(t *testing.T) {
 			t.Errorf("check does not report %q:\n%s", want, r)
 		}
 	}
+}
+
+// A directory that only has the name of a new backup does not count as one.
+func TestCheckReadsTheNewestManifest(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	b := s.backup()
+	dirs, err := filepath.Glob(s.storeDir() + "/dcs/snapshots/*/*" + b.ID)
+	if err != nil || len(dirs) != 1 {
+		t.Fatal(dirs, err)
+	}
+	write(t, dirs[0]+"/manifest.json", []byte("x"))
+	s.run("check", "dcs").Exits(t, 2, "there is no backup")
 }

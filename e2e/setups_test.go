@@ -216,10 +216,11 @@ grep 'data_dir: .*/one$' requorum.yaml`).Exits(t, command.ExitOK)
 // memory, which init warns of.
 func TestContainerWithTheSamePath(t *testing.T) {
 	t.Parallel()
-	inPrivate(t, `mkdir -m 700 one inner b; mount -t tmpfs b b; up one 2379
+	inPrivate(t, `mkdir -m 700 one inner t; mount -t tmpfs t t; init=${init/store b/store /proc/self/cwd/t/b}; up one 2379
 unshare -mnpf sh -c "ip link set lo up; mount --bind inner one; etcd --data-dir $PWD/one 2>inner.log" &
 for i in $(seq 600); do grep -qs "ready to serve client" inner.log && break; sleep .1; done
-$init --endpoints 127.0.0.1:2379; requorum restore dcs --yes --replace-healthy dcs; kill -0 $!`).Exits(t,
+$init --endpoints 127.0.0.1:2379; grep -q "$PWD/t/b" requorum.yaml
+requorum restore dcs --yes --replace-healthy dcs; kill -0 $!`).Exits(t,
 		command.ExitOK, "a reboot deletes its backups")
 }
 

@@ -65,6 +65,9 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = append(doubts, r.newFinder(g.history, "").Doubts(repo.Stores())...)
 	}
+	if len(g.o.disks) > 0 && refuseDisagreement(g.o.disks) != nil {
+		doubts = append(doubts, "members have other data at the same raft index, and only one was compared")
+	}
 	if found.Later == "" {
 		doubts = append(doubts, c.describeUncompared(max(db.State.Revision, known.Revision)))
 	}

@@ -302,7 +302,9 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 				err = one.from.Write(ctx, dst, progress)
 			}
 			if err == nil {
-				src.Source = one.Source
+				if src.Source = one.Source; refuseDisagreement(found) != nil {
+					src.Note += "; other members had other data at this raft index, and their dirs are kept"
+				}
 				if len(passed) > 0 {
 					src.Note += fmt.Sprintf("; passed over: %v", errors.Join(passed...))
 				}

@@ -155,6 +155,9 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 		src.addRival(stored, storedErr)
 		return src, nil
 	}
+	if stored != nil && len(all) > 0 && all[0].revision >= stored.Revision { // the backup may be of the wrong member
+		refused = errors.Join(refused, refuseDisagreement(all))
+	}
 	if storedErr != nil || refused != nil {
 		return nil, errors.Join(storedErr, refused)
 	}

@@ -24,6 +24,7 @@ func TestNewerSettings(t *testing.T) {
 		given     string
 		edited    bool // the source is later than the disks
 		live      bool // etcd serves, and has other settings
+		slot      bool // the source is older than the disks, and has a slot that they lack
 		outdated  bool // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
@@ -37,6 +38,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the disks differ", silent: true, disks: 2, outdated: true, ttl: "32", protected: true},
 		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
 		{name: "only etcd has them", silent: true, live: true, ttl: "34", protected: true},
+		{name: "the disks lack a slot", silent: true, disks: 2, slot: true, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -53,6 +55,9 @@ func TestNewerSettings(t *testing.T) {
 					disks = append(disks, agents.PatroniNode{Scope: "main", REST: n.server.Listener.Addr().String(),
 						Saved: time.Unix(1, 0), Config: []byte(saved)})
 				}
+			}
+			if test.slot {
+				kv.Put(dir+"config", `{"ttl":30,"slots":{"feed":{"type":"physical"}}}`, 0)
 			}
 			if test.outdated {
 				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(`{"ttl":31,"loop_wait":1,"synchronous_mode":true}`)

@@ -121,7 +121,8 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	} else if known.Remembers {
 		versions = nodes.askVersions(ctx, known)
 	}
-	if len(versions) == 0 && opt.PatroniNodes != nil {
+	remembered := len(versions) > 0
+	if !remembered && opt.PatroniNodes != nil {
 		reading, cancel := context.WithTimeout(ctx, diskTime)
 		defer cancel()
 		disks := nodes.readDisks(reading, opt.PatroniNodes)
@@ -136,6 +137,8 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if own := a.versionInEtcd(ctx, opt); config == nil && own.at.After(last.at) &&
 		(last.config != nil || own.node != "") && !maps.Equal(settingsOf(own.config), settingsOf(last.config)) {
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
+	} else if !remembered && settingsOf(own.config).protectsMore(settingsOf(last.config)) {
+		differ = true // the time of a file is too weak a proof
 	}
 	switch {
 	case last.config == nil && known.Keyless:

@@ -69,6 +69,17 @@ func (s settings) changes(now settings) []string {
 	return changed
 }
 
+// protectsMore reports whether s keeps slots, or has a synchronous mode, that other lacks.
+func (s settings) protectsMore(other settings) bool {
+	for name, value := range s {
+		protects := strings.HasPrefix(name, "slots.") || name == "ignore_slots" || strings.HasPrefix(name, "synchronous_mode")
+		if protects && value != "false" && value != other[name] {
+			return true
+		}
+	}
+	return false
+}
+
 // settingsOf returns the settings in the value of a config key, without its hold.
 func settingsOf(config []byte) settings { return parseConfig(withoutHold(config)).settings() }
 

@@ -1,11 +1,19 @@
 package cluster
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 )
 
 const (
@@ -15,6 +23,7 @@ const (
 
 	catchUpWait = 5 * time.Second  // for a member to apply what the cluster has committed
 	hashWait    = 20 * time.Second // for a hash
+	keysAtOnce  = 16
 )
 
 // A Difference is how the data of a cluster's members differs. The zero value means that no difference was found.
@@ -90,6 +99,56 @@ func (c *Client) CompareData(ctx context.Context, all []MemberStatus) Difference
 		}
 	})
 	return c.vote(ctx, members)
+}
+
+// CompareKeys returns one of the keys that members have with other values at one revision, or "". Unlike a hash, it
+// works with any size and with rights to only these keys. What cannot be read is no difference.
+func (c *Client) CompareKeys(ctx context.Context, keys []string) (differing string) {
+	all, _ := c.Status(ctx)
+	serving := c.Serving(ctx, all)
+	if len(serving) < 2 {
+		return ""
+	}
+	common := slices.MinFunc(serving, func(a, b MemberStatus) int { return cmp.Compare(a.Revision, b.Revision) }).Revision
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(keysAtOnce)
+	for _, key := range keys {
+		group.Go(func() error {
+			if ctx.Err() == nil && c.differsIn(ctx, serving, key, common) {
+				return errors.New(key)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+func (c *Client) differsIn(ctx context.Context, members []MemberStatus, key string, revision int64) bool {
+	var first *pb.RangeResponse
+	for _, m := range members {
+		var answer *pb.RangeResponse
+		e, err := c.endpoint(m.Endpoint)
+		if err == nil {
+			err = c.call(ctx, e, "read", c.options.DialTimeout, func(ctx context.Context) (err error) {
+				answer, err = pb.NewKVClient(e.conn).Range(ctx,
+					&pb.RangeRequest{Key: []byte(key), Revision: revision, Serializable: true},
+					grpc.MaxCallRecvMsgSize(SmallDatabase))
+				return err
+			})
+		}
+		if err != nil {
+			continue
+		}
+		if first = cmp.Or(first, answer); !slices.EqualFunc(first.Kvs, answer.Kvs, func(a, b *mvccpb.KeyValue) bool {
+			return a.ModRevision == b.ModRevision && bytes.Equal(a.Value, b.Value)
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 // KnowsCorruption reports whether the member knows a CORRUPT alarm, about any member.

@@ -2,9 +2,11 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -19,11 +21,15 @@ func Free(dir string) (int64, error) {
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }
 
-// IsInMemory reports whether dir is on a file system that a reboot empties.
+// IsInMemory reports whether dir is, or would be created, on a file system that a reboot empties.
 func IsInMemory(dir string) bool {
 	const tmpfs, ramfs = 0x01021994, 0x858458f6 // from linux/magic.h
 	var st unix.Statfs_t
-	return unix.Statfs(dir, &st) == nil && (uint32(st.Type) == tmpfs || uint32(st.Type) == ramfs) //nolint:gosec // 32 bits
+	err := unix.Statfs(dir, &st)
+	if parent := filepath.Dir(dir); errors.Is(err, unix.ENOENT) && parent != dir {
+		return IsInMemory(parent)
+	}
+	return err == nil && (uint32(st.Type) == tmpfs || uint32(st.Type) == ramfs) //nolint:gosec // 32 bits
 }
 
 // IsInside reports whether path is dir or is below it. It compares only the names, and follows no link.

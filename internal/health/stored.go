@@ -126,6 +126,9 @@ func (j *storedJudgement) age() {
 			what += " but imported ones"
 		}
 		j.add(problem.Critical, RPO, "", what, "requorum backup "+j.name)
+	case ok && newest.Time.Sub(j.now) > 5*time.Minute:
+		j.add(problem.Warning, RPO, "", fmt.Sprintf("the age of the backups is unknown, because %s shows %s, which is in "+
+			"the future", newest.ID, moment(newest.Time)), "correct the clock of this machine, or of the one that took it")
 	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO:
 		severity, which := problem.Critical, "the newest backup"
 		if !j.known() { // a store that did not answer may have a newer one

@@ -22,6 +22,9 @@ type Outcome struct {
 // may be skipped. It reports to f.Say. The outcome is also valid with an error.
 func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to saved.Places, steps []Step) (
 	o Outcome, err error) {
+	if err := refuseSplitKeys(ctx, client, steps); err != nil {
+		return o, err
+	}
 	if err := refuseReplaced(ctx, client, steps); err != nil {
 		return o, adviseRights(err)
 	}

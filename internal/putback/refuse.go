@@ -45,14 +45,27 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 	return nil
 }
 
-// refuseDiverged returns an error if members have other data at the same raft index. Each member decides the
-// conditions of a transaction by itself, so only some would write the keys, and only the values of one would be saved.
+// refuseDiverged returns an error if members have other revisions at the same raft index. Each member decides the
+// conditions of a transaction by itself, so only some would write the keys.
 func refuseDiverged(ctx context.Context, client *cluster.Client, all []cluster.MemberStatus, r Request) error {
-	if d := client.CompareData(ctx, all); d.What != "" {
+	if d := client.CompareRevisions(ctx, all); d.What != "" {
 		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
 			d.What, r.Cluster)
 	}
 	return nil
+}
+
+// refuseSplitKeys returns an error if members differ in a key that is to be written: only one value would be saved.
+func refuseSplitKeys(ctx context.Context, client *cluster.Client, steps []Step) error {
+	keys := make([]string, len(steps))
+	for i, s := range steps {
+		keys[i] = s.Key()
+	}
+	if key := client.CompareKeys(ctx, keys); key != "" {
+		return fmt.Errorf("the members have different data in %s, so nothing is written: replace the wrong one first",
+			state.ShowKey(key))
+	}
+	return context.Cause(ctx)
 }
 
 // refuseReplaced looks again at the last moment. The transactions compare only revisions, and a cluster that was

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -147,6 +148,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
 		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
+		if m.host == "" {
+			flags.DataDir = absolute(flags.DataDir)
+		}
 		line("    %s    data_dir: %s", comment, known(flags.DataDir))
 		if flags.WALDir != "" {
 			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
@@ -188,7 +192,7 @@ func storeName(i int) string {
 func storeText(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil || u.Scheme == "file" {
-		return "{file: " + inlineMap("path", u.Path) + "}"
+		return "{file: " + inlineMap("path", absolute(u.Path)) + "}"
 	}
 	all := []string{"bucket", u.Host, "prefix", strings.Trim(u.Path, "/")}
 	query := u.Query()
@@ -202,11 +206,14 @@ func storeText(raw string) string {
 	return "{s3: " + text + "}"
 }
 
-// absolute returns a path that does not depend on the working directory, or "" for an empty one.
+// ofProcess matches the beginning of a path that means another file in the next process.
+var ofProcess = regexp.MustCompile(`^/(dev/stdin$|dev/fd/\d+|proc/[^/]+/(cwd|fd/\d+))`)
+
+// absolute returns a path that depends neither on the working directory nor on a process, or "" for an empty one.
 func absolute[P ~string](path P) string {
-	if path == "/dev/stdin" || strings.HasPrefix(string(path), "/dev/fd/") { // in the next process, it is another file
-		if file, err := filepath.EvalSymlinks(string(path)); err == nil {
-			return file
+	if link := ofProcess.FindString(string(path)); link != "" {
+		if file, err := filepath.EvalSymlinks(link); err == nil {
+			return file + string(path[len(link):])
 		}
 	}
 	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
