@@ -125,6 +125,8 @@ type Options struct {
 	Source     Reader
 	SourceTime time.Time
 	Replaced   Live
+	// Undoes reports, for [Seeder.Seed], that later changes are known than those of Source.
+	Undoes bool
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
 	Seeded map[string][]byte
 	// Elsewhere reports that the restore builds a cluster on other members, which no program uses yet.

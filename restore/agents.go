@@ -40,6 +40,9 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 	seeds := make([]agents.Seed, len(held))
 	all := r.agentOptions()
 	all.Source, all.SourceTime = index, plan.Source.Time
+	if e := plan.Effect; e != nil {
+		all.Undoes = !e.IsEmpty() || e.Later != ""
+	}
 	if plan.Gate[held[0].Name].Served {
 		if c, err := r.Connect(clientURLs(r.targets())); err == nil { // else it is unknown
 			defer func() { _ = c.Close() }() // only reads

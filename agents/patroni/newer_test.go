@@ -25,6 +25,7 @@ func TestNewerSettings(t *testing.T) {
 		edited    bool // the source is later than the disks
 		live      bool // etcd serves, and has other settings
 		slot      bool // the source is older than the disks, and has a slot that they lack
+		undoes    bool // the source is not the newest state
 		outdated  bool // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
@@ -39,6 +40,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
 		{name: "only etcd has them", silent: true, live: true, ttl: "34", protected: true},
 		{name: "the disks lack a slot", silent: true, disks: 2, slot: true, ttl: "32", protected: true},
+		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -74,7 +76,7 @@ func TestNewerSettings(t *testing.T) {
 					}
 					return disks, nil
 				}}
-			if opt.Source = kv; test.edited {
+			if opt.Source, opt.Undoes = kv, test.undoes; test.edited {
 				opt.SourceTime = time.Unix(2, 0)
 			}
 			if test.live {
@@ -158,6 +160,18 @@ func TestUnusedScope(t *testing.T) {
 	if r.err != nil || !r.OK || r.Verdict.Verdict != agents.Unknown || len(changed) > 0 || l.value("sync") != sync ||
 		l.value("status") != status {
 		t.Errorf("%+v; config %s, sync %s, status %s", r, l.value("config"), l.value("sync"), l.value("status"))
+	}
+}
+
+// The deadline passes before the nodes have answered once. The run must stay open, because its hold does.
+func TestDeadlineBeforeTheFirstSample(t *testing.T) {
+	l := newLab(t, 1, "4.1.4")
+	done := l.restored()
+	done.Change, done.Written = l.etcd.Change, map[string]bool{dir + "config": true}
+	ctx, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	if v, _ := l.agent(Options{}).Verify(ctx, baselineOf(t, nil, baseline{Holds: true}), done); v.Unfinished == "" {
+		t.Errorf("the run would end: %+v", v)
 	}
 }
 

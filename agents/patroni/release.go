@@ -45,6 +45,9 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
 		stopped: map[string]bool{}, handedOver: map[string]int64{}}
+	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
+		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
+	}
 	_, hasPrimary := base.primary()
 	r.read = slices.DeleteFunc(slices.Clone(base.Asked), func(url string) bool {
 		return base.Unused || hasPrimary && base.node(url).URL == ""

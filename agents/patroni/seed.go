@@ -137,8 +137,9 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if own := a.versionInEtcd(ctx, opt); config == nil && own.at.After(last.at) &&
 		(last.config != nil || own.node != "") && !maps.Equal(settingsOf(own.config), settingsOf(last.config)) {
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
-	} else if !remembered && settingsOf(own.config).protectsMore(settingsOf(last.config)) {
-		differ = true // the time of a file is too weak a proof
+	} else if !remembered && (opt.Undoes && own.node == "" ||
+		settingsOf(own.config).protectsMore(settingsOf(last.config))) {
+		differ = true // the time of a file does not exclude that
 	}
 	switch {
 	case last.config == nil && known.Keyless:
