@@ -698,3 +698,20 @@ func TestRestoreKeysOnMembersThatDiffer(t *testing.T) {
 	s.run("restore-keys", "dcs", "--prefix", "/data/", "--overwrite", "--yes").Exits(t, command.ExitError,
 		"different data in /data/a")
 }
+
+// A service manager starts etcd on two lost disks. It ends at once, and leaves a database without a raft log.
+func TestFailedStartsOnLostDisks(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 3)
+	want := s.rows()
+	s.backup()
+	s.Kill(t)
+	for _, m := range s.Members[1:] {
+		m.Wipe(t)
+		args := append(slices.Clone(m.Args), "--initial-cluster-state=existing") // no other member answers
+		command.Run(t, command.Options{}, args...)
+	}
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows())
+}

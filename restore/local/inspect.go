@@ -142,7 +142,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	}
 	s.Problems = append(s.Problems, p.warnMisplaced(s)...)
 	if _, err := os.Lstat(p.wal); isMissing(err) && s.Exists && p.member.WALDir == "" &&
-		(s.Flags == nil || !s.Flags.Complete) {
+		(s.Flags == nil || !s.Flags.Complete) && p.mayHaveJoined() {
 		s.Problems = append(s.Problems, problem("wal dir", "%s has a database but no raft log, so etcd may keep that "+
 			"elsewhere: set wal_dir; if the log is lost: mkdir %s", p.data, p.wal))
 	}

@@ -173,3 +173,10 @@ func (p *memberDirs) fetchLog(ctx context.Context, req restore.FetchRequest, w i
 	}
 	return nil
 }
+
+// mayHaveJoined reports whether the database may be that of a member. An etcd that was started on a lost disk, and has
+// ended because the others know it, leaves a database without members, and no log.
+func (p *memberDirs) mayHaveJoined() bool {
+	members, err := dbfile.ReadMembers(p.dbPath(p.unitDir()))
+	return err != nil || len(members) > 0
+}
