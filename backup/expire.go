@@ -243,7 +243,7 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 			r.read[v.Store+" "+s.Prefix] = true
 			group.Go(func() error {
 				m, err := r.Repository.Manifest(ctx, s)
-				unreadable[i] = errors.Is(err, ErrVerify) || err == nil && s.StoredBytes < m.Data.StoredBytes
+				unreadable[i] = errors.Is(err, ErrVerify) || err == nil && s.IsCut(m)
 				return nil
 			})
 		}

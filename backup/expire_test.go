@@ -400,3 +400,20 @@ func TestStrayBackupsDoNotCount(t *testing.T) {
 		t.Errorf("%q are left of %q and three stray ones", left, s.ids)
 	}
 }
+
+// A database that lacks a byte does not displace a whole one. A copy of a backup's directory does not hide it.
+func TestCutAndCopiedBackups(t *testing.T) {
+	store := memory.New(nil)
+	s := newTestStores(t, 2, store)
+	whole, cut := s.snapshot(t, s.ids[0]), s.snapshot(t, s.ids[1])
+	data := storagetest.Get(t, store, "dcs/"+cut.DataKey(), 0)
+	if err := store.Delete(t.Context(), "dcs/"+cut.DataKey()); err != nil {
+		t.Fatal(err)
+	}
+	storagetest.Put(t, store, "dcs/"+cut.DataKey(), data[1:])
+	storagetest.Put(t, store, "dcs/"+strings.Replace(whole.ManifestKey(), "/2026", "/2025", 1),
+		storagetest.Get(t, store, "dcs/"+whole.ManifestKey(), 0))
+	if _, err := s.expire(t, catalog.Policy{Last: 1}, false); err != nil || !slices.Equal(s.left(t, "main"), s.ids) {
+		t.Errorf("%v, %q are left of %q", err, s.left(t, "main"), s.ids)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -696,7 +697,15 @@ func TestRestoreKeysOnMembersThatDiffer(t *testing.T) {
 	etcdtest.Put(t, s.Client(t), "/data/a", "new")
 	s.damage(s.Followers(t)[0], changeValue)
 	s.run("restore-keys", "dcs", "--prefix", "/data/", "--overwrite", "--yes").Exits(t, command.ExitError,
-		"different data in /data/a")
+		"different data")
+	client, err := cluster.Dial(cluster.Options{Endpoints: s.Endpoints(), DialTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if key := client.CompareKeys(t.Context(), []string{"/data/0", "/data/a"}); key != "/data/a" { // as if it were large
+		t.Errorf("without hashes, the members differ in %q", key)
+	}
 }
 
 // A service manager starts etcd on two lost disks. It ends at once, and leaves a database without a raft log.

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -289,6 +290,12 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 			ErrNothingToRestore, of.Run, r.commandLine("list"), r.commandLine("restore"))
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
+	split := refuseDisagreement(found) != nil
+	if split { // a rollback cannot ask, and most members have served the state to which it returns
+		all := slices.Clone(found)
+		agreeing := func(s survivor) int { agree, _ := s.votes(all); return agree }
+		slices.SortStableFunc(found, func(a, b survivor) int { return cmp.Compare(agreeing(b), agreeing(a)) })
+	}
 	src := r.oldDirSource(of, found[0], found)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		var passed []error
@@ -302,7 +309,7 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 				err = one.from.Write(ctx, dst, progress)
 			}
 			if err == nil {
-				if src.Source = one.Source; refuseDisagreement(found) != nil {
+				if src.Source = one.Source; split {
 					src.Note += "; other members had other data at this raft index, and their dirs are kept"
 				}
 				if len(passed) > 0 {

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +27,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 	var s health.Stored
 	s.Snapshots, s.SnapshotsErr = repo.Marked(ctx)
+	repo.FailUnreadable(ctx, s.Snapshots)
 	s.Holds, s.HoldsErr = repo.Holds(ctx)
 	lines, err := repo.Lines(ctx)
 	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
@@ -64,7 +64,6 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		}
 	}
 	now := time.Now()
-	failUnreadable(ctx, repo, s, now)
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
 		if s.SnapshotsErr == nil {
@@ -75,18 +74,6 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 	if len(s.Holds) > 0 {
 		c.found = health.DuringRestore(c.found, s.Holds[0])
-	}
-}
-
-// failUnreadable counts the newest backups as failed until one has its manifest, so that a stray directory does not
-// hide their age.
-func failUnreadable(ctx context.Context, repo *repository.Repository, s health.Stored, now time.Time) {
-	for newest, ok := s.Newest(); ok; newest, ok = s.Newest() {
-		if _, err := repo.Manifest(ctx, newest); !errors.Is(err, repository.ErrVerify) {
-			return
-		}
-		i := slices.IndexFunc(s.Snapshots, func(o catalog.Snapshot) bool { return o.Prefix == newest.Prefix })
-		s.Snapshots[i].FailedAt, s.Snapshots[i].VerifiedAt = now, time.Time{}
 	}
 }
 

@@ -45,10 +45,10 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 	return nil
 }
 
-// refuseDiverged returns an error if members have other revisions at the same raft index. Each member decides the
+// refuseDiverged returns an error if members have other data at the same raft index. Each member decides the
 // conditions of a transaction by itself, so only some would write the keys.
 func refuseDiverged(ctx context.Context, client *cluster.Client, all []cluster.MemberStatus, r Request) error {
-	if d := client.CompareRevisions(ctx, all); d.What != "" {
+	if d := client.CompareData(ctx, all); d.What != "" {
 		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
 			d.What, r.Cluster)
 	}

@@ -29,6 +29,7 @@ type Snapshot struct {
 	DataRevision int64
 
 	StoredBytes int64 // of all its objects in one store
+	dataBytes   int64 // of the database in the store that has the least of it
 	Encrypted   bool
 	Committed   bool      // a manifest is there: this is a backup, not what an upload left
 	Modified    time.Time // by the store's clock: of the manifest; of the newest object where there is none
@@ -97,6 +98,9 @@ func (s Snapshot) Check() error {
 
 // Failed reports whether the newest verdict is failed.
 func (s Snapshot) Failed() bool { return !s.FailedAt.IsZero() && !s.FailedAt.Before(s.VerifiedAt) }
+
+// IsCut reports whether a store has listed less of the database than the manifest m says.
+func (s Snapshot) IsCut(m Manifest) bool { return s.dataBytes > 0 && s.dataBytes < m.Data.StoredBytes }
 
 // In returns s with only the named stores, to read or judge one copy.
 func (s Snapshot) In(stores ...string) Snapshot {
@@ -350,7 +354,7 @@ func (g *partialSnapshot) snapshot() Snapshot {
 	if !g.hasData {
 		s.DataRevision = s.Revision
 	}
-	s.lacksData = g.hasManifest && g.dataBytes == 0
+	s.lacksData, s.dataBytes = g.hasManifest && g.dataBytes == 0, g.dataBytes
 	return s
 }
 
@@ -403,6 +407,9 @@ func join(a, b Snapshot) Snapshot {
 	a.Imported = a.Imported || b.Imported // of marked ones
 	a.SavedUntil, a.SavedFor = laterOf(a.SavedUntil, b.SavedUntil), cmp.Or(a.SavedFor, b.SavedFor)
 	a.StoredBytes = max(a.StoredBytes, b.StoredBytes)
+	if a.dataBytes == 0 || b.dataBytes > 0 && b.dataBytes < a.dataBytes { // a copy without one is damaged
+		a.dataBytes = b.dataBytes
+	}
 	a.Stores = append(a.Stores, b.Stores...)
 	a.Damaged = append(a.Damaged, b.Damaged...)
 	a.FailedTwice = append(a.FailedTwice, b.FailedTwice...)

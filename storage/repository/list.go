@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // Snapshots returns the committed backups of all stores, oldest first. A backup in several stores appears once.
-// Snapshots reads one listing of each store, and no manifests.
+// Snapshots reads one listing of each store, and only the manifests of backups that share an ID.
 //
 // If a store cannot be listed, the error contains its [StoreError], and the backups of the other stores are valid. They
 // can be shown, but must not be the reason to delete anything.
@@ -26,13 +27,48 @@ func (r *Repository) Snapshots(ctx context.Context) ([]catalog.Snapshot, error) 
 	if err != nil {
 		err = fmt.Errorf("listing backups of %s: %w", r.cluster, err)
 	}
-	return catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
+	return r.dropNamesakes(ctx, catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
 		for i, s := range r.stores {
 			if !yield(s.Name, found[i]) {
 				return
 			}
 		}
-	}), err
+	})), err
+}
+
+// dropNamesakes removes stray directories that have the ID of another backup, which could not be named otherwise.
+func (r *Repository) dropNamesakes(ctx context.Context, snaps []catalog.Snapshot) []catalog.Snapshot {
+	count := make(map[string]int, len(snaps))
+	for _, s := range snaps {
+		count[s.ID]++
+	}
+	return slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool {
+		if count[s.ID] < 2 || !r.isUnreadable(ctx, s) {
+			return false
+		}
+		count[s.ID]--
+		return true
+	})
+}
+
+// FailUnreadable counts the newest of snaps as failed until one has its manifest, so that a stray directory does not
+// hide the age of the backups. snaps is a result of [Repository.Marked].
+func (r *Repository) FailUnreadable(ctx context.Context, snaps []catalog.Snapshot) {
+	for i, s := range slices.Backward(snaps) {
+		if s.Failed() || s.Imported {
+			continue
+		}
+		if !r.isUnreadable(ctx, s) {
+			return
+		}
+		snaps[i].FailedAt, snaps[i].VerifiedAt = s.Time, time.Time{}
+	}
+}
+
+// isUnreadable reports whether the manifest of a backup is proven to be damaged, or another one's.
+func (r *Repository) isUnreadable(ctx context.Context, s catalog.Snapshot) bool {
+	_, err := r.Manifest(ctx, s)
+	return errors.Is(err, ErrVerify)
 }
 
 // Marked is Snapshots with the results of [catalog.Mark] and [catalog.Marks.Apply]. For these it reads the object of
