@@ -203,7 +203,7 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	l.writer.more(unreadChanges)
 	l.unblock(planned)
 	begun.Wait(t).Exits(t, command.ExitRefused, "have changed since the plan")
-	l.serving()
+	l.etcd.WaitHealthy(t)
 	l.restore(agents.NoLoss, "--replace-healthy", "dcs")
 	if wrong := l.leftovers(settings); wrong != "" {
 		t.Error(wrong)
