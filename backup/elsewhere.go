@@ -141,8 +141,8 @@ func refuseUnconfirmed(repo *repository.Repository, lines []catalog.Line, cluste
 			"configuration is for, since no member answers; correct the configuration of one, or confirm the "+
 			"newer history: requorum lines accept %[2]s %s", ErrForeign, repo.Cluster(), unconfirmed.Line)
 	case !known:
-		return fmt.Errorf("%w: cluster id %s has no backup as %s yet, and two others do", ErrForeign, clusterID,
-			repo.Cluster())
+		return fmt.Errorf("%w: cluster id %s has no backup as %s yet, and two others do; if this is the right "+
+			"configuration, take one first: requorum backup %[3]s", ErrForeign, clusterID, repo.Cluster())
 	}
 	return fmt.Errorf("%w: the members of this configuration are another cluster (id %s) than the one that was backed "+
 		"up as %s before; give it a name or a path of its own, or confirm its history: requorum lines accept %[3]s %s",
