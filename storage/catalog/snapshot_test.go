@@ -46,6 +46,7 @@ func TestGroup(t *testing.T) {
 		at(20), at(15)
 	busy.StoredBytes, busy.Committed, busy.Modified, busy.FailedAt = 2202, true, at(4), at(30)
 	torn.StoredBytes, torn.Modified = 55, at(7)
+	quiet.dataBytes, busy.dataBytes, torn.dataBytes = 1000, 2000, 50
 	if want := []Snapshot{quiet, busy, torn}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%+v\nwant\n%+v", got, want)
 	}
