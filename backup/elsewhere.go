@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/storage/catalog"
@@ -46,7 +47,7 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	h := identity.CompareHistory(ctx, r.Client, all, r.Repository, r.Now())
 	// Only their seconds tell the order of two backups of one revision, which can differ in users and roles.
 	if wait := h.Backup.Time.Add(time.Second).Sub(r.Now()); h.Backup.Revision == s.revision && wait <= time.Second {
-		time.Sleep(wait)
+		_ = clock.Sleep(ctx, wait) // the next request notices the end of ctx
 	}
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true

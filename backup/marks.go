@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -159,10 +160,8 @@ func Keep(ctx context.Context, repo *repository.Repository, snap catalog.Snapsho
 	if err != nil && !errors.Is(err, ErrPartial) {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(deleteTime):
+	if err := clock.Sleep(ctx, deleteTime); err != nil {
+		return err
 	}
 	snaps, listErr := repo.Snapshots(ctx)
 	if listErr == nil && !slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == snap.ID }) {

@@ -186,10 +186,8 @@ func findOpenFile(pid int, dirs []string, db os.FileInfo) (how string) {
 			return false
 		}
 		target, deleted := strings.CutSuffix(target, " (deleted)")
-		found := slices.ContainsFunc(dirs, func(d string) bool { return disk.IsInside(target, d) })
-		if found && !deleted && isNamesake(pid, fd, target) {
-			found = false
-		}
+		found := slices.ContainsFunc(dirs, func(d string) bool { return disk.IsInside(target, d) }) &&
+			(deleted || !isNamesake(pid, fd, target))
 		if !found && db != nil && filepath.Base(target) == "db" {
 			info, err := os.Stat(fmt.Sprintf("/proc/%d/fd/%s", pid, fd))
 			found = err == nil && os.SameFile(info, db)
