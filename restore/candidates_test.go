@@ -59,6 +59,14 @@ func TestOtherLogIsNotOutvoted(t *testing.T) {
 	if rankSurvivors(found); refuseDisagreement(found) == nil {
 		t.Error("one member is chosen against two")
 	}
+	if first, isSplit := mostAgreedFirst(found); !isSplit || first[0].revision != 5 {
+		t.Errorf("a rollback takes revision %d, which one member has", first[0].revision)
+	}
+	// The logs show it, although a database has not applied its last entries.
+	unapplied := []survivor{disk(7, 1), disk(5, 2)}
+	if unapplied[1].log.DBIndex = 7; refuseDisagreement(unapplied) == nil {
+		t.Error("logs of one term and length with other changes count as equal")
+	}
 	// A disk of the other history is put in its place after the plan.
 	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": found[0].log}}}
 	if witness, _, _ := x.findNewWrites(t.Context(), found[1:]); witness == "" {

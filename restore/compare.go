@@ -65,7 +65,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		g.src.Kind == state.KindStore && r.choosesState(g.src) { // only backups are left
 		doubts = append(doubts, r.newFinder(g.history, "").Doubts(repo.Stores())...)
 	}
-	if len(g.o.disks) > 0 && refuseDisagreement(g.o.disks) != nil {
+	if _, isSplit := mostAgreedFirst(g.o.disks); isSplit {
 		doubts = append(doubts, "members have other data at the same raft index, and only one was compared")
 	}
 	if found.Later == "" {
@@ -131,6 +131,9 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	disks, _, err := c.disks(ctx, c.o)
 	if err != nil {
 		return knownState{}, err
+	}
+	if c.src.Kind != "survivor" {
+		disks, _ = mostAgreedFirst(disks)
 	}
 	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
 		if m := c.src.from.Manifest; m == nil || disks[0].isAheadOf(*m) || !c.history.descendsFrom(*m, disks[0]) {

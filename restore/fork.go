@@ -26,7 +26,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			slices.ContainsFunc(disks[:i], s.isPeer) {
 			continue
 		}
-		isSuspect := c.isSuspect(s, disks[0])
+		isSuspect := c.isSuspect(s, disks[0]) || i == 0 && c.isBypassed(s, s.log.DBIndex, s.revision, own.report)
 		switch {
 		case isSuspect:
 		case s.log.ClusterID != c.src.from.ClusterID:
@@ -46,7 +46,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		switch {
 		case err != nil:
 			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
-		case fork == effect.ProvenFork:
+		case fork == effect.ProvenFork, i == 0 && c.isBypassed(s, s.log.Index, known.Revision, own.report):
 			known.forked = s.Name
 			return known
 		case fork == effect.PossibleFork:
@@ -61,6 +61,13 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 func (c comparison) isSuspect(s, best survivor) bool {
 	return s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
 		s.hasOtherLog(best)
+}
+
+// isBypassed reports whether a disk, which has a revision at a raft index, has passed the index of the source's backup
+// without its revision. The member from which the backup was taken then had other data than this one.
+func (c comparison) isBypassed(s survivor, index uint64, revision int64, backup dbfile.Report) bool {
+	return c.src.Kind == state.KindStore && s.log.ClusterID == c.src.from.ClusterID && s.log.Term >= backup.RaftTerm &&
+		index >= backup.ConsistentIndex && revision < backup.Revision
 }
 
 // compareStopped returns a doubt if a stopped member may have another history than the cluster that serves, or "".

@@ -54,8 +54,12 @@ func (s survivor) isPeer(o survivor) bool {
 // hasOtherLog reports whether two members have reached one raft index by different changes.
 func (s survivor) hasOtherLog(o survivor) bool {
 	a, b := s.log, o.log
-	return a.DBIndex == b.DBIndex && min(a.Change, b.Change) > 0 && max(a.Change, b.Change) <= a.DBIndex &&
-		a.Damage+b.Damage == "" && a.ChangeSum != b.ChangeSum
+	shared := min(a.DBIndex, b.DBIndex) // up to here, the logs of one history are equal
+	if a.Term == b.Term {
+		shared = min(a.Index, b.Index)
+	}
+	return min(a.Change, b.Change) > 0 && max(a.Change, b.Change) <= shared && a.Damage+b.Damage == "" &&
+		a.ChangeSum != b.ChangeSum
 }
 
 // votes counts the peers of a survivor that have its contents, with itself, and those that have other contents.
@@ -106,6 +110,17 @@ func (r *restoration) disks(ctx context.Context, o *observation) (found []surviv
 		o.disks = orEmpty(found)
 	}
 	return o.disks, o.unreadable, nil
+}
+
+// mostAgreedFirst returns the survivors as they are ranked or, if they disagree, first those whose data most have.
+func mostAgreedFirst(found []survivor) (_ []survivor, isSplit bool) {
+	if len(found) == 0 || refuseDisagreement(found) == nil {
+		return found, false
+	}
+	agreeing := func(s survivor) int { agree, _ := s.votes(found); return agree }
+	return slices.SortedStableFunc(slices.Values(found), func(a, b survivor) int {
+		return cmp.Compare(agreeing(b), agreeing(a))
+	}), true
 }
 
 // refuseDisagreement refuses to choose the best survivor if as many members have other contents at its raft index as

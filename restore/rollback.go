@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -290,12 +289,7 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 			ErrNothingToRestore, of.Run, r.commandLine("list"), r.commandLine("restore"))
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
-	split := refuseDisagreement(found) != nil
-	if split { // a rollback cannot ask, and most members have served the state to which it returns
-		all := slices.Clone(found)
-		agreeing := func(s survivor) int { agree, _ := s.votes(all); return agree }
-		slices.SortStableFunc(found, func(a, b survivor) int { return cmp.Compare(agreeing(b), agreeing(a)) })
-	}
+	found, split := mostAgreedFirst(found) // a rollback cannot ask
 	src := r.oldDirSource(of, found[0], found)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		var passed []error

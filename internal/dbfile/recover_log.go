@@ -40,7 +40,8 @@ type Log struct {
 	// Commit is the highest index that this member knew to be committed. The leader may have acknowledged later
 	// entries, too.
 	Commit uint64 `json:"commit"`
-	// Change is the index of the last entry that changes keys, users or roles, or 0 if the log has none.
+	// Change is the index of the last entry that changes keys, users or roles. It is 0 if the log has none, or if
+	// a leader has replaced it.
 	// ChangeSum is its checksum. Each request has an id of its own, so it differs in another history.
 	Change    uint64 `json:"change,omitempty"`
 	ChangeSum uint32 `json:"change_sum,omitempty"`
@@ -339,7 +340,7 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 			return err
 		}
 		if s.GetIndex() > r.Index { // a snapshot from the leader, which replaces all entries before
-			r.Term, r.Index, r.entries = s.GetTerm(), s.GetIndex(), nil
+			r.Term, r.Index, r.entries, r.Change = s.GetTerm(), s.GetIndex(), nil, 0
 		}
 	case wal.EntryType:
 		e := new(raftpb.Entry)
@@ -356,6 +357,8 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 	r.Term, r.Index = e.GetTerm(), e.GetIndex()
 	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
 		r.Change, r.ChangeSum = r.Index, crc32.ChecksumIEEE(e.Data)
+	} else if r.Index <= r.Change {
+		r.Change = 0
 	}
 	at, _ := slices.BinarySearchFunc(r.entries, e.GetIndex(), func(e *raftpb.Entry, index uint64) int {
 		return cmp.Compare(e.GetIndex(), index)

@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"os"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// The first member has deleted two keys with the raft entries that have deleted nothing on the others.
+func TestMinorityThatDeletedKeys(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/a/", 8)
+	early, want, minority := s.backup(), s.rows(), s.Members[0]
+	s.Stop(t)
+	for _, m := range s.Members {
+		tool(t, "cp", "-a", m.DataDir, m.DataDir+".early")
+	}
+	deleteTwo := func(prefix string) {
+		s.Start(t)
+		etcdtest.Delete(t, s.Client(t), prefix+"000")
+		etcdtest.Delete(t, s.Client(t), prefix+"001")
+		s.Stop(t)
+	}
+	move := func(from, to string) {
+		if err := os.RemoveAll(to); err != nil || os.Rename(from, to) != nil {
+			t.Fatalf("move %s to %s: %v", from, to, err)
+		}
+	}
+	deleteTwo("/a/")
+	s.Start(t)
+	s.backup()
+	s.Stop(t)
+	move(minority.DataDir, minority.DataDir+".wrong")
+	for _, m := range s.Members {
+		move(m.DataDir+".early", m.DataDir)
+	}
+	deleteTwo("/none/")
+	for range 3 { // they pass the raft index and the term of the backup
+		s.Start(t)
+		s.Stop(t)
+	}
+	minority.Wipe(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "removes 2 keys", "--from survivor:")
+	s.restore("--at", early.ID)
+	etcdtest.MustEqual(t, want, unleased(s.rows()))
+}
