@@ -125,7 +125,7 @@ type Options struct {
 	Source     Reader
 	SourceTime time.Time
 	Replaced   Live
-	// Undoes reports, for [Seeder.Seed], that later changes are known than those of Source.
+	// Undoes reports, for [Seeder.Seed], that there are signs of later changes than those of Source.
 	Undoes bool
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
 	Seeded map[string][]byte

@@ -59,7 +59,8 @@ func TestSeedFromDisks(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || string(seed.Keys[dir+"config"]) != dynamicConfig ||
+			want := protectSlots([]byte(dynamicConfig)) // the files differ
+			if err != nil || string(seed.Keys[dir+"config"]) != string(want) ||
 				string(seed.Keys[dir+"initialize"]) != sysID || !strings.Contains(seed.Note, "saved at 2026-02-01") {
 				t.Errorf("%s, %s, %v", seed.Keys, seed.Note, err)
 			}

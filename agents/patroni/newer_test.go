@@ -59,7 +59,7 @@ func TestNewerSettings(t *testing.T) {
 				}
 			}
 			if test.slot {
-				kv.Put(dir+"config", `{"ttl":30,"slots":{"feed":{"type":"physical"}}}`, 0)
+				kv.Put(dir+"config", `{"ttl":30,"permanent_slots":{"feed":{"type":"physical"}}}`, 0)
 			}
 			if test.outdated {
 				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(`{"ttl":31,"loop_wait":1,"synchronous_mode":true}`)

@@ -58,9 +58,12 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	wait.Wait()
 	if config == nil && opt.PatroniNodes != nil {
 		disks = a.readDisks(ctx, opt.PatroniNodes)
-		if last, _ := newest(versionsOn(disks)); last.config != nil {
+		if last, differ := newest(versionsOn(disks)); last.config != nil {
 			config = last.config
 			seed.Note = fmt.Sprintf("with the settings that %s saved at %s", last.node, last.at.UTC().Format(time.RFC3339))
+			if differ {
+				config, seed.Note = protect(config, versionsOn(disks)), seed.Note+"; "+unreadNote
+			}
 		}
 	}
 	ids := nodesByID{}
@@ -147,7 +150,7 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	case last.config == nil:
 		return agents.Seed{Note: unreadNote}, ctx.Err()
 	case seed.Note != "" || differ:
-		last.config, seed.Note = keepSynchronous(protectSlots(withoutHold(last.config)), versions), unreadNote
+		last.config, seed.Note = protect(last.config, versions), unreadNote
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()

@@ -69,10 +69,10 @@ func (s settings) changes(now settings) []string {
 	return changed
 }
 
-// protectsMore reports whether s keeps slots, or has a synchronous mode, that other lacks.
+// protectsMore reports whether s has a setting about slots or synchronous commits that other lacks.
 func (s settings) protectsMore(other settings) bool {
 	for name, value := range s {
-		protects := strings.HasPrefix(name, "slots.") || name == "ignore_slots" || strings.HasPrefix(name, "synchronous_mode")
+		protects := strings.Contains(name, "slot") || strings.Contains(name, "synchronous")
 		if protects && value != "false" && value != other[name] {
 			return true
 		}
@@ -97,8 +97,9 @@ func protectSlots(value []byte) []byte {
 	return with(value, "ignore_slots", all)
 }
 
-// keepSynchronous returns a config in which synchronous mode is on if it is in any of the versions.
-func keepSynchronous(value []byte, versions []version) []byte {
+// protect returns a config that drops no slot, and has synchronous mode on if any of the versions has.
+func protect(value []byte, versions []version) []byte {
+	value = protectSlots(withoutHold(value))
 	for _, v := range versions {
 		other := parseConfig(withoutHold(v.config))
 		if parseConfig(value).synchronousMode() == "off" && other.synchronousMode() != "off" {
