@@ -196,6 +196,7 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	defer cancel()
 	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
 	stored.Backups, stored.Err = c.Repository.Marked(list)
+	c.Repository.FailUnreadable(list, stored.Backups)
 	stored.Holds, stored.HoldsErr = c.Repository.Holds(list)
 	stored.Restores, stored.RestoresErr = c.Repository.Restores(list)
 	if runs, err := c.Repository.Recorded(list, u.s.o.Now().Add(-historyHours*time.Hour)); err == nil {

@@ -23,7 +23,8 @@ import (
 // aged judges as the real one does: a backup older than ten minutes is a problem, and an unknown age is not.
 func aged(now time.Time, s Stored) []problem.Problem {
 	var all []problem.Problem
-	if n := len(s.Backups); n == 0 && s.Complete || n > 0 && now.Sub(s.Backups[n-1].Time) > 10*time.Minute {
+	good := slices.DeleteFunc(slices.Clone(s.Backups), catalog.Snapshot.Failed)
+	if n := len(good); n == 0 && s.Complete || n > 0 && now.Sub(good[n-1].Time) > 10*time.Minute {
 		all = append(all, problem.Problem{Name: "rpo", Severity: problem.Critical, What: "too old"})
 	}
 	if s.Drill == nil && s.DrillErr == nil {
@@ -58,8 +59,7 @@ func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 				}})
 				repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store},
 					repository.Named{Name: "other", Store: memory.New(time.Now)})
-				snap := catalog.NewSnapshot("l0123456789a", time.Now(), 5, false)
-				if _, err := inner.Put(t.Context(), "dcs/"+snap.ManifestKey(), strings.NewReader("{}")); err != nil {
+				if err := stored(t.Context(), repo); err != nil {
 					t.Fatal(err)
 				}
 				c := Cluster{Name: "dcs", Repository: repo, Judge: aged,
@@ -84,12 +84,34 @@ func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 				if j.told() != tc.want {
 					t.Errorf("an hour later told %q", j.told())
 				}
-				if now := s.states()[0]; now.Backups == nil || *now.Backups != 1 || now.Newest != snap.ID {
+				if now := s.states()[0]; now.Backups == nil || *now.Backups != 1 || now.Newest == "" {
 					t.Errorf("of the backups that were seen it shows %+v", now)
 				}
 			})
 		})
 	}
+}
+
+// A stray directory with the name of a new backup does not hide that the backups are too old.
+func TestStrayDirectoryIsNoBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(time.Now)
+		repo := repositoryOf(t, "dcs", repository.Named{Name: "main", Store: store})
+		if err := stored(t.Context(), repo); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		snap := catalog.NewSnapshot("l0123456789a", time.Now(), 9, false)
+		if _, err := store.Put(t.Context(), "dcs/"+snap.ManifestKey(), strings.NewReader("{}")); err != nil {
+			t.Fatal(err)
+		}
+		_, j, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo, Judge: aged})
+		defer stop()
+		time.Sleep(time.Minute)
+		if !strings.Contains(j.told(), "rpo") {
+			t.Errorf("an hour after the last backup, it reported %q", j.told())
+		}
+	})
 }
 
 // A backup that another replica, or a person, has taken since the last listing counts.
