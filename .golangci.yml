@@ -597,6 +597,7 @@ linters:
           files: ["${base-path}/internal/setup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/loopback$
             - github.com/requorum/requorum/internal/setting$
             - github.com/requorum/requorum/internal/printed$

@@ -212,6 +212,14 @@ func TestInitWithLinkedMember(t *testing.T) {
 grep 'data_dir: .*/one$' requorum.yaml`).Exits(t, command.ExitOK)
 }
 
+// init writes where a link in memory leads, and warns of what its start command cannot do without.
+func TestInitWithPathsInMemory(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir run; mount -t tmpfs none run; ln -s ../real run/link; mkdir -m 700 real
+up one 2379 --data-dir $PWD/run/link; $init 2>&1 | grep 'one uses paths that a reboot.*/run/link'
+grep "data_dir: $PWD/real$" requorum.yaml`).Exits(t, command.ExitOK)
+}
+
 // The etcd of a container has the same path for its data dir. It is neither stopped nor waited for. The store is in
 // memory, which init warns of.
 func TestContainerWithTheSamePath(t *testing.T) {

@@ -85,7 +85,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			return err
 		}
 	case len(missing) == 0 && damaged == nil:
-		fmt.Fprintf(a.out, "%s lacks no good backup\n", to)
+		fmt.Fprintf(a.out, "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
 	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
 			catalog.Count(len(missing), "good backup"))

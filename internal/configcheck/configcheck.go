@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/check"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/receivers"
 	"github.com/requorum/requorum/restore"
 )
@@ -66,6 +67,9 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 			c := clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}
 			c.warnKeyless(ctx)
 			c.warnSameDirectory()
+			if key := string(cl.IdentityFile); key != "" && disk.IsInMemory(key) {
+				o.Warn("%s is in memory (tmpfs), so a reboot deletes the key of the backups: keep a copy", key)
+			}
 		}
 	}
 	return problems

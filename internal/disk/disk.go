@@ -32,6 +32,38 @@ func IsInMemory(dir string) bool {
 	return err == nil && (uint32(st.Type) == tmpfs || uint32(st.Type) == ramfs) //nolint:gosec // 32 bits
 }
 
+// Lasting returns an absolute path without the links that a reboot or the end of a process removes. Other links stay.
+func Lasting(path string) string {
+	dir, rest := "/", strings.Split(path, "/")
+	for links := 0; filepath.IsAbs(path) && len(rest) > 0 && links < 40; rest = rest[1:] {
+		link := filepath.Join(dir, rest[0])
+		target, err := os.Readlink(link)
+		if err != nil {
+			dir = link
+			continue
+		}
+		if !filepath.IsAbs(target) {
+			target = dir + "/" + target
+		}
+		rest = append(strings.Split(target, "/"), rest[1:]...) // the loop drops the empty first name
+		if IsInside(dir, "/proc") || IsInMemory(dir) {
+			if !IsSameFile(link, target) { // as the root of a container, or a pipe
+				break
+			}
+			path = filepath.Clean(strings.Join(rest, "/"))
+		}
+		dir, links = "/", links+1
+	}
+	return path
+}
+
+// IsSameFile reports whether two paths lead to one existing file.
+func IsSameFile(a, b string) bool {
+	one, err := os.Stat(a)
+	other, otherErr := os.Stat(b)
+	return err == nil && otherErr == nil && os.SameFile(one, other)
+}
+
 // IsInside reports whether path is dir or is below it. It compares only the names, and follows no link.
 func IsInside(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")

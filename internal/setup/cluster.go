@@ -41,6 +41,13 @@ type foundMember struct {
 	flags   *restore.Flags
 	service restore.Service
 	problem error
+	// fleeting is [local.Server.Fleeting].
+	fleeting []string
+}
+
+// runBy records the server of the member.
+func (m *foundMember) runBy(s local.Server) {
+	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
 }
 
 // complete reports whether a restore could rebuild the member.
@@ -87,6 +94,10 @@ func (c *Cluster) String() string {
 		if m.problem != nil {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
+		}
+		if len(m.fleeting) > 0 {
+			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
+				"needs them: %s", m.Name, printed.Line(strings.Join(m.fleeting, ", ")))
 		}
 	}
 	if c.unusable != nil {
@@ -151,7 +162,7 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	others := slices.DeleteFunc(servers, func(s local.Server) bool {
 		at := slices.IndexFunc(found.members, func(m foundMember) bool { return m.isRunBy(s) })
 		if at >= 0 {
-			found.members[at].flags, found.members[at].service = s.Flags, s.Service
+			found.members[at].runBy(s)
 		}
 		return at >= 0
 	})

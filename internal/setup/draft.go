@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/restore"
 )
@@ -148,9 +148,6 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
 		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
-		if m.host == "" {
-			flags.DataDir = absolute(flags.DataDir)
-		}
 		line("    %s    data_dir: %s", comment, known(flags.DataDir))
 		if flags.WALDir != "" {
 			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
@@ -206,18 +203,10 @@ func storeText(raw string) string {
 	return "{s3: " + text + "}"
 }
 
-// ofProcess matches the beginning of a path that means another file in the next process.
-var ofProcess = regexp.MustCompile(`^/(dev/stdin$|dev/fd/\d+|proc/[^/]+/(cwd|fd/\d+))`)
-
 // absolute returns a path that depends neither on the working directory nor on a process, or "" for an empty one.
 func absolute[P ~string](path P) string {
-	if link := ofProcess.FindString(string(path)); link != "" {
-		if file, err := filepath.EvalSymlinks(link); err == nil {
-			return file + string(path[len(link):])
-		}
-	}
 	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
-		return abs
+		return disk.Lasting(abs)
 	}
 	return string(path)
 }

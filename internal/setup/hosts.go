@@ -57,7 +57,7 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 		}
 		for _, s := range servers {
 			if m.isRunBy(s) {
-				m.flags, m.service = s.Flags, s.Service
+				m.runBy(s)
 				return nil
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcdflags"
 	"github.com/requorum/requorum/restore"
 )
@@ -68,8 +69,8 @@ func (p *memberDirs) flagsOfProcess(proc process) *restore.Flags {
 		return data != "" && wal != ""
 	})
 	differs := func(open, named string) bool {
-		return f.DataDir != "" && open != "" && !isSameFile(proc.root+open, named) &&
-			!isSameFile(proc.root+open, proc.root+named)
+		return f.DataDir != "" && open != "" && !disk.IsSameFile(proc.root+open, named) &&
+			!disk.IsSameFile(proc.root+open, proc.root+named)
 	}
 	if data != "" && differs(data+"/member", f.DataDir+"/member") { // member can be a link
 		f.DataDir = p.configuredPath(proc.root, data)

@@ -91,7 +91,7 @@ func (p *memberDirs) refuseUnmounted(mounts []mount) error {
 			if point == "/" || !slices.ContainsFunc(paths, func(path string) bool { return disk.IsInside(path, point) }) {
 				continue
 			}
-			if !isVisibleMount(point) || m.bound != "" && !isSameFile(m.bound, point) {
+			if !isVisibleMount(point) || m.bound != "" && !disk.IsSameFile(m.bound, point) {
 				return fmt.Errorf("%s: %s is not mounted as %s has it: mount it, or remove it there if the disk is "+
 					"lost; do not start etcd before", p.member.Name, point, m.namedIn)
 			}

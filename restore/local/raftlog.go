@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -111,7 +112,7 @@ func (p *memberDirs) findUnreadFile(member, wal string) (found string) {
 			case err != nil:
 				found = err.Error()
 			case !e.Type().IsRegular(), matches(memberFiles, member, path), matches(logFiles, wal, path):
-			case isSameFile(path, u.Live+strings.TrimPrefix(path, u.Before)): // see linkOtherFiles
+			case disk.IsSameFile(path, u.Live+strings.TrimPrefix(path, u.Before)): // see linkOtherFiles
 			default:
 				found = path + ", which is neither etcd's database nor its log: move it away"
 			}
@@ -119,12 +120,6 @@ func (p *memberDirs) findUnreadFile(member, wal string) (found string) {
 		})
 	}
 	return found
-}
-
-func isSameFile(a, b string) bool {
-	first, errA := os.Stat(a)
-	second, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 // mayHaveChanges reports whether a raft log changes keys, users or roles, or cannot be read to its end.

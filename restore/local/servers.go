@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcdflags"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
@@ -25,6 +26,8 @@ type Server struct {
 	// Service is what runs it: a systemd unit, a static pod or, for a process that this user has started by hand,
 	// commands that repeat its command line. The zero value means unknown.
 	Service restore.Service
+	// Fleeting are the paths that a restore needs, and that a reboot or the end of a process removes.
+	Fleeting []string
 }
 
 // manifests are where the kubelets of kubeadm and RKE2 read static pods.
@@ -55,6 +58,8 @@ func Servers(ctx context.Context) ([]Server, error) {
 	var servers []Server
 	for _, s := range all {
 		if s.isGenuine(ctx, all) {
+			s.Flags.DataDir, s.Flags.WALDir = disk.Lasting(s.Flags.DataDir), disk.Lasting(s.Flags.WALDir)
+			s.Fleeting = s.findFleeting()
 			servers = append(servers, s.Server)
 		}
 	}
@@ -65,6 +70,21 @@ func Servers(ctx context.Context) ([]Server, error) {
 type foundServer struct {
 	Server
 	proc process
+}
+
+// findFleeting returns [Server.Fleeting].
+func (s foundServer) findFleeting() []string {
+	paths := []string{s.Flags.DataDir, s.Flags.WALDir}
+	if s.Service.Start != "" {
+		paths = append(paths, s.proc.program, s.proc.cwd)
+		for _, arg := range s.proc.argv {
+			paths = append(paths, arg[strings.Index(arg, "=")+1:])
+		}
+	}
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
+		return !filepath.IsAbs(path) || path == os.DevNull || disk.Lasting(path) == path && !disk.IsInMemory(path)
+	})
 }
 
 // isGenuine reports whether the server is the one at the URLs that it advertises.
@@ -134,7 +154,7 @@ func serverOf(ctx context.Context, proc process) Server {
 		service := systemd{&memberDirs{member: restore.Member{Name: unit}}, unit}
 		p, err := service.show(ctx, "MainPID")
 		would := service.forecast(ctx).flags
-		if !isPlain && would != nil && isSameFile(inside, would.DataDir) { // the unit mounts them
+		if !isPlain && would != nil && disk.IsSameFile(inside, would.DataDir) { // the unit mounts them
 			isPlain, s.Flags.DataDir, s.Flags.WALDir = true, would.DataDir, would.WALDir
 		}
 		switch {
@@ -157,7 +177,7 @@ func serverOf(ctx context.Context, proc process) Server {
 // these are the same. Others stay below /proc. If the directories are not the same, it removes them and returns false.
 func useHostPaths(proc process, f *restore.Flags) bool {
 	onHost := func(file *string) {
-		if plain := strings.TrimPrefix(*file, proc.root); isSameFile(*file, plain) {
+		if plain := strings.TrimPrefix(*file, proc.root); disk.IsSameFile(*file, plain) {
 			*file = plain
 		}
 	}
@@ -167,7 +187,7 @@ func useHostPaths(proc process, f *restore.Flags) bool {
 		onHost(&f.KeyPairs[i].Key)
 	}
 	for _, dir := range []string{f.DataDir, cmp.Or(f.WALDir, f.DataDir)} {
-		if !isSameFile(proc.root+dir, dir) {
+		if !disk.IsSameFile(proc.root+dir, dir) {
 			f.DataDir, f.WALDir = "", ""
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -99,7 +100,7 @@ func (p *memberDirs) configuredPath(root, dir string) string {
 				return mine
 			}
 		}
-		if isSameFile(filepath.Join(root, dir), mine) {
+		if disk.IsSameFile(filepath.Join(root, dir), mine) {
 			return mine
 		}
 	}
