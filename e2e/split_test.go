@@ -8,12 +8,13 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// The first member has deleted two keys with the raft entries that have deleted nothing on the others.
+// The first member has deleted two keys with the raft entries that have deleted nothing on the others. Its backup is
+// not a later state of theirs.
 func TestMinorityThatDeletedKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{})
 	s.putEach("/a/", 8)
-	early, want, minority := s.backup(), s.rows(), s.Members[0]
+	want, minority := s.rows(), s.Members[0]
 	s.Stop(t)
 	for _, m := range s.Members {
 		tool(t, "cp", "-a", m.DataDir, m.DataDir+".early")
@@ -44,6 +45,6 @@ func TestMinorityThatDeletedKeys(t *testing.T) {
 	}
 	minority.Wipe(t)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "removes 2 keys", "--from survivor:")
-	s.restore("--at", early.ID)
+	s.restore("--from", "survivor:"+s.Members[1].Name)
 	etcdtest.MustEqual(t, want, unleased(s.rows()))
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -39,6 +41,27 @@ func TestLineOfSurvivor(t *testing.T) {
 	for revision, want := range map[int64]string{4: "empty", 50: "full", 60: "full"} {
 		if got := h.lineOf(survivor{log: RaftLog{ClusterID: "1"}, revision: revision}); got != want {
 			t.Errorf("a disk at revision %d is of line %q, want %q", revision, got, want)
+		}
+	}
+}
+
+// A source is ahead of a disk only by as many revisions as raft entries.
+func TestOutrun(t *testing.T) {
+	src := &databaseSource{Source: Source{ID: "m1"}, from: &state.Source{ClusterID: "1"}}
+	c := comparison{groundwork: &groundwork{src: src, o: &observation{}}}
+	disk := func(name string, revision int64) survivor {
+		s := survivor{revision: revision, log: RaftLog{ClusterID: "1"}}
+		s.Name = name
+		return s
+	}
+	for _, tc := range []struct {
+		index uint64
+		third int64
+		want  bool
+	}{{29, 11, true}, {31, 11, true}, {27, 11, false}, {29, 14, false}} {
+		all := []survivor{disk("m1", 14), disk("m2", 11), disk("m3", tc.third)}
+		if got := c.isOutrun(all[1], tc.index, 11, dbfile.Report{Revision: 14, ConsistentIndex: 30}, all); got != tc.want {
+			t.Errorf("%+v: got %t", tc, got)
 		}
 	}
 }

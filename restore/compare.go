@@ -114,7 +114,7 @@ type knownState struct {
 func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownState, error) {
 	own := knownState{State: c.own, name: c.src.from.String(), report: whole}
 	if c.src.Kind == state.KindCluster {
-		own.doubt = c.compareStopped(ctx, own)
+		own.doubt = state.JoinNotes(c.src.from.Split, c.compareStopped(ctx, own))
 		return own, nil
 	}
 	if len(c.o.healthy) > 0 {
@@ -124,7 +124,7 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		}
 		known, err := c.open(ctx, live)
 		if err == nil {
-			known.doubt = c.compareStopped(ctx, known)
+			known.doubt = state.JoinNotes(live.from.Split, c.compareStopped(ctx, known))
 		}
 		return known, err
 	}
@@ -137,7 +137,13 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	}
 	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
 		if m := c.src.from.Manifest; m == nil || disks[0].isAheadOf(*m) || !c.history.descendsFrom(*m, disks[0]) {
-			return c.open(ctx, c.survivorSource(c.history, disks[0], disks))
+			best := *c.groundwork
+			best.src = c.survivorSource(c.history, disks[0], disks)
+			known, err := c.open(ctx, best.src)
+			if c.groundwork = &best; err == nil && c.At+c.From != "" {
+				known.doubt = c.compareStopped(ctx, known)
+			}
+			return known, err
 		}
 	}
 	return c.findForkedDisk(ctx, own, disks), nil

@@ -26,7 +26,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			slices.ContainsFunc(disks[:i], s.isPeer) {
 			continue
 		}
-		isSuspect := c.isSuspect(s, disks[0]) || i == 0 && c.isBypassed(s, s.log.DBIndex, s.revision, own.report)
+		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.log.DBIndex, s.revision, own.report, disks)
 		switch {
 		case isSuspect:
 		case s.log.ClusterID != c.src.from.ClusterID:
@@ -43,10 +43,15 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			continue
 		}
 		known, fork, err := c.compareDisk(ctx, s, disks, own.report, isSuspect)
+		index, revision := known.report.ConsistentIndex, known.Revision
+		if m := c.src.from.Manifest; s.log.Term < c.src.Term || m != nil && s.log.Term < m.RaftTerm {
+			// A later leader may have replaced the end of its log.
+			index, revision = s.log.DBIndex, s.revision
+		}
 		switch {
 		case err != nil:
 			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
-		case fork == effect.ProvenFork, i == 0 && c.isBypassed(s, s.log.Index, known.Revision, own.report):
+		case fork == effect.ProvenFork, c.isOutrun(s, index, revision, own.report, disks):
 			known.forked = s.Name
 			return known
 		case fork == effect.PossibleFork:
@@ -63,15 +68,23 @@ func (c comparison) isSuspect(s, best survivor) bool {
 		s.hasOtherLog(best)
 }
 
-// isBypassed reports whether a disk, which has a revision at a raft index, has passed the index of the source's backup
-// without its revision. The member from which the backup was taken then had other data than this one.
-func (c comparison) isBypassed(s survivor, index uint64, revision int64, backup dbfile.Report) bool {
-	return c.src.Kind == state.KindStore && s.log.ClusterID == c.src.from.ClusterID && s.log.Term >= backup.RaftTerm &&
-		index >= backup.ConsistentIndex && revision < backup.Revision
+// isOutrun reports whether the source has a revision that a disk cannot reach, although each raft entry can add one.
+// The disk has a revision at a raft index. If a third member confirms the source, only the disk is wrong.
+func (c comparison) isOutrun(s survivor, index uint64, revision int64, source dbfile.Report, all []survivor) bool {
+	origin := c.src.ID
+	if m := c.src.from.Manifest; m != nil {
+		origin = m.Member.Name
+	}
+	confirms := func(o survivor) bool {
+		return o.passed == "" && o.Name != s.Name && o.Name != origin && o.revision > revision
+	}
+	return len(c.o.healthy) == 0 && s.log.ClusterID != "" && s.log.ClusterID == c.src.from.ClusterID &&
+		!slices.ContainsFunc(all, confirms) &&
+		revision+int64(source.ConsistentIndex-min(source.ConsistentIndex, index)) < source.Revision
 }
 
-// compareStopped returns a doubt if a stopped member may have another history than the cluster that serves, or "".
-// findLater describes those that are ahead of it.
+// compareStopped returns a doubt if a stopped member may have another history than own, or "". findLater describes
+// those that are ahead of it.
 func (c comparison) compareStopped(ctx context.Context, own knownState) string {
 	held := c.probe // it may have the file of own
 	c.own, c.probe = own.State, probe{}

@@ -33,6 +33,7 @@ type Source struct {
 	Backup   catalog.Snapshot      // with KindStore
 	Manifest *catalog.Manifest     // with KindStore: what the database must contain
 	Member   *cluster.MemberStatus // with KindCluster
+	Split    string                // with KindCluster: a note if the members have different data, or ""
 	Follows  *catalog.Manifest     // a backup for [dbfile.Report.CompareHistory], or nil
 
 	// Write writes the database to the empty file dst, and reports the bytes that it adds. A backup does not need it.
@@ -83,12 +84,16 @@ func Running(ctx context.Context, connect func() (*cluster.Client, error)) (*Sou
 	if len(usable) == 0 {
 		return nil, &cluster.Unusable{Rejected: rejected}
 	}
-	m := c.CompareData(ctx, all).Agreeing(usable)[0]
+	difference := c.CompareData(ctx, all)
+	m, split := difference.Agreeing(usable)[0], ""
+	if difference.What != "" {
+		split = "the members have different data, and only " + m.Label() + " was compared"
+	}
 	write := func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		return WriteSnapshot(ctx, connect, m.Endpoint, dst, progress)
 	}
 	return &Source{Kind: KindCluster, ID: m.Label(), ClusterID: cluster.HexID(m.ClusterID), Last: m.Revision,
-		Size: m.DBSize, Member: &m, Write: write}, nil
+		Size: m.DBSize, Member: &m, Split: split, Write: write}, nil
 }
 
 // WriteSnapshot writes the database of the running member at an endpoint to dst.
