@@ -218,7 +218,7 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 		for _, s := range copiesIn(store, others) {
 			why := []string{"it may be another cluster's: nobody has confirmed its line"}
 			if r.unreadable[s.Prefix] {
-				why[0] = "it does not count, because it is not what its manifest describes: requorum verify tells why"
+				why[0] = "it does not count, because a copy is not what its manifest describes: requorum verify tells why"
 			}
 			decisions = append(decisions, catalog.Decision{Snapshot: s, Keep: true, Reasons: why})
 		}

@@ -401,7 +401,8 @@ func TestStrayBackupsDoNotCount(t *testing.T) {
 	}
 }
 
-// A database that lacks a byte does not displace a whole one. A copy of a backup's directory does not hide it.
+// A database that lacks a byte does not displace a whole one, even beside a stray object of its size. A copy of a
+// backup's directory or manifest does not hide it.
 func TestCutAndCopiedBackups(t *testing.T) {
 	store := memory.New(nil)
 	s := newTestStores(t, 2, store)
@@ -411,6 +412,11 @@ func TestCutAndCopiedBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	storagetest.Put(t, store, "dcs/"+cut.DataKey(), data[1:])
+	storagetest.Put(t, store, "dcs/"+cut.DataKey()+".age", data)
+	storagetest.Put(t, store, "dcs/"+whole.At(99999).ManifestKey(), []byte("x"))
+	if got := s.snapshot(t, whole.ID); got.Revision != whole.Revision {
+		t.Errorf("beside a stray manifest, the backup has revision %d", got.Revision)
+	}
 	storagetest.Put(t, store, "dcs/"+strings.Replace(whole.ManifestKey(), "/2026", "/2025", 1),
 		storagetest.Get(t, store, "dcs/"+whole.ManifestKey(), 0))
 	if _, err := s.expire(t, catalog.Policy{Last: 1}, false); err != nil || !slices.Equal(s.left(t, "main"), s.ids) {

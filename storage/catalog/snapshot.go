@@ -28,8 +28,8 @@ type Snapshot struct {
 	// is at most Revision.
 	DataRevision int64
 
-	StoredBytes int64 // of all its objects in one store
-	dataBytes   int64 // of the database in the store that has the least of it
+	StoredBytes int64            // of all its objects in one store
+	databases   []listedDatabase // of all copies; a stray object can have such a name too
 	Encrypted   bool
 	Committed   bool      // a manifest is there: this is a backup, not what an upload left
 	Modified    time.Time // by the store's clock: of the manifest; of the newest object where there is none
@@ -61,6 +61,13 @@ type Snapshot struct {
 	// SavedUntil and SavedFor are [Line.SavedUntil] and the reason of a saved import. [Mark] sets them.
 	SavedUntil time.Time
 	SavedFor   string
+}
+
+// A listedDatabase is an object with the name of a backup's database.
+type listedDatabase struct {
+	store           string // [Merge] sets it
+	revision, bytes int64
+	sealed          bool
 }
 
 // NewSnapshot returns the name of a new backup. revision is that of the member when the stream opens. [Snapshot.At]
@@ -99,8 +106,14 @@ func (s Snapshot) Check() error {
 // Failed reports whether the newest verdict is failed.
 func (s Snapshot) Failed() bool { return !s.FailedAt.IsZero() && !s.FailedAt.Before(s.VerifiedAt) }
 
-// IsCut reports whether a store has listed less of the database than the manifest m says.
-func (s Snapshot) IsCut(m Manifest) bool { return s.dataBytes > 0 && s.dataBytes < m.Data.StoredBytes }
+// IsCut reports whether one of the stores has not listed the database with the key and the size that the manifest m
+// gives.
+func (s Snapshot) IsCut(m Manifest) bool {
+	want := m.Snapshot()
+	return slices.ContainsFunc(s.Stores, func(store string) bool {
+		return !slices.Contains(s.databases, listedDatabase{store, want.DataRevision, m.Data.StoredBytes, want.Encrypted})
+	})
+}
 
 // In returns s with only the named stores, to read or judge one copy.
 func (s Snapshot) In(stores ...string) Snapshot {
@@ -169,7 +182,7 @@ func Group(entries iter.Seq2[Entry, error], unknown func(Entry)) ([]Snapshot, er
 	)
 	flush := func() {
 		for i := range open {
-			done = append(done, open[i].snapshot())
+			done = open[i].appendTo(done)
 		}
 		open = open[:0]
 	}
@@ -292,16 +305,25 @@ func OldVerdicts(keys []string) (old []string) {
 
 // partialSnapshot is a snapshot while its objects are read from a listing.
 type partialSnapshot struct {
-	id, line                     string
-	time                         time.Time
-	manifest, data, any          int64  // revisions
-	manifestPrefix, anyPrefix    string // the folders of the first and the last of these
-	hasManifest, hasData, sealed bool
-	bytes, dataBytes             int64
-	committed, newest            time.Time
-	verified, failed             time.Time
-	failures                     []time.Time
-	drilled                      Rehearsal
+	id, line         string
+	time             time.Time
+	any              int64            // the highest revision
+	anyPrefix        string           // its folder
+	manifests        []listedManifest // all but one are stray
+	databases        []listedDatabase
+	sealed           bool
+	bytes            int64
+	newest           time.Time
+	verified, failed time.Time
+	failures         []time.Time
+	drilled          Rehearsal
+}
+
+// A listedManifest is an object with the name of a backup's manifest.
+type listedManifest struct {
+	revision int64
+	prefix   string
+	modified time.Time
 }
 
 func (g *partialSnapshot) add(o object, e Entry) {
@@ -315,11 +337,10 @@ func (g *partialSnapshot) add(o object, e Entry) {
 	sealed := strings.HasSuffix(o.name, sealedSuffix)
 	switch strings.TrimSuffix(o.name, sealedSuffix) {
 	case manifestName:
-		g.manifest, g.hasManifest, g.committed = o.revision, true, e.Modified
-		g.manifestPrefix = strings.TrimSuffix(e.Key, o.name)
+		g.manifests = append(g.manifests, listedManifest{o.revision, strings.TrimSuffix(e.Key, o.name), e.Modified})
 		return
 	case dataName:
-		g.data, g.hasData, g.dataBytes = o.revision, true, e.Size
+		g.databases = append(g.databases, listedDatabase{revision: o.revision, bytes: e.Size, sealed: sealed})
 		g.sealed = g.sealed || sealed
 		return
 	case factsName:
@@ -338,24 +359,30 @@ func (g *partialSnapshot) add(o object, e Entry) {
 	g.failed, g.failures = laterOf(g.failed, t), append(g.failures, t)
 }
 
-func (g *partialSnapshot) snapshot() Snapshot {
+// appendTo appends one snapshot for each manifest, because only its contents show which is the true one. Without a
+// manifest, it appends what an upload has left.
+func (g *partialSnapshot) appendTo(all []Snapshot) []Snapshot {
 	s := Snapshot{
-		ID: g.id, Line: g.line, Time: g.time, DataRevision: g.data, StoredBytes: g.bytes, Encrypted: g.sealed,
-		Committed: g.hasManifest, Modified: g.newest, VerifiedAt: g.verified, FailedAt: g.failed, Drilled: g.drilled,
+		ID: g.id, Line: g.line, Time: g.time, StoredBytes: g.bytes, Encrypted: g.sealed, databases: g.databases,
+		Committed: len(g.manifests) > 0, VerifiedAt: g.verified, FailedAt: g.failed, Drilled: g.drilled,
 	}
 	for _, t := range g.failures {
 		s.failedAgain = s.failedAgain || !t.Before(g.verified) && !day(t).Equal(day(g.failed))
 	}
-	if g.hasManifest {
-		s.Revision, s.Prefix, s.Modified = g.manifest, g.manifestPrefix, g.committed
-	} else {
-		s.Revision, s.Prefix = g.any, g.anyPrefix
+	s.lacksData = s.Committed && !slices.ContainsFunc(g.databases, func(d listedDatabase) bool { return d.bytes > 0 })
+	if !s.Committed {
+		g.manifests = []listedManifest{{g.any, g.anyPrefix, g.newest}}
 	}
-	if !g.hasData {
-		s.DataRevision = s.Revision
+	for _, m := range g.manifests {
+		s.Revision, s.DataRevision, s.Prefix, s.Modified = m.revision, m.revision, m.prefix, m.modified
+		for _, d := range g.databases {
+			if d.revision <= m.revision {
+				s.DataRevision = d.revision
+			}
+		}
+		all = append(all, s)
 	}
-	s.lacksData, s.dataBytes = g.hasManifest && g.dataBytes == 0, g.dataBytes
-	return s
+	return all
 }
 
 // Merge returns the committed backups of several stores, oldest first. copies yields the name and the backups of each
@@ -370,7 +397,10 @@ func Merge(copies iter.Seq2[string, []Snapshot]) []Snapshot {
 			if !s.Committed {
 				continue
 			}
-			s.Stores, s.Damaged, s.FailedTwice = name, nil, nil
+			s.Stores, s.Damaged, s.FailedTwice, s.databases = name, nil, nil, slices.Clone(s.databases)
+			for i := range s.databases {
+				s.databases[i].store = store
+			}
 			if s.Failed() || s.lacksData {
 				s.Damaged = name
 				if s.failedAgain {
@@ -407,9 +437,7 @@ func join(a, b Snapshot) Snapshot {
 	a.Imported = a.Imported || b.Imported // of marked ones
 	a.SavedUntil, a.SavedFor = laterOf(a.SavedUntil, b.SavedUntil), cmp.Or(a.SavedFor, b.SavedFor)
 	a.StoredBytes = max(a.StoredBytes, b.StoredBytes)
-	if a.dataBytes == 0 || b.dataBytes > 0 && b.dataBytes < a.dataBytes { // a copy without one is damaged
-		a.dataBytes = b.dataBytes
-	}
+	a.databases = append(a.databases, b.databases...)
 	a.Stores = append(a.Stores, b.Stores...)
 	a.Damaged = append(a.Damaged, b.Damaged...)
 	a.FailedTwice = append(a.FailedTwice, b.FailedTwice...)

@@ -46,7 +46,9 @@ func TestGroup(t *testing.T) {
 		at(20), at(15)
 	busy.StoredBytes, busy.Committed, busy.Modified, busy.FailedAt = 2202, true, at(4), at(30)
 	torn.StoredBytes, torn.Modified = 55, at(7)
-	quiet.dataBytes, busy.dataBytes, torn.dataBytes = 1000, 2000, 50
+	for s, bytes := range map[*Snapshot]int64{&quiet: 1000, &busy: 2000, &torn: 50} {
+		s.databases = []listedDatabase{{revision: s.DataRevision, bytes: bytes, sealed: s.Encrypted}}
+	}
 	if want := []Snapshot{quiet, busy, torn}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got\n%+v\nwant\n%+v", got, want)
 	}

@@ -42,8 +42,13 @@ func (r *Repository) dropNamesakes(ctx context.Context, snaps []catalog.Snapshot
 	for _, s := range snaps {
 		count[s.ID]++
 	}
+	listed := map[string]bool{} // two of one second share their objects, so only one stays even if nothing can be read
 	return slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool {
-		if count[s.ID] < 2 || !r.isUnreadable(ctx, s) {
+		if count[s.ID] < 2 {
+			return false
+		}
+		if !listed[s.Stem()+s.ID] && !r.isUnreadable(ctx, s) {
+			listed[s.Stem()+s.ID] = true
 			return false
 		}
 		count[s.ID]--
