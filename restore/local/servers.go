@@ -75,15 +75,18 @@ type foundServer struct {
 // findFleeting returns [Server.Fleeting].
 func (s foundServer) findFleeting() []string {
 	paths := []string{s.Flags.DataDir, s.Flags.WALDir}
+	if dir := s.Flags.DataDir; dir != "" && !disk.IsInMemory(dir) {
+		paths = append(paths, dir+"/member/wal", dir+"/member/snap/db") // they can be links
+	}
 	if s.Service.Start != "" {
 		paths = append(paths, s.proc.program, s.proc.cwd)
 		for _, arg := range s.proc.argv {
-			paths = append(paths, arg[strings.Index(arg, "=")+1:])
+			paths = append(paths, strings.FieldsFunc(arg, func(r rune) bool { return r == '=' || r == ',' })...)
 		}
 	}
 	slices.Sort(paths)
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
-		return !filepath.IsAbs(path) || path == os.DevNull || disk.Lasting(path) == path && !disk.IsInMemory(path)
+		return !filepath.IsAbs(path) || filepath.Dir(path) == "/dev" || disk.Lasting(path) == path && !disk.IsInMemory(path)
 	})
 }
 
