@@ -40,6 +40,7 @@ func TestNewerSettings(t *testing.T) {
 		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
 		{name: "only etcd has them", silent: true, live: true, ttl: "34", protected: true},
 		{name: "the disks lack a slot", silent: true, disks: 2, slot: true, ttl: "32", protected: true},
+		{name: "the nodes lack a slot", remembers: told, slot: true, ttl: "31", protected: true},
 		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {

@@ -148,8 +148,8 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
 	case left >= 0 && !c.proven:
-		c.doubt = told[left].label + " had stopped before etcd was lost, as in a switchover, so a node that joined after " +
-			"the backup may have succeeded it, and may have newer rows"
+		c.doubt = told[left].label + " had stopped before etcd was lost, as in a switchover, or in that moment, " +
+			"so a node that joined after the backup may have succeeded it, and may have newer rows"
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}

@@ -140,9 +140,9 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if own := a.versionInEtcd(ctx, opt); config == nil && own.at.After(last.at) &&
 		(last.config != nil || own.node != "") && !maps.Equal(settingsOf(own.config), settingsOf(last.config)) {
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
-	} else if !remembered && (opt.Undoes && own.node == "" ||
+	} else if config == nil && (!remembered && opt.Undoes && own.node == "" ||
 		settingsOf(own.config).protectsMore(settingsOf(last.config))) {
-		differ = true // the time of a file does not exclude that
+		differ = true // neither the time of a file nor that of a node which has hung excludes that
 	}
 	switch {
 	case last.config == nil && known.Keyless:
