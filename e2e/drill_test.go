@@ -409,16 +409,16 @@ func TestDrillKilled(t *testing.T) {
 // A drill uses the configured etcd program, and compares users and roles.
 func TestDrillWithAuthenticationAndOwnEtcd(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: etcdtest.V35}})
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: etcdtest.V34}})
 	s.fill(50, 200)
 	s.EnableAuth(t, "secret", etcdtest.User{Name: "reader", Password: "reader", Read: []string{"/data/"}})
 	s.file("password", "secret\n")
 	s.cluster = fmt.Sprintf("    username: root\n    password_file: password\n    etcd_binary: %s\n    thresholds: "+
-		"{quota: 4GiB}\n", etcdtest.Binary(t, "etcd", etcdtest.V35))
+		"{quota: 4GiB}\n", etcdtest.Binary(t, "etcd", etcdtest.V34))
 	s.configure()
 	s.backup()
 	r := s.drill(command.ExitOK)
-	if r.Versions.Etcd != etcdtest.V35 || !strings.HasSuffix(r.Settings.Program, "etcd") || r.Content == nil ||
+	if r.Versions.Etcd != etcdtest.V34 || !strings.HasSuffix(r.Settings.Program, "etcd") || r.Content == nil ||
 		!r.Content.Auth || r.Content.Users != 2 || r.Content.Roles != 2 {
 		t.Errorf("versions %+v, settings %+v, content %+v", r.Versions, r.Settings, r.Content)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -148,11 +149,12 @@ func (c client) Access(ctx context.Context) (drills.Access, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	a := drills.Access{Users: map[string]string{}, Roles: map[string]string{}}
-	status, err := c.AuthStatus(ctx)
-	if err != nil {
-		return a, err
+	switch _, err := c.Authenticate(ctx, "", ""); { // etcd 3.4 has no AuthStatus
+	case errors.Is(err, rpctypes.ErrAuthFailed):
+		a.Enabled = true
+	case !errors.Is(err, rpctypes.ErrAuthNotEnabled):
+		return a, fmt.Errorf("ask whether authentication is on: %w", err)
 	}
-	a.Enabled = status.Enabled
 	users, err := c.UserList(ctx)
 	if err != nil {
 		return a, err
