@@ -83,7 +83,16 @@ func putInForce(ctx context.Context, s storage.Store, key string, b []byte) erro
 	if !st.ended {
 		return err
 	}
-	return putOnce(ctx, s, fmt.Sprintf("%s.renewed-%d", key, st.turn+1), b)
+	return st.putTurn(ctx, s, "renewed", b)
+}
+
+// putTurn writes the next turn of a statement. It fails if a listing would not count that.
+func (st statement) putTurn(ctx context.Context, s storage.Store, verb string, b []byte) error {
+	key := fmt.Sprintf("%s.%s-%d", st.Key, verb, st.turn+1)
+	if !turnKey.MatchString(key) {
+		return fmt.Errorf("%s has the highest possible number, so nothing can follow it: remove it", st.keys[len(st.keys)-1])
+	}
+	return putOnce(ctx, s, key, b)
 }
 
 // end ends the statement at key, if there is one.
@@ -98,7 +107,7 @@ func end(ctx context.Context, s storage.Store, key string) error {
 	case st.ended:
 		return nil
 	}
-	return putOnce(ctx, s, fmt.Sprintf("%s.ended-%d", key, st.turn+1), []byte("ends "+key+"\n"))
+	return st.putTurn(ctx, s, "ended", []byte("ends "+key+"\n"))
 }
 
 // remove deletes the objects of a statement until one fails. Its last turn goes last, so no earlier one counts again.

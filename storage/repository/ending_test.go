@@ -42,6 +42,15 @@ func TestStatementsEndWithoutDeleting(t *testing.T) {
 	}
 }
 
+// A stray object with the highest number must not make keep succeed without an effect.
+func TestLastTurn(t *testing.T) {
+	store := memory.New(nil)
+	storagetest.Put(t, store, "a.ended-999999999", nil)
+	if err := putInForce(t.Context(), store, "a", []byte("x")); err == nil {
+		t.Error("a statement that stays ended counts as put in force")
+	}
+}
+
 // A store that was away when a restore finished still has its hold.
 func TestHoldOfFinishedRun(t *testing.T) {
 	t.Parallel()
