@@ -72,7 +72,7 @@ func (c comparison) isSuspect(s, best survivor) bool {
 // The disk has a revision at a raft index. If a third member confirms the source, only the disk is wrong.
 func (c comparison) isOutrun(s survivor, index uint64, revision int64, source dbfile.Report, all []survivor) bool {
 	origin := c.src.ID
-	if m := c.src.from.Manifest; m != nil {
+	if m := c.src.from.Manifest; m != nil && m.Member != nil {
 		origin = m.Member.Name
 	}
 	confirms := func(o survivor) bool {
