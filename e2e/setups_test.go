@@ -216,7 +216,7 @@ grep 'data_dir: .*/one$' requorum.yaml`).Exits(t, command.ExitOK)
 func TestInitWithPathsInMemory(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `mkdir run; mount -t tmpfs none run; ln -s ../real run/link; mkdir -m 700 real
-up one 2379 --data-dir $PWD/run/link --log-outputs /dev/stderr,$PWD/run/log
+up one 2379 --data-dir $PWD/run/link --log-outputs /dev/stderr,run/log
 $init 2>&1 | grep "one uses paths that a reboot.*: .*/run/link, $PWD/run/log$"
 grep "data_dir: $PWD/real$" requorum.yaml`).Exits(t, command.ExitOK)
 }

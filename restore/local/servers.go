@@ -80,14 +80,35 @@ func (s foundServer) findFleeting() []string {
 	}
 	if s.Service.Start != "" {
 		paths = append(paths, s.proc.program, s.proc.cwd)
-		for _, arg := range s.proc.argv {
-			paths = append(paths, strings.FieldsFunc(arg, func(r rune) bool { return r == '=' || r == ',' })...)
+		set, _ := etcdflags.Parse(s.proc.argv[1:], nil) // etcd has accepted them
+		for _, value := range set {
+			paths = append(paths, existingPaths(value, s.proc.cwd)...)
 		}
 	}
 	slices.Sort(paths)
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
 		return !filepath.IsAbs(path) || filepath.Dir(path) == "/dev" || disk.Lasting(path) == path && !disk.IsInMemory(path)
 	})
+}
+
+// existingPaths returns the files that the value of a flag names: as a whole, or in the items of a list, which can be
+// URLs or have the form NAME=PATH.
+func existingPaths(value, cwd string) (paths []string) {
+	names := []string{value}
+	for item := range strings.SplitSeq(value, ",") {
+		_, named, _ := strings.Cut(item, "=")
+		_, inURL, _ := strings.Cut(item, "://")
+		names = append(names, item, named, inURL)
+	}
+	for _, name := range names {
+		if name != "" && !filepath.IsAbs(name) {
+			name = filepath.Join(cwd, name)
+		}
+		if _, err := os.Lstat(name); err == nil {
+			paths = append(paths, name)
+		}
+	}
+	return paths
 }
 
 // isGenuine reports whether the server is the one at the URLs that it advertises.
