@@ -282,6 +282,29 @@ func TestUsersAreData(t *testing.T) {
 	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitRefused, "changes 1 user", "--discard-writes")
 }
 
+// The only disk has the revision of the backup, and an earlier password.
+func TestLaggingDiskHasOldPassword(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	leader, behind := s.Client(t, s.Leader(t).ClientURL), s.Followers(t)[0]
+	if _, err := leader.UserAdd(t.Context(), "app", "old"); err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.Revision(t, s.Client(t, behind.ClientURL)) // it has applied everything
+	behind.Stop(t)
+	if _, err := leader.UserChangePassword(t.Context(), "app", "new"); err != nil {
+		t.Fatal(err)
+	}
+	last := s.backup()
+	for _, m := range s.Members {
+		if m != behind {
+			m.Kill(t)
+			m.Wipe(t)
+		}
+	}
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "> store "+last.ID)
+}
+
 // dropRows removes rows from the database of a stopped member, and leaves its raft index as it is. It spares the
 // newest rows.
 func dropRows(t *testing.T, m *etcdtest.Member, spare, n int) {

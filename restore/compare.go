@@ -140,7 +140,8 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 			best := *c.groundwork
 			best.src = c.survivorSource(c.history, disks[0], disks)
 			known, err := c.open(ctx, best.src)
-			if c.groundwork = &best; err == nil && c.At+c.From != "" {
+			if err == nil && c.At+c.From != "" && c.src.Kind != "survivor" {
+				c.groundwork = &best
 				known.doubt = c.compareStopped(ctx, known)
 			}
 			return known, err
@@ -280,6 +281,9 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 
 // isAheadOf reports whether the survivor can have changes that a backup lacks. Those of users have no revision.
 func (s survivor) isAheadOf(m catalog.Manifest) bool {
+	if l := s.log; l.ClusterID == m.ClusterID && l.Term <= m.RaftTerm && l.Index < m.RaftIndex && s.revision <= m.Revision {
+		return false // the backup has applied all of its log
+	}
 	return s.maxRevision() > m.Revision || s.maxRevision() == m.Revision && s.log.DBAuth != m.AuthHash
 }
 
