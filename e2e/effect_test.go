@@ -412,6 +412,11 @@ func TestAbandonedHistoryIsNotChosen(t *testing.T) {
 	}
 	s.lose()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--at "+good.ID, "--at "+bad.ID)
+	dirs, _ = filepath.Glob(filepath.Join(s.storeDir(), "*", "snapshots", "*", "*-"+good.ID))
+	if len(dirs) != 1 || os.RemoveAll(dirs[0]) != nil {
+		t.Fatalf("backup %s is in %v", good.ID, dirs)
+	}
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "answer: --at "+bad.ID) // the other is gone
 }
 
 // Most keys of the backup were leased, and have ended since.

@@ -364,14 +364,17 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 		g.src.Revision >= last.TargetRevision {
 		return nil
 	}
-	was, other := last.Source, r.commandLine("rollback", last.Run)
+	was, other := last.Source, r.commandLine("rollback", last.Run)+" or "
 	isKept := false
 	for _, s := range g.o.states {
 		isKept = isKept || slices.Contains(s.Kept, last.Run)
 	}
 	switch {
 	case was.Kind == "store" && was.Revision != g.src.Revision:
-		other = fmt.Sprintf("--at %s@%d", was.ID, was.Revision)
+		other = ""
+		if slices.ContainsFunc(g.history.snaps, func(s catalog.Snapshot) bool { return s.ID == was.ID && !s.Failed() }) {
+			other = fmt.Sprintf("--at %s@%d or ", was.ID, was.Revision)
+		}
 	case was.Kind != "survivor" || was.Revision <= g.src.Revision || !isKept:
 		return nil
 	}
@@ -379,7 +382,7 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 		What: fmt.Sprintf("backup %s with revision %d is from before restore %s, which installed revision %d of %s %s",
 			g.src.ID, g.src.Revision, last.Run, was.Revision, was.Kind, was.ID),
 		Risk: "that restore is undone",
-		Flag: other + " or --at " + g.src.ID,
+		Flag: other + "--at " + g.src.ID,
 	}}
 }
 
