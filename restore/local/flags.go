@@ -212,7 +212,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 	}
 	list := set.List
 	for _, log := range list("log-outputs") {
-		if filepath.IsAbs(log) && o.host == nil { // a container has directories of its own
+		if log = pathOf(log); filepath.IsAbs(log) && o.host == nil { // a container has directories of its own
 			if _, err := os.Stat(filepath.Dir(file(log))); errors.Is(err, fs.ErrNotExist) {
 				wrong = errors.Join(wrong, fmt.Errorf("the directory of its log %s is not there", log))
 			}

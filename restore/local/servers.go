@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -97,8 +98,8 @@ func existingPaths(value, cwd string) (paths []string) {
 	names := []string{value}
 	for item := range strings.SplitSeq(value, ",") {
 		_, named, _ := strings.Cut(item, "=")
-		_, inURL, _ := strings.Cut(item, "://")
-		names = append(names, item, named, inURL)
+		_, socket, _ := strings.Cut(item, "://")
+		names = append(names, pathOf(item), named, socket)
 	}
 	for _, name := range names {
 		if name != "" && !filepath.IsAbs(name) {
@@ -111,6 +112,14 @@ func existingPaths(value, cwd string) (paths []string) {
 	return paths
 }
 
+// pathOf returns the path of a file: URL, as etcd's log reads it, or else name.
+func pathOf(name string) string {
+	if u, err := url.Parse(name); err == nil && u.Scheme == "file" {
+		return u.Path
+	}
+	return name
+}
+
 // isGenuine reports whether the server is the one at the URLs that it advertises.
 func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
 	if s.proc.isPrivileged() {
@@ -121,11 +130,11 @@ func (s foundServer) isGenuine(ctx context.Context, all []foundServer) bool {
 		clients = []string{"http://localhost:2379"}
 	}
 	byRoot := s.Service != restore.Service{} || s.proc.isInContainerOfRoot()
-	for _, url := range slices.Concat(s.Flags.AdvertisePeer, clients) {
-		if s.proc.serves(ctx, url) {
+	for _, address := range slices.Concat(s.Flags.AdvertisePeer, clients) {
+		if s.proc.serves(ctx, address) {
 			continue
 		}
-		if !byRoot || slices.ContainsFunc(all, func(other foundServer) bool { return other.proc.serves(ctx, url) }) {
+		if !byRoot || slices.ContainsFunc(all, func(other foundServer) bool { return other.proc.serves(ctx, address) }) {
 			return false
 		}
 	}

@@ -80,10 +80,19 @@ func putInForce(ctx context.Context, s storage.Store, key string, b []byte) erro
 		return err
 	}
 	st, err := findStatement(ctx, s, key)
+	if err == nil && len(st.keys) == 0 {
+		return unlisted(key)
+	}
 	if !st.ended {
 		return err
 	}
 	return st.putTurn(ctx, s, "renewed", b)
+}
+
+// unlisted returns the error for an object that was written, and that no command would find.
+func unlisted(key string) error {
+	return fmt.Errorf("%s is not in the store's listing: remove any link or object that has its name, or that of a "+
+		"directory above it", key)
 }
 
 // putTurn writes the next turn of a statement. It fails if a listing would not count that.

@@ -3,10 +3,13 @@ package repository
 import (
 	"errors"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/storagetest"
 )
@@ -48,6 +51,27 @@ func TestLastTurn(t *testing.T) {
 	storagetest.Put(t, store, "a.ended-999999999", nil)
 	if err := putInForce(t.Context(), store, "a", []byte("x")); err == nil {
 		t.Error("a statement that stays ended counts as put in force")
+	}
+}
+
+// A mark that the listing does not show still protects, and is not reported as set.
+func TestHiddenMark(t *testing.T) {
+	dir, elsewhere := t.TempDir(), t.TempDir()
+	store, err := file.New(file.Options{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := open(t, Options{Stores: named(store)})
+	keep := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: "b0123456789a"}
+	if err := r.PutMark(t.Context(), keep, ""); err != nil {
+		t.Fatal(err)
+	}
+	marks, _ := filepath.Glob(dir + "/*/" + keep.Key())
+	if len(marks) != 1 || os.Rename(marks[0], elsewhere+"/mark") != nil || os.Symlink(elsewhere+"/mark", marks[0]) != nil {
+		t.Fatalf("the mark is in %q", marks)
+	}
+	if r.refuseProtected(t.Context(), keep.Backup) == nil || r.PutMark(t.Context(), keep, "") == nil {
+		t.Error("the backup can be deleted, or keep succeeds")
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/storage"
@@ -105,9 +108,21 @@ func (r *Repository) RemoveMark(ctx context.Context, m catalog.BackupMark, names
 func (r *Repository) refuseProtected(ctx context.Context, backup string) error {
 	key := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: backup}.Key()
 	return r.each(r.stores, func(_ int, s Named) error {
-		marks, err := listMarks(ctx, s, key)
-		if err == nil && len(marks) > 0 {
-			err = ErrProtected
+		all, err := listStatements(ctx, s.Store, key, "")
+		all = slices.DeleteFunc(all, func(st statement) bool { return !strings.HasPrefix(st.Key+"/", key+"/") })
+		switch {
+		case err != nil:
+			return err
+		case slices.ContainsFunc(all, func(st statement) bool { return !st.ended }): // a key below the mark can replace it
+			return ErrProtected
+		case len(all) > 0:
+			return nil
+		}
+		switch _, err = get(ctx, s.Store, key); { // a stray object or a link above it can hide it from the listing
+		case err == nil:
+			return ErrProtected
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, storage.ErrDenied):
+			return nil
 		}
 		return err
 	})
