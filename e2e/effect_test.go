@@ -292,6 +292,7 @@ func TestLaggingDiskHasOldPassword(t *testing.T) {
 	}
 	etcdtest.Revision(t, s.Client(t, behind.ClientURL)) // it has applied everything
 	behind.Stop(t)
+	first := s.backup()
 	if _, err := leader.UserChangePassword(t.Context(), "app", "new"); err != nil {
 		t.Fatal(err)
 	}
@@ -303,6 +304,8 @@ func TestLaggingDiskHasOldPassword(t *testing.T) {
 		}
 	}
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "> store "+last.ID)
+	s.run("restore", "dcs", "--plan", "--at", first.ID).Exits(t, command.ExitOK, "up to backup "+last.ID)
+	s.run("restore", "dcs", "--plan", "--from", "survivor:"+behind.Name).Exits(t, command.ExitOK, "up to backup "+last.ID)
 }
 
 // dropRows removes rows from the database of a stopped member, and leaves its raft index as it is. It spares the

@@ -44,7 +44,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	if err != nil {
 		found.Unknown = err.Error()
 	}
-	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision))
+	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision), known.report)
 	var doubts []string
 	switch fork {
 	case effect.ProvenFork:
@@ -151,12 +151,12 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 }
 
 // describeUnread returns a doubt about the disks of a stopped cluster that were not read to their ends, or "". If a
-// disk is the source, its [Source.Gap] describes the others.
+// disk is the source, the others count only if too few are whole.
 func (c comparison) describeUnread() string {
 	var names []string
 	isBackup := c.src.Kind == state.KindStore
 	for _, s := range c.o.disks {
-		if !s.isWhole() && (isBackup || s.Name == c.src.ID) {
+		if !s.isWhole() && (isBackup || s.Name == c.src.ID || c.src.Gap != "") {
 			names = append(names, s.Name)
 		}
 	}
@@ -219,10 +219,19 @@ func (c comparison) open(ctx context.Context, src *databaseSource) (known knownS
 	return known, err
 }
 
-// findLater describes what has changes after a revision and was not compared, or returns "".
-func (c comparison) findLater(ctx context.Context, revision int64) string {
+// findLater describes what has changes after a revision, or later users than known, and was not compared; or returns "".
+func (c comparison) findLater(ctx context.Context, revision int64, known dbfile.Report) string {
 	if len(c.o.healthy) == 0 {
-		return c.history.laterBackup(c.src, revision)
+		last := c.history.newestBackup(c.src)
+		isLater := last.Revision > revision
+		if last.Revision == revision && last.ID != c.src.ID {
+			m, err := c.backupRepository().Manifest(ctx, last)
+			isLater = err == nil && known.HasEarlierAccess(m)
+		}
+		if !isLater {
+			return ""
+		}
+		return fmt.Sprintf("what changed up to backup %s of %s", last.ID, stamp(last.Time))
 	}
 	if s := c.findFullerDisk(ctx, c.o, revision); s != nil && s.Name != c.src.ID {
 		return fmt.Sprintf("what only the disk of %s has, up to revision %d", s.Name, s.revision)
@@ -301,20 +310,16 @@ func (h *storedHistory) descendsFrom(m catalog.Manifest, s survivor) bool {
 	return slices.Contains(ids, s.log.ClusterID)
 }
 
-// laterBackup describes the newest backup if it has changes that a state at a revision of the source lacks, or returns
-// "". A restore raises the revision, so this also finds the backups of the clusters that were restored since.
-func (h *storedHistory) laterBackup(src *databaseSource, revision int64) string {
+// newestBackup returns the last good backup in the line of the source or in the current one, or a zero value. A restore
+// raises the revision, so the backups of the clusters that were restored since count as later.
+func (h *storedHistory) newestBackup(src *databaseSource) (last catalog.Snapshot) {
 	current, _ := catalog.Current(h.lines)
-	var last catalog.Snapshot
 	for _, s := range h.snaps {
 		if (s.Line == src.Line || s.Line == current.Line) && isNewer(s, last) && !s.Failed() {
 			last = s
 		}
 	}
-	if last.Revision <= revision {
-		return ""
-	}
-	return fmt.Sprintf("what changed up to backup %s of %s", last.ID, stamp(last.Time))
+	return last
 }
 
 // undecidedBackup returns the id of the newest backup with writes of a cluster that was started empty after the current

@@ -146,8 +146,8 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		return effect.NoFork, ""
 	}
 	switch byHash := whole.CompareHistory(*m); {
-	case byHash == dbfile.Contradicts,
-		c.src.Term > 0 && c.src.Term < m.RaftTerm && m.AuthRevision > max(1, whole.AuthRevision): // it has missed a leader
+	case byHash == dbfile.Contradicts, whole.MissedAuthEnable(*m),
+		c.src.Term > 0 && c.src.Term < m.RaftTerm && whole.HasEarlierAccess(*m): // it has missed a leader
 		fork = effect.ProvenFork
 	case (byHash == dbfile.Unknown || m.AuthHash != whole.AuthHash) && m.Data.Bytes <= cluster.SmallDatabase:
 		if stored, err := c.open(ctx, latest); err == nil {

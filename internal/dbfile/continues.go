@@ -44,6 +44,18 @@ func (r Report) LacksUsers(m catalog.Manifest, member string) bool {
 	return m.Member != nil && m.Member.Name == member && m.AuthRevision > 1 && r.AuthRevision < m.AuthRevision
 }
 
+// HasEarlierAccess reports whether a backup has later users, roles or passwords than the database, if both are of one
+// history.
+func (r Report) HasEarlierAccess(m catalog.Manifest) bool {
+	return m.AuthHash != r.AuthHash && m.AuthRevision > max(1, r.AuthRevision) || r.MissedAuthEnable(m)
+}
+
+// MissedAuthEnable reports whether a backup has authentication on, and the database has it off without a change that
+// can have switched it off. Only that direction counts as a change.
+func (r Report) MissedAuthEnable(m catalog.Manifest) bool {
+	return m.AuthEnabled && !r.AuthEnabled && m.AuthRevision >= max(1, r.AuthRevision)
+}
+
 // earlierHash computes HashKV at an earlier revision from the pages that a [scan] has decoded. Up to the compacted
 // revision, it covers the rows that are live now, and those that were replaced only after the earlier revision.
 type earlierHash struct {
