@@ -219,7 +219,7 @@ func (c comparison) open(ctx context.Context, src *databaseSource) (known knownS
 	return known, err
 }
 
-// findLater describes what has changes after a revision, or later users than known, and was not compared; or returns "".
+// findLater describes what was not compared and has changes after a revision, or later users than known; or returns "".
 func (c comparison) findLater(ctx context.Context, revision int64, known dbfile.Report) string {
 	if len(c.o.healthy) == 0 {
 		last := c.history.newestBackup(c.src)
@@ -290,10 +290,11 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 
 // isAheadOf reports whether the survivor can have changes that a backup lacks. Those of users have no revision.
 func (s survivor) isAheadOf(m catalog.Manifest) bool {
-	if l := s.log; l.ClusterID == m.ClusterID && l.Term <= m.RaftTerm && l.Index < m.RaftIndex && s.revision <= m.Revision {
+	l := s.log
+	if l.ClusterID == m.ClusterID && l.Term <= m.RaftTerm && l.Index < m.RaftIndex && s.revision <= m.Revision {
 		return false // the backup has applied all of its log
 	}
-	return s.maxRevision() > m.Revision || s.maxRevision() == m.Revision && s.log.DBAuth != m.AuthHash
+	return s.maxRevision() > m.Revision || s.maxRevision() == m.Revision && l.DBAuth != m.AuthHash
 }
 
 // descendsFrom reports whether a backup is of the cluster of a disk, or of a cluster that restores have made from it.

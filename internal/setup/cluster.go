@@ -42,7 +42,7 @@ type foundMember struct {
 	service restore.Service
 	problem error
 	// fleeting is [local.Server.Fleeting].
-	fleeting []string
+	fleeting string
 }
 
 // runBy records the server of the member.
@@ -95,9 +95,9 @@ func (c *Cluster) String() string {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
 		}
-		if len(m.fleeting) > 0 {
+		if m.fleeting != "" {
 			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
-				"needs them: %s", m.Name, printed.Line(strings.Join(m.fleeting, ", ")))
+				"needs them: %s", m.Name, printed.Line(m.fleeting))
 		}
 	}
 	if c.unusable != nil {

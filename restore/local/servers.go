@@ -27,8 +27,8 @@ type Server struct {
 	// Service is what runs it: a systemd unit, a static pod or, for a process that this user has started by hand,
 	// commands that repeat its command line. The zero value means unknown.
 	Service restore.Service
-	// Fleeting are the paths that a restore needs, and that a reboot or the end of a process removes.
-	Fleeting []string
+	// Fleeting lists, for a person, the paths that a restore needs and that a reboot or the end of a process removes.
+	Fleeting string
 }
 
 // manifests are where the kubelets of kubeadm and RKE2 read static pods.
@@ -60,7 +60,7 @@ func Servers(ctx context.Context) ([]Server, error) {
 	for _, s := range all {
 		if s.isGenuine(ctx, all) {
 			s.Flags.DataDir, s.Flags.WALDir = disk.Lasting(s.Flags.DataDir), disk.Lasting(s.Flags.WALDir)
-			s.Fleeting = s.findFleeting()
+			s.Fleeting = strings.Join(s.findFleeting(), ", ")
 			servers = append(servers, s.Server)
 		}
 	}
@@ -73,7 +73,7 @@ type foundServer struct {
 	proc process
 }
 
-// findFleeting returns [Server.Fleeting].
+// findFleeting returns the paths for [Server.Fleeting].
 func (s foundServer) findFleeting() []string {
 	paths := []string{s.Flags.DataDir, s.Flags.WALDir}
 	if dir := s.Flags.DataDir; dir != "" && !disk.IsInMemory(dir) {
