@@ -94,6 +94,17 @@ func TestBackupDuringTheQuestion(t *testing.T) {
 	etcdtest.MustEqual(t, want, unleased(s.rows()))
 }
 
+// A disk that cannot be read at the last moment is unknown, not unchanged.
+func TestDamageDuringTheQuestion(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	s.Stop(t)
+	answer := s.ask("restore dcs --from store")
+	tool(t, "find", filepath.Join(s.Members[0].DataDir, "member", "wal"), "-type", "f", "-delete")
+	answer().Exits(t, command.ExitOK, "was damaged or lost after the plan")
+}
+
 // The plan knows of writes that it cannot read: in a damaged backup, in one that is gone, and on the lost majority.
 func TestUnreadableWritesAreNamed(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -180,12 +182,17 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 		seen, ok := x.plan.Disks[s.Name]
 		if s.log.Change != 0 && (s.log.Change != seen.Change || seen.ChangeSum != 0 && s.log.ChangeSum != seen.ChangeSum) {
 			return "the raft log of " + s.Name, s.revision, nil
-		} else if ok && s.log.Change == seen.Change {
+		} else if ok && s.log.Change == seen.Change && s.log.Problem == seen.Problem && s.log.Damage == seen.Damage {
 			unchanged = append(unchanged, s)
 		}
 	}
 	if x.describeGap(unchanged) == "" || x.resumed || x.Elsewhere != nil {
 		return "", 0, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.plan.Disks)) {
+		if x.plan.Disks[name].Change > 0 && !slices.ContainsFunc(unchanged, func(s survivor) bool { return s.Name == name }) {
+			x.addDoubt("the data of " + name + " was damaged or lost after the plan, and may have had more")
+		}
 	}
 	known := x.plan.Source.Revision
 	for _, log := range x.plan.Disks {
@@ -201,9 +208,19 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 			b.Time.After(x.plan.LastServed.Time) && !b.Time.Before(x.plan.Started.Truncate(time.Second))
 		if isNew && !b.Imported && b.Revision > known {
 			return "backup " + b.ID, b.Revision, nil
+		} else if isNew && b.Revision == known && b.ID != x.plan.Source.ID && !b.Imported {
+			x.addDoubt("backup " + b.ID + " was taken after the plan, and may have other users or roles")
 		}
 	}
 	return "", 0, nil
+}
+
+// addDoubt adds to the effect what the last look has left unknown.
+func (x *execution) addDoubt(doubt string) {
+	if e := x.plan.Effect; e != nil {
+		e.Doubt = state.JoinNotes(e.Doubt, doubt)
+		e.Summarize()
+	}
 }
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.

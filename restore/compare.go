@@ -311,16 +311,20 @@ func (h *storedHistory) descendsFrom(m catalog.Manifest, s survivor) bool {
 	return slices.Contains(ids, s.log.ClusterID)
 }
 
-// newestBackup returns the last good backup in the line of the source or in the current one, or a zero value. A restore
-// raises the revision, so the backups of the clusters that were restored since count as later.
-func (h *storedHistory) newestBackup(src *databaseSource) (last catalog.Snapshot) {
+// newestBackup returns the last good backup in the line of the source or that in the current line, whichever has the
+// higher revision, or a zero value. A restore raises the revision, so the clusters that were restored since count.
+func (h *storedHistory) newestBackup(src *databaseSource) catalog.Snapshot {
 	current, _ := catalog.Current(h.lines)
+	last := map[string]catalog.Snapshot{}
 	for _, s := range h.snaps {
-		if (s.Line == src.Line || s.Line == current.Line) && isNewer(s, last) && !s.Failed() {
-			last = s
+		if isNewer(s, last[s.Line]) && !s.Failed() {
+			last[s.Line] = s
 		}
 	}
-	return last
+	if last[src.Line].Revision > last[current.Line].Revision {
+		return last[src.Line]
+	}
+	return last[current.Line]
 }
 
 // undecidedBackup returns the id of the newest backup with writes of a cluster that was started empty after the current
