@@ -194,6 +194,10 @@ func (r *expireRun) load(ctx context.Context) (lines []catalog.Line, err error) 
 	if err == nil {
 		lines, err = r.Repository.Lines(ctx)
 	}
+	if err == nil && r.Cautious && len(lines) == 0 && len(r.snaps) > 0 { // an empty restart would look like any backup
+		err = errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ": remove any link or " +
+			"object with that name, or take a backup")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("nothing is expired, because not all is known: %w", err)
 	}

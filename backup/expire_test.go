@@ -401,6 +401,22 @@ func TestStrayBackupsDoNotCount(t *testing.T) {
 	}
 }
 
+// Without its lines, retention cannot tell an empty restart from the cluster.
+func TestHiddenLines(t *testing.T) {
+	store := memory.New(nil)
+	s := newTestStores(t, 5, store)
+	for _, key := range storagetest.Keys(t, store, "dcs/"+catalog.LinesPrefix, "") {
+		if err := store.Delete(t.Context(), key); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := backup.Expire(t.Context(), catalog.Policy{Last: 1}, false,
+		backup.ExpireOptions{Repository: s.repo, Cautious: true, AcceptUnusual: true})
+	if err == nil || len(s.left(t, "main")) != 5 {
+		t.Errorf("%v, %q are left", err, s.left(t, "main"))
+	}
+}
+
 // A database that lacks a byte does not displace a whole one, even beside a stray object of its size. A copy of a
 // backup's directory or manifest does not hide it.
 func TestCutAndCopiedBackups(t *testing.T) {
