@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -42,6 +43,17 @@ func TestLineOfSurvivor(t *testing.T) {
 		if got := h.lineOf(survivor{log: RaftLog{ClusterID: "1"}, revision: revision}); got != want {
 			t.Errorf("a disk at revision %d is of line %q, want %q", revision, got, want)
 		}
+	}
+}
+
+// Writes that the source lacks can be later than the last one that the plan has seen.
+func TestLaterWritesProveNoRPO(t *testing.T) {
+	at := time.Now()
+	p := Plan{Started: at.Add(time.Minute), Source: Source{Kind: "survivor", Time: at},
+		Effect: &effect.Finding{Later: "x"}}
+	p.LastServed.Time, p.LastServed.Basis = at.Add(time.Millisecond), lastWriteOf+"m1"
+	if until, basis := p.lostUntil(); !until.Equal(p.Started) {
+		t.Errorf("writes can be lost until %v (%s)", until, basis)
 	}
 }
 

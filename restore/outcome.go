@@ -268,7 +268,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	switch {
 	case p.Source.Gap != "": // the other members can have served for longer
 		until, basis = p.Started, "the start of this run; "+p.Source.Gap
-	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt != ""):
+	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt+p.Effect.Later != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
