@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,8 +141,10 @@ func TestEmptyAfterPowerFailure(t *testing.T) {
 			l.letIn("a")
 			done(agents.NoLoss)
 			l.standing("after")
-			if got := l.get("config"); !sameSettings(t, got, config) {
-				t.Errorf("config is %s, and was %s", got, config)
+			// The plan has not read the settings of the primary, so its slots stay protected.
+			want := strings.TrimSuffix(config, "}") + `, "ignore_slots": [{"type":"logical"},{"type":"physical"}]}`
+			if got := l.get("config"); !sameSettings(t, got, want) {
+				t.Errorf("config is %s, want %s", got, want)
 			}
 			l.writer.more(20)
 			l.accounted("b")
