@@ -196,8 +196,7 @@ func (r *expireRun) load(ctx context.Context) (lines []catalog.Line, err error) 
 	}
 	if err == nil && r.Cautious && len(lines) == 0 && len(r.snaps) > 0 { // an empty restart would look like any backup
 		err = errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ": remove any link or " +
-			"object with that name, or take a backup. If etcd was started empty meanwhile, first protect the last " +
-			"good backup with requorum keep")
+			"object with that name, or take a backup")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("nothing is expired, because not all is known: %w", err)
@@ -276,6 +275,17 @@ func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []
 				v.Keep, v.Reasons = true, append(v.Reasons, why)
 			}
 		}
+	}
+	var before catalog.Snapshot
+	for _, s := range own { // both stay, because only the two together show the fall
+		if s.Line != r.current || s.Failed() {
+			continue
+		}
+		if shrinks[s.Line] && s.Time.After(before.Time) && s.Revision < before.DataRevision {
+			keep(before, "the later backup "+s.ID+" has a lower revision, so the cluster may have gone back")
+			keep(s, "it shows that the revision has fallen after "+before.ID)
+		}
+		before = s
 	}
 	for line := range shrinks {
 		last, ok := lastOfLine(own, line)

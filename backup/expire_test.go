@@ -401,6 +401,21 @@ func TestStrayBackupsDoNotCount(t *testing.T) {
 	}
 }
 
+// A revision that falls within a line shows an empty restart that no backup has noticed.
+func TestRevisionFallsWithinALine(t *testing.T) {
+	s := newTestStores(t, 0, memory.New(nil))
+	for i, revision := range []int64{3, 4, 1, 7, 8, 9} {
+		s.add(t, s.now.Add(time.Duration(i-9)*time.Hour), revision)
+	}
+	want := []string{s.ids[1], s.ids[2], s.ids[5]}
+	for range 2 {
+		if _, err := s.expire(t, catalog.Policy{Last: 1, Minimum: 1}, false); err != nil ||
+			!slices.Equal(s.left(t, "main"), want) {
+			t.Fatalf("%v, %q are left, want %q", err, s.left(t, "main"), want)
+		}
+	}
+}
+
 // Without its lines, retention cannot tell an empty restart from the cluster.
 func TestHiddenLines(t *testing.T) {
 	store := memory.New(nil)
