@@ -92,7 +92,7 @@ func putInForce(ctx context.Context, s storage.Store, key string, b []byte) erro
 // unlisted returns the error for an object that was written, and that no command would find.
 func unlisted(key string) error {
 	return fmt.Errorf("%s is not in the store's listing: remove any link or object that has its name, or that of a "+
-		"directory above it", key)
+		"directory above it, with all its versions", key)
 }
 
 // putTurn writes the next turn of a statement. It fails if a listing would not count that.
