@@ -36,7 +36,7 @@ func readReport(ctx context.Context, reports Shelf, d catalog.Drill, store strin
 	}
 	r, err := ParseReport(text)
 	if err == nil && r.ID != d.ID {
-		err = fmt.Errorf("it is that of drill %s", r.ID)
+		err = fmt.Errorf("it is that of drill %q", r.ID)
 	}
 	if err != nil {
 		return Report{}, nil, fmt.Errorf("report of drill %s: %w", d.ID, err)
