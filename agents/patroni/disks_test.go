@@ -59,8 +59,9 @@ func TestSeedFromDisks(t *testing.T) {
 				}
 				return
 			}
-			want := protectSlots([]byte(dynamicConfig)) // the files differ
-			if err != nil || string(seed.Keys[dir+"config"]) != string(want) ||
+			// The files differ, so the slots are protected.
+			want := strings.TrimSuffix(dynamicConfig, "}") + `, "ignore_slots": [{"type":"logical"},{"type":"physical"}]}`
+			if err != nil || string(seed.Keys[dir+"config"]) != want ||
 				string(seed.Keys[dir+"initialize"]) != sysID || !strings.Contains(seed.Note, "saved at 2026-02-01") {
 				t.Errorf("%s, %s, %v", seed.Keys, seed.Note, err)
 			}

@@ -22,11 +22,11 @@ func TestNewerSettings(t *testing.T) {
 		remembers string
 		disks     int
 		given     string
-		edited    bool // the source is later than the disks
-		live      bool // etcd serves, and has other settings
-		slot      bool // the source is older than the disks, and has a slot that they lack
-		undoes    bool // the source is not the newest state
-		outdated  bool // the first node has other settings, from an earlier time
+		edited    bool   // the source is later than the disks
+		live      bool   // etcd serves, and has other settings
+		slot      string // the source is older than the disks, and has a slot under this name that they lack
+		undoes    bool   // the source is not the newest state
+		outdated  bool   // the first node has other settings, from an earlier time
 		ttl       string
 		protected bool
 	}{
@@ -39,8 +39,8 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the disks differ", silent: true, disks: 2, outdated: true, ttl: "32", protected: true},
 		{name: "changed while no node ran", silent: true, disks: 2, edited: true, ttl: "30", protected: true},
 		{name: "only etcd has them", silent: true, live: true, ttl: "34", protected: true},
-		{name: "the disks lack a slot", silent: true, disks: 2, slot: true, ttl: "32", protected: true},
-		{name: "the nodes lack a slot", remembers: told, slot: true, ttl: "31", protected: true},
+		{name: "the disks lack a slot", silent: true, disks: 2, slot: "slots", ttl: "32", protected: true},
+		{name: "the nodes lack a slot", remembers: told, slot: "permanent_slots", ttl: "31", protected: true},
 		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
@@ -59,8 +59,8 @@ func TestNewerSettings(t *testing.T) {
 						Saved: time.Unix(1, 0), Config: []byte(saved)})
 				}
 			}
-			if test.slot {
-				kv.Put(dir+"config", `{"ttl":30,"permanent_slots":{"feed":{"type":"physical"}}}`, 0)
+			if test.slot != "" {
+				kv.Put(dir+"config", `{"ttl":30,"`+test.slot+`":{"feed":{"type":"physical"}}}`, 0)
 			}
 			if test.outdated {
 				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(`{"ttl":31,"loop_wait":1,"synchronous_mode":true}`)

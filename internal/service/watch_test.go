@@ -62,6 +62,10 @@ func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 				if err := stored(t.Context(), repo); err != nil {
 					t.Fatal(err)
 				}
+				snap, _, err := repo.Find(t.Context(), "latest", time.Now())
+				if err != nil {
+					t.Fatal(err)
+				}
 				c := Cluster{Name: "dcs", Repository: repo, Judge: aged,
 					Drilled: func(context.Context) (*LastDrill, error) {
 						if broken.Load() {
@@ -84,7 +88,7 @@ func TestObjectivesWhileAStoreIsAway(t *testing.T) {
 				if j.told() != tc.want {
 					t.Errorf("an hour later told %q", j.told())
 				}
-				if now := s.states()[0]; now.Backups == nil || *now.Backups != 1 || now.Newest == "" {
+				if now := s.states()[0]; now.Backups == nil || *now.Backups != 1 || now.Newest != snap.ID {
 					t.Errorf("of the backups that were seen it shows %+v", now)
 				}
 			})
