@@ -58,11 +58,12 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	wait.Wait()
 	if config == nil && opt.PatroniNodes != nil {
 		disks = a.readDisks(ctx, opt.PatroniNodes)
-		if last, differ := newest(versionsOn(disks)); last.config != nil {
+		versions := versionsOn(disks)
+		if last, differ := newest(versions); last.config != nil {
 			config = last.config
 			seed.Note = fmt.Sprintf("with the settings that %s saved at %s", last.node, last.at.UTC().Format(time.RFC3339))
 			if differ {
-				config, seed.Note = protect(config, versionsOn(disks)), seed.Note+"; "+unreadNote
+				config, seed.Note = protect(config, versions), seed.Note+"; "+unreadNote
 			}
 		}
 	}

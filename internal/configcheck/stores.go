@@ -65,11 +65,12 @@ func (o Options) probeStore(ctx context.Context, cfg *config.Config, st *config.
 		}
 		break
 	}
-	if st.File != nil && disk.IsInMemory(string(st.File.Path)) {
-		o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
-	} else if st.File != nil && disk.Lasting(string(st.File.Path)) != string(st.File.Path) {
-		o.Warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name,
-			disk.Lasting(string(st.File.Path)))
+	if st.File != nil {
+		if dir := string(st.File.Path); disk.IsInMemory(dir) {
+			o.Warn("store %s is in memory (tmpfs), so a reboot deletes its backups", st.Name)
+		} else if lasting := disk.Lasting(dir); lasting != dir {
+			o.Warn("store %s is behind a link that a reboot or the end of a process removes: write %s", st.Name, lasting)
+		}
 	}
 	if err = storage.Probe(ctx, s); errors.Is(err, storage.ErrDenied) && mayRecord(ctx, cfg, st.Name, s) {
 		o.Warn("these credentials can write records of runs to store %s, but no backups", st.Name)
