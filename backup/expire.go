@@ -194,10 +194,8 @@ func (r *expireRun) load(ctx context.Context) (lines []catalog.Line, err error) 
 	if err == nil {
 		lines, err = r.Repository.Lines(ctx)
 	}
-	if err == nil && r.Cautious && len(lines) == 0 && len(r.snaps) > 0 { // an empty restart would look like any backup
-		err = errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ": remove any link or " +
-			"object with that name, with all its versions, or take a backup if there is none. If etcd was started empty " +
-			"meanwhile, first protect the last good backup with requorum keep")
+	if err == nil && r.Cautious {
+		err = identity.RequireLines(lines, r.snaps)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("nothing is expired, because not all is known: %w", err)

@@ -33,6 +33,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
 		c.add(health.NewFinding(problem.Warning, health.Stores, "backups can fail, because a line cannot be read: "+
 			err.Error(), ""))
+	} else if missing := identity.RequireLines(lines, s.Snapshots); err == nil && missing != nil {
+		c.add(health.NewFinding(problem.Warning, health.Stores, missing.Error(), ""))
 	}
 	unconfirmed := unconfirmedLines(c.Cluster, lines)
 	c.add(unconfirmed...)

@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -39,6 +40,16 @@ func (h Continuity) RestoreFlags(name string) string {
 func (h Continuity) Advice(name string) string {
 	return fmt.Sprintf("requorum restore %s %s; or, to keep what runs now: requorum lines accept %[1]s %[3]s", name,
 		h.RestoreFlags(name), h.Line.Line)
+}
+
+// RequireLines returns an error if there are backups but no lines. An empty restart looks like any backup then.
+func RequireLines(lines []catalog.Line, snaps []catalog.Snapshot) error {
+	if len(lines) > 0 || len(snaps) == 0 {
+		return nil
+	}
+	return errors.New("the stores list backups, but nothing below " + catalog.LinesPrefix + ", so an empty restart of " +
+		"etcd would go unnoticed: remove any object with that name, with all its versions and delete markers. If there " +
+		"is none, protect the last good backup with requorum keep, and take a backup")
 }
 
 // CompareHistory compares the cluster that serves at a client's endpoints with its latest backup. statuses is a result

@@ -97,6 +97,9 @@ func (s *Store) Put(ctx context.Context, key string, r io.Reader) (storage.Objec
 	if err := storage.CheckKey(key); err != nil {
 		return storage.Object{}, s.wrapError("put", key, err)
 	}
+	if err := s.refuseLinks(key); err != nil {
+		return storage.Object{}, s.wrapError("put", key, err)
+	}
 	target := s.path(key)
 	if info, err := os.Lstat(target); err == nil && !info.IsDir() {
 		return storage.Object{}, s.wrapError("put", key, storage.ErrExists) // before anything is read in vain

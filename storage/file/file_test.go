@@ -412,3 +412,21 @@ func TestSpecialFiles(t *testing.T) {
 		}
 	}
 }
+
+// What is behind a link is unknown, not missing, and nothing is written there.
+func TestLinkAsDirectory(t *testing.T) {
+	dir, elsewhere := t.TempDir(), t.TempDir()
+	s := open(t, dir)
+	if err := os.Symlink(elsewhere, filepath.Join(dir, "k")); err != nil {
+		t.Fatal(err)
+	}
+	_, putErr := s.Put(t.Context(), "k/d/1", strings.NewReader("x"))
+	var listErr error
+	for _, err := range s.List(t.Context(), "k/", "") {
+		listErr = err
+	}
+	if written, _ := os.ReadDir(elsewhere); putErr == nil || listErr == nil || len(written) > 0 ||
+		!strings.Contains(listErr.Error(), "is a link") {
+		t.Errorf("put: %v; list: %v; written: %v", putErr, listErr, written)
+	}
+}

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ import (
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		w := walk{s: s, prefix: prefix, after: after, yield: yield}
-		err := s.checkMounted()
+		err := cmp.Or(s.checkMounted(), s.refuseLinks(prefix))
 		if err == nil {
 			err = w.dir(ctx, "")
 		}
@@ -31,6 +32,21 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 			yield(storage.Object{}, err)
 		}
 	}
+}
+
+// refuseLinks returns an error if a directory above a key or prefix is a link. No listing shows what is behind it, and
+// whoever made it would choose where root writes.
+func (s *Store) refuseLinks(key string) error {
+	for i, c := range key {
+		if c != '/' {
+			continue
+		}
+		if target, err := os.Readlink(s.path(key[:i])); err == nil {
+			return fmt.Errorf("%w: %s is a link to %q: put the directory itself there, or mount it", storage.ErrKey,
+				s.path(key[:i]), target)
+		}
+	}
+	return nil
 }
 
 var errStop = errors.New("the caller wants no more")

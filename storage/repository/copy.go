@@ -104,6 +104,9 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 			return &localError{err}
 		}
 	}
+	if err := refuseHiddenBackup(ctx, to.Store, snap, m.Data.Key); err != nil {
+		return &localError{&StoreError{to.Name, err}}
+	}
 	if err := r.copyMarks(ctx, from, to, snap.ID); err != nil {
 		return err
 	}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -65,14 +67,25 @@ func listInForce(ctx context.Context, s storage.Store, prefix, after string) ite
 	}
 }
 
-// findStatement returns the statement at key. It has no keys if there is none.
+// findStatement returns the statement at key. It has no keys if there is none. One that is hidden is an error.
 func findStatement(ctx context.Context, s storage.Store, key string) (statement, error) {
 	all, err := listStatements(ctx, s, key, "")
+	if err != nil {
+		return statement{}, err
+	}
 	if i := slices.IndexFunc(all, func(st statement) bool { return st.Key == key }); i >= 0 {
 		return all[i], nil
 	}
+	if i := slices.IndexFunc(all, func(st statement) bool { return strings.HasPrefix(st.Key, key+"/") }); i >= 0 {
+		return statement{}, fmt.Errorf("%s can hide %s: remove it", all[i].Key, key)
+	}
+	if err = refuseHiddenObject(ctx, s, key); errors.Is(err, storage.ErrDenied) {
+		err = refuseHiddenDirectory(ctx, s, path.Dir(key)+"/")
+	}
 	return statement{}, err
 }
+
+func (st statement) isInForce() bool { return len(st.keys) > 0 && !st.ended }
 
 // putInForce is putOnce for a statement, which may have been ended before.
 func putInForce(ctx context.Context, s storage.Store, key string, b []byte) error {
@@ -87,12 +100,6 @@ func putInForce(ctx context.Context, s storage.Store, key string, b []byte) erro
 		return err
 	}
 	return st.putTurn(ctx, s, "renewed", b)
-}
-
-// unlisted returns the error for an object that was written, and that no command would find.
-func unlisted(key string) error {
-	return fmt.Errorf("%s is not in the store's listing: remove any link or object that has its name, or that of a "+
-		"directory above it, with all its versions", key)
 }
 
 // putTurn writes the next turn of a statement. It fails if a listing would not count that.

@@ -197,13 +197,21 @@ func (r *Repository) isAnswered(err error) bool {
 //
 // A backup must not fail because something cannot be read. If a store does not answer, or credentials may not read,
 // Continue decides with what is known, at least with the revisions in a listing. An alert reports this, unless another
-// store answered completely, because each store has every line. Only if no store can be listed is there an error.
+// store answered completely, because each store has every line. There is an error only if no store can be listed, or if
+// the lines are hidden.
 func (r *Repository) Continue(ctx context.Context, observed catalog.Seen) (line catalog.Line, opened bool,
 	alerts []string, err error) {
 	lines, lineErr := r.Lines(ctx)
 	snaps, snapErr := r.Snapshots(ctx)
 	if len(lines) == 0 && !r.isAnswered(lineErr) || len(snaps) == 0 && !r.isAnswered(snapErr) {
 		return catalog.Line{}, false, nil, errors.Join(lineErr, snapErr)
+	}
+	if len(lines) == 0 && len(snaps) > 0 { // without them, an empty restart would look like the first backup
+		if err := r.each(r.stores, func(_ int, s Named) error {
+			return refuseHiddenDirectory(ctx, s.Store, catalog.LinesPrefix)
+		}); err != nil {
+			return catalog.Line{}, false, nil, err
+		}
 	}
 	unread := false
 	for i := range lines {

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/storage"
@@ -21,7 +18,7 @@ var ErrProtected = errors.New("it is protected")
 func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 	found := make([][]catalog.BackupMark, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) (err error) {
-		found[i], err = listMarks(ctx, s, catalog.MarksPrefix)
+		found[i], err = listMarks(ctx, s)
 		return err
 	})
 	var all catalog.Marks
@@ -36,8 +33,8 @@ func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 	return all, nil
 }
 
-func listMarks(ctx context.Context, s Named, prefix string) (marks []catalog.BackupMark, err error) {
-	for o, err := range listInForce(ctx, s.Store, prefix, "") {
+func listMarks(ctx context.Context, s Named) (marks []catalog.BackupMark, err error) {
+	for o, err := range listInForce(ctx, s.Store, catalog.MarksPrefix, "") {
 		if err != nil {
 			return marks, err
 		}
@@ -74,8 +71,8 @@ func (r *Repository) PutMark(ctx context.Context, m catalog.BackupMark, why stri
 func (r *Repository) copyMarks(ctx context.Context, from, to Named, backup string) error {
 	for _, kind := range []catalog.MarkKind{catalog.MarkKeep, catalog.MarkRelease} {
 		key := catalog.BackupMark{Kind: kind, Backup: backup}.Key()
-		marks, err := listMarks(ctx, from, key)
-		found := err == nil && len(marks) > 0
+		st, err := findStatement(ctx, from.Store, key)
+		found := st.isInForce()
 		if found {
 			err = putInForce(ctx, to.Store, key, []byte("copied from store "+from.Name+"\n"))
 		}
@@ -108,21 +105,9 @@ func (r *Repository) RemoveMark(ctx context.Context, m catalog.BackupMark, names
 func (r *Repository) refuseProtected(ctx context.Context, backup string) error {
 	key := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: backup}.Key()
 	return r.each(r.stores, func(_ int, s Named) error {
-		all, err := listStatements(ctx, s.Store, key, "")
-		all = slices.DeleteFunc(all, func(st statement) bool { return !strings.HasPrefix(st.Key+"/", key+"/") })
-		switch {
-		case err != nil:
-			return err
-		case slices.ContainsFunc(all, func(st statement) bool { return !st.ended }): // a key below the mark can replace it
+		st, err := findStatement(ctx, s.Store, key)
+		if st.isInForce() {
 			return ErrProtected
-		case len(all) > 0:
-			return nil
-		}
-		switch _, err = get(ctx, s.Store, key); { // a stray object or a link above it can hide it from the listing
-		case err == nil:
-			return ErrProtected
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, storage.ErrDenied):
-			return nil
 		}
 		return err
 	})

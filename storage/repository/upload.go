@@ -234,6 +234,9 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 	if err != nil {
 		return m, err
 	}
+	if err := refuseHiddenBackup(ctx, u.store.Store, u.snap, m.Data.Key); err != nil {
+		return m, &StoreError{u.store.Name, err}
+	}
 	if ctx.Err() != nil {
 		return m, context.Cause(ctx)
 	}
@@ -241,20 +244,7 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 		return m, &StoreError{u.store.Name, err}
 	}
 	u.snap.Committed, u.snap.Stores = true, []string{u.store.Name}
-	if !u.isListed(ctx) { // no error, because the listings of some stores are late
-		u.r.log.Warn("no restore will find this backup", "store", u.store.Name, "error", unlisted(key))
-	}
 	return m, nil
-}
-
-// isListed reports false if the listing from which all commands know the backups lacks this one.
-func (u *Upload) isListed(ctx context.Context) bool {
-	for o, err := range u.store.Store.List(ctx, catalog.SnapshotsPrefix, u.snap.Stem()) {
-		if err != nil || o.Key == u.snap.ManifestKey() {
-			return true
-		}
-	}
-	return false
 }
 
 // Abort removes the stored objects. After a successful Commit it does nothing. It also works after ctx has ended, for a

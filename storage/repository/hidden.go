@@ -1,0 +1,72 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// On some servers, an object with the name of a directory hides that directory from listings, even as an old version.
+// So an empty listing is proven before anything is stored or deleted because of it.
+
+var errHidden = errors.New("is not in the store's listing")
+
+// unlisted returns the error for an object that exists, and that no command would find.
+func unlisted(key string) error {
+	return fmt.Errorf("%s %w: remove any link or object that has its name, or that of a directory above it, with all "+
+		"its versions and delete markers", key, errHidden)
+}
+
+// isListed reports whether a listing has key.
+func isListed(ctx context.Context, s storage.Store, prefix, after, key string) (bool, error) {
+	for o, err := range s.List(ctx, prefix, after) {
+		if err != nil || o.Key == key {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// refuseHiddenObject returns an error if an object that is not listed can be read. Without the right to read, the error
+// is storage.ErrDenied.
+func refuseHiddenObject(ctx context.Context, s storage.Store, key string) error {
+	_, err := get(ctx, s, key)
+	switch {
+	case err == nil, errors.Is(err, errNotSmall):
+		return unlisted(key)
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	}
+	return err
+}
+
+// refuseHiddenDirectory returns an error if an object below prefix would not be listed. It leaves one there to find
+// out. A store that takes none is believed: deleting must work when it is full.
+func refuseHiddenDirectory(ctx context.Context, s storage.Store, prefix string) error {
+	key := prefix + "listed"
+	if putOnce(ctx, s, key, []byte("shows that this directory can be listed\n")) == nil {
+		if listed, err := isListed(ctx, s, key, "", key); err == nil && !listed {
+			return unlisted(key)
+		}
+	}
+	return nil
+}
+
+// refuseHiddenBackup returns an error if the data of a backup is listed by its name, but not among the backups. A store
+// that is late with its listings has it in neither.
+func refuseHiddenBackup(ctx context.Context, s storage.Store, snap catalog.Snapshot, dataKey string) error {
+	isMissing := func() bool {
+		listed, err := isListed(ctx, s, catalog.SnapshotsPrefix, snap.Stem(), dataKey)
+		return err == nil && !listed
+	}
+	if isMissing() {
+		if byName, _ := isListed(ctx, s, dataKey, "", dataKey); byName && isMissing() {
+			return unlisted(dataKey)
+		}
+	}
+	return nil
+}

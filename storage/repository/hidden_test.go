@@ -1,0 +1,83 @@
+package repository
+
+import (
+	"context"
+	"iter"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/storagetest"
+)
+
+// hidingStore lists as MinIO does beside an object with the name of a directory: what begins there finds nothing.
+type hidingStore struct {
+	storage.Store
+	dir string
+}
+
+func (s *hidingStore) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
+	if strings.HasSuffix(path.Dir(prefix+"x"), "/"+s.dir) {
+		return func(func(storage.Object, error) bool) {}
+	}
+	return s.Store.List(ctx, prefix, after)
+}
+
+func TestHiddenBackups(t *testing.T) {
+	store := &hidingStore{Store: memory.New(nil)}
+	r := open(t, Options{Stores: named(memory.New(nil), store)})
+	snap, _ := take(t, r, testTime, 5, database(100, 1))
+	store.dir = "snapshots"
+	wantError(t, "copy", r.Copy(t.Context(), snap.In(r.Stores()[0]), r.Stores()[1], nil), errHidden)
+
+	up := begin(t, open(t, Options{Stores: named(store)}), testTime.Add(time.Hour), 6)
+	if _, err := up.Data(t.Context(), from(database(100, 2))); err != nil {
+		t.Fatal(err)
+	}
+	_, err := up.Commit(t.Context(), testManifest(6))
+	wantError(t, "commit", err, errHidden)
+}
+
+// Lines that are hidden stop a backup. Lines that are missing do not.
+func TestHiddenLines(t *testing.T) {
+	store := &hidingStore{Store: memory.New(nil), dir: "lines"}
+	r := open(t, Options{Stores: named(store)})
+	take(t, r, testTime, 5, database(100, 1))
+	seen := catalog.Seen{ClusterID: "0123456789abcdef", Revision: 1, Time: testTime}
+	_, _, _, err := r.Continue(t.Context(), seen)
+	wantError(t, "hidden", err, errHidden, "lines/")
+	store.dir = ""
+	if _, opened, _, err := r.Continue(t.Context(), seen); err != nil || !opened {
+		t.Errorf("missing: opened %v: %v", opened, err)
+	}
+}
+
+// A hidden mark is noticed with and without the right to read it.
+func TestHiddenMarks(t *testing.T) {
+	for _, denied := range []string{"no key has this", "marks/"} {
+		store := &hidingStore{Store: memory.New(nil)}
+		limited := storagetest.Break(store, storagetest.Faults{Get: func(key string, _ int64) error {
+			return refuse(denied, storage.ErrDenied)(key)
+		}})
+		r := open(t, Options{Stores: named(limited)})
+		snap, _ := take(t, r, testTime, 5, database(100, 1))
+		other, _ := take(t, r, testTime.Add(time.Hour), 6, database(100, 2))
+		keep := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: snap.ID}
+		if err := r.PutMark(t.Context(), keep, ""); err != nil {
+			t.Fatal(err)
+		}
+		store.dir = "marks"
+		wantError(t, "delete", r.Delete(t.Context(), snap), errHidden)
+		wantError(t, "release", r.RemoveMark(t.Context(), keep), errHidden)
+		both := open(t, Options{Stores: named(limited, memory.New(nil))})
+		wantError(t, "copy", both.Copy(t.Context(), snap, both.Stores()[1], nil), errHidden)
+		store.dir = ""
+		if err := r.Delete(t.Context(), other); err != nil || len(list(t, r)) != 1 {
+			t.Errorf("after the repair: %v", err)
+		}
+	}
+}
