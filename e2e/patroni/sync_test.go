@@ -36,6 +36,10 @@ func (l *lab) outdated() {
 	l.shutOut("b")
 	l.until("c to be the synchronous standby", func() bool { return l.syncStandby() == "c" })
 	l.switchoverAlone("c")
+	l.until("a to follow c", func() bool { // a former primary on its old timeline would make the loss unknown
+		r, _ := l.node("c").ask("/patroni")
+		return l.node("a").follows(r)
+	})
 	l.shutOut("a")
 	l.writer.more(150)
 	l.standing("before")
