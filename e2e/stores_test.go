@@ -348,6 +348,10 @@ func TestStoreMistakesAreNamed(t *testing.T) {
 	s.file("offsite", "")
 	s.run("config", "check").Exits(t, command.ExitUsage, "must be a directory")
 
+	s.second = fmt.Sprintf("{file: {path: %s/backups}}", s.Members[0].DataDir)
+	s.configure()
+	s.run("config", "check").Exits(t, command.ExitOK, "store offsite is inside")
+
 	s.second = ""
 	s.configure()
 	tool(t, "mkdir", "-p", filepath.Join(s.storeDir(), "dcs", "holds"))

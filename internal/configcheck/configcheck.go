@@ -67,6 +67,7 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 			c := clusterProbe{o.Cluster(cl), cfg, cl, o.Warn}
 			c.warnKeyless(ctx)
 			c.warnSameDirectory()
+			c.warnStoreInMember()
 			if key := string(cl.IdentityFile); key != "" && disk.IsInMemory(key) {
 				o.Warn("%s is in memory (tmpfs), so a reboot deletes the key of the backups: keep a copy", key)
 			}

@@ -94,6 +94,25 @@ func (c clusterProbe) warnSameDirectory() {
 	}
 }
 
+// warnStoreInMember warns of a store in the directories of a member on this machine.
+func (c clusterProbe) warnStoreInMember() {
+	resolve := func(path string) string {
+		resolved, _ := filepath.EvalSymlinks(path) // one that is not there yet is compared by its name
+		return cmp.Or(resolved, path)
+	}
+	for _, name := range c.settings.Stores {
+		s := c.cfg.Stores[name]
+		for _, m := range c.settings.Members {
+			for _, dir := range []config.HostPath{m.DataDir, m.WALDir} {
+				if s != nil && s.File != nil && m.Host.Local() && dir != "" &&
+					disk.IsInside(resolve(string(s.File.Path)), resolve(string(dir))) {
+					c.warn("store %s is inside %s of member %s, so its backups are lost with that: move it", name, dir, m.Name)
+				}
+			}
+		}
+	}
+}
+
 // mayRecord reports whether a store accepts the records of a cluster that uses it.
 func mayRecord(ctx context.Context, cfg *config.Config, name string, s storage.Store) bool {
 	p, ok := s.(interface {

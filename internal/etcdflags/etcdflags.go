@@ -27,6 +27,9 @@ type Settings map[string]string
 // List returns the values of a setting that has several, such as URLs.
 func (s Settings) List(name string) (values []string) {
 	for value := range strings.SplitSeq(s[name], ",") {
+		if scheme, rest, isURL := strings.Cut(value, "://"); isURL { // as etcd publishes it
+			value = strings.ToLower(scheme) + "://" + rest
+		}
 		if value = strings.TrimSpace(value); value != "" {
 			values = append(values, value)
 		}

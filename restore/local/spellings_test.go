@@ -33,6 +33,7 @@ var spellings = []struct{ name, command, file string }{
 		"\ufeff---\r\nx: &n a\r\nName: *n\r\ndata-dir: >-\r\n  DIR/x\r\nforce-new-cluster: no" + urlKeys},
 	{"JSON", "ETCD --config-file=DIR/etcd.yml", `{"name":"j","wal-dir":"DIR/w","listen-client-urls":"CLIENT",` +
 		`"advertise-client-urls":"CLIENT","listen-peer-urls":"PEER"}`},
+	{"capital scheme", "ETCD --listen-client-urls CLIENT --advertise-client-urls CAPITAL --listen-peer-urls PEER", ""},
 	{"flag and variable", "ETCD_NAME=a ETCD --name a" + urlFlags, ""},
 	{"truth value apart", "ETCD" + urlFlags + " --force-new-cluster false", ""},
 	{"no number", "ETCD_QUOTA_BACKEND_BYTES=8G ETCD" + urlFlags, ""},
@@ -64,7 +65,7 @@ func TestSettingsAgreeWithEtcd(t *testing.T) {
 				url := func() string { return fmt.Sprint("http://127.0.0.1:", etcdtest.FreePort(t)) }
 				client, peer := url(), url()
 				fill := strings.NewReplacer("_DIR", "_DIR", "ETCD_", "ETCD_", "DIR", dir, "CLIENT", client, "PEER", peer,
-					"ETCD", "exec "+etcdtest.Binary(t, "etcd", version)).Replace
+					"CAPITAL", strings.ToUpper(client), "ETCD", "exec "+etcdtest.Binary(t, "etcd", version)).Replace
 				if err := os.WriteFile(filepath.Join(dir, "etcd.yml"), []byte(fill(spelling.file)), 0o600); err != nil {
 					t.Fatal(err)
 				}
