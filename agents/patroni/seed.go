@@ -102,8 +102,8 @@ const unreadNote = "the settings cannot be read from every node, or differ, so o
 	"synchronous_mode and slots. " + protectedNote + ". When a restore begins, --patroni-config SCOPE=FILE takes " +
 	"them from a node's patroni.dynamic.json: copy that file before you start its Patroni, which overwrites it"
 
-const protectedNote = "ignore_slots is set, so that Patroni keeps the replication slots that they do not name: check " +
-	"the settings with `patronictl edit-config`, and remove it there"
+const protectedNote = "The restore sets ignore_slots, so that Patroni keeps the replication slots that they do not " +
+	"name: check the settings with `patronictl edit-config`, and remove it there"
 
 // newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
 // operator's, or nil.

@@ -121,7 +121,7 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 	l.demoted("c")
 	l.startWithoutEtcd("a")
 	l.startWithoutEtcd("b")
-	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "ignore_slots is set") {
+	if r := l.restore(agents.NoLoss); !strings.Contains(fmt.Sprint(r), "sets ignore_slots") {
 		t.Errorf("no note on the settings: %+v", r)
 	}
 	l.keepsSlot("c")

@@ -94,7 +94,7 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 		row.same = "no"
 		fail("%s leads, not %s", leader.name, p.last.name)
 	}
-	if strings.Contains(output.String(), "ignore_slots is set") {
+	if strings.Contains(output.String(), "sets ignore_slots") {
 		if p.story.loss != powerFailure && p.gone == nil {
 			fail("the settings of the nodes were not read")
 		}
