@@ -87,8 +87,8 @@ func copyProtection(ctx context.Context, repo *repository.Repository, snaps []ca
 }
 
 // removeMarks removes the marks that have lost their meaning: of copies that are kept again, deleted, or marked with
-// another date; and of backups that no store has. A mark that is locked, or may not be deleted, is left to a later
-// expiry.
+// another date; and of backups that no store has. Only a person ends a protection, because its backup may return. A
+// mark that is locked, or may not be deleted, is left to a later expiry.
 func removeMarks(ctx context.Context, repo *repository.Repository, verdicts []Verdict, snaps []catalog.Snapshot,
 	marks catalog.Marks) error {
 	left := map[string]bool{}
@@ -105,7 +105,7 @@ func removeMarks(ctx context.Context, repo *repository.Repository, verdicts []Ve
 	group.SetLimit(marksAtOnce)
 	for _, store := range repo.Stores() {
 		for _, m := range marks.In(store) {
-			needed := left[m.Backup]
+			needed := left[m.Backup] || m.Kind == catalog.MarkKeep
 			if m.Kind == catalog.MarkExpire {
 				v := announced[[2]string{store, m.Backup}]
 				needed = v != nil && (v.DeleteAt.IsZero() || v.DeleteAt.Equal(m.Time))

@@ -170,6 +170,27 @@ func TestProtect(t *testing.T) {
 	}
 }
 
+// A backup can be out of sight for a while, as a whole or in part.
+func TestProtectionOutlastsAbsence(t *testing.T) {
+	store := memory.New(nil)
+	s := newTestStores(t, 3, store)
+	kept := s.snapshot(t, s.ids[0])
+	if err := backup.Protect(t.Context(), s.repo, kept, "test"); err != nil {
+		t.Fatal(err)
+	}
+	key := "dcs/" + kept.ManifestKey()
+	manifest := storagetest.Get(t, store, key, 0)
+	if err := store.Delete(t.Context(), key); err != nil {
+		t.Fatal(err)
+	}
+	_, first := s.expire(t, catalog.Policy{Last: 1}, false)
+	storagetest.Put(t, store, key, manifest)
+	_, second := s.expire(t, catalog.Policy{Last: 1}, false)
+	if left := s.left(t, "main"); first != nil || second != nil || !slices.Equal(left, []string{s.ids[0], s.ids[2]}) {
+		t.Errorf("%v, %v, %q are left of %q", first, second, left, s.ids)
+	}
+}
+
 // An expiry that has looked at the marks just before deletes the backup all the same.
 func TestKeepComesTooLate(t *testing.T) {
 	s := newTestStores(t, 2, memory.New(nil), memory.New(nil))

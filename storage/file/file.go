@@ -328,10 +328,10 @@ func (s *Store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("get %s: %w", key, context.Cause(ctx))
 	}
-	if err := s.checkMounted(); err != nil {
+	if err := cmp.Or(s.checkMounted(), s.refuseLinks(key+"/")); err != nil {
 		return nil, s.wrapError("get", key, err)
 	}
-	f, err := os.OpenFile(s.path(key), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe would wait for a writer
+	f, err := s.openInside(key)
 	if err == nil {
 		var info fs.FileInfo
 		if info, err = f.Stat(); err == nil && !info.Mode().IsRegular() {
@@ -351,6 +351,16 @@ func (s *Store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 		return nil, s.wrapError("get", key, err)
 	}
 	return &stream{ctx: ctx, s: s, key: key, f: f}, nil
+}
+
+// openInside opens a file of the store, and no other one, even if a link is made at this moment.
+func (s *Store) openInside(key string) (*os.File, error) {
+	root, err := os.OpenRoot(s.dir + "/")
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return root.OpenFile(filepath.FromSlash(key), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
 }
 
 // stream reads one object. It ends with the context of its Get, which it therefore keeps.

@@ -406,15 +406,15 @@ func TestSpecialFiles(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(dir+"/pipe", 0o600), os.Symlink("/dev/zero", dir+"/device")); err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range []string{"pipe", "device"} {
-		if _, err := s.Get(t.Context(), key, 0); !errors.Is(err, fs.ErrNotExist) {
+	for key, want := range map[string]error{"pipe": fs.ErrNotExist, "device": storage.ErrKey} {
+		if _, err := s.Get(t.Context(), key, 0); !errors.Is(err, want) {
 			t.Errorf("get %s: %v", key, err)
 		}
 	}
 }
 
-// What is behind a link is unknown, not missing, and nothing is written there.
-func TestLinkAsDirectory(t *testing.T) {
+// What is behind a link is unknown, not missing, and nothing is read or written there.
+func TestLinks(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	s := open(t, dir)
 	if err := os.Symlink(elsewhere, filepath.Join(dir, "k")); err != nil {
@@ -424,6 +424,13 @@ func TestLinkAsDirectory(t *testing.T) {
 	var listErr error
 	for _, err := range s.List(t.Context(), "k/", "") {
 		listErr = err
+	}
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := errors.Join(os.WriteFile(secret, nil, 0o600), os.Symlink(secret, filepath.Join(dir, "f"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Get(t.Context(), "f", 0); err == nil || !strings.Contains(err.Error(), "is a link") {
+		t.Errorf("get: %v", err)
 	}
 	if written, _ := os.ReadDir(elsewhere); putErr == nil || listErr == nil || len(written) > 0 ||
 		!strings.Contains(listErr.Error(), "is a link") {

@@ -34,15 +34,15 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 	}
 }
 
-// refuseLinks returns an error if a directory above a key or prefix is a link. No listing shows what is behind it, and
-// whoever made it would choose where root writes.
+// refuseLinks returns an error if a name before a slash of key is a link. No listing shows what is behind it, and
+// whoever made it would choose what root reads and writes.
 func (s *Store) refuseLinks(key string) error {
 	for i, c := range key {
 		if c != '/' {
 			continue
 		}
 		if target, err := os.Readlink(s.path(key[:i])); err == nil {
-			return fmt.Errorf("%w: %s is a link to %q: put the directory itself there, or mount it", storage.ErrKey,
+			return fmt.Errorf("%w: %s is a link to %q: put that in its place, or mount it there", storage.ErrKey,
 				s.path(key[:i]), target)
 		}
 	}

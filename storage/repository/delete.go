@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,11 +34,11 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 			return err
 		}
 		for key, size := range there {
-			if size > 0 && !catalog.IsManifest(key) && locked.Is(ctx, s.Store, key) {
-				return fmt.Errorf("%s: %w", key, storage.ErrLocked)
+			if err == nil && size > 0 && !catalog.IsManifest(key) && locked.Is(ctx, s.Store, key) {
+				err = fmt.Errorf("%s: %w", key, storage.ErrLocked)
 			}
 		}
-		if err := r.refuseProtected(ctx, snap.ID); err != nil { // last, because a person may protect it right now
+		if err := cmp.Or(r.refuseProtected(ctx, snap.ID), err); err != nil { // last: a person may protect it right now
 			return err
 		}
 		if err := s.Store.Delete(ctx, snap.ManifestKey()); err != nil {
@@ -84,9 +85,9 @@ type Swept struct {
 	Err error // why it is still there, or nil
 }
 
-// Leftovers returns what Sweep would remove: objects without a manifest, and unfinished uploads. The newest object of a
-// backup must be older than SweepAfter by the store's own clock. The error contains a [StoreError] for each store that
-// could not be listed; the leftovers of the others are valid.
+// Leftovers returns what Sweep would remove: objects without a manifest, unless they are protected, and unfinished
+// uploads. The newest object of a backup must be older than SweepAfter by the store's own clock. The error contains a
+// [StoreError] for each store that could not be listed; the leftovers of the others are valid.
 func (r *Repository) Leftovers(ctx context.Context) ([]Leftover, error) {
 	found := make([][]Leftover, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) (err error) {
@@ -116,7 +117,8 @@ func (r *Repository) leftovers(ctx context.Context, s Named) ([]Leftover, error)
 				return nil, fmt.Errorf("the age of leftovers is unknown: %w", err)
 			}
 		}
-		if age := now.Sub(snap.Modified); age > r.sweepAfter {
+		// The manifest of a protected backup may only be out of sight.
+		if age := now.Sub(snap.Modified); age > r.sweepAfter && refuseProtectedIn(ctx, s, snap.ID) == nil {
 			found = append(found, Leftover{s.Name, snap.Prefix, snap.StoredBytes, age,
 				func(ctx context.Context) error { return remove(ctx, s, snap) }})
 		}

@@ -108,13 +108,8 @@ func (r *Repository) fetch(ctx context.Context, snap catalog.Snapshot, m catalog
 // CheckData checks the database of a backup as Fetch does, without writing it. It needs no disk space. So it
 // distinguishes a wrong size in the manifest, which is a [VerifyError], from a disk that is too small.
 func (r *Repository) CheckData(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest) error {
-	return r.checkObject(ctx, snap, m, m.Data)
-}
-
-func (r *Repository) checkObject(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest,
-	o catalog.Object) error {
 	return r.tryStores(ctx, snap, func(s Named) error {
-		return r.read(ctx, s, snap, m, o, newSHA256(), io.Discard)
+		return r.read(ctx, s, snap, m, m.Data, newSHA256(), io.Discard)
 	})
 }
 
@@ -124,12 +119,8 @@ func (r *Repository) Facts(ctx context.Context, snap catalog.Snapshot, m catalog
 		return catalog.Facts{Format: catalog.Format}, nil
 	}
 	if m.Facts.Bytes > maxFacts {
-		if err := r.checkObject(ctx, snap, m, *m.Facts); err != nil {
-			return catalog.Facts{}, fmt.Errorf("facts of %s: %w", snap.ID, err)
-		}
 		return catalog.Facts{}, fmt.Errorf("facts of %s: %d bytes, more than the %d that are read", snap.ID,
-			m.Facts.Bytes,
-			maxFacts)
+			m.Facts.Bytes, maxFacts)
 	}
 	var f catalog.Facts
 	err := r.tryStores(ctx, snap, func(s Named) error {

@@ -174,8 +174,8 @@ func TestDamagedFacts(t *testing.T) {
 	_, err := r.Facts(t.Context(), snap, m)
 	wantError(t, "cut off", err, ErrVerify, "cut off")
 	m.Facts.Bytes = maxFacts + 1
-	if _, err := r.Facts(t.Context(), snap, m); err == nil {
-		t.Error("facts of any size are read into memory")
+	if _, err := r.Facts(t.Context(), snap, m); err == nil || !strings.Contains(err.Error(), "that are read") {
+		t.Errorf("facts of any size are read: %v", err)
 	}
 }
 

@@ -17,8 +17,8 @@ var errHidden = errors.New("is not in the store's listing")
 
 // unlisted returns the error for an object that exists, and that no command would find.
 func unlisted(key string) error {
-	return fmt.Errorf("%s %w: remove any link or object that has its name, or that of a directory above it, with all "+
-		"its versions and delete markers", key, errHidden)
+	return fmt.Errorf("%s %w: remove the object that has the name of a directory above it, with all its versions and "+
+		"delete markers", key, errHidden)
 }
 
 // isListed reports whether a listing has key.

@@ -42,6 +42,25 @@ func TestHiddenBackups(t *testing.T) {
 	wantError(t, "commit", err, errHidden)
 }
 
+// What is left of a protected backup is no leftover.
+func TestProtectedBackupIsNotSwept(t *testing.T) {
+	store := memory.New(nil)
+	r := open(t, Options{Stores: named(store), SweepAfter: time.Nanosecond})
+	for i := range int64(2) {
+		snap, _ := take(t, r, testTime.Add(time.Duration(i)*time.Hour), 5+i, database(100, 1))
+		err := store.Delete(t.Context(), "dcs/"+snap.ManifestKey())
+		if err == nil && i == 0 {
+			err = r.PutMark(t.Context(), catalog.BackupMark{Kind: catalog.MarkKeep, Backup: snap.ID}, "")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if found, err := r.Leftovers(t.Context()); err != nil || len(found) != 1 {
+		t.Errorf("%v: %v", found, err)
+	}
+}
+
 // Lines that are hidden stop a backup. Lines that are missing do not.
 func TestHiddenLines(t *testing.T) {
 	store := &hidingStore{Store: memory.New(nil), dir: "lines"}

@@ -103,14 +103,15 @@ func (r *Repository) RemoveMark(ctx context.Context, m catalog.BackupMark, names
 // refuseProtected returns [ErrProtected] if any store has a mark that protects the backup, and an error if that cannot
 // be known.
 func (r *Repository) refuseProtected(ctx context.Context, backup string) error {
-	key := catalog.BackupMark{Kind: catalog.MarkKeep, Backup: backup}.Key()
-	return r.each(r.stores, func(_ int, s Named) error {
-		st, err := findStatement(ctx, s.Store, key)
-		if st.isInForce() {
-			return ErrProtected
-		}
-		return err
-	})
+	return r.each(r.stores, func(_ int, s Named) error { return refuseProtectedIn(ctx, s, backup) })
+}
+
+func refuseProtectedIn(ctx context.Context, s Named, backup string) error {
+	st, err := findStatement(ctx, s.Store, catalog.BackupMark{Kind: catalog.MarkKeep, Backup: backup}.Key())
+	if st.isInForce() {
+		return ErrProtected
+	}
+	return err
 }
 
 // ClockOffsets returns by how much the clock of each store is ahead of this machine's. Stores that do not tell the time
