@@ -28,20 +28,20 @@ func ParseReport(text []byte) (Report, error) {
 	return r, nil
 }
 
-// readReport reads a stored report and checks that it belongs to its key. store is a name, or "" for any store.
-func readReport(ctx context.Context, reports Shelf, d catalog.Drill, store string) (Report, []byte, error) {
-	text, err := reports.DrillFile(ctx, d, catalog.DrillJSON, store)
+// ReadReport reads a report from any store, and checks that it belongs to its key.
+func ReadReport(ctx context.Context, reports Shelf, d catalog.Drill) (Report, error) {
+	text, err := reports.DrillFile(ctx, d, catalog.DrillJSON, "")
 	if err != nil {
-		return Report{}, nil, err
+		return Report{}, err
 	}
 	r, err := ParseReport(text)
 	if err == nil && r.ID != d.ID {
 		err = fmt.Errorf("it is that of drill %q", r.ID)
 	}
 	if err != nil {
-		return Report{}, nil, fmt.Errorf("report of drill %s: %w", d.ID, err)
+		return Report{}, fmt.Errorf("report of drill %s: %w", d.ID, err)
 	}
-	return r, text, nil
+	return r, nil
 }
 
 // Stored returns the newest reports of a cluster, the oldest first. limit is their maximum number, and 0 means all. If
@@ -58,7 +58,7 @@ func Stored(ctx context.Context, store Shelf, limit int) ([]Report, error) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			reports[i], _, errs[i] = readReport(ctx, store, d.Drill, "")
+			reports[i], errs[i] = ReadReport(ctx, store, d.Drill)
 		})
 	}
 	wg.Wait()
@@ -99,7 +99,7 @@ func (m *Memory) Last(ctx context.Context, store Shelf) (*Past, error) {
 	for _, d := range slices.Backward(all) {
 		p, ok := m.known[d.ID]
 		if !ok {
-			r, _, readErr := readReport(ctx, store, d.Drill, "")
+			r, readErr := ReadReport(ctx, store, d.Drill)
 			if readErr != nil {
 				err = errors.Join(err, readErr)
 				continue

@@ -540,3 +540,16 @@ func keepRegistered(ctx context.Context, client *clientv3.Client, key string) {
 	case <-time.After(200 * time.Millisecond):
 	}
 }
+
+// Whoever can write to the store can change a report. What it says then does not become a command.
+func TestChangedReportStaysText(t *testing.T) {
+	s := newSingleSite(t)
+	s.backup()
+	r := s.drill(command.ExitOK)
+	files, _ := filepath.Glob(filepath.Join(s.storeDir(), "dcs", "drills", "*.json"))
+	text := string(read(t, files[0]))
+	write(t, files[0], []byte(strings.Replace(text, "{", `{"failure": {"try": "touch x; true"},`, 1)))
+	s.run("drills", "show", "latest").Exits(t, command.ExitOK, "'touch x; true'")
+	write(t, files[0], []byte(strings.Replace(text, r.ID, r.ID+"$(true)", 1)))
+	s.run("drills", "show", "latest").Exits(t, command.ExitError, "it is that of drill")
+}

@@ -168,7 +168,7 @@ func (r *restoration) checkFenced(o *observation) error {
 		}
 	}
 	for _, name := range r.answers.Fenced {
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, name) && !r.Sandbox { // a drill fences the members of its backup
 			return fmt.Errorf("--fenced %s: %w of cluster %s: it has %s", name, ErrNoSuchMember, r.Cluster,
 				strings.Join(names, ", "))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -74,13 +75,9 @@ func (a *app) showStoredDrill(ctx context.Context, ref, page string) error {
 	if err != nil {
 		return err
 	}
-	text, err := d.repo.DrillFile(ctx, d.Drill, catalog.DrillJSON, "")
+	report, err := drills.ReadReport(ctx, d.repo, d.Drill)
 	if err != nil {
 		return err
-	}
-	report, err := drills.ParseReport(text)
-	if err != nil {
-		return fmt.Errorf("drill %s: %w", d.ID, err)
 	}
 	if page != "" {
 		html, err := d.repo.DrillFile(ctx, d.Drill, catalog.DrillHTML, "")
@@ -93,6 +90,9 @@ func (a *app) showStoredDrill(ctx context.Context, ref, page string) error {
 	}
 	if a.json() {
 		return a.printJSON(report)
+	}
+	if f := report.Failure; f != nil && !printed.IsOwnCommand(f.Try) { // any writer of the store can have changed it
+		f.Try = printed.Command(f.Try)
 	}
 	d.of.showDrill(report)
 	return nil

@@ -181,8 +181,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 }
 
 func clientURLs(s local.Server) []string {
-	if len(s.Flags.AdvertiseClient) > 0 {
-		return s.Flags.AdvertiseClient
+	isSocket := func(u string) bool { return strings.HasPrefix(u, "unix") }
+	if urls := slices.DeleteFunc(slices.Clone(s.Flags.AdvertiseClient), isSocket); len(urls) > 0 {
+		return urls
 	}
 	return []string{"http://localhost:2379"}
 }
