@@ -1,19 +1,19 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // This file looks again at the last moment. Minutes can pass between a plan and its first change, and meanwhile a
@@ -122,7 +122,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	if witness == "" {
 		return err
 	}
-	what := "the cluster has taken writes since the plan: " + witness + " has new changes"
+	what := "the cluster has taken writes since the plan, or the plan has not seen them: " + witness + " has new changes"
 	flag, given := "--replace-healthy "+x.Cluster, x.ReplaceHealthy == x.Cluster
 	if x.plan.Kind == PlanRollback {
 		flag, given = "--discard-writes", x.DiscardWrites
@@ -177,47 +177,68 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 // findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
 // the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
 func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witness string, revision int64, err error) {
+	known := x.plan.Source.Revision
+	for _, log := range x.plan.Disks {
+		known = max(known, log.DBRevision)
+	}
 	var unchanged []survivor
 	for _, s := range disks {
 		seen, ok := x.plan.Disks[s.Name]
-		if s.log.Change != 0 && (s.log.Change != seen.Change || seen.ChangeSum != 0 && s.log.ChangeSum != seen.ChangeSum) {
+		isOther := !ok || s.log.ClusterID != "" && s.log.ClusterID != seen.ClusterID
+		switch {
+		case s.log.Change != 0 && (s.log.Change != seen.Change || seen.ChangeSum != 0 && s.log.ChangeSum != seen.ChangeSum):
 			return "the raft log of " + s.Name, s.revision, nil
-		} else if ok && s.log.Change == seen.Change && s.log.Problem == seen.Problem && s.log.Damage == seen.Damage {
+		case isOther && s.revision > 1, s.revision > known && (!s.isWhole() || s.log.Change != seen.Change):
+			return "the database of " + s.Name, s.revision, nil
+		case ok && s.log.Change == seen.Change && s.log.Problem == seen.Problem && s.log.Damage == seen.Damage:
 			unchanged = append(unchanged, s)
 		}
 	}
 	if x.describeGap(unchanged) == "" || x.resumed || x.Elsewhere != nil {
 		return "", 0, nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.plan.Disks)) {
-		if x.plan.Disks[name].Change > 0 && !slices.ContainsFunc(unchanged, func(s survivor) bool { return s.Name == name }) {
-			x.addDoubt("the data of " + name + " was damaged or lost after the plan, and may have had more")
-		}
-	}
-	known := x.plan.Source.Revision
-	for _, log := range x.plan.Disks {
-		known = max(known, log.DBRevision)
-	}
 	history, err := x.loadStores(ctx)
 	if err != nil {
 		return "", 0, err
 	}
-	catalog.Mark(history.snaps, history.lines)
 	for _, b := range history.snaps {
-		isNew := b.Revision > x.plan.Highest || // times are whole seconds
-			b.Time.After(x.plan.LastServed.Time) && !b.Time.Before(x.plan.Started.Truncate(time.Second))
-		if isNew && !b.Imported && b.Revision > known {
+		if !x.plan.listed[b.ID] && b.Revision > 1 && (b.Revision >= known || !b.Time.Before(x.plan.Source.Time)) {
 			return "backup " + b.ID, b.Revision, nil
-		} else if isNew && b.Revision == known && b.ID != x.plan.Source.ID && !b.Imported {
-			x.addDoubt("backup " + b.ID + " was taken after the plan, and may have other users or roles")
 		}
 	}
-	return "", 0, nil
+	for _, e := range repository.StoreErrors(history.err) {
+		x.addDoubt("store " + e.Store + " does not answer, and may have newer backups")
+	}
+	return "", 0, x.noteUnreadable(ctx, unchanged)
 }
 
-// addDoubt adds to the effect what the last look has left unknown.
+// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts
+// nothing back, because the spool may have the last good copy of it.
+func (x *execution) noteUnreadable(ctx context.Context, unchanged []survivor) error {
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	for _, m := range x.targets() {
+		seen, ok := x.plan.Disks[m.Name]
+		written := x.states[m.Name].LastWrite
+		switch {
+		case slices.ContainsFunc(unchanged, func(s survivor) bool { return s.Name == m.Name }):
+			continue
+		case seen.Change > 0:
+			x.addDoubt("the data of " + m.Name + " was damaged or lost after the plan, and may have had more")
+		case !ok && !x.states[m.Name].Exists && written.After(x.plan.Source.Time):
+			x.addDoubt("the damaged data of " + m.Name + " may have had more")
+		default:
+			continue
+		}
+		x.plan.Source.Gap = cmp.Or(x.plan.Source.Gap, "it is not proven: see the effect")
+	}
+	return nil
+}
+
+// addDoubt adds to the effect what the last look has left unknown, unless the plan has named it.
 func (x *execution) addDoubt(doubt string) {
-	if e := x.plan.Effect; e != nil {
+	if e := x.plan.Effect; e != nil && !strings.Contains(e.Doubt, doubt) {
 		e.Doubt = state.JoinNotes(e.Doubt, doubt)
 		e.Summarize()
 	}
@@ -225,7 +246,7 @@ func (x *execution) addDoubt(doubt string) {
 
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
-	x.Progress.Say("the cluster has served since the plan, so everything is put back")
+	x.Progress.Say("the plan is outdated, so everything is put back")
 	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); err != nil && !errors.Is(err, ErrPartly) {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
 	}

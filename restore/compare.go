@@ -53,7 +53,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		doubts = append(doubts, describeUnconfirmed(backup))
 	case effect.NoFork:
 	}
-	if id := g.history.undecidedBackup(g.src.Source); id != "" && found.Later == "" && found.IsEmpty() {
+	if id := g.history.laterHistory(g.src.Source); id != "" && found.Later == "" && found.IsEmpty() {
 		found.Later = "what only backup " + id + " has, which is of another history"
 	}
 	if m := g.src.from.Manifest; m != nil {
@@ -273,8 +273,13 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 	remain, keys := installed.Keys-installed.Index.Leased(), known.report.Keys-known.report.Index.Leased()
 	switch {
 	case plan.Kind == PlanRollback:
-		if found.ChangesAccess() && known.report.AuthHash != c.src.undoneAuth && !c.DiscardWrites {
+		switch {
+		case c.DiscardWrites:
+		case found.ChangesAccess() && known.report.AuthHash != c.src.undoneAuth:
 			refuse("--discard-writes", "users or roles of %s have changed since the restore", known.name)
+		case installed.Revision < c.src.keptRevision && (!found.IsEmpty() || found.Later != ""):
+			refuse("--discard-writes", "the old data dirs had revision %d, and what is left of them has %d",
+				c.src.keptRevision, installed.Revision)
 		}
 	case known.forked != "" && c.At+c.From == "" && (found.Removed+found.Reset > 0 || keys > 0 && !found.IsEmpty()):
 		if c.src.Kind == "survivor" {
@@ -327,9 +332,9 @@ func (h *storedHistory) newestBackup(src *databaseSource) catalog.Snapshot {
 	return last[current.Line]
 }
 
-// undecidedBackup returns the id of the newest backup with writes of a cluster that was started empty after the current
-// line began, unless it is of the history of the source; or "".
-func (h *storedHistory) undecidedBackup(src Source) string {
+// laterHistory returns the id of the newest backup with writes of a history that revisions do not show to be later, or
+// "": that of a cluster which was started empty after the current line began, or the current one if it went back.
+func (h *storedHistory) laterHistory(src Source) string {
 	line := src.Line
 	if src.Kind == state.KindStore {
 		line = catalog.HistoryOf(h.lines, catalog.Snapshot{Line: line, Time: src.Time})
@@ -338,7 +343,9 @@ func (h *storedHistory) undecidedBackup(src Source) string {
 	var last catalog.Snapshot
 	for _, s := range h.snaps {
 		if s.Line != line && s.Revision > 1 && isNewer(s, last) && slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
-			return l.Line == s.Line && l.Empty && l.Unconfirmed() && l.Time.After(current.Time)
+			wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
+				src.Kind == state.KindStore && !s.Time.Before(src.Time)
+			return l.Line == s.Line && (wentBack || l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
 		}) {
 			last = s
 		}

@@ -30,7 +30,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		switch {
 		case isSuspect:
 		case s.log.ClusterID != c.src.from.ClusterID:
-			if c.src.Kind == "survivor" && s.log.ClusterID != "" {
+			if s.log.ClusterID != "" && c.src.from.ClusterID != "" {
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" has another cluster id, and was not compared")
 			}
 			continue

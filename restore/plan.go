@@ -56,6 +56,8 @@ type Plan struct {
 	Effect *effect.Finding `json:"effect,omitempty"`
 	// Disks are the members' disks as the plan of a restore saw them. Plans of earlier versions have nil.
 	Disks map[string]RaftLog `json:"disks,omitzero"`
+	// listed are the ids of the backups that the plan saw. A resumed run has none.
+	listed map[string]bool
 
 	LastServed Moment                     `json:"last_served"` // for the RPO
 	Ghosts     []Ghost                    `json:"ghosts"`

@@ -255,6 +255,10 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 	}
 	p.LastServed = refineLastServed(history.lastServed(source), o, now)
 	p.Highest, p.HighestFrom = history.highestRevision()
+	p.listed = map[string]bool{}
+	for _, s := range history.snaps {
+		p.listed[s.ID] = true
+	}
 	if history.err != nil {
 		p.Notes = append(p.Notes, "not every store answered: "+history.err.Error())
 	}

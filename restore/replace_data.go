@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // checkData checks that a new member gets the right data: the cluster continues its backups, and the members that stay
@@ -50,6 +52,32 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 	}
 	return []Check{{Name: "alarms", Status: CheckWarning,
 		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + r.disarmCommand()}}, nil
+}
+
+// compareReplaced refuses to replace a member that does not serve and has a later revision than the cluster. A lower one
+// can be of another history, which the plan notes.
+func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observation) (refusals []agents.Refusal) {
+	var served int64
+	for _, s := range o.statuses {
+		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
+			served = max(served, s.Revision)
+		}
+	}
+	for _, s := range r.stoppedDisks(ctx, o) {
+		if s.maxRevision() > 1 {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
+				"cluster lacks: %s compares it, and saves them", s.Name, r.commandLine("runs prune")))
+		}
+		if served > 0 && s.revision > served && r.ReplaceHealthy != s.Name {
+			refusals = append(refusals, agents.Refusal{
+				What: fmt.Sprintf("the disk of %s has revision %d, and the cluster has %d", s.Name, s.revision, served),
+				Risk: "what only this disk has is lost, apart from its data dir, which is kept; to rebuild the cluster " +
+					"from it: " + r.commandLine("restore", survivorFlag(s.Name), "--replace-healthy", r.Cluster),
+				Flag: printed.Command("--replace-healthy", s.Name),
+			})
+		}
+	}
+	return refusals
 }
 
 // disarmCommand returns the command that ends the alarms of the cluster.

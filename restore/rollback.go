@@ -264,6 +264,9 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		if src.undone = of.memberNames(); of.Prepared != nil {
 			src.undoneAuth = of.Prepared.AuthHash
 		}
+		if of.Source.Kind == "survivor" && of.Elsewhere == "" {
+			src.keptRevision = of.Source.Revision
+		}
 		return src, r.refuseDiscard(plan.Discards, of)
 	})
 	if err != nil {

@@ -24,6 +24,7 @@ type databaseSource struct {
 	members       []string // voting members of the cluster it was taken from, if known
 	undone        []string // with a rollback: members of the cluster that it undoes
 	undoneAuth    string   // with a rollback: the hash of the users and roles that this cluster began with
+	keptRevision  int64    // with a rollback: what the old data dirs had at least when they were kept
 	// rival is the newest backup, if a survivor is preferred to it.
 	rival *databaseSource
 	// latest is the newest backup, if a person has named a survivor or a file.

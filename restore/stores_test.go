@@ -104,11 +104,12 @@ func (withBackups) Runs(context.Context, time.Time) ([]catalog.Run, error) { ret
 // Without disks, a backup shows writes since the plan. One that the plan has seen does not, or no restore would end.
 func TestBackupShowsNewWrites(t *testing.T) {
 	started := time.Date(2026, 11, 22, 5, 55, 0, 5e8, time.UTC)
-	plan := &Plan{Started: started, Highest: 20, Source: Source{Revision: 10}}
+	plan := &Plan{Started: started, Source: Source{Revision: 10, Time: started.Add(-time.Hour)},
+		listed: map[string]bool{"seen": true, "import": true}}
 	for want, b := range map[string]catalog.Snapshot{
 		"":              {ID: "seen", Time: started.Add(-time.Minute), Revision: 20},
-		"backup later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 15},
-		"backup higher": {ID: "higher", Time: started.Add(-time.Minute), Revision: 21},
+		"backup later":  {ID: "later", Time: started.Truncate(time.Second), Revision: 5},
+		"backup higher": {ID: "higher", Time: started.Add(-2 * time.Hour), Revision: 21},
 	} {
 		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
 		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}

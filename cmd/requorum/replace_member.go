@@ -28,7 +28,7 @@ It is refused (exit code 14) for a member that serves. Interrupted at any point,
 	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
 	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
-	flags.StringVar(&f.replaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves")
+	flags.StringVar(&f.replaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves, or is ahead")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false,
 		"replace the member although its disk has data of another cluster")
 	return cmd

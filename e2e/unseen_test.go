@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// moveOver puts an old copy in the place of a directory.
+func moveOver(t *testing.T, dir, old string) {
+	t.Helper()
+	tool(t, "rm", "-r", dir)
+	tool(t, "mv", old, dir)
+}
+
+// The disk is away for the plan, and returns in some form while the question is open.
+func TestDataAppearsDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		remove string
+		code   int
+		want   string
+	}{
+		"database": {"wal", command.ExitRefused, "the database of"},
+		"raft log": {"snap", command.ExitOK, "may have had more"},
+		"import":   {"", command.ExitRefused, "has new changes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleSite(t)
+			s.put(1, 5)
+			s.backup()
+			s.put(6, 8)
+			s.Stop(t)
+			dir := s.Members[0].DataDir
+			tool(t, "mv", dir, dir+".away")
+			answer := s.ask("restore dcs")
+			if c.remove == "" {
+				s.run("import", "dcs", filepath.Join(dir+".away", "member", "snap", "db")).Exits(t, command.ExitOK)
+			} else {
+				tool(t, "find", filepath.Join(dir+".away", "member", c.remove), "-type", "f", "-delete")
+				tool(t, "mv", dir+".away", dir)
+			}
+			answer().Exits(t, c.code, c.want)
+		})
+	}
+}
+
+// Revisions do not show that a disk from before a restore, or the backup of a cluster that began anew, has nothing more.
+func TestLowerRevisionsAreNamed(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	s.put(6, 8)
+	s.Stop(t)
+	dir := s.Members[0].DataDir
+	tool(t, "mv", dir, dir+".away")
+	s.restore()
+	s.Stop(t)
+	moveOver(t, dir, dir+".away")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "has another cluster id, and was not compared")
+
+	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.put(1, 9)
+	first := s.backup()
+	s.restartEmpty()
+	s.put(10, 11)
+	later := s.backup()
+	s.run("lines", "accept", "dcs", later.Line).Exits(t, command.ExitOK)
+	s.lose()
+	s.run("restore", "dcs", "--plan", "--at", first.ID).Exits(t, command.ExitOK, "what only backup "+later.ID+" has")
+}
+
+// The others run on old copies of their disks, so the member that is replaced is the only one with the last writes.
+func TestReplacedMemberIsAhead(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.Stop(t)
+	for _, m := range s.Members[:2] {
+		tool(t, "cp", "-a", m.DataDir, m.DataDir+".old")
+	}
+	s.Start(t)
+	s.putEach("/data/", 4)
+	s.Stop(t)
+	for _, m := range s.Members[:2] {
+		moveOver(t, m.DataDir, m.DataDir+".old")
+		m.Start(t)
+	}
+	s.Members[0].WaitHealthy(t)
+	s.Members[1].WaitHealthy(t)
+	name := s.Members[2].Name
+	s.run("replace-member", "dcs", name, "--yes").Exits(t, command.ExitRefused, "--from survivor:"+name)
+	s.run("replace-member", "dcs", name, "--plan", "--replace-healthy", name).Exits(t, command.ExitOK, "runs prune dcs")
+}
+
+// The old data dir has lost its last writes since the restore took them from it.
+func TestRollbackToLessThanWasKept(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.Stop(t)
+	dir := s.Members[0].DataDir
+	tool(t, "cp", "-a", dir, dir+".old")
+	s.Start(t)
+	s.put(6, 8)
+	want := s.rows()
+	s.Stop(t)
+	s.restore()
+	kept, _ := filepath.Glob(dir + ".before-*")
+	if len(kept) != 1 {
+		t.Fatalf("kept: %q", kept)
+	}
+	moveOver(t, kept[0]+"/member", dir+".old/member")
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitRefused, "what is left of them", "--discard-writes")
+	etcdtest.MustEqual(t, want, unleased(s.rows()))
+}
