@@ -8,7 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// moveOver puts an old copy in the place of a directory.
+// moveOver puts an old copy in the place of a file or directory.
 func moveOver(t *testing.T, dir, old string) {
 	t.Helper()
 	tool(t, "rm", "-r", dir)
@@ -72,16 +72,18 @@ func TestLowerRevisionsAreNamed(t *testing.T) {
 	s.run("restore", "dcs", "--plan", "--at", first.ID).Exits(t, command.ExitOK, "what only backup "+later.ID+" has")
 }
 
-// The others run on old copies of their disks, so the member that is replaced is the only one with the last writes.
+// The others run on old copies of their disks, so the member that is replaced is the only one with the last writes. It
+// has them in its database, and then only in its raft log.
 func TestReplacedMemberIsAhead(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{})
 	s.Stop(t)
-	for _, m := range s.Members[:2] {
+	for _, m := range s.Members {
 		tool(t, "cp", "-a", m.DataDir, m.DataDir+".old")
 	}
 	s.Start(t)
 	s.putEach("/data/", 4)
+	s.Members[2].WaitHealthy(t)
 	s.Stop(t)
 	for _, m := range s.Members[:2] {
 		moveOver(t, m.DataDir, m.DataDir+".old")
@@ -92,9 +94,16 @@ func TestReplacedMemberIsAhead(t *testing.T) {
 	name := s.Members[2].Name
 	s.run("replace-member", "dcs", name, "--yes").Exits(t, command.ExitRefused, "--from survivor:"+name)
 	s.run("replace-member", "dcs", name, "--plan", "--replace-healthy", name).Exits(t, command.ExitOK, "runs prune dcs")
+	dir := s.Members[2].DataDir
+	moveOver(t, dir+"/member/snap/db", dir+".old/member/snap/db")
+	s.run("replace-member", "dcs", name, "--yes").Exits(t, command.ExitRefused, "--from survivor:"+name)
+	s.restore("--from", "survivor:"+name, "--replace-healthy", "dcs")
+	if rows := unleased(s.rows()); len(rows) != 4 {
+		t.Errorf("restored: %v", rows)
+	}
 }
 
-// The old data dir has lost its last writes since the restore took them from it.
+// The old data dir has lost its last writes since the restore kept it.
 func TestRollbackToLessThanWasKept(t *testing.T) {
 	s := newSingleSite(t)
 	s.put(1, 5)
@@ -104,6 +113,7 @@ func TestRollbackToLessThanWasKept(t *testing.T) {
 	s.Start(t)
 	s.put(6, 8)
 	want := s.rows()
+	s.backup()
 	s.Stop(t)
 	s.restore()
 	kept, _ := filepath.Glob(dir + ".before-*")

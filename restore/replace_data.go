@@ -54,8 +54,8 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + r.disarmCommand()}}, nil
 }
 
-// compareReplaced refuses to replace a member that does not serve and has a later revision than the cluster. A lower one
-// can be of another history, which the plan notes.
+// compareReplaced refuses to replace a member that does not serve and has a later revision than the cluster. A lower
+// one can be of another history, which the plan notes.
 func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observation) (refusals []agents.Refusal) {
 	var served int64
 	for _, s := range o.statuses {
@@ -68,7 +68,13 @@ func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observ
 			plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
 				"cluster lacks: %s compares it, and saves them", s.Name, r.commandLine("runs prune")))
 		}
-		if served > 0 && s.revision > served && r.ReplaceHealthy != s.Name {
+		if served == 0 || r.ReplaceHealthy == s.Name {
+			continue
+		}
+		if l := s.log; s.revision <= served && s.maxRevision() > served && l.DBIndex < l.Change && l.Change <= l.Commit {
+			s.revision = max(s.revision, r.findReplayedRevision(ctx, o, s))
+		}
+		if s.revision > served {
 			refusals = append(refusals, agents.Refusal{
 				What: fmt.Sprintf("the disk of %s has revision %d, and the cluster has %d", s.Name, s.revision, served),
 				Risk: "what only this disk has is lost, apart from its data dir, which is kept; to rebuild the cluster " +
@@ -78,6 +84,14 @@ func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observ
 		}
 	}
 	return refusals
+}
+
+// findReplayedRevision returns the revision of a disk with its raft log, or 0 if that is unknown.
+func (r *restoration) findReplayedRevision(ctx context.Context, o *observation, s survivor) int64 {
+	defer r.closeProbe()
+	c := comparison{restoration: r, groundwork: &groundwork{history: &storedHistory{}, o: o}}
+	known, _ := c.open(ctx, r.survivorSource(c.history, s, nil))
+	return known.Revision
 }
 
 // disarmCommand returns the command that ends the alarms of the cluster.

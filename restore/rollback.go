@@ -264,9 +264,7 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		if src.undone = of.memberNames(); of.Prepared != nil {
 			src.undoneAuth = of.Prepared.AuthHash
 		}
-		if of.Source.Kind == "survivor" && of.Elsewhere == "" {
-			src.keptRevision = of.Source.Revision
-		}
+		src.keptRevision = of.keptRevision()
 		return src, r.refuseDiscard(plan.Discards, of)
 	})
 	if err != nil {
@@ -277,6 +275,20 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		x.supersedes = &of
 	}
 	return x.confirm(ctx)
+}
+
+// keptRevision returns a revision that the dirs had when the run kept them, or 0.
+func (p *Plan) keptRevision() (revision int64) {
+	if p.Elsewhere != "" { // it has looked at other disks
+		return 0
+	}
+	if p.Source.Kind == "survivor" {
+		revision = p.Source.Revision
+	}
+	for _, log := range p.Disks {
+		revision = max(revision, log.DBRevision)
+	}
+	return revision
 }
 
 // chooseOldDirs returns the most recent data in the dirs that a run kept, by term and index of the raft log, with the
