@@ -167,7 +167,7 @@ func parseEndpoint(name string, secure bool) (*url.URL, error) {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return nil, fmt.Errorf("etcd endpoint %q: the scheme is %q, not http or https", name, u.Scheme)
 	case u.Hostname() == "" || (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.User != nil:
-		return nil, fmt.Errorf("etcd endpoint %q is not a client URL: write it as %s://HOST:PORT", name, u.Scheme)
+		return nil, fmt.Errorf("etcd endpoint at %q is not a client URL: write it as %s://HOST:PORT", u.Host, u.Scheme)
 	}
 	port := u.Port()
 	if port == "" {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // The sources of a line.
@@ -85,7 +87,7 @@ func ParseLine(key string, b []byte) (Line, error) {
 	}
 	l.Time = l.Time.UTC()
 	if err := l.Check(key); err != nil {
-		return Line{}, fmt.Errorf("%s: %w", key, err)
+		return Line{}, fmt.Errorf("%s: %s", key, printed.Line(err.Error()))
 	}
 	return l, nil
 }

@@ -261,3 +261,14 @@ func TestOpenTimeKeepsTheOrder(t *testing.T) {
 		}
 	}
 }
+
+// What others wrote into a line or a record begins no line of an error.
+func TestErrorsStayOnOneLine(t *testing.T) {
+	_, lineErr := ParseLine("key", []byte(`{"format": 1, "line": "a\nb"}`))
+	_, runErr := ParseRun("key", []byte(`{"format": 1, "id": "a\nb"}`))
+	for _, err := range []error{lineErr, runErr} {
+		if err == nil || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%q", err)
+		}
+	}
+}

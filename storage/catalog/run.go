@@ -133,7 +133,7 @@ func ParseRun(key string, b []byte) (Run, error) {
 		return Run{}, fmt.Errorf("%s: %w", key, err)
 	}
 	if err := r.check(); err != nil {
-		return Run{}, fmt.Errorf("%s: %w", key, err)
+		return Run{}, fmt.Errorf("%s: %s", key, printed.Line(err.Error()))
 	}
 	if RunKey(r) != key {
 		return Run{}, fmt.Errorf("%s: it does not agree with its key: it is %s", key, RunKey(r))

@@ -154,9 +154,6 @@ func TestForeignFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Symlink("1", filepath.Join(dir, "k", "link")); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.Mkdir(filepath.Join(dir, "empty"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -431,6 +428,9 @@ func TestLinks(t *testing.T) {
 	}
 	if _, err := s.Get(t.Context(), "f", 0); err == nil || !strings.Contains(err.Error(), "is a link") {
 		t.Errorf("get: %v", err)
+	}
+	if got := storagetest.Keys(t, s, "", ""); !slices.Equal(got, []string{"f", "k"}) {
+		t.Errorf("listed %q", got)
 	}
 	if written, _ := os.ReadDir(elsewhere); putErr == nil || listErr == nil || len(written) > 0 ||
 		!strings.Contains(listErr.Error(), "is a link") {

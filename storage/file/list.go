@@ -16,8 +16,9 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// List implements [storage.Store]. It reads only directories that can hold an answer, one at a time. What no Put
-// can have made - names that begin with a dot, symbolic links, devices - is passed over.
+// List implements [storage.Store]. It reads only directories that can hold an answer, one at a time. It passes over
+// names that begin with a dot, and devices. A link is listed as an object that cannot be read, so that a manifest, a
+// mark or a hold does not seem to be missing.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		w := walk{s: s, prefix: prefix, after: after, yield: yield}
@@ -80,7 +81,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 		case storage.CheckKey(e.Name()) != nil: // hidden, or not of requorum
 		case e.IsDir():
 			names = append(names, head+e.Name()+"/")
-		case e.Type().IsRegular():
+		case e.Type().IsRegular(), e.Type() == fs.ModeSymlink:
 			names = append(names, head+e.Name())
 		}
 	}

@@ -54,8 +54,8 @@ func TestLastTurn(t *testing.T) {
 	}
 }
 
-// A mark that the listing does not show still protects, and is not reported as set.
-func TestHiddenMark(t *testing.T) {
+// A mark that was moved and linked still protects.
+func TestLinkedMark(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	store, err := file.New(file.Options{Dir: dir})
 	if err != nil {
@@ -70,8 +70,9 @@ func TestHiddenMark(t *testing.T) {
 	if len(marks) != 1 || os.Rename(marks[0], elsewhere+"/mark") != nil || os.Symlink(elsewhere+"/mark", marks[0]) != nil {
 		t.Fatalf("the mark is in %q", marks)
 	}
-	if r.refuseProtected(t.Context(), keep.Backup) == nil || r.PutMark(t.Context(), keep, "") == nil {
-		t.Error("the backup can be deleted, or keep succeeds")
+	listed, _ := r.Marks(t.Context())
+	if err := r.refuseProtected(t.Context(), keep.Backup); err == nil || !listed.Protected(keep.Backup) {
+		t.Errorf("the backup can be deleted: %v", err)
 	}
 }
 

@@ -118,9 +118,9 @@ func (r *Repository) Facts(ctx context.Context, snap catalog.Snapshot, m catalog
 	if m.Facts == nil {
 		return catalog.Facts{Format: catalog.Format}, nil
 	}
-	if m.Facts.Bytes > maxFacts {
-		return catalog.Facts{}, fmt.Errorf("facts of %s: %d bytes, more than the %d that are read", snap.ID,
-			m.Facts.Bytes, maxFacts)
+	if size := max(m.Facts.Bytes, m.Facts.StoredBytes); size > maxFacts {
+		return catalog.Facts{}, fmt.Errorf("facts of %s: %d bytes, more than the %d that are read", snap.ID, size,
+			maxFacts)
 	}
 	var f catalog.Facts
 	err := r.tryStores(ctx, snap, func(s Named) error {

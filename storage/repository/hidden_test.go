@@ -42,11 +42,11 @@ func TestHiddenBackups(t *testing.T) {
 	wantError(t, "commit", err, errHidden)
 }
 
-// What is left of a protected backup is no leftover.
+// What is left of a backup is no leftover if it is protected, or if the folder of its manifest may be hidden.
 func TestProtectedBackupIsNotSwept(t *testing.T) {
 	store := memory.New(nil)
 	r := open(t, Options{Stores: named(store), SweepAfter: time.Nanosecond})
-	for i := range int64(2) {
+	for i := range int64(3) {
 		snap, _ := take(t, r, testTime.Add(time.Duration(i)*time.Hour), 5+i, database(100, 1))
 		err := store.Delete(t.Context(), "dcs/"+snap.ManifestKey())
 		if err == nil && i == 0 {
@@ -54,6 +54,9 @@ func TestProtectedBackupIsNotSwept(t *testing.T) {
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+		if i == 1 {
+			storagetest.Put(t, store, "dcs/"+path.Dir(snap.At(99).ManifestKey()), nil)
 		}
 	}
 	if found, err := r.Leftovers(t.Context()); err != nil || len(found) != 1 {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -183,7 +184,7 @@ func (r *Repository) manifest(ctx context.Context, s Named, snap catalog.Snapsho
 	}
 	if err != nil {
 		return catalog.Manifest{}, nil, &VerifyError{snap.ID, s.Name, key, "manifest",
-			"it is not the manifest of this backup: " + err.Error(), err}
+			"it is not the manifest of this backup: " + printed.Line(err.Error()), err}
 	}
 	return m, b, nil
 }
