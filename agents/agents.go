@@ -125,8 +125,9 @@ type Options struct {
 	Source     Reader
 	SourceTime time.Time
 	Replaced   Live
-	// Undoes reports, for [Seeder.Seed], that there are signs of later changes than those of Source.
-	Undoes bool
+	// Undoes reports, for [Seeder.Seed], that there are signs of later changes than those of Source. Latest reports that
+	// the disks prove that there are none.
+	Undoes, Latest bool
 	// Seeded are the keys that the kinds have found with [Seeder.Seed]. They are newer than those of the backup.
 	Seeded map[string][]byte
 	// Elsewhere reports that the restore builds a cluster on other members, which no program uses yet.

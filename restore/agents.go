@@ -42,6 +42,7 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.
 	all.Source, all.SourceTime = index, plan.Source.Time
 	if e := plan.Effect; e != nil {
 		all.Undoes = !e.IsEmpty() || e.Later+e.Doubt != ""
+		all.Latest = len(plan.Disks) > 0 && plan.isComplete()
 	}
 	if plan.Gate[held[0].Name].Served {
 		if c, err := r.Connect(clientURLs(r.targets())); err == nil { // else it is unknown

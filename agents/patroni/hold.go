@@ -50,6 +50,8 @@ type hold struct {
 	Successor string `json:"successor,omitempty"`
 	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.
 	Seen []string `json:"seen,omitempty"`
+	// Rewritten reports that config was replaced during the hold.
+	Rewritten bool `json:"rewritten,omitempty"`
 	// Released is the name of the node that was last allowed to be promoted, or "".
 	Released string `json:"released,omitempty"`
 	// GivenUp describes the rows that the released node may lack, or is "".

@@ -27,6 +27,9 @@ func TestNewerSettings(t *testing.T) {
 		slot      string // the source is older than the disks, and has a slot under this name that they lack
 		undoes    bool   // the source is not the newest state
 		outdated  bool   // the first node has other settings, from an earlier time
+		missing   bool   // a replica does not answer
+		latest    bool   // the source is proven to be the last state
+		sync      bool   // the source is older than the nodes, and has synchronous mode on
 		ttl       string
 		protected bool
 	}{
@@ -42,6 +45,9 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the disks lack a slot", silent: true, disks: 2, slot: "slots", ttl: "32", protected: true},
 		{name: "the nodes lack a slot", remembers: told, slot: "permanent_slots", ttl: "31", protected: true},
 		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
+		{name: "a missing replica may have others", remembers: told, missing: true, ttl: "31", protected: true},
+		{name: "unless etcd's last state is known", remembers: told, missing: true, latest: true, ttl: "31"},
+		{name: "the nodes lack synchronous mode", remembers: told, sync: true, ttl: "31", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -50,7 +56,7 @@ func TestNewerSettings(t *testing.T) {
 			var disks []agents.PatroniNode
 			for i, n := range l.nodes {
 				kv.Put(dir+"members/"+n.name, `{"state":"running","api_url":"`+n.server.URL+`/patroni"}`, 1)
-				if n.config = test.remembers; test.silent || test.noPrimary && i == 0 {
+				if n.config = test.remembers; test.silent || test.noPrimary && i == 0 || test.missing && i == 1 {
 					n.says = "not yet"
 					n.config = ""
 				}
@@ -62,6 +68,9 @@ func TestNewerSettings(t *testing.T) {
 			if test.slot != "" {
 				kv.Put(dir+"config", `{"ttl":30,"`+test.slot+`":{"feed":{"type":"physical"}}}`, 0)
 			}
+			if test.sync {
+				kv.Put(dir+"config", `{"ttl":30,"synchronous_mode":true}`, 0)
+			}
 			if test.outdated {
 				disks[0].Saved, disks[0].Config = time.Unix(0, 0), []byte(`{"ttl":31,"loop_wait":1,"synchronous_mode":true}`)
 			}
@@ -70,7 +79,7 @@ func TestNewerSettings(t *testing.T) {
 			if err != nil || strings.Contains(string(base.Data), "secret") {
 				t.Fatalf("the plan would show %s, %v", base.Data, err)
 			}
-			opt := agents.Options{Baseline: &base,
+			opt := agents.Options{Baseline: &base, Latest: test.latest,
 				PatroniNodes: func(context.Context, string) ([]agents.PatroniNode, error) {
 					if disks == nil {
 						return nil, errors.New("no login")
@@ -97,7 +106,7 @@ func TestNewerSettings(t *testing.T) {
 				t.Fatalf("%v, %v", edits, err)
 			}
 			got := parseConfig(edits[0].Value)
-			if got.word("ttl") != test.ttl || (got.synchronousMode() == "on") != test.outdated ||
+			if got.word("ttl") != test.ttl || (got.synchronousMode() == "on") != (test.outdated || test.sync) ||
 				(got.word("ignore_slots") == `[{"type":"logical"},{"type":"physical"}]`) != test.protected {
 				t.Errorf("config is %s", edits[0].Value)
 			}

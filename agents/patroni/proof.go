@@ -260,6 +260,10 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, agents.Check{Name: "the primary's settings were read",
 			Detail: p.release.primary + " was missing in the plan, so older settings may be in use. " + protectedNote})
 	}
+	if p.release.last.Rewritten {
+		v.Checks = append(v.Checks, agents.Check{Name: "the planned settings stayed", Detail: "config was replaced " +
+			"during the hold, with any ignore_slots. Patroni drops the replication slots that it does not name: check them"})
+	}
 	v.Unfinished = p.release.waits
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""

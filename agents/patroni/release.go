@@ -66,6 +66,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	h, held := holdOf(s.scope.value("config"))
 	if !held && !r.ended {
 		h, held = s.scope.unmarkedHold(!r.base.Holds && r.done.Written[r.dir+"config"] && !r.base.isPaused())
+		h.Rewritten = r.base.Holds
 	}
 	if !held {
 		r.ended, r.waits = true, ""

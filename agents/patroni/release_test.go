@@ -666,6 +666,9 @@ func TestHoldSurvivesNewSettings(t *testing.T) {
 	w.etcd.Put(dir+"config", settings, 0)
 	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x5000), replicaAt(3, 0x4000)
 	w.expect(11, "db1")
+	if h, _ := holdOf(w.scope().value("config")); !h.Rewritten {
+		t.Error("the report would not say that config was replaced")
+	}
 	w.lead("db1", 4, settings)
 }
 

@@ -138,12 +138,15 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		versions = versionsOn(disks)
 	}
 	last, differ := newest(versions)
-	if own := a.versionInEtcd(ctx, opt); config == nil && own.at.After(last.at) &&
-		(last.config != nil || own.node != "") && !maps.Equal(settingsOf(own.config), settingsOf(last.config)) {
+	own := a.versionInEtcd(ctx, opt)
+	switch inEtcd, onNodes := settingsOf(own.config), settingsOf(last.config); {
+	case config != nil:
+	case own.at.After(last.at) && (last.config != nil || own.node != "") && !maps.Equal(inEtcd, onNodes):
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
-	} else if config == nil && (!remembered && opt.Undoes && own.node == "" ||
-		settingsOf(own.config).protectsMore(settingsOf(last.config))) {
-		differ = true // neither the time of a file nor that of a node which has hung excludes that
+	case inEtcd.protectsMore(onNodes): // neither the time of a file nor that of a node which has hung excludes that
+		versions, differ = append(versions, own), true
+	case own.node == "" && !opt.Latest: // only a missing node may have seen the last edit, or none
+		differ = differ || !remembered && opt.Undoes || len(known.Agents) > 0 && len(known.Agents) < len(known.Asked)
 	}
 	switch {
 	case last.config == nil && known.Keyless:

@@ -95,7 +95,10 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 		fail("%s leads, not %s", leader.name, p.last.name)
 	}
 	if strings.Contains(output.String(), "sets ignore_slots") {
-		if p.story.loss != powerFailure && p.gone == nil {
+		silences := func(e event) bool { // Patroni does not answer after a start without etcd
+			return (e.action == patroniKilled || e.action == patroniRestarted) && e.step <= inOutage
+		}
+		if p.story.loss != powerFailure && p.gone == nil && !slices.ContainsFunc(p.story.events, silences) {
 			fail("the settings of the nodes were not read")
 		}
 		p.settings = p.protected(p.settings)
