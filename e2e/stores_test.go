@@ -337,6 +337,7 @@ func TestRestoredClusterWithoutBackup(t *testing.T) {
 func TestStoreMistakesAreNamed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.run("verify", "dcs", "--all").Exits(t, command.ExitNothing, "no good backup")
 	s.backup()
 	offsite := filepath.Join(s.dir, "offsite")
 	s.second = fmt.Sprintf("{file: {path: %s}}", offsite)

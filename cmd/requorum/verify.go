@@ -92,11 +92,10 @@ type toVerify struct {
 // chooseToVerify returns the backups that the arguments and flags name.
 func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository, args []string,
 	f verifyFlags) (c toVerify, err error) {
-	if f.all {
-		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) == 0 {
-			return c, c.listErr
+	if f.all { // without any backup, it fails as for the latest
+		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) > 0 {
+			return c, nil
 		}
-		return c, nil
 	}
 	r := state.Request{At: f.at, Stored: true, Whole: f.at == "", Damaged: true}
 	if len(args) == 2 {

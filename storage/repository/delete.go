@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/locked"
@@ -118,7 +117,8 @@ func (r *Repository) leftovers(ctx context.Context, s Named) ([]Leftover, error)
 				return nil, fmt.Errorf("the age of leftovers is unknown: %w", err)
 			}
 		}
-		if age := now.Sub(snap.Modified); age > r.sweepAfter && !mayHaveManifest(ctx, s, snap) {
+		// The manifest of a protected backup may only be out of sight.
+		if age := now.Sub(snap.Modified); age > r.sweepAfter && refuseProtectedIn(ctx, s, snap.ID) == nil {
 			found = append(found, Leftover{s.Name, snap.Prefix, snap.StoredBytes, age,
 				func(ctx context.Context) error { return remove(ctx, s, snap) }})
 		}
@@ -133,17 +133,6 @@ func (r *Repository) leftovers(ctx context.Context, s Named) ([]Leftover, error)
 		}
 	}
 	return found, nil
-}
-
-// mayHaveManifest reports whether the manifest of a leftover may only be out of sight: it is protected, or an object
-// has the name of one of its folders.
-func mayHaveManifest(ctx context.Context, s Named, snap catalog.Snapshot) bool {
-	for o, err := range s.Store.List(ctx, snap.Stem(), "") {
-		if err != nil || strings.HasSuffix(o.Key, snap.ID) {
-			return true
-		}
-	}
-	return refuseProtectedIn(ctx, s, snap.ID) != nil
 }
 
 // Sweep removes what Leftovers returns. It never removes a backup with a manifest, or an unknown object. During a

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -66,6 +68,25 @@ func refuseHiddenBackup(ctx context.Context, s storage.Store, snap catalog.Snaps
 	if isMissing() {
 		if byName, _ := isListed(ctx, s, dataKey, "", dataKey); byName && isMissing() {
 			return unlisted(dataKey)
+		}
+	}
+	return nil
+}
+
+// isFolder reports whether key has the form of the folder of a line or of a backup.
+func isFolder(key string) bool {
+	return catalog.CheckID(catalog.KindLine, strings.TrimPrefix(key, catalog.SnapshotsPrefix)) == nil ||
+		catalog.IsManifest(key+"/manifest.json")
+}
+
+// refuseHiddenFolders returns an error for an object with the name of a folder, unless its backups are listed, too.
+func refuseHiddenFolders(folders []string, snaps []catalog.Snapshot) error {
+	for _, key := range folders {
+		if !slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
+			return s.Committed && (strings.HasSuffix(key, s.ID) || strings.HasSuffix(key, s.Line))
+		}) {
+			return fmt.Errorf("%s can hide backups: if it is a link, put its target in its place; if it is an object, "+
+				"remove it with all its versions", key)
 		}
 	}
 	return nil

@@ -42,11 +42,11 @@ func TestHiddenBackups(t *testing.T) {
 	wantError(t, "commit", err, errHidden)
 }
 
-// What is left of a backup is no leftover if it is protected, or if the folder of its manifest may be hidden.
+// What is left of a protected backup is no leftover.
 func TestProtectedBackupIsNotSwept(t *testing.T) {
 	store := memory.New(nil)
 	r := open(t, Options{Stores: named(store), SweepAfter: time.Nanosecond})
-	for i := range int64(3) {
+	for i := range int64(2) {
 		snap, _ := take(t, r, testTime.Add(time.Duration(i)*time.Hour), 5+i, database(100, 1))
 		err := store.Delete(t.Context(), "dcs/"+snap.ManifestKey())
 		if err == nil && i == 0 {
@@ -55,12 +55,27 @@ func TestProtectedBackupIsNotSwept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if i == 1 {
-			storagetest.Put(t, store, "dcs/"+path.Dir(snap.At(99).ManifestKey()), nil)
-		}
 	}
 	if found, err := r.Leftovers(t.Context()); err != nil || len(found) != 1 {
 		t.Errorf("%v: %v", found, err)
+	}
+}
+
+// An object with the name of a folder makes a listing incomplete, unless the backups below it are listed.
+func TestHiddenFolders(t *testing.T) {
+	for _, above := range []string{"/..", "/../.."} {
+		store := memory.New(nil)
+		r := open(t, Options{Stores: named(store), SweepAfter: time.Nanosecond})
+		snap, _ := take(t, r, testTime, 5, database(100, 1))
+		storagetest.Put(t, store, path.Clean("dcs/"+snap.ManifestKey()+above), nil)
+		list(t, r)
+		if err := store.Delete(t.Context(), "dcs/"+snap.ManifestKey()); err != nil {
+			t.Fatal(err)
+		}
+		_, err := r.Snapshots(t.Context())
+		if swept, _ := r.Sweep(t.Context()); err == nil || len(swept) > 0 {
+			t.Errorf("%s: %v, swept %v", above, err, swept)
+		}
 	}
 }
 

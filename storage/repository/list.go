@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,9 +104,13 @@ func (r *Repository) Marked(ctx context.Context) ([]catalog.Snapshot, error) {
 // scan lists one store: backups and leftovers of uploads.
 func (r *Repository) scan(ctx context.Context, s Named) ([]catalog.Snapshot, error) {
 	strange, first := 0, ""
+	var folders []string
 	snaps, err := catalog.Group(catalogEntries(s.Store.List(ctx, catalog.SnapshotsPrefix, "")), func(e catalog.Entry) {
 		if strange++; first == "" {
 			first = e.Key
+		}
+		if isFolder(e.Key) {
+			folders = append(folders, e.Key)
 		}
 	})
 	if strange > 0 {
@@ -113,7 +118,7 @@ func (r *Repository) scan(ctx context.Context, s Named) ([]catalog.Snapshot, err
 			s.Name, "count",
 			strange, "first", first)
 	}
-	return snaps, err
+	return snaps, cmp.Or(err, refuseHiddenFolders(folders, snaps))
 }
 
 // Find returns the backup that ref selects; see [catalog.Find]. If a store cannot be listed, Find chooses among the

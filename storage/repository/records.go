@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -46,10 +45,13 @@ func (r *Repository) RunsOf(ctx context.Context, kind string, since time.Time) (
 
 // runs reads only the newest records if limit is above zero.
 func (r *Repository) runs(ctx context.Context, since time.Time, limit int) ([]catalog.Run, error) {
-	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), isJSON, limit, catalog.ParseRun)
+	return readAll(ctx, r, "records", catalog.RunsPrefix, catalog.RunsSince(since), isRecord, limit, catalog.ParseRun)
 }
 
-func isJSON(key string) bool { return strings.HasSuffix(key, ".json") }
+func isRecord(key string) bool {
+	_, ok := catalog.ParseRunKey(key)
+	return ok
+}
 
 // Recorded returns the id, kind, outcome and start of the runs that started at since or later, oldest first. These are
 // in the keys of the records, so Recorded only lists. The error is about stores that could not be listed; the runs of

@@ -87,7 +87,7 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 				return
 			case !yield(out, nil) || !aws.ToBool(out.IsTruncated):
 				return
-			case aws.ToString(out.NextContinuationToken) == "":
+			case slices.Contains([]string{"", aws.ToString(in.ContinuationToken)}, aws.ToString(out.NextContinuationToken)):
 				yield(nil, errors.New("the server says that there is more, but not how to ask for it"))
 				return
 			default:

@@ -57,3 +57,19 @@ func TestLongListing(t *testing.T) {
 		t.Errorf("%d keys, or not in order", len(got))
 	}
 }
+
+func TestListingThatRepeatsItself(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>x</NextContinuationToken>"+
+			"</ListBucketResult>")
+	}))
+	defer server.Close()
+	s := adjusted(t, Options{Bucket: "b", Endpoint: server.URL, AccessKeyID: "a", SecretAccessKey: "s"})
+	var last error
+	for _, err := range s.List(t.Context(), "", "") {
+		last = err
+	}
+	if last == nil || !strings.Contains(last.Error(), "not how to ask") {
+		t.Errorf("the listing ends with %v", last)
+	}
+}
