@@ -482,6 +482,14 @@ linters:
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/storage/catalog$
+        copies:
+          list-mode: strict
+          files: ["${base-path}/internal/copies/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/storage/repository$
+            - github.com/requorum/requorum/backup$
+            - github.com/requorum/requorum/storage/catalog$
         unnamed:
           list-mode: strict
           files: ["${base-path}/internal/unnamed/**", "!$test"]

@@ -371,3 +371,24 @@ func TestStoreMistakesAreNamed(t *testing.T) {
 	s.lose()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitVerify, "choose another backup with --at")
 }
+
+// A store that shows nothing, or hides a folder, is never taken for one that has all backups.
+func TestStoreThatShowsLess(t *testing.T) {
+	s := newSingleSite(t)
+	s.second = fmt.Sprintf("{file: {path: %s}}", filepath.Join(s.dir, "offsite"))
+	s.configure()
+	s.backup()
+	s.put(1, 2)
+	newest := s.backup()
+	tool(t, "rm", "-r", filepath.Join(s.dir, "offsite"))
+	s.run("check", "dcs").Exits(t, 1, "store offsite has not taken")
+	s.run("verify", "dcs", "--all").Exits(t, command.ExitOK, "store offsite is empty")
+	s.run("copy", "dcs", "--to", "main").Exits(t, command.ExitNothing, "store offsite is empty")
+
+	folder := filepath.Dir(filepath.Join(s.storeDir(), "dcs", newest.Data.Key))
+	tool(t, "mv", folder, filepath.Join(s.dir, "moved"))
+	tool(t, "ln", "-s", filepath.Join(s.dir, "moved"), folder)
+	tool(t, "rm", "-r", filepath.Join(s.storeDir(), "dcs", "runs"))
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "can hide backups")
+}

@@ -1,12 +1,14 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -18,6 +20,7 @@ const freshFor = 15 * time.Minute
 type storeState struct {
 	name       string
 	unanswered bool // nothing is known of it
+	hides      bool // something in it hides backups
 	backups    int
 	newest     catalog.Snapshot
 }
@@ -34,12 +37,12 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 		return nil
 	}
 	catalog.Mark(history.snaps, history.lines)
-	unanswered := map[string]bool{}
+	unanswered, hides := map[string]bool{}, map[string]bool{}
 	for _, e := range repository.StoreErrors(history.err) {
-		unanswered[e.Store] = true
+		unanswered[e.Store], hides[e.Store] = true, hides[e.Store] || errors.Is(e, storage.ErrKey)
 	}
 	for _, name := range repo.Stores() {
-		s := storeState{name: name, unanswered: unanswered[name]}
+		s := storeState{name: name, unanswered: unanswered[name], hides: hides[name]}
 		for _, snap := range history.snaps {
 			if !slices.Contains(snap.Stores, name) || snap.SavedFor != "" {
 				continue
@@ -55,8 +58,8 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 }
 
 // checkStores warns of stores that are empty or behind. It refuses to choose a backup silently if a newer one may
-// exist: a record names one, and a store does not answer; or a store is empty, which may not be mounted, and the newest
-// backup elsewhere is older than usual.
+// exist: something hides backups; a record names one, and a store does not answer; or a store is empty, which may not
+// be mounted, and the newest backup elsewhere is older than usual.
 func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (checks []Check,
 	refusals []agents.Refusal) {
 	states := r.storeStates(history)
@@ -79,6 +82,8 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 	var doubts []string
 	for _, s := range states {
 		switch {
+		case s.hides:
+			doubts = append(doubts, fmt.Sprintf("something in store %s can hide backups (%v)", s.name, history.err))
 		case s.unanswered: // the plan notes its error
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s does not answer, and %s is in no other", s.name, missing))

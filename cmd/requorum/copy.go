@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/copies"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -53,25 +53,15 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	snaps, err := repo.Snapshots(ctx)
+	lack, err := copies.FindLack(ctx, repo, to)
 	if err != nil {
 		return err
 	}
-	var damaged error
-	for _, s := range snaps {
-		if slices.Contains(s.Damaged, to) && !s.Failed() {
-			damaged = errors.Join(damaged, fmt.Errorf("%w: the copy of %s in %s is damaged, and is never overwritten: "+
-				"take a new backup", backup.ErrPartial, s.ID, to))
-		}
-	}
-	missing := slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool {
-		return s.Failed() || slices.Contains(s.Stores, to)
-	})
-	copied := []string{}
+	missing, copied := lack.Missing, []string{}
 	switch {
 	case !dryRun:
 		copied, err = t.copyEach(ctx, repo, missing, to)
-		err = errors.Join(err, copyProtection(ctx, repo, to), damaged)
+		err = errors.Join(err, copies.Protect(ctx, repo, to), lack.Unknown)
 	case !a.json():
 		for _, s := range missing {
 			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
@@ -84,7 +74,9 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			"missing": len(missing) - len(copied)}); err != nil {
 			return err
 		}
-	case len(missing) == 0 && damaged == nil:
+	case dryRun && lack.Unknown != nil:
+		t.printNote("%v", lack.Unknown)
+	case len(missing) == 0 && lack.Unknown == nil:
 		fmt.Fprintf(a.out, "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
 	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
@@ -133,13 +125,4 @@ func (t *target) copyEach(ctx context.Context, repo *repository.Repository, back
 		}
 	}
 	return copied, errors.Join(failed...)
-}
-
-// copyProtection writes the marks of protected backups that a store lacks, also for the backups that it had before.
-func copyProtection(ctx context.Context, repo *repository.Repository, to string) error {
-	marks, err := repo.Marks(ctx)
-	for _, m := range marks.Lacks(to) {
-		err = errors.Join(err, repo.PutMark(ctx, m, "copied from another store", to))
-	}
-	return err
 }

@@ -94,6 +94,9 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 	f verifyFlags) (c toVerify, err error) {
 	if f.all { // without any backup, it fails as for the latest
 		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) > 0 {
+			for _, doubt := range (&state.Finder{Snaps: c.backups, Unlisted: c.listErr}).Doubts(repo.Stores()) {
+				t.printNote("%s", doubt)
+			}
 			return c, nil
 		}
 	}

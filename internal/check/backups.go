@@ -79,8 +79,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 }
 
-// missingCopies returns a problem for each store that has not taken the newest backup. Before its run has ended, a copy
-// may be under way.
+// missingCopies returns a problem for each store that lacks the newest backup. Until its run has left a record, a copy
+// may be under way, but not for longer than an hour.
 func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot) (
 	problems []health.Finding,
 ) {
@@ -88,13 +88,14 @@ func missingCopies(ctx context.Context, repo *repository.Repository, name string
 	if len(lacking) == 0 {
 		return nil
 	}
-	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without the record, nothing is known
-	if !slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID && r.Outcome == "partly" }) {
+	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour))
+	if time.Since(newest.Time) < time.Hour &&
+		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID }) {
 		return nil
 	}
 	for _, store := range lacking {
 		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
-			fmt.Sprintf("store %s has not taken backup %s", store, newest.ID),
+			fmt.Sprintf("store %s has not taken backup %s, has lost it, or is not mounted", store, newest.ID),
 			printed.Command("requorum", "copy", name, "--to", store)).About(store))
 	}
 	return problems

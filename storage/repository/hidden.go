@@ -85,8 +85,8 @@ func refuseHiddenFolders(folders []string, snaps []catalog.Snapshot) error {
 		if !slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
 			return s.Committed && (strings.HasSuffix(key, s.ID) || strings.HasSuffix(key, s.Line))
 		}) {
-			return fmt.Errorf("%s can hide backups: if it is a link, put its target in its place; if it is an object, "+
-				"remove it with all its versions", key)
+			return fmt.Errorf("%w: %s can hide backups: if it is a link, put its target in its place; if it is an "+
+				"object, remove it with all its versions", storage.ErrKey, key)
 		}
 	}
 	return nil

@@ -73,3 +73,13 @@ func TestListingThatRepeatsItself(t *testing.T) {
 		t.Errorf("the listing ends with %v", last)
 	}
 }
+
+func TestHugeListingPage(t *testing.T) {
+	var last error
+	for _, err := range listing(t, []string{strings.Repeat("k", maxAnswer)}, nil).List(t.Context(), "", "") {
+		last = err
+	}
+	if last == nil || !strings.Contains(last.Error(), "too large") {
+		t.Errorf("the listing ends with %v", last)
+	}
+}

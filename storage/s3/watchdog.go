@@ -26,6 +26,9 @@ const (
 	// assembleWithin is the time within which a server must complete a multipart upload. Some servers copy all parts
 	// then.
 	assembleWithin = 15 * time.Minute
+
+	// maxAnswer limits the answers that are read into memory: all but objects.
+	maxAnswer = 16 << 20
 )
 
 var errStalled = errors.New("the connection stalled")
@@ -79,6 +82,9 @@ func (w *watchdog) Do(r *http.Request) (*http.Response, error) {
 		}
 		cancel(nil)
 		return nil, err
+	}
+	if r.URL.Query().Get("x-id") != "GetObject" || response.StatusCode >= http.StatusMultipleChoices {
+		response.Body = http.MaxBytesReader(nil, response.Body, maxAnswer)
 	}
 	response.Body = &responseBody{ctx: ctx, body: response.Body, cancel: cancel, every: w.stall, expire: expire}
 	return response, nil
