@@ -140,7 +140,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 	}
 	return overtakenError{agents.Refusal{What: what,
 		Risk: "these writes would be lost; see whether the cluster serves: " + x.commandLine("check"),
-		Flag: "the same command, which plans anew, or " + flag}}
+		Flag: sameCommand + ", or " + flag}}
 }
 
 // refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
@@ -170,9 +170,13 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 		return context.Cause(ctx)
 	}
 	return overtakenError{agents.Refusal{What: "the settings in " + changed + " have changed since the plan",
-		Risk: "with the earlier ones, the agents may delete data of their own, such as a replication slot",
-		Flag: "the same command, which plans anew"}}
+		Risk: olderSettingsRisk, Flag: sameCommand}}
 }
+
+const (
+	olderSettingsRisk = "with the earlier ones, the agents may delete data of their own, such as a replication slot"
+	sameCommand       = "the same command, which plans anew"
+)
 
 // findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
 // the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
@@ -212,8 +216,8 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 	return "", 0, x.noteUnreadable(ctx, unchanged)
 }
 
-// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts
-// nothing back, because the spool may have the last good copy of it.
+// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. The spool may
+// have the last good copy of it, so only a restore of a backup is put back, and only for the agents' sake.
 func (x *execution) noteUnreadable(ctx context.Context, unchanged []survivor) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
@@ -224,6 +228,9 @@ func (x *execution) noteUnreadable(ctx context.Context, unchanged []survivor) er
 		switch {
 		case slices.ContainsFunc(unchanged, func(s survivor) bool { return s.Name == m.Name }):
 			continue
+		case seen.Change > 0 && len(x.plan.Source.Keys) > 0 && x.plan.Source.Kind == state.KindStore:
+			return overtakenError{agents.Refusal{What: "the data of " + m.Name + " was damaged or lost after the plan, so " +
+				"the settings of the agents may have changed unseen", Risk: olderSettingsRisk, Flag: sameCommand}}
 		case seen.Change > 0:
 			x.addDoubt("the data of " + m.Name + " was damaged or lost after the plan, and may have had more")
 		case !ok && !x.states[m.Name].Exists && written.After(x.plan.Source.Time):

@@ -168,4 +168,16 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	if err := restoreWhile("/app/other"); err != nil {
 		t.Errorf("with a write to another key: %v", err)
 	}
+	b.backup()
+	_, err = b.restorer(func(at string) {
+		if at == "done:stage" {
+			b.Kill(t)
+			b.Members[0].Wipe(t)
+		}
+	}, overHealthy, func(o *restore.Options) {
+		o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
+	}).Run(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "may have changed unseen") {
+		t.Errorf("with a disk that is lost after the plan: %v", err)
+	}
 }

@@ -26,8 +26,11 @@ type disk struct {
 // A machineReader is [agents.Options.PatroniNodes].
 type machineReader = func(ctx context.Context, machine string) ([]agents.PatroniNode, error)
 
-// readDisks returns what each configured node has on its disk. It reads all machines at once.
+// readDisks returns what each configured node has on its disk. It reads all machines at once. read can be nil.
 func (a *Scope) readDisks(ctx context.Context, read machineReader) []disk {
+	if read == nil {
+		return nil
+	}
 	return askAll(a.rest, func(e *endpoint) disk { return readDisk(ctx, read, a.dir, e) })
 }
 
@@ -53,6 +56,10 @@ type version struct {
 	node   string
 	config []byte
 	at     time.Time
+}
+
+func hasVersion(all []version, url string) bool {
+	return slices.ContainsFunc(all, func(v version) bool { return v.node == url })
 }
 
 func versionsOn(disks []disk) (all []version) {

@@ -46,6 +46,8 @@ func TestNewerSettings(t *testing.T) {
 		{name: "the nodes lack a slot", remembers: told, slot: "permanent_slots", ttl: "31", protected: true},
 		{name: "a later state may have others", silent: true, disks: 2, undoes: true, ttl: "32", protected: true},
 		{name: "a missing replica may have others", remembers: told, missing: true, ttl: "31", protected: true},
+		{name: "a missing replica has others", remembers: told, missing: true, disks: 2, ttl: "31", protected: true},
+		{name: "a missing replica has the same", remembers: saved, missing: true, disks: 2, ttl: "32"},
 		{name: "unless etcd's last state is known", remembers: told, missing: true, latest: true, ttl: "31"},
 		{name: "the nodes lack synchronous mode", remembers: told, sync: true, ttl: "31", protected: true},
 		{name: "no disk", ttl: "30", protected: true},

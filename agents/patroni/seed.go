@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -48,23 +47,24 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 				"committed rows are lost",
 			"rest: [URL of each node] in the configuration of the agent")
 	}
-	var answers []answer
+	answers := a.ask(ctx)
 	var disks []disk
-	var wait sync.WaitGroup
-	wait.Go(func() { answers = a.ask(ctx) })
 	if config == nil {
-		config = a.askScopeInfo(ctx).config
-	}
-	wait.Wait()
-	if config == nil && opt.PatroniNodes != nil {
-		disks = a.readDisks(ctx, opt.PatroniNodes)
-		versions := versionsOn(disks)
-		if last, differ := newest(versions); last.config != nil {
-			config = last.config
-			seed.Note = fmt.Sprintf("with the settings that %s saved at %s", last.node, last.at.UTC().Format(time.RFC3339))
-			if differ {
-				config, seed.Note = protect(config, versions), seed.Note+"; "+unreadNote
+		var known baseline
+		for _, w := range answers {
+			if w.err == nil {
+				known.Agents = append(known.Agents, nodeState{URL: w.base, Seen: w.DCSLastSeen})
 			}
+		}
+		versions := a.askVersions(ctx, known)
+		disks = a.only(func(url string) bool { return !hasVersion(versions, url) }).readDisks(ctx, opt.PatroniNodes)
+		versions = append(versions, versionsOn(disks)...)
+		last, differ := newest(versions)
+		if config = last.config; len(disks) == len(a.rest) && config != nil {
+			seed.Note = fmt.Sprintf("with the settings that %s saved at %s", last.node, last.at.UTC().Format(time.RFC3339))
+		}
+		if config != nil && (differ || len(versions) < len(a.rest)) {
+			config, seed.Note = protect(config, versions), strings.TrimPrefix(seed.Note+"; "+unreadNote, "; ")
 		}
 	}
 	ids := nodesByID{}
@@ -94,8 +94,19 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	return seed, nil
 }
 
-// diskTime bounds the reading of the disks of the nodes, if a restore can do without them.
-const diskTime = 10 * time.Second
+// These bound the reading of the disks of the nodes, if a restore can do without them. The machine of a node that does
+// not answer may be off, and must not delay the others.
+const (
+	diskTime        = 10 * time.Second
+	missingDiskTime = 2 * time.Second
+)
+
+// only returns the scope with the nodes for whose URL wanted is true.
+func (a *Scope) only(wanted func(url string) bool) *Scope {
+	some := *a
+	some.rest = slices.DeleteFunc(slices.Clone(a.rest), func(e *endpoint) bool { return !wanted(e.base) })
+	return &some
+}
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
 const unreadNote = "the settings cannot be read from every node, or differ, so older ones may be used, also for " +
@@ -112,13 +123,9 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 	if err != nil || config == nil && known.Unused && !known.Keyless && !opt.OpenPaused {
 		return seed, err
 	}
-	nodes := a.withAgentsOf(known)
-	if len(known.Agents) > 0 { // the nodes that did not answer would only cost time
-		nodes.rest = slices.DeleteFunc(nodes.rest, func(e *endpoint) bool { return known.node(e.base).URL == "" })
-	}
-	if _, proven := known.primary(); config == nil && len(known.Agents) > 0 && !proven {
-		seed.Note = unreadNote // a replica's Patroni may have hung while they were changed
-	}
+	all, own := a.withAgentsOf(known), a.versionInEtcd(ctx, opt)
+	nodes, missing := all.only(func(url string) bool { return len(known.Agents) == 0 || known.node(url).URL != "" }),
+		all.only(func(url string) bool { return len(known.Agents) > 0 && known.node(url).URL == "" })
 	var versions []version
 	if config != nil {
 		versions = []version{{config: config}}
@@ -126,27 +133,35 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		versions = nodes.askVersions(ctx, known)
 	}
 	remembered := len(versions) > 0
-	if !remembered && opt.PatroniNodes != nil {
+	if config == nil {
 		reading, cancel := context.WithTimeout(ctx, diskTime)
 		defer cancel()
-		disks := nodes.readDisks(reading, opt.PatroniNodes)
+		disks := nodes.only(func(url string) bool { return !hasVersion(versions, url) }).readDisks(reading, opt.PatroniNodes)
 		if len(known.Agents) == 0 && slices.ContainsFunc(disks, func(d disk) bool { return d.node.Config == nil }) {
 			// The readable ones may have been off for long. A member of the backup has at least the backup's settings.
 			disks = slices.DeleteFunc(disks, func(d disk) bool { return known.Names[d.base] == "" && !known.Keyless })
 			seed.Note = unreadNote
 		}
-		versions = versionsOn(disks)
+		versions = append(versions, versionsOn(disks)...)
+	}
+	if primary, _ := known.primary(); config == nil && len(known.Agents) > 0 && !hasVersion(versions, primary.URL) {
+		seed.Note = unreadNote // a replica's Patroni may have hung while they were changed
+	}
+	if len(versions) > 0 && config == nil && own.node == "" && !opt.Latest { // only they may have seen the last edit
+		reading, cancel := context.WithTimeout(ctx, missingDiskTime)
+		defer cancel()
+		read := versionsOn(missing.readDisks(reading, opt.PatroniNodes))
+		if versions = append(versions, read...); len(read) < len(missing.rest) || !remembered && opt.Undoes {
+			seed.Note = unreadNote
+		}
 	}
 	last, differ := newest(versions)
-	own := a.versionInEtcd(ctx, opt)
 	switch inEtcd, onNodes := settingsOf(own.config), settingsOf(last.config); {
 	case config != nil:
 	case own.at.After(last.at) && (last.config != nil || own.node != "") && !maps.Equal(inEtcd, onNodes):
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
 	case inEtcd.protectsMore(onNodes): // neither the time of a file nor that of a node which has hung excludes that
 		versions, differ = append(versions, own), true
-	case own.node == "" && !opt.Latest: // only a missing node may have seen the last edit, or none
-		differ = differ || !remembered && opt.Undoes || len(known.Agents) > 0 && len(known.Agents) < len(known.Asked)
 	}
 	switch {
 	case last.config == nil && known.Keyless:

@@ -19,8 +19,12 @@ func TestSeed(t *testing.T) {
 		opt        agents.Options
 		initialize string
 		refused    string // or wrong
+		protected  bool
 	}{
-		{name: "the nodes remember", spoil: func(l *lab) { l.nodes[1].config = dynamicConfig }, initialize: sysID},
+		{name: "the nodes remember", initialize: sysID,
+			spoil: func(l *lab) { l.nodes[0].config, l.nodes[1].config = dynamicConfig, dynamicConfig }},
+		{name: "one node remembers", spoil: func(l *lab) { l.nodes[1].config = dynamicConfig }, initialize: sysID,
+			protected: true},
 		{name: "too late", refused: "--patroni-config /service/main=FILE"},
 		{name: "given", opt: given, initialize: sysID},
 		{name: "given, and no node runs", opt: given, spoil: func(l *lab) {
@@ -51,7 +55,11 @@ func TestSeed(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || string(keys[dir+"config"]) != dynamicConfig ||
+			want := dynamicConfig
+			if test.protected {
+				want = string(protectSlots([]byte(want)))
+			}
+			if err != nil || string(keys[dir+"config"]) != want || (seed.Note != "") != test.protected ||
 				string(keys[dir+"initialize"]) != test.initialize {
 				t.Errorf("%s, %v; want initialize %q", keys, err, test.initialize)
 			}
