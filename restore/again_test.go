@@ -172,7 +172,7 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	_, err = b.restorer(func(at string) {
 		if at == "done:stage" {
 			b.Kill(t)
-			b.Members[0].Wipe(t)
+			b.Members()[0].Wipe(t)
 		}
 	}, overHealthy, func(o *restore.Options) {
 		o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
