@@ -69,7 +69,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
 		if s.SnapshotsErr == nil {
-			c.add(missingCopies(ctx, repo, c.Cluster, newest)...)
+			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
 		}
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
@@ -79,21 +79,21 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 }
 
-// missingCopies returns a problem for each store that lacks the newest backup. Until its run has left a record, a copy
-// may be under way, but not for longer than an hour.
-func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot) (
-	problems []health.Finding,
-) {
+// missingCopies returns a problem for each store that lacks the newest backup. A copy may be under way for an hour, to
+// a store that has backups, until the run has left its record.
+func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
+	all []catalog.Snapshot) (problems []health.Finding) {
 	lacking := slices.DeleteFunc(repo.Stores(), func(store string) bool { return slices.Contains(newest.Stores, store) })
 	if len(lacking) == 0 {
 		return nil
 	}
 	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour))
-	if time.Since(newest.Time) < time.Hour &&
-		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID }) {
-		return nil
-	}
+	mayRun := time.Since(newest.Time) < time.Hour &&
+		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID })
 	for _, store := range lacking {
+		if mayRun && slices.ContainsFunc(all, func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }) {
+			continue
+		}
 		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
 			fmt.Sprintf("store %s has not taken backup %s, has lost it, or is not mounted", store, newest.ID),
 			printed.Command("requorum", "copy", name, "--to", store)).About(store))

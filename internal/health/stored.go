@@ -42,7 +42,7 @@ type Objectives struct {
 // any age.
 func (s Stored) Newest() (newest catalog.Snapshot, ok bool) {
 	for _, snap := range s.Snapshots {
-		if !snap.Failed() && !snap.Imported && snap.Time.After(newest.Time) {
+		if !snap.Failed() && !snap.Imported && !snap.Time.Before(newest.Time) { // the list orders those of one second
 			newest, ok = snap, true
 		}
 	}
