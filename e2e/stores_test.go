@@ -379,6 +379,12 @@ func TestStoreThatShowsLess(t *testing.T) {
 	s.configure()
 	s.backup()
 	s.put(1, 2)
+	lost := s.backup()
+	for _, store := range []string{s.storeDir(), filepath.Join(s.dir, "offsite")} {
+		tool(t, "rm", "-r", filepath.Dir(filepath.Join(store, "dcs", lost.Data.Key)))
+	}
+	s.run("check", "dcs").Exits(t, 1, "backup "+lost.ID+" was taken after")
+	s.put(3, 4)
 	newest := s.backup()
 	tool(t, "rm", "-r", filepath.Dir(filepath.Join(s.dir, "offsite", "dcs", newest.Data.Key)))
 	s.run("check", "dcs").Exits(t, 1, "store offsite has not taken backup "+newest.ID)

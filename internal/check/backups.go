@@ -69,7 +69,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
 		if s.SnapshotsErr == nil {
-			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
+			runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without records, less is known
+			c.add(missingCopies(repo, c.Cluster, newest, s.Snapshots, runs)...)
+			c.add(missingLater(ctx, repo, c.Cluster, newest, runs)...)
 		}
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
@@ -81,13 +83,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 
 // missingCopies returns a problem for each store that lacks the newest backup. A copy may be under way for an hour, to
 // a store that has backups, until the run has left its record.
-func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
-	all []catalog.Snapshot) (problems []health.Finding) {
+func missingCopies(repo *repository.Repository, name string, newest catalog.Snapshot, all []catalog.Snapshot,
+	runs []catalog.Run) (problems []health.Finding) {
 	lacking := slices.DeleteFunc(repo.Stores(), func(store string) bool { return slices.Contains(newest.Stores, store) })
-	if len(lacking) == 0 {
-		return nil
-	}
-	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour))
 	mayRun := time.Since(newest.Time) < time.Hour &&
 		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID })
 	for _, store := range lacking {
@@ -99,6 +97,26 @@ func missingCopies(ctx context.Context, repo *repository.Repository, name string
 			printed.Command("requorum", "copy", name, "--to", store)).About(store))
 	}
 	return problems
+}
+
+// missingLater returns a problem if the records name a later backup than the newest, and no store has it.
+func missingLater(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
+	runs []catalog.Run) []health.Finding {
+	for _, run := range slices.Backward(runs) {
+		isLater := !run.Started.Before(newest.Time.Add(time.Second)) ||
+			run.Seen != nil && run.Seen.Line == newest.Line && run.Seen.Revision > newest.Revision
+		if run.Snapshot == "" || run.Snapshot == newest.ID || !isLater {
+			continue
+		}
+		snaps, err := repo.Snapshots(ctx) // again, because it may have been taken in this moment
+		if err != nil || slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == run.Snapshot }) {
+			return nil
+		}
+		return []health.Finding{health.NewFinding(problem.Warning, health.Stores,
+			fmt.Sprintf("backup %s was taken after %s, and is in no store", run.Snapshot, newest.ID),
+			"requorum backup "+name+"; and find out what has removed it")}
+	}
+	return nil
 }
 
 // unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.
