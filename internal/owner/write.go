@@ -12,7 +12,7 @@ import (
 func WriteNew(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("writing %s: it exists and is not overwritten: remove it, or choose another place", path)
+		return fmt.Errorf("writing %s: it exists and is not overwritten: choose another name or directory", path)
 	}
 	if err != nil {
 		return err
