@@ -163,14 +163,27 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 			}
 		})
 	}
-	if err != nil {
-		x.addNote("whether the settings of the agents have changed since the plan is unknown: %v", err)
+	if gap := x.describeGap(disks); err == nil && gap != "" {
+		err = errors.New(gap)
 	}
-	if changed == "" {
-		return context.Cause(ctx)
+	if cause := context.Cause(ctx); cause != nil || changed == "" && err == nil {
+		return cause
+	} else if changed == "" {
+		return x.refuseUnseenKeys(err.Error())
 	}
 	return overtakenError{agents.Refusal{What: "the settings in " + changed + " have changed since the plan",
 		Risk: olderSettingsRisk, Flag: sameCommand}}
+}
+
+// refuseUnseenKeys returns an overtakenError because the keys of the agents may have changed since the plan. It only
+// adds a note if the source is a disk, because the spool may have its last good copy.
+func (x *execution) refuseUnseenKeys(why string) error {
+	what := "the settings of the agents may have changed unseen since the plan: " + why
+	if x.plan.Source.Kind == "survivor" {
+		x.addNote("%s; %s", what, olderSettingsRisk)
+		return nil
+	}
+	return overtakenError{agents.Refusal{What: what, Risk: olderSettingsRisk, Flag: sameCommand}}
 }
 
 const (
@@ -216,8 +229,8 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 	return "", 0, x.noteUnreadable(ctx, unchanged)
 }
 
-// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. The spool may
-// have the last good copy of it, so only a restore of a backup is put back, and only for the agents' sake.
+// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts a
+// run back only for the agents' sake.
 func (x *execution) noteUnreadable(ctx context.Context, unchanged []survivor) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
@@ -228,11 +241,13 @@ func (x *execution) noteUnreadable(ctx context.Context, unchanged []survivor) er
 		switch {
 		case slices.ContainsFunc(unchanged, func(s survivor) bool { return s.Name == m.Name }):
 			continue
-		case seen.Change > 0 && len(x.plan.Source.Keys) > 0 && x.plan.Source.Kind == state.KindStore:
-			return overtakenError{agents.Refusal{What: "the data of " + m.Name + " was damaged or lost after the plan, so " +
-				"the settings of the agents may have changed unseen", Risk: olderSettingsRisk, Flag: sameCommand}}
 		case seen.Change > 0:
-			x.addDoubt("the data of " + m.Name + " was damaged or lost after the plan, and may have had more")
+			lost := "the data of " + m.Name + " was damaged or lost after the plan"
+			if x.addDoubt(lost + ", and may have had more"); len(x.plan.Source.Keys) > 0 {
+				if err := x.refuseUnseenKeys(lost); err != nil {
+					return err
+				}
+			}
 		case !ok && !x.states[m.Name].Exists && written.After(x.plan.Source.Time):
 			x.addDoubt("the damaged data of " + m.Name + " may have had more")
 		default:

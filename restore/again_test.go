@@ -168,16 +168,38 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	if err := restoreWhile("/app/other"); err != nil {
 		t.Errorf("with a write to another key: %v", err)
 	}
-	b.backup()
-	_, err = b.restorer(func(at string) {
-		if at == "done:stage" {
-			b.Kill(t)
-			b.Members()[0].Wipe(t)
-		}
-	}, overHealthy, func(o *restore.Options) {
-		o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
-	}).Run(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "may have changed unseen") {
-		t.Errorf("with a disk that is lost after the plan: %v", err)
+}
+
+// A disk that cannot be read at the last moment does not show that the settings are as the plan saw them.
+func TestSettingsMayChangeUnseen(t *testing.T) {
+	t.Parallel()
+	for name, spoil := range map[string]func(dir string) error{
+		"lost":    os.RemoveAll,
+		"damaged": func(dir string) error { return os.Truncate(dir+"/member/snap/db", 4096) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBed(t, etcdtest.Options{Members: 1})
+			etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+			b.backup()
+			general, err := leased.New(leased.Options{Prefix: "/app/"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			agent := answering{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}}
+			_, err = b.restorer(func(at string) {
+				if at == "done:stage" {
+					etcdtest.Put(t, b.Client(t), "/app/config", "later")
+					if b.Kill(t); spoil(b.Members()[0].DataDir) != nil {
+						t.Error("the disk is not spoiled")
+					}
+				}
+			}, overHealthy, func(o *restore.Options) {
+				o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
+			}).Run(t.Context())
+			if err == nil || !strings.Contains(err.Error(), "may have changed unseen") {
+				t.Errorf("want a refusal: %v", err)
+			}
+		})
 	}
 }
