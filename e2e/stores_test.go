@@ -400,3 +400,17 @@ func TestStoreThatShowsLess(t *testing.T) {
 	s.lose()
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "can hide backups")
 }
+
+// The loss of backups does not end the alert about an empty start, and a lost backup at the same revision counts, too.
+func TestCheckReportsLostBackups(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	first := s.backup()
+	again := s.backup()
+	tool(t, "rm", "-r", filepath.Dir(filepath.Join(s.storeDir(), "dcs", again.Data.Key)))
+	s.run("check", "dcs").Exits(t, 1, "backup "+again.ID+" was taken after")
+	s.restartEmpty()
+	s.backup()
+	tool(t, "rm", "-r", filepath.Join(s.storeDir(), "dcs", "snapshots", first.Line))
+	s.run("check", "dcs").Exits(t, 2, "the line before it has no good backup")
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -39,7 +38,7 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 	catalog.Mark(history.snaps, history.lines)
 	unanswered, hides := map[string]bool{}, map[string]bool{}
 	for _, e := range repository.StoreErrors(history.err) {
-		unanswered[e.Store], hides[e.Store] = true, hides[e.Store] || errors.Is(e, storage.ErrKey)
+		unanswered[e.Store], hides[e.Store] = true, hides[e.Store] || errors.Is(e, repository.ErrHidden)
 	}
 	for _, name := range repo.Stores() {
 		s := storeState{name: name, unanswered: unanswered[name], hides: hides[name]}

@@ -72,6 +72,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without records, less is known
 			c.add(missingCopies(repo, c.Cluster, newest, s.Snapshots, runs)...)
 			c.add(missingLater(ctx, repo, c.Cluster, newest, runs)...)
+			c.add(lostHistory(c.Cluster, lines, s.Snapshots, newest)...)
 		}
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
@@ -102,10 +103,13 @@ func missingCopies(repo *repository.Repository, name string, newest catalog.Snap
 // missingLater returns a problem if the records name a later backup than the newest, and no store has it.
 func missingLater(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
 	runs []catalog.Run) []health.Finding {
+	since := newest.Time.Add(time.Second) // its time has whole seconds; that of its record is exact
+	if i := slices.IndexFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID }); i >= 0 {
+		since = runs[i].Started
+	}
 	for _, run := range slices.Backward(runs) {
-		isLater := !run.Started.Before(newest.Time.Add(time.Second)) ||
-			run.Seen != nil && run.Seen.Line == newest.Line && run.Seen.Revision > newest.Revision
-		if run.Snapshot == "" || run.Snapshot == newest.ID || !isLater {
+		if catalog.CheckID(catalog.KindBackup, run.Snapshot) != nil || run.Snapshot == newest.ID ||
+			run.Started.Before(since) || run.Started.After(time.Now()) {
 			continue
 		}
 		snaps, err := repo.Snapshots(ctx) // again, because it may have been taken in this moment
@@ -117,6 +121,19 @@ func missingLater(ctx context.Context, repo *repository.Repository, name string,
 			"requorum backup "+name+"; and find out what has removed it")}
 	}
 	return nil
+}
+
+// lostHistory returns a problem if the newest backup is of an empty start, and none of the line before is left.
+func lostHistory(name string, lines []catalog.Line, snaps []catalog.Snapshot,
+	newest catalog.Snapshot) []health.Finding {
+	isUndecided := func(l catalog.Line) bool { return l.Line == newest.Line && l.Empty && l.Unconfirmed() }
+	if !slices.ContainsFunc(lines, isUndecided) ||
+		slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Current && !s.Failed() }) {
+		return nil
+	}
+	return []health.Finding{health.NewFinding(problem.Critical, health.Stores,
+		"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
+		"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line)}
 }
 
 // unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.

@@ -15,12 +15,15 @@ import (
 // On some servers, an object with the name of a directory hides that directory from listings, even as an old version.
 // So an empty listing is proven before anything is stored or deleted because of it.
 
-var errHidden = errors.New("is not in the store's listing")
+// ErrHidden is in the error of a listing if a link or a stray object can hide a part of the store.
+var ErrHidden = storage.ErrKey
+
+var errUnlisted = errors.New("is not in the store's listing")
 
 // unlisted returns the error for an object that exists, and that no command would find.
 func unlisted(key string) error {
 	return fmt.Errorf("%s %w: remove the object that has the name of a directory above it, with all its versions and "+
-		"delete markers", key, errHidden)
+		"delete markers", key, errUnlisted)
 }
 
 // isListed reports whether a listing has key.
@@ -86,7 +89,7 @@ func refuseHiddenFolders(folders []string, snaps []catalog.Snapshot) error {
 			return s.Committed && (strings.HasSuffix(key, s.ID) || strings.HasSuffix(key, s.Line))
 		}) {
 			return fmt.Errorf("%w: %s can hide backups: if it is a link, put its target in its place; if it is an "+
-				"object, remove it with all its versions", storage.ErrKey, key)
+				"object, remove it with all its versions", ErrHidden, key)
 		}
 	}
 	return nil

@@ -32,14 +32,14 @@ func TestHiddenBackups(t *testing.T) {
 	r := open(t, Options{Stores: named(memory.New(nil), store)})
 	snap, _ := take(t, r, testTime, 5, database(100, 1))
 	store.dir = "snapshots"
-	wantError(t, "copy", r.Copy(t.Context(), snap.In(r.Stores()[0]), r.Stores()[1], nil), errHidden)
+	wantError(t, "copy", r.Copy(t.Context(), snap.In(r.Stores()[0]), r.Stores()[1], nil), errUnlisted)
 
 	up := begin(t, open(t, Options{Stores: named(store)}), testTime.Add(time.Hour), 6)
 	if _, err := up.Data(t.Context(), from(database(100, 2))); err != nil {
 		t.Fatal(err)
 	}
 	_, err := up.Commit(t.Context(), testManifest(6))
-	wantError(t, "commit", err, errHidden)
+	wantError(t, "commit", err, errUnlisted)
 }
 
 // What is left of a protected backup is no leftover.
@@ -86,7 +86,7 @@ func TestHiddenLines(t *testing.T) {
 	take(t, r, testTime, 5, database(100, 1))
 	seen := catalog.Seen{ClusterID: "0123456789abcdef", Revision: 1, Time: testTime}
 	_, _, _, err := r.Continue(t.Context(), seen)
-	wantError(t, "hidden", err, errHidden, "lines/")
+	wantError(t, "hidden", err, errUnlisted, "lines/")
 	store.dir = ""
 	if _, opened, _, err := r.Continue(t.Context(), seen); err != nil || !opened {
 		t.Errorf("missing: opened %v: %v", opened, err)
@@ -108,10 +108,10 @@ func TestHiddenMarks(t *testing.T) {
 			t.Fatal(err)
 		}
 		store.dir = "marks"
-		wantError(t, "delete", r.Delete(t.Context(), snap), errHidden)
-		wantError(t, "release", r.RemoveMark(t.Context(), keep), errHidden)
+		wantError(t, "delete", r.Delete(t.Context(), snap), errUnlisted)
+		wantError(t, "release", r.RemoveMark(t.Context(), keep), errUnlisted)
 		both := open(t, Options{Stores: named(limited, memory.New(nil))})
-		wantError(t, "copy", both.Copy(t.Context(), snap, both.Stores()[1], nil), errHidden)
+		wantError(t, "copy", both.Copy(t.Context(), snap, both.Stores()[1], nil), errUnlisted)
 		store.dir = ""
 		if err := r.Delete(t.Context(), other); err != nil || len(list(t, r)) != 1 {
 			t.Errorf("after the repair: %v", err)

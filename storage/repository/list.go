@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -189,7 +189,7 @@ func (r *Repository) manifest(ctx context.Context, s Named, snap catalog.Snapsho
 	}
 	if err != nil {
 		return catalog.Manifest{}, nil, &VerifyError{snap.ID, s.Name, key, "manifest",
-			"it is not the manifest of this backup: " + printed.Line(err.Error()), err}
+			"it is not the manifest of this backup: " + strings.ReplaceAll(err.Error(), "\n", " "), err}
 	}
 	return m, b, nil
 }
