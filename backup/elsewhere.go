@@ -53,6 +53,11 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
+	if s.newLine && s.line.Parent != "" && h.Backup.ID == "" && !h.Unknown && identity.BeganEmpty(s.usable[0]) {
+		s.line.Empty = true // it has gone back, and the backups that would show how far may only be out of sight
+		return append(alerts, fmt.Sprintf("no earlier backup was found, so the new one does not become the latest: put "+
+			"them back; or, to keep what runs now: requorum lines accept %s %s", r.Cluster, s.line.Line))
+	}
 	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
 		return alerts
 	}
