@@ -161,7 +161,9 @@ func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error
 	checks = append(checks, data...)
 	refusals = append(refusals,
 		r.refuseForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members))...)
-	refusals = append(refusals, r.compareReplaced(ctx, &plan, o)...)
+	if obstacles(data, nil) == nil { // else no flag would help
+		refusals = append(refusals, r.compareReplaced(ctx, &plan, o)...)
+	}
 	size := int64(0)
 	for _, s := range o.statuses {
 		size = max(size, s.DBSize)

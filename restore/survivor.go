@@ -281,10 +281,10 @@ func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory
 			served = max(served, s.Revision)
 		}
 	}
-	// Revisions do not show all that a stopped member can have alone, so a person may insist on it.
-	insists := r.ReplaceHealthy == r.Cluster &&
-		slices.ContainsFunc(r.stoppedDisks(ctx, o), func(s survivor) bool { return s.Name == name })
-	if len(o.healthy) > 0 && !insists && (served == 0 || r.findFullerDisk(ctx, o, served) == nil) {
+	mayBeAhead := func(s survivor) bool { // perhaps only in its raft log
+		return s.revision > served || s.Name == name && s.log.DBIndex < s.log.Change && s.maxRevision() > served
+	}
+	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(r.stoppedDisks(ctx, o), mayBeAhead)) {
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and so nothing of it needs to be "+
 			"recovered: take a backup with %q", name, r.Cluster, r.commandLine("backup"))
 	}
