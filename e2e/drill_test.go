@@ -541,7 +541,7 @@ func keepRegistered(ctx context.Context, client *clientv3.Client, key string) {
 	}
 }
 
-// Whoever can write to the store can change a report. What it says then does not become a command.
+// Any writer of the store can change a report. What it says then does not become a command.
 func TestChangedReportStaysText(t *testing.T) {
 	s := newSingleSite(t)
 	s.backup()

@@ -15,6 +15,18 @@ func moveOver(t *testing.T, dir, old string) {
 	tool(t, "mv", old, dir)
 }
 
+// takeLaterDiskAway takes a backup, writes more, and moves the data dir to DIR.away. It returns DIR.
+func takeLaterDiskAway(t *testing.T, s *site) string {
+	t.Helper()
+	s.put(1, 5)
+	s.backup()
+	s.put(6, 8)
+	s.Stop(t)
+	dir := s.Members[0].DataDir
+	tool(t, "mv", dir, dir+".away")
+	return dir
+}
+
 // The disk is away for the plan, and returns in some form while the question is open.
 func TestDataAppearsDuringTheQuestion(t *testing.T) {
 	t.Parallel()
@@ -29,12 +41,7 @@ func TestDataAppearsDuringTheQuestion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSingleSite(t)
-			s.put(1, 5)
-			s.backup()
-			s.put(6, 8)
-			s.Stop(t)
-			dir := s.Members[0].DataDir
-			tool(t, "mv", dir, dir+".away")
+			dir := takeLaterDiskAway(t, s)
 			answer := s.ask("restore dcs")
 			if c.remove == "" {
 				s.run("import", "dcs", filepath.Join(dir+".away", "member", "snap", "db")).Exits(t, command.ExitOK)
@@ -47,15 +54,10 @@ func TestDataAppearsDuringTheQuestion(t *testing.T) {
 	}
 }
 
-// Revisions do not show that a disk from before a restore, or the backup of a cluster that began anew, has nothing more.
+// A disk from before a restore, or the backup of a cluster that began anew, can have more despite a lower revision.
 func TestLowerRevisionsAreNamed(t *testing.T) {
 	s := newSingleSite(t)
-	s.put(1, 5)
-	s.backup()
-	s.put(6, 8)
-	s.Stop(t)
-	dir := s.Members[0].DataDir
-	tool(t, "mv", dir, dir+".away")
+	dir := takeLaterDiskAway(t, s)
 	s.restore()
 	s.Stop(t)
 	moveOver(t, dir, dir+".away")

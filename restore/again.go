@@ -47,6 +47,14 @@ func (r *restoration) noteDisks(ctx context.Context, plan *Plan, o *observation)
 	return err
 }
 
+// diskRevision returns the highest revision of the databases that the plan saw, or 0.
+func (p *Plan) diskRevision() (revision int64) {
+	for _, log := range p.Disks {
+		revision = max(revision, log.DBRevision)
+	}
+	return revision
+}
+
 // watchedCluster returns the cluster whose later writes a plan would lose, and the run whose dirs are read there.
 func (r *restoration) watchedCluster(plan *Plan) (*restoration, string, error) {
 	if plan.Source.Kind == "survivor" && !plan.Source.Past {
@@ -146,10 +154,7 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 // refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
 // its value from the agents. No flag gives that up: agents destroy data of their own when they find older settings.
 func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) error {
-	var planned int64
-	for _, log := range x.plan.Disks {
-		planned = max(planned, log.DBRevision)
-	}
+	planned := x.plan.diskRevision()
 	if len(x.plan.Source.Keys) == 0 || len(disks) == 0 || planned == 0 {
 		return nil
 	}
@@ -194,10 +199,7 @@ const (
 // findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
 // the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
 func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witness string, revision int64, err error) {
-	known := x.plan.Source.Revision
-	for _, log := range x.plan.Disks {
-		known = max(known, log.DBRevision)
-	}
+	known := max(x.plan.Source.Revision, x.plan.diskRevision())
 	var unchanged []survivor
 	for _, s := range disks {
 		seen, ok := x.plan.Disks[s.Name]

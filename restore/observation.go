@@ -217,6 +217,16 @@ func (o *observation) answered(clientURL string) bool {
 	})
 }
 
+// servedRevision returns the highest revision of the members that serve, or 0 if none has reported one.
+func (o *observation) servedRevision() (served int64) {
+	for _, s := range o.statuses {
+		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
+			served = max(served, s.Revision)
+		}
+	}
+	return served
+}
+
 // errorAt returns why a member did not answer from here.
 func (o *observation) errorAt(clientURL string) error {
 	for _, s := range o.statuses {

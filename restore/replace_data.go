@@ -57,12 +57,7 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 // compareReplaced refuses to replace a member that does not serve and has a later revision than the cluster. A lower
 // one can be of another history, which the plan notes.
 func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observation) (refusals []agents.Refusal) {
-	var served int64
-	for _, s := range o.statuses {
-		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
-			served = max(served, s.Revision)
-		}
-	}
+	served := o.servedRevision()
 	for _, s := range r.stoppedDisks(ctx, o) {
 		if s.maxRevision() > 1 {
 			plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+

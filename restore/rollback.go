@@ -278,17 +278,14 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 }
 
 // keptRevision returns a revision that the dirs had when the run kept them, or 0.
-func (p *Plan) keptRevision() (revision int64) {
+func (p *Plan) keptRevision() int64 {
 	if p.Elsewhere != "" { // it has looked at other disks
 		return 0
 	}
 	if p.Source.Kind == "survivor" {
-		revision = p.Source.Revision
+		return max(p.Source.Revision, p.diskRevision())
 	}
-	for _, log := range p.Disks {
-		revision = max(revision, log.DBRevision)
-	}
-	return revision
+	return p.diskRevision()
 }
 
 // chooseOldDirs returns the most recent data in the dirs that a run kept, by term and index of the raft log, with the

@@ -275,12 +275,7 @@ func addSurvivorFlag(refused error, s survivor) error {
 // chooseSurvivor returns the survivor that --from names.
 func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory, o *observation,
 	name string) (*databaseSource, error) {
-	var served int64
-	for _, s := range o.statuses {
-		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
-			served = max(served, s.Revision)
-		}
-	}
+	served := o.servedRevision()
 	mayBeAhead := func(s survivor) bool { // perhaps only in its raft log
 		return s.revision > served || s.Name == name && s.log.DBIndex < s.log.Change && s.maxRevision() > served
 	}

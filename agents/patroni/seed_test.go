@@ -57,7 +57,7 @@ func TestSeed(t *testing.T) {
 			}
 			want := dynamicConfig
 			if test.protected {
-				want = string(protectSlots([]byte(want)))
+				want = strings.TrimSuffix(want, "}") + `, "ignore_slots": [{"type":"logical"},{"type":"physical"}]}`
 			}
 			if err != nil || string(keys[dir+"config"]) != want || (seed.Note != "") != test.protected ||
 				string(keys[dir+"initialize"]) != test.initialize {

@@ -36,7 +36,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 }
 
 // refuseLinks returns an error if a name before a slash of key is a link. No listing shows what is behind it, and
-// whoever made it would choose what root reads and writes.
+// its author would choose what root reads and writes.
 func (s *Store) refuseLinks(key string) error {
 	for i, c := range key {
 		if c != '/' {

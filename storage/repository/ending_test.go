@@ -71,7 +71,8 @@ func TestLinkedMark(t *testing.T) {
 		t.Fatalf("the mark is in %q", marks)
 	}
 	listed, _ := r.Marks(t.Context())
-	if err := r.refuseProtected(t.Context(), keep.Backup); err == nil || !listed.Protected(keep.Backup) {
+	err = r.refuseProtected(t.Context(), keep.Backup)
+	if !errors.Is(err, ErrProtected) || !listed.Protected(keep.Backup) {
 		t.Errorf("the backup can be deleted: %v", err)
 	}
 }
