@@ -53,10 +53,13 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
-	if s.newLine && s.line.Parent != "" && h.Backup.ID == "" && !h.Unknown && identity.BeganEmpty(s.usable[0]) {
-		s.line.Empty = true // it has gone back, and the backups that would show how far may only be out of sight
-		return append(alerts, fmt.Sprintf("no earlier backup was found, so the new one does not become the latest: put "+
-			"them back; or, to keep what runs now: requorum lines accept %s %s", r.Cluster, s.line.Line))
+	if s.newLine && h.WentBack == "" && identity.BeganEmpty(s.usable[0]) {
+		if missing := r.describeMissing(ctx); missing != "" {
+			s.line.Empty = true
+			return append(alerts, fmt.Sprintf("%s, so the cluster may have gone back, and the new backup does not become "+
+				"the latest: put back what was moved; or, to keep what runs now: requorum lines accept %s %s", missing,
+				r.Cluster, s.line.Line))
+		}
 	}
 	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
 		return alerts
@@ -65,6 +68,22 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	h.Line = s.line
 	alerts = append(alerts, h.WentBack+". The new backup does not become the latest: "+h.Advice(r.Cluster))
 	return []string{strings.Join(alerts, "; ")}
+}
+
+// describeMissing describes the backups that a new line would have to be compared with, if no store lists them.
+func (r *backupRun) describeMissing(ctx context.Context) string {
+	lines, _ := r.Repository.Lines(ctx) // Continue has reported what cannot be read
+	snaps, _ := r.Repository.Snapshots(ctx)
+	if _, known := catalog.Current(lines); !known {
+		return ""
+	}
+	if id := r.Repository.LostBackup(ctx, lines, snaps); id != "" {
+		return "backup " + id + " was not found"
+	}
+	if _, _, err := catalog.FindAny(lines, snaps, "latest", r.Now()); err != nil {
+		return "no earlier backup was found"
+	}
+	return ""
 }
 
 // errNewLine means that a backup must begin again, because the keys of its objects contain the line.

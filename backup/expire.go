@@ -348,7 +348,9 @@ func (r *expireRun) applyVerdicts(ctx context.Context) error {
 	if err := copyProtection(ctx, r.Repository, r.snaps, r.marks); err != nil {
 		r.log.Warn("not every store knows which backups are protected", "error", err)
 	}
-	r.warnOfMissing()
+	for _, id := range r.marks.Missing(r.snaps) {
+		r.log.Warn("a protected backup is missing: put it back or, if it is gone for good, release it", "backup", id)
+	}
 	writeMarks(ctx, r.Repository, r.out.Verdicts, r.marks)
 	for i := range r.out.Verdicts {
 		v := &r.out.Verdicts[i]
@@ -373,19 +375,6 @@ func (r *expireRun) applyVerdicts(ctx context.Context) error {
 		r.log.Warn("marks that have lost their meaning could not be removed", "error", err)
 	}
 	return nil
-}
-
-// warnOfMissing warns of protected backups that no store lists.
-func (r *expireRun) warnOfMissing() {
-	for _, store := range r.Repository.Stores() {
-		for _, m := range r.marks.In(store) {
-			isOwn := func(s catalog.Snapshot) bool { return s.ID == m.Backup }
-			if m.Kind == catalog.MarkKeep && !slices.ContainsFunc(r.snaps, isOwn) {
-				r.log.Warn("a protected backup is missing: put it back or, if it is gone for good, delete its mark",
-					"backup", m.Backup, "store", store, "mark", m.Key())
-			}
-		}
-	}
 }
 
 // sweep removes leftovers of uploads.

@@ -414,15 +414,3 @@ func TestCheckReportsLostBackups(t *testing.T) {
 	tool(t, "rm", "-r", filepath.Join(s.storeDir(), "dcs", "snapshots", first.Line))
 	s.run("check", "dcs").Exits(t, 2, "the line before it has no good backup")
 }
-
-// The lines show that the cluster went back, also while its backups are away.
-func TestEmptyStartWhileBackupsAreAway(t *testing.T) {
-	s := newSingleSite(t)
-	s.put(1, 5)
-	folder := filepath.Join(s.storeDir(), "dcs", "snapshots", s.backup().Line)
-	tool(t, "mv", folder, filepath.Join(s.dir, "away"))
-	s.restartEmpty()
-	s.backup()
-	tool(t, "mv", filepath.Join(s.dir, "away"), folder)
-	s.run("check", "dcs").Exits(t, 2, "was started empty")
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 func newKeepCommand(a *app) *cobra.Command {
@@ -45,6 +46,11 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 		return err
 	}
 	_, point, err := t.findPointIn(ctx, repo, state.Request{At: ref, Whole: true, Damaged: true})
+	if release && errors.Is(err, catalog.ErrNothingToRestore) {
+		if marks, _ := repo.Marks(ctx); marks.Protected(ref) { // its backup is gone
+			point, err = state.Point{Source: &state.Source{Backup: catalog.Snapshot{ID: ref}}}, nil
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -69,10 +69,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
 		if s.SnapshotsErr == nil {
-			runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without records, less is known
-			c.add(missingCopies(repo, c.Cluster, newest, s.Snapshots, runs)...)
-			c.add(missingLater(ctx, repo, c.Cluster, newest, runs)...)
-			c.add(lostHistory(c.Cluster, lines, s.Snapshots, newest)...)
+			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
+			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)
 		}
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
@@ -84,9 +82,13 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 
 // missingCopies returns a problem for each store that lacks the newest backup. A copy may be under way for an hour, to
 // a store that has backups, until the run has left its record.
-func missingCopies(repo *repository.Repository, name string, newest catalog.Snapshot, all []catalog.Snapshot,
-	runs []catalog.Run) (problems []health.Finding) {
+func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
+	all []catalog.Snapshot) (problems []health.Finding) {
 	lacking := slices.DeleteFunc(repo.Stores(), func(store string) bool { return slices.Contains(newest.Stores, store) })
+	if len(lacking) == 0 {
+		return nil
+	}
+	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without records, less is known
 	mayRun := time.Since(newest.Time) < time.Hour &&
 		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID })
 	for _, store := range lacking {
@@ -100,40 +102,29 @@ func missingCopies(repo *repository.Repository, name string, newest catalog.Snap
 	return problems
 }
 
-// missingLater returns a problem if the records name a later backup than the newest, and no store has it.
-func missingLater(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
-	runs []catalog.Run) []health.Finding {
-	since := newest.Time.Add(time.Second) // its time has whole seconds; that of its record is exact
-	if i := slices.IndexFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID }); i >= 0 {
-		since = runs[i].Started
-	}
-	for _, run := range slices.Backward(runs) {
-		if catalog.CheckID(catalog.KindBackup, run.Snapshot) != nil || run.Snapshot == newest.ID ||
-			run.Started.Before(since) || run.Started.After(time.Now()) {
-			continue
-		}
-		snaps, err := repo.Snapshots(ctx) // again, because it may have been taken in this moment
-		if err != nil || slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == run.Snapshot }) {
-			return nil
-		}
-		return []health.Finding{health.NewFinding(problem.Warning, health.Stores,
-			fmt.Sprintf("backup %s was taken after %s, and is in no store", run.Snapshot, newest.ID),
-			"requorum backup "+name+"; and find out what has removed it")}
-	}
-	return nil
-}
-
-// lostHistory returns a problem if the newest backup is of an empty start, and none of the line before is left.
-func lostHistory(name string, lines []catalog.Line, snaps []catalog.Snapshot,
-	newest catalog.Snapshot) []health.Finding {
+// missingBackups returns a problem for each backup that no store lists, although a record shows it to be the last one,
+// or a mark protects it. The last one is what shows whether an etcd that was started empty has lost data.
+func missingBackups(ctx context.Context, repo *repository.Repository, name string, lines []catalog.Line,
+	snaps []catalog.Snapshot, newest catalog.Snapshot) (problems []health.Finding) {
 	isUndecided := func(l catalog.Line) bool { return l.Line == newest.Line && l.Empty && l.Unconfirmed() }
-	if !slices.ContainsFunc(lines, isUndecided) ||
-		slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Current && !s.Failed() }) {
-		return nil
+	isGood := func(s catalog.Snapshot) bool { return s.Current && !s.Failed() }
+	switch lost := repo.LostBackup(ctx, lines, snaps); {
+	case slices.ContainsFunc(lines, isUndecided) && !slices.ContainsFunc(snaps, isGood):
+		problems = append(problems, health.NewFinding(problem.Critical, health.Stores,
+			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
+			"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line))
+	case lost != "":
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			"backup "+lost+" was taken after the others of its line, and is in no store",
+			"put it back, or: requorum backup "+name+"; and find out what has removed it"))
 	}
-	return []health.Finding{health.NewFinding(problem.Critical, health.Stores,
-		"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
-		"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line)}
+	marks, _ := repo.Marks(ctx) // Marked has warned
+	for _, id := range marks.Missing(snaps) {
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			"the protected backup "+id+" is in no store",
+			"put it back; if it is gone for good: requorum keep --release "+name+" "+id).About(id))
+	}
+	return problems
 }
 
 // unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.

@@ -134,6 +134,8 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 		leave("changes of users or roles in backup " + latest.ID + " are missing")
 	case unconfirmed || h.Recorded && h.Line.FirstRevision < latest.Revision:
 		switch same := r.compare(ctx, m); {
+		case same == cluster.Equal && lostBackup(ctx, stored, lines, snaps) != "":
+			lacks = "it may lack the data of a later backup that is in no store"
 		case same == cluster.Equal && latest.ID == newest.ID && m.AuthRevision <= 1 && !m.AuthEnabled: // no hash has users
 			h.open(lines, seen, "the data of backup "+latest.ID+" is back, after the empty line "+h.Line.Line)
 			h.Returned, h.Line.Parent, h.Line.ParentKnown = true, latest.Line, true
@@ -172,6 +174,16 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
 		latest.Time.Format(time.RFC3339), latest.Revision)
 	return h
+}
+
+// lostBackup returns the last backup if only a record names it, or "".
+func lostBackup(ctx context.Context, stored Backups, lines []catalog.Line, snaps []catalog.Snapshot) string {
+	if recorded, ok := stored.(interface {
+		LostBackup(context.Context, []catalog.Line, []catalog.Snapshot) string
+	}); ok {
+		return recorded.LostBackup(ctx, lines, snaps)
+	}
+	return ""
 }
 
 // lastBefore returns the last good backup in the line of latest from before the cluster went back, or else latest.

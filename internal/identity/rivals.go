@@ -47,8 +47,11 @@ func Rivals(ctx context.Context, stored Manifests, lines []catalog.Line, snaps [
 	newest := slices.IndexFunc(snaps, func(s catalog.Snapshot) bool { // one from the future only shows a wrong clock
 		return s.Line == m.Line && !s.Failed() && !s.Time.After(now)
 	})
+	chosen := slices.ContainsFunc(lines, func(l catalog.Line) bool { return l.Line == m.Line && l.Accepted })
 	for i, s := range snaps {
-		hides := func(g gap) bool { return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported) }
+		hides := func(g gap) bool { // who accepts a line decides against the others
+			return isIn(g, s.Time) && (s.Line == m.Line || g[0].IsZero() && !s.Imported && !chosen)
+		}
 		if i == newest && s.Time.After(m.Time) && s.Revision < m.Revision {
 			gaps = append(gaps, gap{m.Time, s.Time.Add(time.Second)})
 		}

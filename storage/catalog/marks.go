@@ -107,6 +107,13 @@ func (m Marks) Lacks(store string) (missing []BackupMark) {
 // Protected reports whether any store has a mark that protects the backup.
 func (m Marks) Protected(backup string) bool { return m.protected[backup] }
 
+// Missing returns the ids of the protected backups that are not among snaps.
+func (m Marks) Missing(snaps []Snapshot) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.protected)), func(id string) bool {
+		return slices.ContainsFunc(snaps, func(s Snapshot) bool { return s.ID == id })
+	})
+}
+
 // Released reports whether any store has a mark by which a person confirmed a loss of keys after the backup.
 func (m Marks) Released(backup string) bool { return m.released[backup] }
 

@@ -205,9 +205,8 @@ func (f finder) latest() (Snapshot, string, error) {
 	if !ok {
 		why := reasonSuffix(joinNotes(note, other))
 		if s, _, ok := f.pick(func(s Snapshot) bool { return f.imports[s.Line] }); ok {
-			return Snapshot{}, "", notFoundf("the only good backups of this cluster are imported ones%s; name one, "+
-				"such as %s",
-				why, s.ID)
+			return Snapshot{}, "", notFoundf("the only good backups of this cluster are imported ones, or of a line that "+
+				"nobody has confirmed%s; name one, such as %s", why, s.ID)
 		}
 		return Snapshot{}, "", notFoundf("there is no good backup of this cluster%s", why)
 	}

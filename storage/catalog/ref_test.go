@@ -119,7 +119,7 @@ func TestFind(t *testing.T) {
 		{lines, "yesterday", "", "neither latest, an id"},
 		{nil, "latest", "bk0000000000", "no line is known"},
 		{[]Line{line("1", -100, LineImport), line("2", -10, LineImport), imported}, "latest", "",
-			"imported ones; name one, such as bk0000000000"},
+			"nobody has confirmed; name one, such as bk0000000000"},
 	} {
 		got, note, err := Find(test.lines, snaps, test.ref, now)
 		if err != nil {

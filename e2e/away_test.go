@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// moveAway moves a backup out of the store, which keeps its lines and records.
+func (s *site) moveAway(b taken) (putBack func()) {
+	s.t.Helper()
+	folder, away := filepath.Dir(filepath.Join(s.storeDir(), "dcs", b.Data.Key)), filepath.Join(s.dir, b.ID)
+	tool(s.t, "mv", folder, away)
+	return func() { tool(s.t, "mv", away, folder) }
+}
+
+// Lines and records show that the cluster may have gone back, also while its last backup is away.
+func TestGoingBackWhileBackupsAreAway(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(s *site) (goBack func()){
+		"empty": func(s *site) func() { return s.restartEmpty },
+		"empty with an unknown id": func(s *site) func() {
+			s.backup()
+			s.lose()
+			s.restore()
+			tool(s.t, "rm", "-r", filepath.Join(s.storeDir(), "dcs"))
+			return s.restartEmpty
+		},
+		"on a disk with the backup before": func(s *site) func() {
+			s.backup()
+			dir, old := s.Members[0].DataDir, filepath.Join(s.dir, "old")
+			s.Stop(s.t)
+			tool(s.t, "cp", "-a", dir, old)
+			s.Start(s.t)
+			return func() {
+				s.Stop(s.t)
+				tool(s.t, "rm", "-r", dir)
+				tool(s.t, "mv", old, dir)
+				s.Start(s.t)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleSite(t)
+			s.put(1, 5)
+			goBack := prepare(s)
+			s.put(6, 9)
+			full := s.backup()
+			putBack := s.moveAway(full)
+			goBack()
+			first, second := s.backup(), s.backup()
+			if first.Line != second.Line {
+				t.Errorf("two lines were opened: %s and %s", first.Line, second.Line)
+			}
+			s.run("check", "dcs").Exits(t, 2, "was started empty")
+			putBack()
+			s.run("check", "dcs").Exits(t, 2, "was started empty", "--at "+full.ID)
+			s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+			s.run("lines", "accept", "dcs", first.Line).Exits(t, command.ExitOK)
+			if third := s.backup(); third.Line != first.Line {
+				t.Errorf("line %s was opened after %s was accepted", third.Line, first.Line)
+			}
+			s.healthy()
+		})
+	}
+}
+
+func TestMissingProtectedBackup(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	kept := s.backup()
+	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitOK)
+	s.backup()
+	s.moveAway(kept)
+	s.run("check", "dcs").Exits(t, 1, "requorum keep --release dcs "+kept.ID)
+	s.run("expire", "dcs").Exits(t, command.ExitOK, "a protected backup is missing")
+	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitNothing)
+	s.run("keep", "--release", "dcs", kept.ID).Exits(t, command.ExitOK)
+	s.healthy()
+}
