@@ -32,7 +32,7 @@ type HostKeyError struct {
 }
 
 func (e *HostKeyError) Error() string {
-	const atConsole = "at the host's console (ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub)"
+	const atConsole = "at the host's console (cat /etc/ssh/ssh_host_*_key.pub | ssh-keygen -lf -)"
 	name, known := knownhosts.Normalize(e.Host), strings.Join(e.Known, ", ")
 	files := cmp.Or(strings.Join(e.Files, ", "), "any known_hosts file, because none exists")
 	if len(e.Unreadable) > 0 {

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -67,6 +69,17 @@ func shortenError(err error) error {
 	return &shortError{printed.Line(text), err}
 }
 
+// hideToken removes the session token of the configuration or the environment, because a server can quote the request.
+func (s *Store) hideToken(err error) error {
+	token := cmp.Or(s.o.SessionToken, os.Getenv("AWS_SESSION_TOKEN"))
+	const enough = 16 // to recognize a token whose end was cut off
+	before, _, found := strings.Cut(err.Error(), token[:min(len(token), enough)])
+	if token == "" || !found {
+		return err
+	}
+	return &shortError{before + "(session token)", err}
+}
+
 // shortError wraps a long error with a short text.
 type shortError struct {
 	text string
@@ -87,7 +100,7 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s %s: %w", op, key, context.Cause(ctx))
 	}
-	e := &storage.Error{Op: op, Store: s.name, Key: key, Err: shortenError(err)}
+	e := &storage.Error{Op: op, Store: s.name, Key: key, Err: s.hideToken(shortenError(err))}
 	if errors.Is(err, storage.ErrKey) {
 		return e
 	}

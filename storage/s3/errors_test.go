@@ -241,3 +241,17 @@ func TestKMSRightsAreNamed(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestQuotedSessionTokenIsHidden(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, "<Error><Code>InvalidToken</Code><Message>bad token "+r.Header.Get("X-Amz-Security-Token")+
+			"</Message></Error>", http.StatusForbidden)
+	}))
+	defer server.Close()
+	s := adjusted(t, Options{Bucket: "b", Endpoint: server.URL, AccessKeyID: "a", SecretAccessKey: "s",
+		SessionToken: strings.Repeat("hush", 200)})
+	_, err := s.Get(t.Context(), "key", 0)
+	if err == nil || !strings.Contains(err.Error(), "bad token") || strings.Contains(err.Error(), "hush") {
+		t.Errorf("the error is %v", err)
+	}
+}

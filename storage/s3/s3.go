@@ -27,6 +27,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/logging"
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/storage"
@@ -164,6 +165,7 @@ func open(ctx context.Context, o Options, adjust ...func(*s3.Options)) (*Store, 
 		// Every upload brings its own checksum.
 		c.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		c.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		c.Logger = logging.Nop{} // it would write the words of a server to the terminal
 		c.HTTPSignerV4 = proxySigner{c.HTTPSignerV4}
 		c.HTTPClient = &watchdog{client: cfg.HTTPClient, stall: stallAfter, answer: answerWithin,
 			assemble: assembleWithin}
