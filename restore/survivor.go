@@ -280,8 +280,9 @@ func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory
 		return s.revision > served || s.Name == name && s.log.DBIndex < s.log.Change && s.maxRevision() > served
 	}
 	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(r.stoppedDisks(ctx, o), mayBeAhead)) {
-		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and so nothing of it needs to be "+
-			"recovered: take a backup with %q", name, r.Cluster, r.commandLine("backup"))
+		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and no stopped disk shows a later "+
+			"revision: take a backup with %q. If the cluster went back and has passed that disk since, stop etcd on all "+
+			"members, and repeat this", name, r.Cluster, r.commandLine("backup"))
 	}
 	found, unreadable, err := r.disks(ctx, o)
 	if err != nil {
@@ -381,7 +382,8 @@ func (r *restoration) recoverCopy(ctx context.Context, s survivor, dst *os.File,
 	if err := r.fetchDB(ctx, s, dst, progress); err != nil {
 		return "", err
 	}
-	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: s.status != nil})
+	streamed := s.status != nil // only then does it end with a checksum
+	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: streamed, Unhashed: !streamed})
 	if err != nil {
 		return "", fmt.Errorf("check the database of %s: %w", s.Name, err)
 	}
