@@ -193,6 +193,9 @@ func TestPutDeletedKeysBack(t *testing.T) {
 		"leave      /service/main/history  (Patroni owns it)")
 	s.run("restore-keys", "dcs", "--prefix", "/service/", "--at", good, "--yes", "--overwrite").Exits(t, command.ExitOK,
 		"create     /service/main/config", "1 of 1 keys written")
+	etcdtest.Put(t, client, "/service/main/config", `{"ttl":30,"pause":true,"requorum_hold":{"pauses":true}}`)
+	s.run("restore-keys", "dcs", "--prefix", "/service/", "--at", good, "--yes", "--overwrite").Exits(t, command.ExitOK,
+		"nothing to write", "a restore holds the scope")
 	s.run("restore-keys", "dcs", "--prefix", "/app/counter", "--at", good, "--yes", "--overwrite").Exits(t,
 		command.ExitOK,
 		"overwrite  /app/counter", "1 of 1 keys written")

@@ -31,3 +31,9 @@ func PossibleScopes(key string) []string { return dirsOf(key) }
 // ScopeKeys returns the names of the keys that Patroni has in the directory of a scope. The keys of members are in
 // "members/".
 func ScopeKeys() []string { return slices.Concat(plainKeys(), []string{"members/"}) }
+
+// IsHeld reports whether the value of a scope's key config shows that a restore holds the scope.
+func IsHeld(config []byte) bool {
+	_, held := holdOf(config)
+	return held
+}

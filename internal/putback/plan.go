@@ -203,7 +203,7 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 			candidates[dir] = true
 		}
 	}
-	scopes := make(map[string]bool)
+	scopes, held := make(map[string]bool), make(map[string]bool)
 	for _, dir := range r.Scopes {
 		scopes[dir] = true
 	}
@@ -226,6 +226,9 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 			for _, dir := range patroni.ScopesOf(keys) {
 				scopes[dir] = true
 			}
+			for _, kv := range keys {
+				held[string(kv.Key)] = held[string(kv.Key)] || patroni.IsHeld(kv.Value)
+			}
 		}
 	}
 	return func(key string, overwrite bool) string {
@@ -234,6 +237,8 @@ func patroniKeys(ctx context.Context, f *state.Finder, client *cluster.Client, r
 			case !scopes[dir]:
 			case key != dir+"config":
 				return "Patroni owns it"
+			case held[key]:
+				return "a restore holds the scope, or held it then: finish that, or choose another moment"
 			case !overwrite:
 				return "Patroni's configuration: --overwrite writes it"
 			}
