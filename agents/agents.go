@@ -195,6 +195,8 @@ type Restored struct {
 	Later *Options
 	// Written contains the keys that agents' edits wrote into the file.
 	Written map[string]bool
+	// KeysInDoubt means that the keys of [Seeder.Seed] may have changed after they were read.
+	KeysInDoubt bool
 	// Change writes to the restored cluster. It applies all changes, or none and returns false if a key no longer has
 	// its ModRevision. It is nil if Verify must not write.
 	Change func(ctx context.Context, changes ...Change) (ok bool, err error)

@@ -180,12 +180,13 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 		Risk: olderSettingsRisk, Flag: sameCommand}}
 }
 
-// refuseUnseenKeys returns an overtakenError because the keys of the agents may have changed since the plan. It only
-// adds a note if the source is a disk, because the spool may have its last good copy.
+// refuseUnseenKeys returns an overtakenError because the keys of the agents may have changed since the plan. If the
+// source is a disk, the spool may have its last good copy, so the run continues, and the agents are told.
 func (x *execution) refuseUnseenKeys(why string) error {
 	what := "the settings of the agents may have changed unseen since the plan: " + why
 	if x.plan.Source.Kind == "survivor" {
-		x.addNote("%s; %s", what, olderSettingsRisk)
+		x.plan.Source.KeysInDoubt = true
+		x.addNote("%s; check them afterwards", what)
 		return nil
 	}
 	return overtakenError{agents.Refusal{What: what, Risk: olderSettingsRisk, Flag: sameCommand}}

@@ -125,7 +125,9 @@ type Source struct {
 	Note  string    `json:"note,omitempty"`  // how it was chosen, and how far off it is
 	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
 	Keys map[string][]byte `json:"keys,omitempty"`
-	Gap  string            `json:"gap,omitempty"` // why the disks may lack what was acknowledged before the end
+	// KeysInDoubt means that the old cluster may have had newer values of Keys than the plan saw.
+	KeysInDoubt bool   `json:"keys_in_doubt,omitempty"`
+	Gap         string `json:"gap,omitempty"` // why the disks may lack what was acknowledged before the end
 	// Candidates are all that were considered, the best first, with a word on each that was passed over.
 	Candidates []Candidate `json:"candidates,omitempty"`
 }

@@ -258,7 +258,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	}
 	if p.release.protects {
 		v.Checks = append(v.Checks, agents.Check{Name: "the primary's settings were read",
-			Detail: p.release.primary + " was missing in the plan, so older settings may be in use. " + protectedNote})
+			Detail: p.release.primary + " may have had newer settings than the plan saw. " + protectedNote})
 	}
 	if p.release.last.Rewritten {
 		v.Checks = append(v.Checks, agents.Check{Name: "the planned settings stayed", Detail: "config was replaced " +

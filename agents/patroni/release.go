@@ -31,7 +31,7 @@ type release struct {
 	handedOver map[string]int64    // by URL, the timeline on which it had
 
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
-	protects bool     // the primary is none of them, so the release has set ignore_slots
+	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -272,7 +272,7 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 			return nil, "waits for " + n.label + " to register"
 		}
 	}
-	if !slices.Contains(r.read, leader.URL) {
+	if r.done.KeysInDoubt || !slices.Contains(r.read, leader.URL) {
 		own := withoutHold(s.scope.value("config"))
 		protected := parseConfig(protectSlots(own))
 		h.Ignores = protected.own("ignore_slots")

@@ -557,6 +557,13 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 	}
 }
 
+func TestSettingsInDoubtKeepTheSlots(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+	w.r.done.KeysInDoubt = true
+	w.expect(1, "db1")
+	w.lead("db1", 4, string(protectSlots([]byte(dynamic))))
+}
+
 func TestSystemIdentifier(t *testing.T) {
 	w := newWorld(t, agents.Options{}, nil, nil)
 	w.nodes["db1"], w.nodes["db2"] = demotedAt(1, 0x5000), replicaAt(1, 0x5000)

@@ -67,8 +67,9 @@ func (p *play) advice(r command.Result, given []string) (flags []string, again b
 		return flags, len(flags) > 0
 	case command.ExitAgents:
 		said := r.Stdout + r.Stderr
+		complete := strings.Contains(said, "All known nodes answer") // this operator knows that there is no other
 		for _, flag := range []string{"--patroni-sync remove", giveUp} {
-			if strings.Contains(said, flag) && !slices.Contains(given, flag) && (flag != giveUp || p.gone != nil) {
+			if strings.Contains(said, flag) && !slices.Contains(given, flag) && (flag != giveUp || p.gone != nil || complete) {
 				flags = append(flags, flag)
 			}
 		}
