@@ -48,6 +48,7 @@ func TestPruneSavesWhatNoBackupHas(t *testing.T) {
 	want := s.rows()
 	r := s.restore("--at", b.ID, "--replace-healthy", "dcs")
 	kept, objects := s.Members[0].DataDir+".before-"+r.Run, len(s.objects())
+	tool(t, "mkdir", s.Members[0].DataDir+".before-upgrade") // a person's, which is no run's
 
 	s.run("runs", "prune", "dcs", "--dry-run").Exits(t, command.ExitOK, "would remove "+kept, "would save it first",
 		"removes 1 key", `"/orders/" (1 written)`)

@@ -70,7 +70,9 @@ func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[
 	runs := map[string]bool{}
 	for _, s := range states {
 		for _, run := range s.Kept {
-			runs[run] = true
+			if catalog.CheckID(catalog.KindRun, run) == nil { // a person may have made DIR.before-upgrade
+				runs[run] = true
+			}
 		}
 	}
 	var kept []Kept

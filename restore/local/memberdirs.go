@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // memberDirs are the directories of one member on this machine, with symbolic links resolved.
@@ -144,9 +143,7 @@ func (p *memberDirs) keptRuns() (runs []string, err error) {
 			return nil, fmt.Errorf("%s: %w", p.member.Name, err)
 		}
 		for _, e := range entries {
-			run, ok := strings.CutPrefix(e.Name(), filepath.Base(unit)+".before-")
-			// A person may have made DIR.before-upgrade.
-			if ok && catalog.CheckID(catalog.KindRun, run) == nil && !slices.Contains(runs, run) {
+			if run, ok := strings.CutPrefix(e.Name(), filepath.Base(unit)+".before-"); ok && !slices.Contains(runs, run) {
 				runs = append(runs, run)
 			}
 		}
