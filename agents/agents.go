@@ -177,8 +177,11 @@ type Baseline struct {
 	Data    json.RawMessage `json:"data,omitempty"`    // what the kind needs in Verify
 	// Warnings are what a person must do before etcd opens.
 	Warnings []string `json:"warnings,omitempty"`
-	// Served reports that etcd served until the restore stopped it. The restore sets it.
+	// Served reports that etcd has served since the plan. The restore sets it if it replaces a cluster that serves, and
+	// a later gate if the programs have seen one.
 	Served bool `json:"served,omitempty"`
+	// Outdated reports that the programs have other values for the keys of [Seeder.Seed] than at the first gate.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // Restored describes the restored cluster to [Agent.Verify].

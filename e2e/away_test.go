@@ -3,6 +3,7 @@ package e2e
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -77,5 +78,27 @@ func TestMissingProtectedBackup(t *testing.T) {
 	s.run("expire", "dcs").Exits(t, command.ExitOK, "a protected backup is missing")
 	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitNothing)
 	s.run("keep", "--release", "dcs", kept.ID).Exits(t, command.ExitOK)
+	s.healthy()
+}
+
+// A store that is not mounted looks like that of a new cluster, until it is back.
+func TestEmptyStartWhileTheStoreIsAway(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	s.lose()
+	s.restore() // so that an empty start has another cluster id
+	folder, away := filepath.Join(s.storeDir(), "dcs"), filepath.Join(s.dir, "away")
+	tool(t, "rm", "-r", folder)
+	full := s.backup()
+	tool(t, "mv", folder, away)
+	s.restartEmpty()
+	time.Sleep(time.Second) // lines are ordered by their seconds
+	empty := s.backup()
+	tool(t, "cp", "-a", away+"/.", folder)
+	s.run("check", "dcs").Exits(t, 2, "was started empty", "--at "+full.ID)
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+	s.run("lines", "accept", "dcs", empty.Line).Exits(t, command.ExitOK)
+	s.backup()
 	s.healthy()
 }

@@ -242,3 +242,16 @@ func TestPruneDoesNotRelyOnAMarkedBackup(t *testing.T) {
 	})
 	s.prune(1)
 }
+
+// The rollback of a member that was away needs its old dir.
+func TestPruneKeepsWhatARollbackNeeds(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 5)
+	s.backup()
+	s.Kill(t)
+	r, away := s.restore(), s.Members[2]
+	s.run("rollback", "dcs", "--yes", "--without", away.Name).Exits(t, command.ExitPartly)
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "--unproven")
+	tool(t, "test", "-d", away.DataDir+".before-"+r.Run)
+}

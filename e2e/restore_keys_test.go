@@ -246,3 +246,23 @@ func TestRestoreKeysWithRightsToOneKey(t *testing.T) {
 		})
 	}
 }
+
+// A client has written the wanted value itself, so the undo must not take it back.
+func TestUndoLeavesWhatAClientWrote(t *testing.T) {
+	s := newSingleSite(t)
+	write := func(value string, keys ...string) {
+		for _, key := range keys {
+			etcdtest.Put(t, s.Client(t), key, value)
+		}
+	}
+	write("old", "/app/1", "/app/2", "/app/3")
+	s.backup()
+	write("new", "/app/1", "/app/2")
+	etcdtest.Delete(t, s.Client(t), "/app/3")
+	answer := s.ask("restore-keys dcs --prefix /app/ --overwrite")
+	write("old", "/app/1", "/app/3")
+	r := answer()
+	r.Exits(t, command.ExitPartly, "1 of 3 keys written")
+	id := regexp.MustCompile(`--undo (\w+)`).FindStringSubmatch(r.Stdout)[1]
+	s.run("restore-keys", "dcs", "--undo", id, "--yes").Exits(t, command.ExitOK, "1 of 1 keys written")
+}

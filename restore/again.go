@@ -170,6 +170,8 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 	}
 	if gap := x.describeGap(disks); err == nil && gap != "" {
 		err = errors.New(gap)
+	} else if err == nil && disks[0].maxRevision() < planned {
+		err = errors.New("the disks are older than those that it saw")
 	}
 	if cause := context.Cause(ctx); cause != nil || changed == "" && err == nil {
 		return cause

@@ -170,6 +170,43 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	}
 }
 
+// A witness is a seeder whose programs report something new at the gate.
+type witness struct {
+	seeder
+	later agents.Baseline
+}
+
+func (w witness) Gate(_ context.Context, known agents.Known) (b agents.Baseline, _ error) {
+	if known.Before != nil {
+		b = w.later
+	}
+	b.Data = []byte("{}")
+	return b, nil
+}
+
+// The agents know of an etcd that has served since the plan, and has left no disk.
+func TestAgentsHaveSeenEtcd(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	b.Kill(t)
+	b.Wipe(t)
+	general, err := leased.New(leased.Options{Prefix: "/app/"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, later := range []agents.Baseline{{Served: true}, {Outdated: true}} {
+		agent := witness{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}, later}
+		_, err = b.restorer(nil, func(o *restore.Options) {
+			o.Agents = []agents.Configured{{Name: "app", Agent: agent}}
+		}).Run(t.Context())
+		if !errors.As(err, new(agents.Refusal)) || !strings.Contains(err.Error(), "may have changed unseen") {
+			t.Errorf("with %+v, want a refusal: %v", later, err)
+		}
+	}
+}
+
 // A disk that cannot be read at the last moment does not show that the settings are as the plan saw them.
 func TestSettingsMayChangeUnseen(t *testing.T) {
 	t.Parallel()

@@ -148,15 +148,29 @@ func (x *execution) holdLate(ctx context.Context) error {
 	return nil
 }
 
-// gate asks the agents while no client can write. Their answers are the baseline for the proof.
+// gate asks the agents while no client can write. Their answers are the baseline for the proof. They also know of an
+// etcd that has served since the plan, and has left no disk.
 func (x *execution) gate(ctx context.Context) error {
 	begun := x.Now()
 	defer func() { x.waiting.Gate += x.Now().Sub(begun).Seconds() }()
 	answers, err := agents.Gate(ctx, x.Agents, nil, x.plan.Gate)
-	if err == nil {
-		x.plan.Gate = answers
+	if err != nil {
+		return err
 	}
-	return err
+	for name, b := range answers {
+		switch {
+		case len(x.plan.Source.Keys) == 0:
+		case b.Outdated:
+			err = x.refuseUnseenKeys(name + " reports other ones")
+		case b.Served && !x.plan.Gate[name].Served && len(x.plan.Disks) == 0:
+			err = x.refuseUnseenKeys(name + " has seen an etcd that served")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	x.plan.Gate = answers
+	return nil
 }
 
 // fewAgents is the number of agents up to which plans and progress describe each of them in full.

@@ -176,6 +176,11 @@ func (r *restoration) findUnproven(ctx context.Context, of, last Plan) (why stri
 	if r.Unproven == nil {
 		return "", nil
 	}
+	if last.Of == of.Run && len(last.Without) > 0 { // it puts the old dirs of these members back when they return
+		if why, err := r.Unproven(ctx, last.Run); why != "" || err != nil {
+			return why, err
+		}
+	}
 	return r.Unproven(ctx, of.Run)
 }
 

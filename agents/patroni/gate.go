@@ -88,6 +88,7 @@ type baseline struct {
 	Unused    bool              `json:"unused,omitempty"`    // the backup has no member, and no node answered
 	Keyless   bool              `json:"keyless,omitempty"`   // the backup has no settings
 	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
+	Settings  string            `json:"settings,omitempty"`  // their digest
 	TTL       time.Duration     `json:"ttl,omitempty"`
 	// Listed reports that a node has named the members of a scope that was not held, so no successor is unknown.
 	Listed bool `json:"listed,omitempty"`
@@ -214,7 +215,11 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if known, err = parseBaseline(*where.Before); err != nil {
 			return base, err
 		}
-		base.Served, answers = where.Before.Served, a.withAgentsOf(known, where.Before.Missing...).ask(ctx)
+		a = a.withAgentsOf(known, where.Before.Missing...)
+		answers = a.ask(ctx)
+		if base.Served = where.Before.Served || slices.ContainsFunc(answers, known.sawEtcdSince); base.Served {
+			base.Outdated = a.hasOtherSettings(ctx, known, answers)
+		}
 	} else {
 		s := newScope(a.dir)
 		if where.Keys != nil {
@@ -232,6 +237,22 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 	return base, err
 }
 
+// sawEtcdSince reports whether a node has seen etcd since its last answer.
+func (b baseline) sawEtcdSince(w answer) bool {
+	seen := b.node(w.base).Seen
+	return w.err == nil && seen > 0 && w.DCSLastSeen > seen
+}
+
+// hasOtherSettings reports whether a node that answers has other settings than the plan was told.
+func (a *Scope) hasOtherSettings(ctx context.Context, known baseline, answers []answer) bool {
+	return known.Settings != "" && slices.ContainsFunc(askAll(answers, func(w answer) (config []byte) {
+		if w.err == nil {
+			config = a.client.tryGet(ctx, w.endpoint, "/config")
+		}
+		return config
+	}), func(config []byte) bool { return len(parseConfig(config)) > 0 && digestOf(config) != known.Settings })
+}
+
 // findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
 // has the leader key as far as the nodes still know, or "".
 func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answers []answer, leader string) {
@@ -246,7 +267,7 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	answers = a.ask(ctx)
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
-		Keyless: s.config == nil, Names: map[string]string{},
+		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{},
 		Unused: !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
 	known.Nameless = findNameless(now.history, known.Then.Timeline, now.then.Timeline)
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
@@ -290,7 +311,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 	for _, w := range answers {
 		b.Asked = append(b.Asked, w.base)
 		one := before.node(w.base)
-		if served && !w.endsOwnWAL() {
+		if served && (!w.endsOwnWAL() || w.Timeline > one.Position.Timeline) {
 			one.Led, one.Seen = "", 0
 		}
 		if w.err != nil {

@@ -223,3 +223,30 @@ func TestLonePrimaryIsNoProof(t *testing.T) {
 		}
 	}
 }
+
+// A later gate notices that etcd has served since the plan, and then trusts none of the plan's answers.
+func TestEtcdServesAfterThePlan(t *testing.T) {
+	t.Parallel()
+	for _, served := range []bool{false, true} {
+		l := newLab(t, 2, "4.1.4")
+		for _, n := range l.nodes {
+			n.sees, n.config = false, `{"ttl":30}`
+		}
+		a := l.agent(Options{})
+		planned, err := a.Gate(t.Context(), agents.Known{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.nodes[1].server.Close()
+		l.do(func() {
+			n := l.nodes[0]
+			n.sees, n.role, n.config = served, "replica", `{"ttl":30,"synchronous_mode":true}`
+		})
+		base, err := a.Gate(t.Context(), agents.Known{Before: &planned})
+		known, _ := parseBaseline(base)
+		if _, proven := known.primary(); err != nil || proven == served || base.Served != served ||
+			base.Outdated != served {
+			t.Errorf("served %v: %+v, %v", served, base.Detail, err)
+		}
+	}
+}

@@ -83,6 +83,14 @@ func (s settings) protectsMore(other settings) bool {
 // settingsOf returns the settings in the value of a config key, without its hold.
 func settingsOf(config []byte) settings { return parseConfig(withoutHold(config)).settings() }
 
+// digestOf returns a digest of the settings in the value of a config key, or "" without one.
+func digestOf(config []byte) string {
+	if config == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, settingsOf(config)))) // fmt sorts a map
+}
+
 // protectSlots returns a config with which Patroni drops no replication slot. Otherwise it drops every slot that its
 // settings do not name.
 func protectSlots(value []byte) []byte {

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -43,7 +44,9 @@ func Rivals(ctx context.Context, stored Manifests, lines []catalog.Line, snaps [
 	now time.Time) (rivals []catalog.Snapshot) {
 	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
 	catalog.Mark(snaps, lines)
-	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
+	})
 	newest := slices.IndexFunc(snaps, func(s catalog.Snapshot) bool { // one from the future only shows a wrong clock
 		return s.Line == m.Line && !s.Failed() && !s.Time.After(now)
 	})

@@ -25,14 +25,19 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to save
 	if err := refuseSplitKeys(ctx, client, steps); err != nil {
 		return o, err
 	}
-	if err := refuseReplaced(ctx, client, steps); err != nil {
+	changed, err := findChanged(ctx, client, steps)
+	if err != nil {
 		return o, adviseRights(err)
 	}
-	if o.Saved, err = save(ctx, f, client, to, steps); err != nil {
-		return o, fmt.Errorf("nothing was written, because the keys cannot be saved first: %w", err)
+	// A key that is left alone is not saved, so that the undo leaves it alone, too.
+	writes := slices.DeleteFunc(slices.Clone(steps), func(s Step) bool { return changed[s.Key()] })
+	if len(writes) > 0 {
+		if o.Saved, err = save(ctx, f, client, to, writes); err != nil {
+			return o, fmt.Errorf("nothing was written, because the keys cannot be saved first: %w", err)
+		}
 	}
 	o.Results = map[string]Result{}
-	err = Write(ctx, client, slices.Values(steps), func(s Step, r Result) {
+	done := func(s Step, r Result) {
 		o.Results[s.Key()] = r
 		switch r {
 		case Written:
@@ -44,7 +49,13 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to save
 				"or pipe requorum get --print-value-only into etcdctl put", printed.Line(s.Key()))
 		}
 		o.Left++
-	})
+	}
+	for _, s := range steps {
+		if changed[s.Key()] {
+			done(s, Conflict)
+		}
+	}
+	err = Write(ctx, client, slices.Values(writes), done)
 	f.Say("%d of %d keys written", len(o.Results)-o.Left, len(steps))
 	return o, adviseRights(err)
 }

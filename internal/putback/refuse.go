@@ -68,25 +68,25 @@ func refuseSplitKeys(ctx context.Context, client *cluster.Client, steps []Step) 
 	return context.Cause(ctx)
 }
 
-// refuseReplaced looks again at the last moment. The transactions compare only revisions, and a cluster that was
-// rebuilt since the plan can have another value at the same revision.
-func refuseReplaced(ctx context.Context, client *cluster.Client, steps []Step) error {
-	seen := map[string]*history.Key{}
+// findChanged looks again at the last moment, and returns the keys that were changed since the plan. The transactions
+// compare only revisions, so it refuses a cluster that was rebuilt, and has another value at the same revision.
+func findChanged(ctx context.Context, client *cluster.Client, steps []Step) (map[string]bool, error) {
+	seen, changed := map[string]*history.Key{}, map[string]bool{}
 	for _, s := range steps {
-		if s.After != nil {
-			seen[s.Key()] = s.After
-		}
+		seen[s.Key()], changed[s.Key()] = s.After, s.After != nil // unless it is still there
 	}
 	for now, err := range readEach(ctx, client, slices.Collect(maps.Keys(seen))) {
-		same := true
-		if err == nil && now.ModRevision == seen[now.Key].ModRevision {
-			same, err = history.SameValue(now, *seen[now.Key])
-		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if !same {
-			return agents.Refusal{
+		planned := seen[now.Key]
+		if changed[now.Key] = planned == nil || now.ModRevision != planned.ModRevision; changed[now.Key] {
+			continue
+		}
+		if same, err := history.SameValue(now, *planned); err != nil {
+			return nil, err
+		} else if !same {
+			return nil, agents.Refusal{
 				What: fmt.Sprintf("the cluster was replaced since the plan: %s has another value at revision %d",
 					state.ShowKey(now.Key), now.ModRevision),
 				Risk: "values would be overwritten that were neither shown nor saved",
@@ -94,7 +94,7 @@ func refuseReplaced(ctx context.Context, client *cluster.Client, steps []Step) e
 			}
 		}
 	}
-	return nil
+	return changed, nil
 }
 
 // refuseQuota returns a refusal if the writes can bring a member to its quota. Free pages in its database do not count,

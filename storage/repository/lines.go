@@ -74,7 +74,22 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	}
 	lines := slices.Collect(maps.Values(all))
 	catalog.SortLines(lines)
+	doubtSecondBeginning(lines)
 	return lines, err
+}
+
+// doubtSecondBeginning makes a line unconfirmed that was opened as the first one, although there are earlier ones and
+// none has its cluster id. These were out of sight, so its cluster was compared with nothing. lines must be sorted.
+func doubtSecondBeginning(lines []catalog.Line) {
+	ids := map[string]bool{}
+	for i, l := range lines {
+		if l.Source == catalog.LineLive && l.ParentKnown && l.Parent == "" && len(ids) > 0 && !ids[l.ClusterID] {
+			lines[i].Empty = true
+		}
+		if l.ClusterID != "" {
+			ids[l.ClusterID] = true
+		}
+	}
 }
 
 // OpenLine writes the object of a new line to every store. A store that has it keeps it. An error names the stores that
