@@ -215,9 +215,13 @@ func logFiles(dir string) ([]string, error) {
 	for _, e := range entries {
 		var seq, index uint64
 		_, err := fmt.Sscanf(e.Name(), "%016x-%016x.wal", &seq, &index)
-		if err == nil && filepath.Ext(e.Name()) == ".wal" {
-			files = append(files, file{e.Name(), seq})
+		if err != nil || filepath.Ext(e.Name()) != ".wal" {
+			continue
 		}
+		if info, err := os.Stat(filepath.Join(dir, e.Name())); err == nil && !info.Mode().IsRegular() { // a pipe blocks
+			return nil, fmt.Errorf("%q in %s is no regular file: move it away", e.Name(), dir)
+		}
+		files = append(files, file{e.Name(), seq})
 	}
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%s holds no write-ahead log: %w", dir, os.ErrNotExist)

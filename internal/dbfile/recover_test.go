@@ -218,6 +218,14 @@ func TestLogDamage(t *testing.T) {
 	if err != nil || whole.Damage != "" || whole.Index < 2 || whole.Term < 2 || whole.ClusterID == 0 {
 		t.Fatalf("log %+v, error %v", whole, err)
 	}
+	other := filepath.Join(wal, "0000000000000001-0000000000000099.wal") // a pipe would block its reader
+	if err := os.Symlink(os.DevNull, other); err != nil {
+		t.Fatal(err)
+	}
+	_, err = dbfile.ReadLog(t.Context(), wal)
+	if err == nil || !strings.Contains(err.Error(), "no regular file") || os.Remove(other) != nil {
+		t.Errorf("with a device in the log: %v", err)
+	}
 	// The log begins after the end of the database.
 	var late bytes.Buffer
 	if err := dbfile.CopyLog(t.Context(), wal, whole.Index-1, &late); err != nil {
