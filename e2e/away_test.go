@@ -94,6 +94,9 @@ func TestEmptyStartWhileTheStoreIsAway(t *testing.T) {
 	tool(t, "mv", folder, away)
 	s.restartEmpty()
 	time.Sleep(time.Second) // lines are ordered by their seconds
+	s.backup()
+	s.lose()
+	s.restore() // its line follows from the empty one
 	empty := s.backup()
 	tool(t, "cp", "-a", away+"/.", folder)
 	s.run("check", "dcs").Exits(t, 2, "was started empty", "--at "+full.ID)
@@ -101,4 +104,25 @@ func TestEmptyStartWhileTheStoreIsAway(t *testing.T) {
 	s.run("lines", "accept", "dcs", empty.Line).Exits(t, command.ExitOK)
 	s.backup()
 	s.healthy()
+}
+
+// A damaged backup still shows what the cluster had.
+func TestEmptyStartAfterFailedVerification(t *testing.T) {
+	s := newSingleSite(t)
+	s.putEach("/app/", 5)
+	full := s.backup()
+	file := filepath.Join(s.storeDir(), "dcs", full.Data.Key)
+	whole := read(t, file)
+	write(t, file, make([]byte, len(whole)))
+	if s.run("verify", "dcs").Code == command.ExitOK {
+		t.Fatal("the backup is not damaged")
+	}
+	s.restartEmpty()
+	s.putEach("/other/", 12)
+	s.run("check", "dcs").Exits(t, 2, "was started empty", "has failed its verification")
+	s.backup()
+	write(t, file, whole)
+	time.Sleep(time.Second) // verdicts are ordered by their seconds
+	s.run("verify", "dcs", full.ID).Exits(t, command.ExitOK)
+	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
 }

@@ -595,3 +595,32 @@ func TestEffectBesideALargeBackup(t *testing.T) {
 	s.Stop(t)
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "the last writes of backup "+full.ID)
 }
+
+// The spool has the last copy of a disk that is lost while the question is open.
+func TestSourceIsLostDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string]bool{"it restarts empty": true, "it restarts whole": false} {
+		t.Run(name, func(t *testing.T) {
+			s := newSingleSite(t)
+			s.put(1, 5)
+			s.backup()
+			s.put(6, 8)
+			s.Kill(t)
+			answer := s.ask("restore dcs")
+			if lost {
+				s.Wipe(t)
+			}
+			s.Start(t)
+			s.put(9, 9)
+			r := answer()
+			r.Exits(t, command.ExitRefused)
+			kept := s.spooled()
+			if (len(kept) == 1) != lost || lost && !strings.Contains(r.Stdout, "import dcs "+kept[0]) {
+				t.Fatalf("the spool has %q after %s", kept, r.Stdout)
+			}
+			if lost {
+				s.run("import", "dcs", kept[0]).Exits(t, command.ExitOK, "8 keys")
+			}
+		})
+	}
+}

@@ -347,7 +347,8 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		for _, ch := range changes {
 			swaps = append(swaps, cluster.Swap(ch))
 		}
-		return c.Swap(ctx, swaps...)
+		ok, _, err := c.Swap(ctx, swaps...)
+		return ok, err
 	}
 	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.Agents) > fewAgents+1}
 	done.Tell = watch.report

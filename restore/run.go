@@ -93,17 +93,22 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 			}
 		}
 		if err != nil {
-			x.prepared.close()
-			return Report{}, errors.Join(err, x.removeSpool(x.plan.Run))
+			return Report{}, x.giveUp(ctx, err)
 		}
 	}
 	if x.supersedes != nil {
 		if err := x.supersede(ctx, *x.supersedes); err != nil {
-			x.prepared.close()
-			return Report{}, errors.Join(err, x.removeSpool(x.plan.Run))
+			return Report{}, x.giveUp(ctx, err)
 		}
 	}
 	return x.execute(ctx)
+}
+
+// giveUp removes the files of a run that has changed nothing, and returns the reason.
+func (x *execution) giveUp(ctx context.Context, reason error) error {
+	x.keepLastCopy(ctx)
+	x.prepared.close()
+	return errors.Join(reason, x.removeSpool(x.plan.Run))
 }
 
 // resume continues an unfinished run.

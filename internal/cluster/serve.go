@@ -137,7 +137,9 @@ type Swap struct {
 
 // Swap applies all swaps in one transaction. If a key has another revision than required, Swap applies none and returns
 // false. Keys are written without a lease. After an error, it is unknown whether the swaps were applied.
-func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok bool, err error) {
+// repeated reports that an earlier attempt had no response, and may have applied them.
+func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok, repeated bool, err error) {
+	attempts := 0
 	request := &pb.TxnRequest{}
 	for _, s := range swaps {
 		request.Compare = append(request.Compare, &pb.Compare{
@@ -156,10 +158,10 @@ func (c *Client) Swap(ctx context.Context, swaps ...Swap) (ok bool, err error) {
 	}
 	err = c.callAny(ctx, fmt.Sprintf("change of %d keys", len(swaps)), func(ctx context.Context, e *endpoint) error {
 		answer, err := pb.NewKVClient(e.conn).Txn(ctx, request)
-		ok = answer.GetSucceeded()
+		ok, attempts = answer.GetSucceeded(), attempts+1
 		return err
 	})
-	return ok && err == nil, err
+	return ok && err == nil, attempts > 1, err
 }
 
 // prefixEnd returns the end of the range of all keys with the prefix, as a RangeEnd of etcd.

@@ -64,10 +64,35 @@ func CompareAfterFall(ctx context.Context, c *cluster.Client, statuses []cluster
 	now time.Time, fall catalog.Seen) Continuity {
 	lines, linesErr := stored.Lines(ctx)
 	snaps, snapsErr := stored.Snapshots(ctx)
-	latest, _, err := catalog.Find(lines, snaps, "latest", now)
-	if err != nil || len(lines) == 0 {
-		return Continuity{Unknown: linesErr != nil || snapsErr != nil || !fall.Time.IsZero()} // it may be unmounted
+	compare := func(snaps []catalog.Snapshot) Continuity {
+		latest, _, err := catalog.Find(lines, snaps, "latest", now)
+		if err != nil || len(lines) == 0 {
+			return Continuity{Unknown: linesErr != nil || snapsErr != nil || !fall.Time.IsZero()} // it may be unmounted
+		}
+		return compareWithLatest(ctx, c, statuses, stored, lines, snaps, latest, now, fall)
 	}
+	h := compare(snaps)
+	isLater := func(s catalog.Snapshot) bool { return s.Failed() && !s.Time.Before(h.Backup.Time) }
+	if h.WentBack != "" || !slices.ContainsFunc(snaps, isLater) {
+		return h
+	}
+	witnesses := slices.Clone(snaps) // a damaged backup has a manifest that shows what the cluster had
+	for i := range witnesses {
+		witnesses[i].FailedAt = time.Time{}
+	}
+	later := compare(witnesses)
+	if later.WentBack == "" {
+		return h
+	}
+	if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == later.Backup.ID && s.Failed() }) {
+		later.WentBack += ", but has failed its verification, so it may not be restorable"
+	}
+	return later
+}
+
+// compareWithLatest is [CompareAfterFall] with what the stores list.
+func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus, stored Backups,
+	lines []catalog.Line, snaps []catalog.Snapshot, latest catalog.Snapshot, now time.Time, fall catalog.Seen) Continuity {
 	// A member without a leader may be what is left of the cluster that was replaced.
 	statuses = slices.DeleteFunc(slices.Clone(statuses), func(s cluster.MemberStatus) bool { return s.Leader == 0 })
 	serving := c.Serving(ctx, statuses) // after the listing, so that no backup is newer than the answers

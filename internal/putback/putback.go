@@ -79,7 +79,7 @@ const (
 // Writer is the running cluster.
 type Writer interface {
 	// Swap is [cluster.Client.Swap].
-	Swap(ctx context.Context, swaps ...cluster.Swap) (ok bool, err error)
+	Swap(ctx context.Context, swaps ...cluster.Swap) (ok, repeated bool, err error)
 	// GetKey is [cluster.Client.GetKey].
 	GetKey(ctx context.Context, key string) (*mvccpb.KeyValue, error)
 }
@@ -109,18 +109,19 @@ func Write(ctx context.Context, w Writer, steps iter.Seq[Step], done func(Step, 
 			n += step.Before.ValueSize
 		}
 		if len(batch) == maxOperations || size+n > maxBytes {
-			if err := writeBatch(ctx, w, batch, done); err != nil {
+			if err := writeBatch(ctx, w, batch, false, done); err != nil {
 				return err
 			}
 			batch, size = batch[:0], 0
 		}
 		batch, size = append(batch, step), size+n
 	}
-	return writeBatch(ctx, w, batch, done)
+	return writeBatch(ctx, w, batch, false, done)
 }
 
 // writeBatch writes steps in one transaction. If it is too large, or a key has changed, it writes each half separately.
-func writeBatch(ctx context.Context, w Writer, batch []Step, done func(Step, Result)) error {
+// tried reports that an attempt without a response may have written them.
+func writeBatch(ctx context.Context, w Writer, batch []Step, tried bool, done func(Step, Result)) error {
 	if len(batch) == 0 {
 		return nil
 	}
@@ -128,19 +129,21 @@ func writeBatch(ctx context.Context, w Writer, batch []Step, done func(Step, Res
 	if err != nil {
 		return err
 	}
-	ok, err := w.Swap(ctx, swaps...)
-	result := Written
+	ok, repeated, err := w.Swap(ctx, swaps...)
+	result, tried := Written, tried || repeated
 	switch {
 	case ok:
 	case err != nil && !errors.Is(err, cluster.ErrTooLarge):
 		return err
 	case len(batch) > 1:
-		if err := writeBatch(ctx, w, batch[:len(batch)/2], done); err != nil {
+		if err := writeBatch(ctx, w, batch[:len(batch)/2], tried, done); err != nil {
 			return err
 		}
-		return writeBatch(ctx, w, batch[len(batch)/2:], done)
+		return writeBatch(ctx, w, batch[len(batch)/2:], tried, done)
 	case err != nil:
 		result = TooLarge
+	case !tried:
+		result = Conflict
 	default:
 		if result, err = judgeChanged(ctx, w, swaps[0]); err != nil {
 			return err

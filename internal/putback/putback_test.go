@@ -31,16 +31,16 @@ func (c *fakeCluster) put(key, value string) {
 	c.keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), ModRevision: c.revision}
 }
 
-func (c *fakeCluster) Swap(_ context.Context, swaps ...cluster.Swap) (bool, error) {
+func (c *fakeCluster) Swap(_ context.Context, swaps ...cluster.Swap) (ok, repeated bool, err error) {
 	if c.calls++; len(swaps) > 128 {
 		c.t.Errorf("a transaction has %d operations", len(swaps))
 	}
 	if err := c.before(c.calls); err != nil {
-		return false, err
+		return false, false, err
 	}
 	for _, s := range swaps {
 		if kv := c.keys[s.Key]; kv != nil && kv.ModRevision != s.ModRevision || kv == nil && s.ModRevision != 0 {
-			return false, nil
+			return false, false, nil
 		}
 	}
 	for _, s := range swaps {
@@ -49,9 +49,10 @@ func (c *fakeCluster) Swap(_ context.Context, swaps ...cluster.Swap) (bool, erro
 		}
 	}
 	if c.calls == c.lost { // the client tries another endpoint
-		return c.Swap(context.Background(), swaps...)
+		ok, _, err = c.Swap(context.Background(), swaps...)
+		return ok, true, err
 	}
-	return true, nil
+	return true, false, nil
 }
 
 func (c *fakeCluster) GetKey(_ context.Context, key string) (*mvccpb.KeyValue, error) {
@@ -124,6 +125,22 @@ func TestWrite(t *testing.T) {
 	}
 	if len(c.keys) != len(past) {
 		t.Errorf("%d keys, want %d", len(c.keys), len(past))
+	}
+}
+
+// Another command has written the same value, so this one has not.
+func TestWrittenByAnother(t *testing.T) {
+	c := &fakeCluster{t: t, keys: map[string]*mvccpb.KeyValue{}, before: func(int) error { return nil }}
+	c.put("/k", "past")
+	var got Result
+	for d := range history.Compare(keysOf(map[string]string{"/k": "past"}), keysOf(nil)) {
+		err := Write(t.Context(), c, slices.Values([]Step{{Difference: d}}), func(_ Step, r Result) { got = r })
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got != Conflict {
+		t.Errorf("the result is %q", got)
 	}
 }
 

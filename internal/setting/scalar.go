@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 var (
@@ -20,8 +21,11 @@ func Scalar(text string) string {
 	if plainScalar.MatchString(text) && !yamlWord.MatchString(text) {
 		return text
 	}
-	if !strings.Contains(text, "'") && strconv.CanBackquote(text) {
+	if !strings.Contains(text, "'") && !strings.ContainsFunc(text, isUnprintable) {
 		return "'" + text + "'"
 	}
 	return strconv.Quote(text)
 }
+
+// isUnprintable reports whether a character needs an escape. To YAML, some beyond ASCII end a line, also in a comment.
+func isUnprintable(r rune) bool { return !strconv.IsPrint(r) || r == utf8.RuneError }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 )
@@ -81,4 +82,4 @@ func SSHHost(user string, peerURLs []string) string {
 }
 
 // oneLine returns the text of an error for a comment or a warning.
-func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
+func oneLine(err error) string { return printed.Line(strings.Join(strings.Fields(err.Error()), " ")) }

@@ -113,7 +113,9 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 // inspectDeep finds out how etcd is run, and what on the host would make a restore fail.
 func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State) {
 	s.Problems = append(s.Problems, p.inspectPlaces(s)...)
-	s.Listed = readMembers(p.dbPath(p.unitDir()))
+	if p.checkDB(p.unitDir()) == nil {
+		s.Listed = readMembers(p.dbPath(p.unitDir()))
+	}
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.problems...)
 	if dir := p.unitDir(); o.owner.lacksAccess(dir) {

@@ -54,6 +54,10 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		return fmt.Errorf("%s: %w", p.member.Name, err)
 	}
 	l := &restore.RaftLog{Written: lastWrite(wal).UTC(), DBBytes: info.Size()}
+	if err := p.checkDB(unit); err != nil {
+		l.Problem, l.DBDamage, s.Log = err.Error(), err.Error(), l
+		return nil
+	}
 	at, err := readPosition(p.dbPath(unit))
 	if err == nil && at != nil {
 		l.DBIndex, l.DBRevision, l.Version, l.DBAuth = at.Index, at.Revision, at.ClusterVersion, at.AuthHash
@@ -65,7 +69,11 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	if err != nil || at != nil && req.Hash { // the check tells damage from other errors
 		hashDB(ctx, p.dbPath(unit), l)
 	}
-	log, logErr := dbfile.ReadLog(ctx, wal)
+	var log dbfile.Log
+	logErr := p.checkLog(unit, wal)
+	if logErr == nil {
+		log, logErr = dbfile.ReadLog(ctx, wal)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -155,15 +163,18 @@ func readPosition(path string) (*dbfile.Position, error) {
 }
 
 // fetchLog writes the entries above an index of one of the member's raft logs.
-func (p *memberDirs) fetchLog(ctx context.Context, req restore.FetchRequest, w io.Writer) error {
-	wal := p.wal
+func (p *memberDirs) fetchLog(ctx context.Context, req restore.FetchRequest, w io.Writer) (err error) {
+	unit, wal := p.unitDir(), p.wal
 	if req.Before != "" {
-		var err error
-		if _, wal, err = p.keptDirs(); err != nil {
-			return fmt.Errorf("%s: %w", p.member.Name, err)
-		}
+		unit, wal, err = p.keptDirs()
 	}
-	if err := dbfile.CopyLog(ctx, wal, req.After, w); err != nil {
+	if err == nil {
+		err = p.checkLog(unit, wal)
+	}
+	if err == nil {
+		err = dbfile.CopyLog(ctx, wal, req.After, w)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", p.member.Name, err)
 	}
 	return nil
@@ -172,6 +183,9 @@ func (p *memberDirs) fetchLog(ctx context.Context, req restore.FetchRequest, w i
 // mayHaveJoined reports whether the database may be that of a member. An etcd that was started on a lost disk, and has
 // ended because the others know it, leaves a database without members, and no log.
 func (p *memberDirs) mayHaveJoined() bool {
+	if p.checkDB(p.unitDir()) != nil {
+		return true
+	}
 	members, err := dbfile.ReadMembers(p.dbPath(p.unitDir()))
 	return err != nil || len(members) > 0
 }

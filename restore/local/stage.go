@@ -299,10 +299,17 @@ func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer)
 		return p.fetchLog(ctx, req, w)
 	}
 	unit := p.unitDir()
-	if req.Before != "" {
+	if req.Staged {
+		unit = p.units()[0].Staged
+	} else if req.Before != "" {
 		unit = p.units()[0].Before
 	}
 	path := p.dbPath(unit)
+	f, err := p.openDB(unit)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.member.Name, err)
+	}
+	defer f.Close()
 	unlock, free, err := lockDB(path)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.member.Name, err)
@@ -311,11 +318,6 @@ func (h *Host) Fetch(ctx context.Context, req restore.FetchRequest, w io.Writer)
 	if !free && !req.Running {
 		return p.hostError(restore.HostRunning, "stop it first", "a process uses %s", path)
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.member.Name, err)
-	}
-	defer f.Close()
 	if !free {
 		return p.copyIdle(ctx, f, w)
 	}

@@ -362,3 +362,22 @@ func TestStateOfAnotherUser(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+// The user of etcd gets what a restore reads in the data dir, so a link there must not lead to root's files.
+func TestLinkInDataDir(t *testing.T) {
+	m := newMachine(t)
+	data, secret := m.mkdir("data", alice), m.write("secret", 0, "hunter2")
+	m.must(os.Chmod(secret, 0o600))
+	m.must(os.Symlink(secret, data+"/foreign"))
+	m.must(os.Symlink(m.write("elsewhere", alice, "her own"), data+"/own"))
+	m.must(os.WriteFile(data+"/roots", nil, 0o600))
+	m.must(syscall.Mkfifo(data+"/pipe", 0o600))
+	for name, want := range map[string]bool{"foreign": false, "own": true, "roots": true, "pipe": false} {
+		f, err := openBelow(data, data+"/"+name)
+		if (err == nil) != want {
+			t.Errorf("%s: the error is %v", name, err)
+		} else if want {
+			f.Close()
+		}
+	}
+}

@@ -79,16 +79,19 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 }
 
 // doubtSecondBeginning makes a line unconfirmed that was opened as the first one, although there are earlier ones and
-// none has its cluster id. These were out of sight, so its cluster was compared with nothing. lines must be sorted.
+// none has its cluster id. These were out of sight, so its cluster was compared with nothing. Until it is accepted, the
+// same holds for the lines that follow from it. lines must be sorted.
 func doubtSecondBeginning(lines []catalog.Line) {
-	ids := map[string]bool{}
+	ids, doubted, last := map[string]bool{}, map[string]bool{}, ""
 	for i, l := range lines {
-		if l.Source == catalog.LineLive && l.ParentKnown && l.Parent == "" && len(ids) > 0 && !ids[l.ClusterID] {
-			lines[i].Empty = true
+		if l.ClusterID == "" {
+			continue
 		}
-		if l.ClusterID != "" {
-			ids[l.ClusterID] = true
+		isNew := l.Source == catalog.LineLive && l.Parent == "" && !ids[l.ClusterID]
+		if doubted[l.Parent] || isNew && (doubted[last] || l.ParentKnown && last != "") {
+			lines[i].Empty, doubted[l.Line] = true, !l.Accepted
 		}
+		ids[l.ClusterID], last = true, l.Line
 	}
 }
 
