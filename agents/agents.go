@@ -180,6 +180,9 @@ type Baseline struct {
 	// Served reports that etcd has served since the plan. The restore sets it if it replaces a cluster that serves, and
 	// a later gate if the programs have seen one.
 	Served bool `json:"served,omitempty"`
+	// Unwatched reports that etcd may have served since the plan. The restore sets it if the disks cannot exclude that,
+	// and a later gate keeps it if the programs cannot either.
+	Unwatched bool `json:"unwatched,omitempty"`
 	// Outdated reports that the programs have other values for the keys of [Seeder.Seed] than at the first gate.
 	Outdated bool `json:"outdated,omitempty"`
 }

@@ -153,6 +153,12 @@ func (x *execution) holdLate(ctx context.Context) error {
 func (x *execution) gate(ctx context.Context) error {
 	begun := x.Now()
 	defer func() { x.waiting.Gate += x.Now().Sub(begun).Seconds() }()
+	const brief = 5 // seconds, in which no etcd starts, serves agents, and is lost again
+	for name, b := range x.plan.Gate {
+		b.Unwatched = (len(x.plan.Disks) == 0 || x.plan.Source.KeysInDoubt) &&
+			(x.resumed || x.waiting.Person+x.plan.seconds() > brief)
+		x.plan.Gate[name] = b
+	}
 	answers, err := agents.Gate(ctx, x.Agents, nil, x.plan.Gate)
 	if err != nil {
 		return err
@@ -164,6 +170,9 @@ func (x *execution) gate(ctx context.Context) error {
 			err = x.refuseUnseenKeys(name + " reports other ones")
 		case b.Served && !x.plan.Gate[name].Served && len(x.plan.Disks) == 0:
 			err = x.refuseUnseenKeys(name + " has seen an etcd that served")
+		case b.Unwatched: // a new plan would know less: the programs no longer answer
+			x.plan.Source.KeysInDoubt = true
+			x.addNote("%s was stopped or restarted after the plan, and may have had newer settings: check them", name)
 		}
 		if err != nil {
 			return err

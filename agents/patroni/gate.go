@@ -220,6 +220,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if base.Served = where.Before.Served || slices.ContainsFunc(answers, known.sawEtcdSince); base.Served {
 			base.Outdated = a.hasOtherSettings(ctx, known, answers)
 		}
+		base.Unwatched = where.Before.Unwatched && known.lostWitness(answers)
 	} else {
 		s := newScope(a.dir)
 		if where.Keys != nil {
@@ -230,7 +231,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 	if err := ctx.Err(); err != nil {
 		return base, err
 	}
-	base.Missing = known.addAnswers(answers, leader, base.Served)
+	base.Missing = known.addAnswers(answers, leader, base.Served || base.Unwatched)
 	base.Detail, base.Warnings = known.describe(answers), known.warnings(answers)
 	var err error
 	base.Data, err = json.Marshal(known)
@@ -241,6 +242,15 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 func (b baseline) sawEtcdSince(w answer) bool {
 	seen := b.node(w.base).Seen
 	return w.err == nil && seen > 0 && w.DCSLastSeen > seen
+}
+
+// lostWitness reports whether the last primary, or without one every node that had answered, has gone silent or was
+// restarted, so that it cannot tell whether it has seen etcd since.
+func (b baseline) lostWitness(answers []answer) bool {
+	last, known := b.primary()
+	return len(b.Agents) > 0 && !slices.ContainsFunc(answers, func(w answer) bool {
+		return w.err == nil && w.DCSLastSeen > 0 && b.node(w.base).URL != "" && (!known || w.base == last.URL)
+	})
 }
 
 // hasOtherSettings reports whether a node that answers has other settings than the plan was told.

@@ -250,3 +250,27 @@ func TestEtcdServesAfterThePlan(t *testing.T) {
 		}
 	}
 }
+
+// A primary whose Patroni has gone silent cannot tell whether etcd has served, and another node was promoted.
+func TestWitnessIsLost(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		silent            int
+		unwatched, lapses bool
+	}{{0, true, true}, {1, true, false}, {0, false, false}} {
+		l := newLab(t, 2, "4.1.4")
+		l.nodes[0].sees, l.nodes[1].sees = false, false
+		a := l.agent(Options{})
+		planned, err := a.Gate(t.Context(), agents.Known{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.nodes[test.silent].server.Close()
+		planned.Unwatched = test.unwatched
+		base, err := a.Gate(t.Context(), agents.Known{Before: &planned})
+		known, _ := parseBaseline(base)
+		if _, proven := known.primary(); err != nil || proven == test.lapses || base.Unwatched != test.lapses {
+			t.Errorf("%+v: %s, %v", test, base.Detail, err)
+		}
+	}
+}

@@ -133,8 +133,10 @@ func TestWrittenByAnother(t *testing.T) {
 	c := &fakeCluster{t: t, keys: map[string]*mvccpb.KeyValue{}, before: func(int) error { return nil }}
 	c.put("/k", "past")
 	var got Result
-	for d := range history.Compare(keysOf(map[string]string{"/k": "past"}), keysOf(nil)) {
-		err := Write(t.Context(), c, slices.Values([]Step{{Difference: d}}), func(_ Step, r Result) { got = r })
+	for d, err := range history.Compare(keysOf(map[string]string{"/k": "past"}), keysOf(nil)) {
+		if err == nil {
+			err = Write(t.Context(), c, slices.Values([]Step{{Difference: d}}), func(_ Step, r Result) { got = r })
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
