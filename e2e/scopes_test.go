@@ -25,6 +25,7 @@ const scopeSystemID = "7123456789012345678"
 type lonePrimary struct {
 	scope, url string
 	on         atomic.Bool
+	seen       atomic.Int64 // when etcd last answered it
 }
 
 func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +37,7 @@ func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/patroni":
 		fmt.Fprintf(w, `{"state":"running","role":"primary","timeline":1,"xlog":{"location":%d},"dcs_last_seen":%d,`+
 			`"database_system_identifier":%q,"patroni":{"version":"4.1.4","scope":%q,"name":"a"}}`,
-			time.Now().UnixMilli(), time.Now().Unix(), scopeSystemID, p.scope)
+			time.Now().UnixMilli(), p.seen.Load(), scopeSystemID, p.scope)
 	case r.URL.Path != "/primary":
 		w.WriteHeader(http.StatusNotFound)
 	}
@@ -48,8 +49,12 @@ func (p *lonePrimary) register(ctx context.Context, client *clientv3.Client) err
 	defer cancel()
 	dir := "/service/" + p.scope + "/"
 	found, err := client.Get(ctx, dir+"leader")
-	if err != nil || found.Count > 0 && (found.Kvs[0].Lease != 0 || string(found.Kvs[0].Value) != "a") {
+	if err != nil {
 		return err
+	}
+	p.seen.Store(time.Now().Unix())
+	if found.Count > 0 && (found.Kvs[0].Lease != 0 || string(found.Kvs[0].Value) != "a") {
+		return nil
 	}
 	lease, err := client.Grant(ctx, 600)
 	if err != nil {
