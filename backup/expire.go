@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
@@ -123,7 +121,7 @@ type expireRun struct {
 	snaps   []catalog.Snapshot
 	current string // the current line
 
-	read       map[string]bool // the copies whose manifests were read
+	read       map[reading]bool
 	unreadable map[string]bool // the prefixes of backups with a copy that is not what its manifest describes
 
 	out    Expiry
@@ -136,7 +134,7 @@ func (r *expireRun) run(ctx context.Context) error {
 		return err
 	}
 	others, own := splitForeign(lines, r.snaps)
-	r.read, r.unreadable = map[string]bool{}, map[string]bool{}
+	r.read, r.unreadable = map[reading]bool{}, map[string]bool{}
 	for r.decide(own, others); r.findUnreadable(ctx); r.decide(own, others) {
 		own = slices.DeleteFunc(own, func(s catalog.Snapshot) bool {
 			if r.unreadable[s.Prefix] {
@@ -231,43 +229,9 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 	}
 }
 
-// findUnreadable reads the manifests of the backups that are kept in a line that loses others, because a stray or cut
-// directory can have the name of a backup. It reports whether it has found such a directory.
-func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
-	shrinks := map[string]bool{}
-	for _, v := range r.out.Verdicts {
-		shrinks[v.Snapshot.Line] = shrinks[v.Snapshot.Line] || !v.Keep
-	}
-	var group errgroup.Group
-	group.SetLimit(marksAtOnce)
-	unreadable := make([]bool, len(r.out.Verdicts))
-	for i, v := range r.out.Verdicts {
-		if s := v.Snapshot; v.Keep && shrinks[s.Line] && !s.Failed() && !r.read[v.Store+" "+s.Prefix] {
-			r.read[v.Store+" "+s.Prefix] = true
-			group.Go(func() error {
-				m, err := r.Repository.Manifest(ctx, s)
-				unreadable[i] = errors.Is(err, ErrVerify) || err == nil && s.IsCut(m)
-				return nil
-			})
-		}
-	}
-	_ = group.Wait() // what cannot be asked is unknown
-	for i, v := range r.out.Verdicts {
-		if unreadable[i] {
-			r.unreadable[v.Snapshot.Prefix], found = true, true
-		}
-	}
-	return found
-}
-
 // keepUnseen keeps the backups that may be of another history than the last one of their line, until that line ends.
 func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []catalog.Snapshot) error {
-	shrinks := map[string]bool{}
-	for _, v := range r.out.Verdicts {
-		if !v.Keep {
-			shrinks[v.Snapshot.Line], shrinks[r.current] = true, true
-		}
-	}
+	shrinks := r.shrinkingLines()
 	keep := func(s catalog.Snapshot, why string) {
 		for i := range r.out.Verdicts {
 			if v := &r.out.Verdicts[i]; v.Snapshot.ID == s.ID {

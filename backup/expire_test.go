@@ -454,3 +454,27 @@ func TestCutAndCopiedBackups(t *testing.T) {
 		t.Errorf("%v, %q are left of %q", err, s.left(t, "main"), s.ids)
 	}
 }
+
+// No verification has marked the damage, as on a full store. The good backups must stay all the same.
+func TestExpireReadsBackWhatStays(t *testing.T) {
+	store := memory.New(nil)
+	s := newTestStores(t, 7, store)
+	snaps, err := s.repo.Snapshots(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, snap := range snaps[4:] {
+		m, err := s.repo.Manifest(t.Context(), snap)
+		err = errors.Join(err, store.Delete(t.Context(), "dcs/"+m.Data.Key))
+		if err == nil {
+			_, err = store.Put(t.Context(), "dcs/"+m.Data.Key, bytes.NewReader(make([]byte, m.Data.StoredBytes)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err = s.expire(t, catalog.Policy{Last: 3, Minimum: 3}, false)
+	if left := s.left(t, "main"); err != nil || !slices.Equal(left, s.ids[1:]) {
+		t.Errorf("%v of %v are left: %v", left, s.ids, err)
+	}
+}
