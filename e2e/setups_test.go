@@ -251,3 +251,13 @@ func TestOutdatedLogProvesNothing(t *testing.T) {
 		t.Errorf("the old log proves the RPO:\n%s", r)
 	}
 }
+
+// etcd was restarted in another spelling, so the commands of init would not stop it.
+func TestCommandsMissTheirEtcd(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; $init; kill $!; wait $! || true
+etcd --name one --data-dir $PWD/one/ --listen-peer-urls http://127.0.0.1:12379 2>log &
+await 2379; requorum restore dcs --replace-healthy dcs --yes`).
+		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
+}

@@ -262,7 +262,7 @@ func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 			w.files = append(w.files, item)
 		case commandKey.MatchString(key):
 			w.commands = append(w.commands, item)
-		case strings.Contains(v, "://") || strings.HasSuffix(key, ".email.server"):
+		case strings.Contains(v, "://") || addressKey.MatchString(key):
 			w.addresses = append(w.addresses, item)
 		}
 		for rest := v; ; {

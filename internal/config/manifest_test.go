@@ -191,3 +191,12 @@ func TestOnce(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestRecoveredHeadListsAddressesWithoutScheme(t *testing.T) {
+	for _, endpoints := range []string{`"other:7777"`, `["other:7777"]`} {
+		text, _, err := FromManifest([]byte(`{"config":{"clusters":{"dcs":{"endpoints":` + endpoints + `}}}}`))
+		if err != nil || !strings.Contains(string(text), "would contact:\n#   other:7777") {
+			t.Errorf("%s, %v", text, err)
+		}
+	}
+}

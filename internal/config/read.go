@@ -44,6 +44,9 @@ func (r *reader) decode(root *yaml.Node, to any) {
 	}
 }
 
+// mostProblems is the number of problems after which the rest of a file is not read.
+const mostProblems = 1000
+
 // problem records a problem at a node.
 func (r *reader) problem(n *yaml.Node, key, what, advice string) {
 	r.bad[key] = true
@@ -266,6 +269,9 @@ func (r *reader) pairs(n *yaml.Node, key string, visit func(name string, k, valu
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, value := n.Content[i], n.Content[i+1]
 		switch line, twice := seen[k.Value]; {
+		case len(r.problems) >= mostProblems:
+			r.problem(k, key, "the rest is not read, because there are too many mistakes", "")
+			return
 		case k.Kind != yaml.ScalarNode:
 			r.problem(k, key, "a key must be a plain text", "write NAME: VALUE")
 		case k.Tag == "!!merge":

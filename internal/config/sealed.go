@@ -15,6 +15,7 @@ import (
 )
 
 var (
+	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump)(\[\d+\])?$`)
 	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$`)
 	templateKey = regexp.MustCompile(`\.webhook\.template$`)
 	onlyProgram = regexp.MustCompile(`^[\w/.-]+$`)

@@ -124,6 +124,11 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 			"%[2]d:%[3]d %[1]s", dir, o.owner.uid, o.owner.gid))
 	}
 	runs, user := p.readProcessFlags(ctx, s.Running)
+	if service := p.member.Service; runs != nil && !s.Active && service.Status != "" &&
+		strings.Contains(service.Stop, service.Status) {
+		s.Problems = append(s.Problems, problem("service", "etcd runs as %s, but the status and stop commands do not find "+
+			"it: correct them, or stop etcd by hand", runs.From))
+	}
 	var reader account // of the files that s.Flags name
 	switch s.Flags = o.flags; {
 	case runs != nil && o.flags != nil && o.flags.Complete:

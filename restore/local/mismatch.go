@@ -30,6 +30,10 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 				"and let both be the same", runs.From, f.what, f.runs, would.From, f.would))
 		}
 	}
+	if runs.Complete && runs.QuotaBytes != would.QuotaBytes {
+		found = append(found, restore.Problem{Check: "flags", Warn: true,
+			Detail: runs.From + " has another quota-backend-bytes than " + would.From + " would give it"})
+	}
 	return found
 }
 

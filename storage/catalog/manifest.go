@@ -251,6 +251,10 @@ func manifestChecksum(b []byte) (contained, computed string, err error) {
 // ParseManifest parses a manifest. A newer format is an error; unknown fields are ignored, because fields may be added
 // within a format. A wrong checksum is an error, but older manifests have none. See also [Manifest.Check].
 func ParseManifest(b []byte) (Manifest, error) {
+	const most = 200_000 // a decoded value needs far more memory than its text
+	if bytes.Count(b, []byte(",")) > most {
+		return Manifest{}, fmt.Errorf("not a manifest: it has more than %d values", most)
+	}
 	var head struct {
 		Format int `json:"format"`
 	}

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/storage"
 )
@@ -61,6 +63,9 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string) iter.Seq
 			}
 			for _, o := range out.Contents {
 				key := aws.ToString(o.Key)
+				if plain, err := url.QueryUnescape(key); err == nil && out.EncodingType == types.EncodingTypeUrl {
+					key = plain
+				}
 				if key > after && strings.HasPrefix(key, prefix) && storage.CheckKey(key) == nil &&
 					!yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
 					return
@@ -74,7 +79,8 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string) iter.Seq
 func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*s3.ListObjectsV2Output, error] {
 	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
 		folder := stringOrNil(prefix[:strings.LastIndexByte(prefix, '/')+1])
-		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix)}
+		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix),
+			EncodingType: types.EncodingTypeUrl} // XML cannot contain every key
 		in.StartAfter = stringOrNil(findStart(prefix, after))
 		for {
 			out, err := s.client.ListObjectsV2(ctx, in)

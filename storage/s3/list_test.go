@@ -83,3 +83,16 @@ func TestHugeListingPage(t *testing.T) {
 		t.Errorf("the listing ends with %v", last)
 	}
 }
+
+// XML cannot contain a control character, so one stray key must not spoil the listing.
+func TestListWithEncodedKeys(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "<ListBucketResult><EncodingType>%s</EncodingType><Contents><Key>a%%01b</Key></Contents>"+
+			"<Contents><Key>a%%2Fb%%2Bc</Key></Contents></ListBucketResult>", r.URL.Query().Get("encoding-type"))
+	}))
+	defer server.Close()
+	s := adjusted(t, Options{Bucket: "b", Endpoint: server.URL, AccessKeyID: "a", SecretAccessKey: "s"})
+	if got := storagetest.Keys(t, s, "", ""); !slices.Equal(got, []string{"a/b+c"}) {
+		t.Errorf("listed %q", got)
+	}
+}
