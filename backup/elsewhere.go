@@ -54,11 +54,11 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
 	}
 	if s.newLine && h.WentBack == "" && identity.BeganEmpty(s.usable[0]) {
-		if missing := r.describeMissing(ctx); missing != "" {
+		if missing := r.describeMissing(ctx, s.revision); missing != "" {
 			s.line.Empty = true
 			return append(alerts, fmt.Sprintf("%s, so the cluster may have gone back, and the new backup does not become "+
-				"the latest: put back what was moved; or, to keep what runs now: requorum lines accept %s %s", missing,
-				r.Cluster, s.line.Line))
+				"the latest: put that backup back, or restore it; or, to keep what runs now: requorum lines accept %s %s",
+				missing, r.Cluster, s.line.Line))
 		}
 	}
 	if !s.newLine && !h.Recorded || h.WentBack == "" || !h.Line.Empty {
@@ -71,10 +71,14 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 }
 
 // describeMissing describes the backups that a new line would have to be compared with, if no store lists them.
-func (r *backupRun) describeMissing(ctx context.Context) string {
+// Before the first backup, that is an import with more than the cluster's revision.
+func (r *backupRun) describeMissing(ctx context.Context, revision int64) string {
 	lines, _ := r.Repository.Lines(ctx) // Continue has reported what cannot be read
 	snaps, _ := r.Repository.Snapshots(ctx)
 	if _, known := catalog.Current(lines); !known {
+		if i := slices.IndexFunc(snaps, func(s catalog.Snapshot) bool { return s.Revision > revision }); i >= 0 {
+			return fmt.Sprintf("backup %s has the later revision %d", snaps[i].ID, snaps[i].Revision)
+		}
 		return ""
 	}
 	if id := r.Repository.LostBackup(ctx, lines, snaps); id != "" {

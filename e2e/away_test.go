@@ -126,3 +126,42 @@ func TestEmptyStartAfterFailedVerification(t *testing.T) {
 	s.run("verify", "dcs", full.ID).Exits(t, command.ExitOK)
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
 }
+
+// The only backup is an import, and the cluster has less.
+func TestEmptyStartAfterAnImport(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.Stop(t)
+	s.run("import", "dcs", filepath.Join(s.Members[0].DataDir, "member", "snap", "db")).Exits(t, command.ExitOK)
+	s.restartEmpty()
+	s.run("backup", "dcs").Exits(t, command.ExitOK, "has the later revision", "lines accept")
+	s.run("check", "dcs").Exits(t, 2)
+	s.run("show", "dcs", "latest").Exits(t, command.ExitNothing)
+}
+
+// A person has chosen the empty cluster, which has no backup yet.
+func TestAcceptedLineWithoutBackup(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	old := s.backup()
+	s.restartEmpty()
+	advice, _ := s.critical("went_back")
+	s.paste(advice, "accept")
+	s.run("restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitRefused, "--at "+old.ID)
+}
+
+// A disk from before a restore has served again.
+func TestEarlierClusterHasRunAgain(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	dir := s.Members[0].DataDir
+	old := dir + ".before-" + s.restore("--replace-healthy", "dcs").Run
+	s.lose()
+	tool(t, "mv", "-T", old, dir)
+	s.Start(t)
+	s.put(6, 7)
+	s.Stop(t)
+	tool(t, "find", dir, "-name", "*.wal", "-exec", "touch", "-d", "3 seconds", "{}", "+")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from survivor:")
+}

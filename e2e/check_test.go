@@ -37,3 +37,49 @@ func TestCheckReadsTheNewestManifest(t *testing.T) {
 	write(t, dirs[0]+"/manifest.json", []byte("x"))
 	s.run("check", "dcs").Exits(t, 2, "there is no backup")
 }
+
+// Two members return on old copies of their disks, and pass the third, which has the only copy of three writes.
+func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.Stop(t)
+	others, third := s.Members[:2], s.Members[2]
+	for _, m := range others {
+		tool(t, "cp", "-a", m.DataDir, m.DataDir+".old")
+	}
+	s.Start(t)
+	s.putEach("/only/", 3)
+	s.WaitHealthy(t)
+	third.Stop(t)
+	s.putEach("/later/", 1)
+	if r := s.run("check", "dcs").Exits(t, 2, "systemctl start"); strings.Contains(r.Stdout, "do not start") {
+		t.Errorf("a member that only lags is not to be started:\n%s", r)
+	}
+	s.Kill(t)
+	for _, m := range others {
+		m.Wipe(t)
+		tool(t, "mv", "-T", m.DataDir+".old", m.DataDir)
+		m.Start(t)
+	}
+	for _, m := range others {
+		m.WaitHealthy(t)
+	}
+	s.putEach("/new/", 20)
+	for _, advice := range []string{"replace-member dcs " + third.Name, "restore dcs --plan"} {
+		r := s.run("check", "dcs").Exits(t, 2, "its disk has writes that", advice)
+		if strings.Contains(r.Stdout, "start etcd") || strings.Contains(r.Stdout, "start the others") {
+			t.Errorf("the advice overwrites the third member:\n%s", r)
+		}
+		s.Kill(t)
+	}
+}
+
+// Without its raft log, etcd starts and takes no writes.
+func TestCheckAdvisesNoStartWithoutLog(t *testing.T) {
+	s := newSingleSite(t)
+	s.backup()
+	s.Stop(t)
+	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
+	s.run("check", "dcs").Exits(t, 2, "its raft log is missing", "restore dcs --plan")
+}

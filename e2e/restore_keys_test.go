@@ -266,3 +266,13 @@ func TestUndoLeavesWhatAClientWrote(t *testing.T) {
 	id := regexp.MustCompile(`--undo (\w+)`).FindStringSubmatch(r.Stdout)[1]
 	s.run("restore-keys", "dcs", "--undo", id, "--yes").Exits(t, command.ExitOK, "1 of 1 keys written")
 }
+
+// A member that was started as a cluster of its own would get the keys alone.
+func TestRestoreKeysIntoTwoClusters(t *testing.T) {
+	s, other := newSingleSite(t), etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
+	s.put(1, 2)
+	s.backup()
+	s.replace("endpoints: [", "endpoints: ["+other.Members[0].ClientURL+", ")
+	s.run("restore-keys", "dcs", "--all-keys", "--yes", "--other-cluster").
+		Exits(t, command.ExitError, "different clusters")
+}

@@ -64,8 +64,8 @@ func (r *restoration) checkStopped(o *observation) []Check {
 		return nil
 	}
 	return []Check{{Name: "survivors", Status: CheckWarning,
-		Detail: fmt.Sprintf("the data dirs of %s are there, which is a quorum: if they are whole and the "+
-			"latest, the cluster serves again, with nothing lost, once etcd is started on them", strings.Join(there, ", "))}}
+		Detail: fmt.Sprintf("the data dirs of %s are there, which is a quorum: %s shows whether it is enough to start etcd",
+			strings.Join(there, ", "), r.commandLine("check"))}}
 }
 
 func describeUse(s State) string {

@@ -373,12 +373,20 @@ func (r *restoration) choosesState(src *databaseSource) bool {
 	return (r.From == "" || src.Kind == "store") && (r.At == "" || r.At == "latest" || strings.HasPrefix(r.At, BeforeKey))
 }
 
-// refuseAbandoned refuses to choose a backup from before the last restore, if that restore had installed another state:
-// an earlier one, on purpose, or a later one that the old data dirs still have.
+// refuseAbandoned refuses to choose a backup from before an accepted line, or from before the last restore if that had
+// installed another state: an earlier one, on purpose, or a later one that the old data dirs still have.
 func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
+	if g.src.Kind != "store" || g.src.Past || r.At != "" && r.At != "latest" {
+		return nil
+	}
+	if l, _ := catalog.Current(g.history.lines); l.Accepted && l.Line != g.src.Line && r.From == "" {
+		return []agents.Refusal{{
+			What: fmt.Sprintf("backup %s is from before line %s, which was accepted and has no good backup", g.src.ID, l.Line),
+			Risk: "the history that was given up returns", Flag: "--at " + g.src.ID,
+		}}
+	}
 	last := findLastRestore(g)
-	if g.src.Kind != "store" || g.src.Past || r.At != "" && r.At != "latest" || !last.Started.After(g.src.Time) ||
-		g.src.Revision >= last.TargetRevision {
+	if !last.Started.After(g.src.Time) || g.src.Revision >= last.TargetRevision {
 		return nil
 	}
 	was, other := last.Source, r.commandLine("rollback", last.Run)+" or "

@@ -26,6 +26,9 @@ type Diagnosis struct {
 	// Empty are the members that are stopped and have no data. etcd must not be started there: the member would vote
 	// without what it has acknowledged.
 	Empty []string `json:"empty,omitempty"`
+	// Unfit has, by name, what a person must know before a stopped member is started: its data is damaged, or the start
+	// would destroy some of it.
+	Unfit map[string]string `json:"unfit,omitempty"`
 }
 
 // diagnose is [Restorer.Diagnose].
@@ -36,20 +39,22 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	r.findMembers(ctx, history, o)
 	lists := r.listVoters(ctx, o)
-	if len(o.healthy) > 0 {
-		refused := r.refuseHealthy(o)
-		return Diagnosis{State: StateServing, What: refused.What}, nil
-	}
-	restartable, damaged, err := r.splitDamaged(ctx, r.restartableMembers(o))
+	unfit, forked, err := r.findUnfit(ctx, o)
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	if advice := startAdvice(restartable, r.countLeaderless(o), majority(len(r.Members))); advice != "" {
-		return Diagnosis{State: StateStopped, What: "no quorum: too many members are stopped, and their data is there",
-			Advice: advice, Empty: r.emptyMembers(o)}, nil
+	d := Diagnosis{Empty: r.emptyMembers(o), Unfit: unfit}
+	if len(o.healthy) > 0 {
+		d.State, d.What = StateServing, r.refuseHealthy(o).What
+		return d, nil
+	}
+	fit := slices.DeleteFunc(r.restartableMembers(o), func(name string) bool { return unfit[name] != "" })
+	if d.Advice = startAdvice(fit, r.countLeaderless(o), majority(len(r.Members))); d.Advice != "" && !forked {
+		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"
+		return d, nil
 	}
 	if refused := r.refuseQuorum(o, lists); len(refused) > 0 {
-		d := Diagnosis{State: StateUnknown, What: refused[0].What, Advice: "repair the connection"}
+		d.State, d.What, d.Advice = StateUnknown, refused[0].What, "repair the connection"
 		if destroyed, _, _ := strings.Cut(refused[0].Flag, " or --"); strings.HasPrefix(destroyed, "--fenced") {
 			d.Advice += "; if these machines are destroyed: " + r.commandLine("restore", destroyed)
 		}
@@ -57,13 +62,14 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	var found []string
 	for _, v := range lists[0].voters {
-		if slices.Contains(damaged, v.name) {
-			v.why += ", and its database is damaged"
+		if why := unfit[v.name]; why != "" {
+			v.why += ", and " + why
 		}
 		found = append(found, v.name+": "+v.why)
 	}
-	return Diagnosis{State: StateLost, What: "the quorum is lost: " + strings.Join(found, "; "),
-		Advice: r.commandLine("restore", "--plan")}, nil
+	d.State, d.What = StateLost, "the quorum is lost: "+strings.Join(found, "; ")
+	d.Advice = r.commandLine("restore", "--plan")
+	return d, nil
 }
 
 // countLeaderless counts the members that run and have no quorum.
@@ -110,15 +116,44 @@ func (r *restoration) restartableMembers(o *observation) (names []string) {
 	return names
 }
 
-// splitDamaged separates the named members whose database is damaged from the others.
-func (r *restoration) splitDamaged(ctx context.Context, names []string) (others, damaged []string, err error) {
-	states, _, err := inspectMembers(ctx, r.on(names...).targets(), InspectRequest{Log: true}) // no answer is no damage
-	for _, name := range names {
-		if l := states[name].Log; l != nil && l.DBDamage != "" {
-			damaged = append(damaged, name)
-		} else {
-			others = append(others, name)
+// findUnfit returns [Diagnosis].Unfit. A start gives a member the data of the leader, so each disk is compared with
+// that of a member that serves, or else would be elected. forked reports that one has other writes.
+func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[string]string, forked bool, err error) {
+	disks, _, err := r.survivors(ctx, o.statuses, "") // a host without an answer gets no advice
+	serves := func(s survivor) bool { return slices.Contains(o.healthy, s.ClientURL) }
+	var leader *survivor
+	for _, s := range disks {
+		if s.isWhole() && serves(s) == (len(o.healthy) > 0) && (leader == nil || s.log.compare(leader.log) > 0) {
+			leader = &s
 		}
 	}
-	return others, damaged, err
+	unfit = map[string]string{}
+	for _, s := range disks {
+		switch {
+		case serves(s):
+		case s.isDamaged():
+			unfit[s.Name] = "its database is damaged"
+		case !s.isWhole():
+			unfit[s.Name] = "its raft log is missing or damaged"
+		case leader == nil:
+		case !s.sharesHistory(*leader):
+			unfit[s.Name] = "its data has another cluster id than that of " + leader.Name
+		case leader.lacksWritesOf(ctx, s):
+			unfit[s.Name], forked = "its disk has writes that "+leader.Name+" lacks", true
+		}
+	}
+	return unfit, forked, err
+}
+
+// lacksWritesOf reports whether the revision or the raft log of s shows that it lacks the last change of another
+// member. Each request has an id of its own, so two logs with one entry have the same history up to it.
+func (s survivor) lacksWritesOf(ctx context.Context, other survivor) bool {
+	switch last := other.log; {
+	case other.revision > s.maxRevision(), last.Change > s.log.Index:
+		return true
+	case last.Change == 0, last.Change == s.log.Change && last.ChangeSum == s.log.ChangeSum:
+		return false
+	}
+	state, _ := s.On.Inspect(ctx, InspectRequest{Member: s.Member, Log: true, Entry: other.log.Change}) // or unknown
+	return state.EntrySum != nil && *state.EntrySum != other.log.ChangeSum
 }

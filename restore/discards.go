@@ -53,7 +53,8 @@ func (c Changed) String() string {
 // countDiscards asks the cluster that a run built what its clients wrote. If the cluster has compacted these revisions,
 // only their number is known, which includes the run's own probe.
 func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation) (*Discards, error) {
-	d := &Discards{Detail: "how much was written since the cluster was opened is unknown: none of its members answers"}
+	d := &Discards{Detail: "how much was written since the cluster was opened is unknown: no member answers with " +
+		"its cluster id"}
 	endpoint, last := "", int64(0)
 	for _, s := range o.statuses {
 		if s.Err == nil && of.Prepared != nil && cluster.HexID(s.ClusterID) == of.Prepared.ClusterID && s.Revision > last {

@@ -51,7 +51,9 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		switch {
 		case err != nil:
 			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
-		case fork == effect.ProvenFork, c.isOutrun(s, index, revision, own.report, disks):
+		case fork == effect.PossibleFork && i == 0 && isSuspect && s.log.ClusterID != c.src.from.ClusterID &&
+			s.log.ClusterID != "" && c.src.Kind == state.KindStore, // an earlier cluster has run again
+			fork == effect.ProvenFork, c.isOutrun(s, index, revision, own.report, disks):
 			known.forked = s.Name
 			return known
 		case fork == effect.PossibleFork:

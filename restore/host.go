@@ -63,6 +63,8 @@ type InspectRequest struct {
 	Log bool `json:"log,omitempty"`
 	// Hash, with Log, also checks and hashes the database, unless a process has it open.
 	Hash bool `json:"hash,omitempty"`
+	// Entry, with Log, is the index of a raft entry whose checksum is wanted, or 0.
+	Entry uint64 `json:"entry,omitempty"`
 	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
 	Ask bool `json:"ask,omitempty"`
 }
@@ -212,6 +214,8 @@ type State struct {
 	AtomicSwaps bool      `json:"atomic_swaps"`           // the file system can exchange two dirs at once
 	MaxDatabase int64     `json:"max_database,omitempty"` // the largest, in bytes, that requorum can open there; 0: any
 	Log         *RaftLog  `json:"log,omitempty"`          // with Log, unless there is no member
+	// EntrySum is the checksum of the wanted raft entry, or nil if the log lacks it.
+	EntrySum *uint32 `json:"entry_sum,omitempty"`
 	// Unsavable describes, with Log, what the kept dirs have that no saved database would have; "" if there is nothing.
 	Unsavable string `json:"unsavable,omitempty"`
 	// Listed are the voting members that the member's database names, with Deep.

@@ -155,7 +155,7 @@ func (r *restoration) planOn(ctx context.Context, plan *Plan, choose chooser) (*
 	}
 	p, db, err := r.openInSpool(ctx, plan.Run, g.src)
 	if err != nil {
-		return nil, errors.Join(err, obstacles(plan.Checks, g.open))
+		return nil, errors.Join(r.adviseEarlier(g, err), obstacles(plan.Checks, g.open))
 	}
 	plan.addFileFacts(g.src, db)
 	refusals, err := r.compareWithKnown(ctx, plan, g, p.path, db)

@@ -2,12 +2,14 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // recentBackups are the backups of one line in the days before the chosen one, the newest first. Each manifest is read
@@ -108,4 +110,19 @@ func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
 		}
 	}
 	return ""
+}
+
+// adviseEarlier adds the command for the backup before the source, if err means that the source is damaged.
+func (r *restoration) adviseEarlier(g *groundwork, err error) error {
+	var earlier catalog.Snapshot
+	for _, s := range g.history.snaps {
+		if s.Line == g.src.Line && !s.Failed() && isNewer(g.src.from.Backup, s) && isNewer(s, earlier) {
+			earlier = s
+		}
+	}
+	if !errors.Is(err, repository.ErrVerify) || earlier.ID == "" {
+		return err
+	}
+	return fmt.Errorf("%w; the backup before it is of %s: %s", err, stamp(earlier.Time),
+		r.commandLine("restore", "--at "+earlier.ID, "--plan"))
 }

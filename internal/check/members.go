@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +39,10 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	var diagnosis *restore.Diagnosis
 	switch {
 	case o.Serving() == health.ServingYes:
+		isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
+		if t.Restorer != nil && slices.ContainsFunc(o.Members, isStopped) { // its disk decides whether it may start
+			diagnosis = t.diagnose(ctx)
+		}
 	case t.Restorer != nil:
 		diagnosis = t.diagnose(ctx)
 		if diagnosis != nil && diagnosis.State == restore.StateServing { // perhaps it was an election, which has ended
@@ -63,14 +66,18 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	})
 	if whole >= 0 { // what is wrong with the cluster as a whole comes before the members
 		p := problems[whole]
-		if diagnosis != nil {
+		switch {
+		case diagnosis == nil:
+		case c.Serving != health.ServingYes:
 			p = c.diagnosed(*diagnosis, o)
+		case p.Name == health.Quorum && len(diagnosis.Unfit)+len(diagnosis.Empty) > 0:
+			p.Advice = "" // each member has its own
 		}
 		c.add(p)
 		problems = slices.Delete(problems, whole, whole+1)
 	}
 	if diagnosis != nil {
-		adviseReplacement(c.Cluster, problems, o.Members, diagnosis.Empty)
+		adviseStopped(c.Cluster, problems, o.Members, *diagnosis)
 	}
 	c.add(problems...)
 	if len(unnamed) > 0 {
@@ -160,17 +167,26 @@ func (t Target) diagnose(ctx context.Context) *restore.Diagnosis {
 	return &d
 }
 
-// adviseReplacement replaces the advice to start etcd on members that have no data. Such a member would vote without
-// what it has acknowledged, and the cluster could lose writes.
-func adviseReplacement(cluster string, problems []health.Finding, members []health.Member, empty []string) {
+// adviseStopped replaces the advice to start etcd where a start can lose writes. A member without its data would vote
+// without what it has acknowledged, and one with other data would be overwritten.
+func adviseStopped(name string, problems []health.Finding, members []health.Member, d restore.Diagnosis) {
 	for _, m := range members {
 		i := slices.IndexFunc(problems, func(p health.Finding) bool {
 			return p.Name == health.MemberDown && p.Subject == m.Endpoint
 		})
-		if i >= 0 && slices.Contains(empty, m.Name) {
-			problems[i].What += ", and its data dir has no database"
-			problems[i].Advice = fmt.Sprintf("do not start it; once the cluster serves: requorum replace-member %s %s",
-				cluster, printed.Command(m.Name))
+		if i < 0 || m.Proves != cluster.AnswerNothingListens {
+			continue
+		}
+		p, replace := &problems[i], printed.Command("requorum", "replace-member", name, m.Name)
+		switch {
+		case d.State == restore.StateLost:
+			p.Advice = "do not start it before the restore"
+		case slices.Contains(d.Empty, m.Name):
+			p.What += ", and its data dir has no database"
+			p.Advice = "do not start it; once the cluster serves: " + replace
+		case d.Unfit[m.Name] != "":
+			p.What += ", and " + d.Unfit[m.Name]
+			p.Advice = "do not start it; once the cluster serves, this keeps its data dir: " + replace
 		}
 	}
 }

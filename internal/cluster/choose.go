@@ -36,7 +36,7 @@ type Rejected struct {
 // before the leader, because a snapshot slows its member down; then the smallest database.
 func Choose(all []MemberStatus) (usable []MemberStatus, rejected []Rejected) {
 	var full []MemberStatus
-	mixed := mixedClusters(all)
+	mixed := MixedClusters(all)
 	for i, s := range all {
 		why := rejectReason(s)
 		if why == "" && mixed != "" {
@@ -129,8 +129,8 @@ func rejectReason(s MemberStatus) string {
 	return ""
 }
 
-// mixedClusters returns an error message if the endpoints belong to more than one cluster, otherwise "".
-func mixedClusters(all []MemberStatus) string {
+// MixedClusters returns an error message if the endpoints belong to more than one cluster, otherwise "".
+func MixedClusters(all []MemberStatus) string {
 	var first *MemberStatus
 	for i, s := range all {
 		switch {

@@ -42,7 +42,7 @@ func (d Difference) Outvotes(id uint64) bool {
 // everything that was committed before the call. all is a result of [Client.Status]. Members that do not catch up
 // within seconds are left out, and all members if the endpoints belong to several clusters.
 func (c *Client) Serving(ctx context.Context, all []MemberStatus) (serving []MemberStatus) {
-	if mixedClusters(all) != "" {
+	if MixedClusters(all) != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpWait)

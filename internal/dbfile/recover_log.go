@@ -54,14 +54,25 @@ type Log struct {
 // truncated or has a wrong checksum, ReadLog reports what it could read before, and sets Damage. It returns an error if
 // it could read nothing.
 func ReadLog(ctx context.Context, dir string) (Log, error) {
-	log, _, err := readLog(ctx, dir, math.MaxUint64)
+	log, _, err := readLog(ctx, dir, logReader{after: math.MaxUint64})
 	return log, err
+}
+
+// SumEntry returns the checksum of an entry in the write-ahead log in dir, as [Log].ChangeSum has it. It is nil if the
+// log lacks the entry.
+func SumEntry(ctx context.Context, dir string, index uint64) (sum *uint32, err error) {
+	_, _, err = readLog(ctx, dir, logReader{after: math.MaxUint64, visit: func(e *raftpb.Entry) {
+		if e.GetIndex() == index {
+			sum = new(crc32.ChecksumIEEE(e.Data))
+		}
+	}})
+	return sum, err
 }
 
 // CopyLog writes the description of the write-ahead log in dir, and its entries above the index after, to w.
 // [StageRecovery] reads this format. CopyLog returns the errors of ReadLog and of w.
 func CopyLog(ctx context.Context, dir string, after uint64, w io.Writer) error {
-	log, entries, err := readLog(ctx, dir, after)
+	log, entries, err := readLog(ctx, dir, logReader{after: after})
 	if err != nil {
 		return err
 	}
@@ -130,17 +141,17 @@ func readCopiedLog(r io.Reader) (log Log, entries []*raftpb.Entry, err error) {
 type logReader struct {
 	Log
 	after   uint64
-	entries []*raftpb.Entry // entries above after, without entries that were replaced later
-	crc     uint32          // checksum at the end of the last file, with which the next file begins
-	end     int64           // offset after the last whole record of that file
+	visit   func(*raftpb.Entry) // gets every entry, also one that is replaced later; may be nil
+	entries []*raftpb.Entry     // entries above after, without entries that were replaced later
+	crc     uint32              // checksum at the end of the last file, with which the next file begins
+	end     int64               // offset after the last whole record of that file
 }
 
-func readLog(ctx context.Context, dir string, after uint64) (Log, []*raftpb.Entry, error) {
+func readLog(ctx context.Context, dir string, r logReader) (Log, []*raftpb.Entry, error) {
 	names, err := logFiles(dir)
 	if err != nil {
 		return Log{}, nil, err
 	}
-	r := logReader{after: after}
 	for i, name := range names {
 		if err := ctx.Err(); err != nil {
 			return Log{}, nil, context.Cause(ctx)
@@ -358,6 +369,9 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 
 // addEntry appends an entry and removes earlier entries with the same or a higher index, as raft does.
 func (r *logReader) addEntry(e *raftpb.Entry) {
+	if r.visit != nil {
+		r.visit(e)
+	}
 	r.Term, r.Index = e.GetTerm(), e.GetIndex()
 	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
 		r.Change, r.ChangeSum = r.Index, crc32.ChecksumIEEE(e.Data)

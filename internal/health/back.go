@@ -40,8 +40,11 @@ func AfterGoingBack(name string, problems []Finding, what, advice string) []Find
 	all := append([]Finding{NewFinding(problem.Critical, WentBack, what, advice)}, problems...)
 	for i, p := range all {
 		switch p.Name {
-		case Quorum, Diverged:
+		case Quorum:
 			all[i].Advice = ""
+		case Diverged:
+			all[i].Advice = ""
+			all[0].What += "; the members differ, so the backup may be of a damaged one: compare it with requorum diff first"
 		case MemberDown:
 			all[i].Advice = "do not start it; its disk may be newer than the backup: stop etcd on the other members, " +
 				"then: requorum restore " + name + " --plan"

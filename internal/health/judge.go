@@ -68,7 +68,8 @@ func (j *judgement) members() {
 	if len(j.ClusterIDs) > 1 {
 		j.add(problem.Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
 			strings.Join(j.ClusterIDs, ", ")),
-			"correct endpoints in the configuration")
+			"correct endpoints in the configuration; if a member was started as a cluster of its own, stop it, and "+
+				"check again")
 	}
 	if j.proxied {
 		j.add(problem.Unknown, Unasked, "", "the endpoint is a gRPC proxy, so it is unknown whether all members run",

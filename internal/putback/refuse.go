@@ -45,9 +45,12 @@ func refuseForeign(ctx context.Context, f *state.Finder, client *cluster.Client,
 	return nil
 }
 
-// refuseDiverged returns an error if members have other data at the same raft index. Each member decides the
-// conditions of a transaction by itself, so only some would write the keys.
+// refuseDiverged returns an error if members are of different clusters, or have other data at the same raft index. Each
+// member decides the conditions of a transaction by itself, so only some would write the keys.
 func refuseDiverged(ctx context.Context, client *cluster.Client, all []cluster.MemberStatus, r Request) error {
+	if mixed := cluster.MixedClusters(all); mixed != "" {
+		return fmt.Errorf("%s; requorum check %s shows how to repair that first", mixed, r.Cluster)
+	}
 	if d := client.CompareData(ctx, all); d.What != "" {
 		return fmt.Errorf("the members have different data (%s); requorum check %s shows how to repair that first",
 			d.What, r.Cluster)

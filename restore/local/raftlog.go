@@ -74,6 +74,9 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	if logErr == nil {
 		log, logErr = dbfile.ReadLog(ctx, wal)
 	}
+	if logErr == nil && req.Entry > 0 {
+		s.EntrySum, logErr = dbfile.SumEntry(ctx, wal, req.Entry)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
