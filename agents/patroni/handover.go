@@ -3,6 +3,7 @@ package patroni
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -27,6 +28,23 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		}
 		if r.stopped[w.base] || remembered {
 			r.handedOver[w.base] = cmp.Or(timeline, r.handedOver[w.base], w.Timeline)
+		}
+	}
+}
+
+// noticeSuccessors finds the silent nodes whose disks show a later timeline than any answer, as after a promotion by
+// hand. It asks only machines that are up, because a missing replica must not delay the primary.
+func (r *release) noticeSuccessors(ctx context.Context, s *sample) {
+	if r.searched || r.done.PatroniNodes == nil || !r.furthest.isKnown() {
+		return
+	}
+	r.searched = true
+	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
+	defer cancel()
+	up := slices.DeleteFunc(s.silent(), func(w answer) bool { return errors.Is(w.err, context.DeadlineExceeded) })
+	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
+		if d.node.Timeline > r.furthest.Timeline && d.node.SystemID == s.scope.systemID() {
+			r.lastSeen[d.base] = position{Timeline: d.node.Timeline}
 		}
 	}
 }

@@ -328,7 +328,7 @@ func lossOn(node, format string, args ...any) lossVerdict {
 
 // wasOlder reports whether a node was on an older timeline than the most advanced agent at the gate.
 func (p *proof) wasOlder(name string) bool {
-	return name != "" && slices.ContainsFunc(p.base.Agents, func(a nodeState) bool {
+	return name != "" && name != p.release.further && slices.ContainsFunc(p.base.Agents, func(a nodeState) bool {
 		return a.label() == name && a.Position.Timeline > 0 && a.Position.Timeline < p.release.furthest.Timeline
 	})
 }
@@ -336,7 +336,7 @@ func (p *proof) wasOlder(name string) bool {
 // loss compares a converged scope with the baseline. If a timeline ended below the baseline, or the last position is
 // below it, WAL that an agent had is missing in the scope's history.
 func (p *proof) loss(s *sample) lossVerdict {
-	want, further := p.release.furthest, "an agent"
+	want, further := p.release.furthest, cmp.Or(p.release.further, "an agent")
 	if i := slices.IndexFunc(p.base.Agents, func(a nodeState) bool { return a.Position == want }); i >= 0 {
 		further = p.base.Agents[i].label()
 	}

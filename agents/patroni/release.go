@@ -33,12 +33,14 @@ type release struct {
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
 
+	searched bool // the disks of the silent nodes were read
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
 	waits    string   // what the hold waits for, or ""
 	primary  string   // the node that led when the hold ended, or ""
 	last     hold     // as it was then
 	furthest position // of all nodes, before one was promoted
+	further  string   // the node that had this position, if no node had it at the gate
 }
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
@@ -81,6 +83,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		return
 	}
 	r.noticeHandovers(ctx, s, h)
+	r.noticeSuccessors(ctx, s)
 	var changes []agents.Change
 	if changes, r.waits = r.next(s, h); len(changes) == 0 {
 		return
@@ -194,8 +197,8 @@ func (r *release) describePause() string {
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
 func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
-	if c.best != nil {
-		r.furthest = slices.MaxFunc([]position{r.furthest, c.best.Position}, position.compare)
+	if c.best != nil && r.furthest.less(c.best.Position) {
+		r.furthest, r.further = c.best.Position, c.best.Name
 	}
 	for _, n := range nodes {
 		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
@@ -205,11 +208,12 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	h.Stopped, h.Lost = r.handedOver, new(r.base.lostAt())
 	remember := s.scope.remember(h)
 	h.GivenUp = c.risk()
-	mayCome := func(n contender) bool { return n.mayCome(waited, s.scope.config.ttl()) }
+	// Rows are given up only by the flag of this call, because other nodes may be missing than in an earlier one.
+	accepted = accepted && (r.done.Later == nil || accepts(*r.done.Later, s.scope.name()))
 	switch {
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
-			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, mayCome)):
+			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
@@ -230,9 +234,13 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	case c.barred:
 		waits = c.doubt
 	case accepted:
-		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni and copy its data directory"
+		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
+			"the restore again with --accept-unverified " + s.scope.word()
 	case later != nil && len(later.AcceptUnverified) > 0:
 		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
+	}
+	if h.Mode != nil && slices.ContainsFunc(c.missing, contender.isDown) {
+		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
 	}
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
 	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
@@ -246,9 +254,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 }
 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
-// nodes, so a primary gets the time to recover from a crash, or to be repaired.
-func (c contender) mayCome(waited, ttl time.Duration) bool {
-	return c.err == nil && !c.tells() && !c.isEmpty() && (c.evidence >= primaryData || waited < ttl)
+// nodes, so it covers none whose Patroni has answered since the flag was given.
+func (r *release) mayCome(n contender) bool {
+	return !n.tells() && !n.isEmpty() && (r.answered[n.URL] || r.done.Later == nil && r.base.node(n.URL).URL != "")
 }
 
 // end ends the hold when the node with the leader key is a primary.

@@ -379,6 +379,7 @@ func TestReplicaAheadOfTheLastPrimary(t *testing.T) {
 	w.again("main")
 	w.expect(12, "paused", "stop Patroni on every node except the one to keep")
 	w.nodes["db3"] = nil
+	w.again("main")
 	w.expect(12, "db1")
 }
 
@@ -705,5 +706,35 @@ func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
 		if w.lead("db2", 5, dynamic); w.r.hasSeen("http://db1") == test.unseen || w.r.hasSeen("http://unknown") {
 			t.Errorf("db1 was %+v: seen are %q", test.db1, w.r.last.Seen)
 		}
+	}
+}
+
+// The flag gives up the primary, which is lost, and not the best replica, which is being repaired.
+func TestFlagCoversOnlySilentNodes(t *testing.T) {
+	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, replicaAt(3, 0x3000),
+		downAs("replica", "start failed"))
+	waits := func(when string) {
+		t.Helper()
+		if w.pass(90); w.state() == "db2" {
+			t.Fatalf("the lagging replica is released %s", when)
+		}
+	}
+	waits("while the other's Patroni answers")
+	w.nodes["db3"] = nil
+	waits("while the other's Patroni restarts")
+	w.again()
+	waits("by a call without the flag")
+	w.again("main")
+	w.expect(15, "db2")
+}
+
+// A silent node was promoted by hand, which only its disk shows.
+func TestSilentNodeOnALaterTimeline(t *testing.T) {
+	for timeline, want := range map[int64]string{3: "db1", 4: "paused"} {
+		w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
+		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", SystemID: sysID, Written: w.now, Timeline: timeline}}, nil
+		}
+		w.expect(60, want)
 	}
 }

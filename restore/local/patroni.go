@@ -36,6 +36,7 @@ type PatroniNode struct {
 	SystemID string          `json:"system_identifier,omitempty"` // of PostgreSQL
 	Problem  string          `json:"problem,omitempty"`           // why one of them is missing
 	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
+	Timeline int64           `json:"timeline,omitempty"`          // of that WAL
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
@@ -309,27 +310,29 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 		}
 	}
 	id, iderr := readSystemID(as, dataDir)
-	n.SystemID, n.Written = id, findLastWAL(as, dataDir)
+	n.SystemID = id
+	n.Written, n.Timeline = findLastWAL(as, dataDir)
 	if err := errors.Join(err, iderr); err != nil {
 		n.Problem = err.Error()
 	}
 }
 
-// findLastWAL returns when a WAL segment was last written, or the zero time.
-func findLastWAL(as account, dataDir string) (last time.Time) {
+// findLastWAL returns when a WAL segment was last written, and its timeline, or zero values.
+func findLastWAL(as account, dataDir string) (last time.Time, timeline int64) {
 	const segmentName, mostSegments = 24, 1 << 17
 	dir, err := as.open(filepath.Join(dataDir, "pg_wal"))
 	if err != nil {
-		return last
+		return last, timeline
 	}
 	defer dir.Close()
 	files, _ := dir.Readdir(mostSegments) // none after an error
 	for _, file := range files {
 		if len(file.Name()) == segmentName && file.ModTime().After(last) {
 			last = file.ModTime().UTC()
+			timeline, _ = strconv.ParseInt(file.Name()[:8], 16, 64) // 0 for another file
 		}
 	}
-	return last
+	return last, timeline
 }
 
 // readSystemID returns the system identifier that pg_controldata prints. The program itself is not called, because only
