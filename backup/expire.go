@@ -123,6 +123,7 @@ type expireRun struct {
 
 	read       map[reading]bool
 	unreadable map[string]bool // the prefixes of backups with a copy that is not what its manifest describes
+	unproven   []string        // the stores in which the bytes of a backup that stays could not be read
 
 	out    Expiry
 	failed []error // what could not be deleted
@@ -285,6 +286,9 @@ func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (
 	}
 	if loss != nil {
 		r.out.Unusual = append(r.out.Unusual, loss.finding(r.Repository.Cluster()))
+	}
+	if len(r.out.Unusual) == 0 && !r.dryRun {
+		r.out.Unusual = r.findUnmarkable(ctx)
 	}
 	if len(r.out.Unusual) > 0 && !r.dryRun && !r.AcceptUnusual {
 		return &UnusualError{r.out.Unusual}

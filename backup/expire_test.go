@@ -478,3 +478,24 @@ func TestExpireReadsBackWhatStays(t *testing.T) {
 		t.Errorf("%v of %v are left: %v", left, s.ids, err)
 	}
 }
+
+// Credentials that cannot read databases depend on the marks of verify, which a full store does not take.
+func TestExpireOnAFullStoreThatItCannotRead(t *testing.T) {
+	var full error
+	s := newTestStores(t, 5, memory.New(nil))
+	s.stores[0].Store = storagetest.Break(s.stores[0].Store, storagetest.Faults{Put: func(string) error { return full },
+		Get: func(key string, _ int64) error {
+			if strings.HasSuffix(key, "db.zst") {
+				return storage.ErrDenied
+			}
+			return nil
+		}})
+	for _, full = range []error{storage.ErrFull, nil} {
+		_, err := backup.Expire(t.Context(), catalog.Policy{Last: 3, Minimum: 3}, false,
+			backup.ExpireOptions{Repository: s.open(t), Cautious: true})
+		left := len(s.left(t, "main"))
+		if errors.Is(err, backup.ErrUnusual) != (full != nil) || (left == 5) != (full != nil) {
+			t.Errorf("with %v, %d backups are left: %v", full, left, err)
+		}
+	}
+}

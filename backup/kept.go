@@ -3,10 +3,12 @@ package backup
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -36,7 +38,7 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 	}
 	var group errgroup.Group
 	group.SetLimit(marksAtOnce)
-	unreadable := make([]bool, len(r.out.Verdicts))
+	unreadable, unknown := make([]bool, len(r.out.Verdicts)), make([]bool, len(r.out.Verdicts))
 	for i, v := range r.out.Verdicts {
 		s := v.Snapshot
 		isVerified := r.DeleteAfter > 0 && r.now.Sub(s.VerifiedAt) < verifiedFor
@@ -50,6 +52,7 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 			isCut := err == nil && s.IsCut(m)
 			if err == nil && next.whole {
 				err = r.Repository.Stored(ctx, s, m, nil)
+				unknown[i] = err != nil && !errors.Is(err, ErrVerify)
 			}
 			unreadable[i] = isCut || errors.Is(err, ErrVerify)
 			return nil
@@ -57,6 +60,9 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 	}
 	_ = group.Wait() // what cannot be asked is unknown
 	for i, v := range r.out.Verdicts {
+		if unknown[i] {
+			r.unproven = append(r.unproven, v.Store)
+		}
 		if unreadable[i] {
 			r.unreadable[v.Snapshot.Prefix], found = true, true
 		}
@@ -73,4 +79,21 @@ func (r *expireRun) shrinkingLines() map[string]bool {
 		}
 	}
 	return shrinks
+}
+
+// findUnmarkable returns a finding for each store in which neither a reading nor a mark of verify can show damage,
+// before an expiry without a grace period. To see whether a store is full, it marks a backup that is given up.
+func (r *expireRun) findUnmarkable(ctx context.Context) (findings []string) {
+	for _, store := range r.Repository.Stores() {
+		i := slices.IndexFunc(r.out.Verdicts, func(v Verdict) bool { return v.Store == store && !v.Keep })
+		if i < 0 || r.DeleteAfter > 0 || !slices.Contains(r.unproven, store) {
+			continue
+		}
+		mark := catalog.BackupMark{Kind: catalog.MarkExpire, Backup: r.out.Verdicts[i].Snapshot.ID, Time: r.now}
+		if errors.Is(r.Repository.PutMark(ctx, mark, "No rule keeps this backup.", store), storage.ErrFull) {
+			findings = append(findings, "store "+store+" is full, so damage cannot be marked, and the backups that stay "+
+				"cannot be read: continue only if requorum verify "+r.Repository.Cluster()+" passes")
+		}
+	}
+	return findings
 }

@@ -144,9 +144,6 @@ func (r *verifyRun) verifyCopies(ctx context.Context) error {
 		if err == nil || isBad {
 			if err := r.Repository.Mark(ctx, part, err == nil); err != nil {
 				r.warn(err)
-				if isBad {
-					r.warn(errors.New("before any expire, copy or export a good backup: this damaged one can count as good"))
-				}
 			}
 		}
 		switch {

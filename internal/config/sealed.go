@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump)(\[\d+\])?$`)
+	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump|listen)(\[\d+\])?$`)
 	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$`)
 	templateKey = regexp.MustCompile(`\.webhook\.template$`)
 	onlyProgram = regexp.MustCompile(`^[\w/.-]+$`)

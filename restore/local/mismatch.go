@@ -30,9 +30,9 @@ func compareFlags(runs, would *restore.Flags) (found []restore.Problem) {
 				"and let both be the same", runs.From, f.what, f.runs, would.From, f.would))
 		}
 	}
-	if runs.Complete && runs.QuotaBytes != would.QuotaBytes {
-		found = append(found, restore.Problem{Check: "flags", Warn: true,
-			Detail: runs.From + " has another quota-backend-bytes than " + would.From + " would give it"})
+	if runs.Complete && (runs.QuotaBytes != would.QuotaBytes || len(runs.TLSFiles) != len(would.TLSFiles)) {
+		found = append(found, restore.Problem{Check: "service", Warn: true,
+			Detail: runs.From + " has another quota or other TLS files than " + would.From + " would give it"})
 	}
 	return found
 }

@@ -283,7 +283,7 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	}
 	// The etcd of a container can have the same arguments.
 	find := "pgrep --ns $$ --nslist pid " + printed.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--",
-		"-"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( -|$)")
+		"-"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( --?[a-z]|$)")
 	return restore.Service{Start: printed.Command("cd", cwd) + " && exec " + printed.Command(argv...) + " &",
 		Stop: "kill $(" + find + ")", Status: find}
 }

@@ -251,9 +251,8 @@ func manifestChecksum(b []byte) (contained, computed string, err error) {
 // ParseManifest parses a manifest. A newer format is an error; unknown fields are ignored, because fields may be added
 // within a format. A wrong checksum is an error, but older manifests have none. See also [Manifest.Check].
 func ParseManifest(b []byte) (Manifest, error) {
-	const most = 200_000 // a decoded value needs far more memory than its text
-	if bytes.Count(b, []byte(",")) > most {
-		return Manifest{}, fmt.Errorf("not a manifest: it has more than %d values", most)
+	if isOversized(b) {
+		return Manifest{}, fmt.Errorf("not a manifest: it has more than %d values or %d levels", mostValues, mostLevels)
 	}
 	var head struct {
 		Format int `json:"format"`
@@ -281,4 +280,28 @@ func ParseManifest(b []byte) (Manifest, error) {
 	}
 	m.Time = m.Time.UTC()
 	return m, nil
+}
+
+// The limits of a manifest. A value needs far more memory than its text when it is decoded or indented.
+const mostValues, mostLevels = 200_000, 32
+
+// isOversized reports whether a JSON text exceeds the limits of a manifest.
+func isOversized(b []byte) bool {
+	values, levels, quoted := 0, 0, false
+	for i := 0; i < len(b) && values <= mostValues && levels <= mostLevels; i++ {
+		switch c := b[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == ',':
+			values++
+		case c == '[', c == '{':
+			values, levels = values+1, levels+1
+		case c == ']', c == '}':
+			levels--
+		}
+	}
+	return values > mostValues || levels > mostLevels
 }

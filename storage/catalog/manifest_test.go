@@ -178,3 +178,13 @@ func FuzzFacts(f *testing.F) {
 		}
 	})
 }
+
+func TestManifestLimits(t *testing.T) {
+	for text, over := range map[string]bool{
+		strings.Repeat("[", 40): true, "[" + strings.Repeat("1,", 200_001): true, `"\"` + strings.Repeat("[", 40): false,
+	} {
+		if _, err := ParseManifest([]byte(text)); err == nil || strings.Contains(err.Error(), "levels") != over {
+			t.Errorf("%.20s: %v", text, err)
+		}
+	}
+}

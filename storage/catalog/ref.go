@@ -205,6 +205,11 @@ func (f finder) latest() (Snapshot, string, error) {
 	if !ok {
 		why := reasonSuffix(joinNotes(note, other))
 		if s, _, ok := f.pick(func(s Snapshot) bool { return f.imports[s.Line] }); ok {
+			if full, _, ok := f.pick(func(s Snapshot) bool {
+				return !slices.ContainsFunc(f.lines, func(l Line) bool { return l.Line == s.Line && l.Empty })
+			}); ok {
+				s = full
+			}
 			return Snapshot{}, "", notFoundf("the only good backups of this cluster are imported ones, or of a line that "+
 				"nobody has confirmed%s; name one, such as %s", why, s.ID)
 		}

@@ -162,7 +162,7 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 		return err
 	}
 	defer body.Close()
-	stored := &meter{r: body, h: sha256.New()}
+	stored := newMeter(body, want)
 	plain := &limitedHash{h: h, limit: want.Bytes}
 	failure := seal.Open(stored, ids, m.Sealed(), plain, w)
 	switch {
@@ -207,7 +207,7 @@ func compareObject(stored *meter, plain *limitedHash, want catalog.Object, failu
 	case stored.n < want.StoredBytes:
 		return bad("stored size", failure, "it is cut off: %d bytes of %d are there", stored.n, want.StoredBytes)
 	case stored.n > want.StoredBytes:
-		return bad("stored size", failure, "it has %d bytes more than the %d that were stored",
+		return bad("stored size", failure, "it has at least %d bytes more than the %d that were stored",
 			stored.n-want.StoredBytes, want.StoredBytes)
 	}
 	return bad("stored sha256", failure, "its bytes have changed: %s",
@@ -228,6 +228,11 @@ type meter struct {
 	h   hash.Hash // nil if r is hashed itself
 	n   int64
 	err error
+}
+
+// newMeter returns a meter that reads only a little more than an object should have.
+func newMeter(body io.Reader, want catalog.Object) *meter {
+	return &meter{r: io.LimitReader(body, want.StoredBytes+pieceSize), h: sha256.New()}
 }
 
 func (m *meter) Read(p []byte) (int, error) {

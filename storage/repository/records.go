@@ -211,7 +211,9 @@ func readOne[T any](ctx context.Context, stores []Named, key string,
 	for _, s := range stores {
 		b, getErr := get(ctx, s.Store, key)
 		if getErr == nil {
-			value, getErr = parse(key, b)
+			if value, getErr = parse(key, b); getErr != nil {
+				getErr = fmt.Errorf("%w (move the object away, unless a newer requorum wrote it)", getErr)
+			}
 		}
 		if getErr == nil {
 			return value, nil

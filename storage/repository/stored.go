@@ -2,7 +2,6 @@ package repository
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -56,12 +55,15 @@ func (r *Repository) storedObject(ctx context.Context, s Named, snap catalog.Sna
 		return &StoreError{s.Name, err}
 	}
 	defer body.Close()
-	got := &meter{r: body, h: sha256.New()}
+	got := newMeter(body, want)
 	if _, err := io.CopyBuffer(countingWriter(progress), got, make([]byte, pieceSize)); err != nil {
 		return &StoreError{s.Name, err}
 	}
 	switch {
-	case got.n != want.StoredBytes:
+	case got.n > want.StoredBytes:
+		return &VerifyError{snap.ID, s.Name, want.Key, "stored size",
+			fmt.Sprintf("more is stored than the expected %d bytes", want.StoredBytes), nil}
+	case got.n < want.StoredBytes:
 		return &VerifyError{snap.ID, s.Name, want.Key, "stored size",
 			fmt.Sprintf("%d bytes are stored, expected %d", got.n, want.StoredBytes), nil}
 	case got.sum() != want.StoredSHA256:
