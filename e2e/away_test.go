@@ -165,3 +165,18 @@ func TestEarlierClusterHasRunAgain(t *testing.T) {
 	tool(t, "find", dir, "-name", "*.wal", "-exec", "touch", "-d", "3 seconds", "{}", "+")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history", "--from survivor:")
 }
+
+// The staged dir has the last copy of a disk that is lost while the run is interrupted.
+func TestRollbackKeepsTheLastCopy(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 5)
+	s.backup()
+	s.put(6, 8)
+	s.Kill(t)
+	s.killed("exchange", "restore", "dcs", "--yes")
+	tool(t, "sh", "-c", `rm -r "$0".before-*/member`, s.Members[0].DataDir)
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK, "is kept in plain text")
+	kept := s.spooled()[0]
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, kept)
+	s.run("import", "dcs", kept).Exits(t, command.ExitOK, "8 keys")
+}

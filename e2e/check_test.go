@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // All members are stopped, and the disk of one is lost. etcd must be started on the other two only: a member without
@@ -60,6 +61,9 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 	for _, m := range others {
 		m.Wipe(t)
 		tool(t, "mv", "-T", m.DataDir+".old", m.DataDir)
+	}
+	s.run("check", "dcs").Exits(t, 2, "that most members lack", "restore dcs --plan")
+	for _, m := range others {
 		m.Start(t)
 	}
 	for _, m := range others {
@@ -73,6 +77,10 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 		}
 		s.Kill(t)
 	}
+	for _, m := range s.Members { // as if all had stopped together
+		tool(t, "find", m.DataDir, "-name", "*.wal", "-exec", "touch", "{}", "+")
+	}
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--from survivor:"+third.Name)
 }
 
 // Without its raft log, etcd starts and takes no writes.

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -66,6 +67,20 @@ func (r *restoration) checkStopped(o *observation) []Check {
 	return []Check{{Name: "survivors", Status: CheckWarning,
 		Detail: fmt.Sprintf("the data dirs of %s are there, which is a quorum: %s shows whether it is enough to start etcd",
 			strings.Join(there, ", "), r.commandLine("check"))}}
+}
+
+// checkUnconfigured warns of members of the old cluster that the new one will not have.
+func (r *restoration) checkUnconfigured(ctx context.Context, o *observation) (checks []Check) {
+	if o.last == nil {
+		return nil
+	}
+	for _, m := range o.last.members {
+		if r.configuredAs(ctx, m) == nil {
+			checks = append(checks, Check{Name: "service", Member: m.Name, Status: CheckWarning, Detail: o.last.from +
+				" lists this member at an address that is not configured: its disk is not read, and it is not rebuilt there"})
+		}
+	}
+	return checks
 }
 
 func describeUse(s State) string {

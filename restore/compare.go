@@ -71,7 +71,8 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	if found.Later == "" {
 		doubts = append(doubts, c.describeUncompared(max(db.State.Revision, known.Revision)))
 	}
-	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread())...)
+	found.Doubt = state.JoinNotes(append(doubts, known.doubt, c.describeSplit(known.forked), c.describeUnread(),
+		c.describeKept())...)
 	if g.src.Kind == state.KindStore && len(g.o.healthy) == 0 && len(g.o.disks) > 0 {
 		plan.Source.Gap = r.describeGap(g.o.disks)
 	}

@@ -127,7 +127,7 @@ func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[
 			leader = &s
 		}
 	}
-	unfit = map[string]string{}
+	unfit, behind := map[string]string{}, 0
 	for _, s := range disks {
 		switch {
 		case serves(s):
@@ -139,8 +139,13 @@ func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[
 		case !s.sharesHistory(*leader):
 			unfit[s.Name] = "its data has another cluster id than that of " + leader.Name
 		case leader.lacksWritesOf(ctx, s):
-			unfit[s.Name], forked = "its disk has writes that "+leader.Name+" lacks", true
+			unfit[s.Name], forked = "its disk has writes that "+leader.Name+" lacks, perhaps unacknowledged ones", true
+		case leader.revision > s.maxRevision(), min(leader.log.Change, leader.log.Commit) > s.log.Index:
+			behind++
 		}
+	}
+	if behind >= majority(len(r.Members)) { // they would elect one of them
+		unfit[leader.Name], forked = "its disk has acknowledged writes that most members lack", true
 	}
 	return unfit, forked, err
 }

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,44 +14,68 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// discard removes the staged dirs, which may have the last copy of the source.
+func (x *execution) discard(ctx context.Context) error {
+	if err := x.keepLastCopy(ctx); err != nil {
+		return err
+	}
+	return x.applyAll(ctx, ActDiscard)
+}
+
+// keptFile returns the place for the last copy of a run's source.
+func (r *restoration) keptFile(run string) string {
+	return filepath.Join(r.SpoolDir, "kept-"+run+".db")
+}
+
 // keepLastCopy moves the prepared database of a run that is given up out of the sweep's reach, unless its source is
-// known to be still there.
-func (x *execution) keepLastCopy(ctx context.Context) {
-	if x.plan.Prepared == nil || x.plan.Source.Kind == FromEmpty || x.Sandbox {
-		return
-	}
+// known to be still there. It returns an error if there is a copy that it cannot keep.
+func (x *execution) keepLastCopy(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	if x.hasSource(ctx) {
-		return
+	if x.plan.Prepared == nil || x.plan.Source.Kind == FromEmpty || x.plan.retires() || x.Sandbox || x.hasSource(ctx) {
+		return nil
 	}
-	kept := filepath.Join(x.SpoolDir, "kept-"+x.plan.Run+".db")
+	kept := x.keptFile(x.plan.Run)
 	if os.Rename(x.spoolFile(x.plan.Run, "db"), kept) != nil {
-		if err := x.fetchStaged(ctx, kept); err != nil {
-			x.Progress.Say("warning: the source of the plan has changed or is gone, and no copy could be kept: %v", err)
-			return
+		if found, err := x.fetchStaged(ctx, kept); !found {
+			return err
 		}
 	}
 	x.Progress.Say("warning: the source of the plan, %s %s, has changed or is gone. What it had is kept in plain text "+
 		"in %s: save it with %s, and remove it", x.plan.Source.Kind, x.plan.Source.ID, kept,
 		x.commandLine("import", printed.Command(kept)))
+	return nil
 }
 
-// fetchStaged copies the prepared database back from a member on this machine, which has taken it out of the spool.
-func (x *execution) fetchStaged(ctx context.Context, path string) error {
+// fetchStaged copies the prepared database back from a member, and reports whether one still has it.
+func (x *execution) fetchStaged(ctx context.Context, path string) (found bool, err error) {
+	states, _, err := x.inspectHosts(ctx, x.plan.Run, false, true)
 	targets := x.targets()
-	i := slices.IndexFunc(targets, func(m Placed) bool { return m.Host == HostLocal })
-	if i < 0 {
-		return errors.New("the spool of this machine has none")
+	i := slices.IndexFunc(targets, func(m Placed) bool { return states[m.Name].Intact && !isNew(states[m.Name]) })
+	if err != nil || i < 0 {
+		return false, err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(x.spoolFile(x.plan.Run, "part"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err == nil {
+		defer os.Remove(f.Name())
+		err = targets[i].On.Fetch(ctx, FetchRequest{Member: targets[i].Member, Before: x.plan.Run, Staged: true}, f)
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
 	if err != nil {
-		return err
+		return false, fmt.Errorf("the source of the plan is gone, and its last copy cannot be kept in spool_dir: %w", err)
 	}
-	err = targets[i].On.Fetch(ctx, FetchRequest{Member: targets[i].Member, Before: x.plan.Run, Staged: true}, f)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
+	return true, nil
+}
+
+// describeKept returns a doubt if the spool has the last copy of an earlier run's source, or "".
+func (c comparison) describeKept() string {
+	kept, _ := filepath.Glob(c.keptFile("*")) // none after an error
+	if len(kept) == 0 || slices.Contains(kept, c.src.ID) {
+		return ""
 	}
-	return nil
+	return kept[0] + " has the source of an earlier run, and was not compared"
 }
 
 // hasSource reports whether the source of the plan is found again, with all that it had.

@@ -112,6 +112,11 @@ func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (P
 	if err != nil {
 		return plan, nil, err
 	}
+	if outdated != nil && !outdated.opened { // the new plan takes over its files
+		if err := (&execution{restoration: r, plan: &outdated.plan}).keepLastCopy(ctx); err != nil {
+			return plan, nil, err
+		}
+	}
 	outdated.mark(&plan)
 	p, err := r.planOn(ctx, &plan, func(history *storedHistory, o *observation) (*databaseSource, error) {
 		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && quorumOf(r.configuredVoters(o)) != QuorumNo
@@ -196,7 +201,7 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 	if err := r.checkFenced(o); err != nil {
 		return nil, err
 	}
-	plan.Checks = slices.Concat(r.checkStopped(o), r.checkHosts(o), r.checkOldCluster(ctx))
+	plan.Checks = slices.Concat(r.checkStopped(o), r.checkUnconfigured(ctx, o), r.checkHosts(o), r.checkOldCluster(ctx))
 	for _, c := range plan.Checks {
 		if c.Name == "service" && c.Status == CheckWarning {
 			r.warnIfUnseen(c.Member + ": " + c.Detail)

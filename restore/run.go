@@ -106,7 +106,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 
 // giveUp removes the files of a run that has changed nothing, and returns the reason.
 func (x *execution) giveUp(ctx context.Context, reason error) error {
-	x.keepLastCopy(ctx)
+	reason = errors.Join(reason, x.keepLastCopy(ctx))
 	x.prepared.close()
 	return errors.Join(reason, x.removeSpool(x.plan.Run))
 }

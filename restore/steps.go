@@ -229,7 +229,7 @@ var (
 	discardStep = stepDefinition{
 		kind:    StepDiscard,
 		does:    "remove the staged data dirs",
-		run:     onEveryMember(ActDiscard),
+		run:     func(x *execution, ctx context.Context) (string, error) { return "", x.discard(ctx) },
 		changes: true,
 	}
 	allowRevertedStep = stepDefinition{

@@ -144,7 +144,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	}
 	if len(ahead) > 0 {
 		backup := func() string { return r.backupFlag(ctx, history, o, stored, refused) }
-		err := errors.Join(addSurvivorFlag(refused, ahead[0]), refuseSurvivorChoice(history, ahead, backup),
+		err := errors.Join(addSurvivorFlags(refused, ahead), refuseSurvivorChoice(history, ahead, backup),
 			refuseDisagreement(all))
 		if err != nil {
 			return nil, err
@@ -260,14 +260,15 @@ func refuseSurvivorChoice(history *storedHistory, ahead []survivor, backup func(
 	return agents.JoinRefusals(refusals)
 }
 
-// addSurvivorFlag adds a survivor to the choice between backups.
-func addSurvivorFlag(refused error, s survivor) error {
-	if s.isDamaged() {
-		return refused
-	}
+// addSurvivorFlags adds survivors to the choice between backups.
+func addSurvivorFlags(refused error, ahead []survivor) error {
 	refusals, _ := agents.SplitRefusals(refused)
 	for i := range refusals {
-		refusals[i].Flag += " or " + survivorFlag(s.Name)
+		for k, s := range ahead {
+			if !s.isDamaged() && !slices.ContainsFunc(ahead[:k], s.isPeer) {
+				refusals[i].Flag += " or " + survivorFlag(s.Name)
+			}
+		}
 	}
 	return agents.JoinRefusals(refusals)
 }
