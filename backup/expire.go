@@ -275,6 +275,10 @@ func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (
 		return err
 	}
 	if slices.ContainsFunc(r.out.Verdicts, func(v Verdict) bool { return !v.Keep }) {
+		newest, _ := lastOfLine(own, r.current)
+		if wrong := r.Repository.DescribeWrongKey(ctx, newest); wrong != "" {
+			r.out.Unusual = append(r.out.Unusual, wrong)
+		}
 		for _, store := range state.EmptyStores(r.Repository.Stores(), r.snaps) {
 			r.out.Unusual = append(r.out.Unusual, fmt.Sprintf("store %s is empty, so the others may have the last copies: "+
 				"mount it, or fill it with: requorum copy %s --to %[1]s", store, r.Repository.Cluster()))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,9 +12,6 @@ import (
 )
 
 // This file proves the backups that stay, before an expiry gives others up.
-
-// verifiedFor is how long a verification replaces the reading of a database, if deletions have a grace period.
-const verifiedFor = 24 * time.Hour
 
 // A reading is a check of one copy: of its manifest or, if whole is true, of all its stored bytes.
 type reading struct {
@@ -41,8 +37,7 @@ func (r *expireRun) findUnreadable(ctx context.Context) (found bool) {
 	unreadable, unknown := make([]bool, len(r.out.Verdicts)), make([]bool, len(r.out.Verdicts))
 	for i, v := range r.out.Verdicts {
 		s := v.Snapshot
-		isVerified := r.DeleteAfter > 0 && r.now.Sub(s.VerifiedAt) < verifiedFor
-		next := reading{v.Store, s.Prefix, newest[[2]string{v.Store, s.Line}].Prefix == s.Prefix && !isVerified}
+		next := reading{v.Store, s.Prefix, newest[[2]string{v.Store, s.Line}].Prefix == s.Prefix}
 		if !counts(v) || r.read[next] {
 			continue
 		}
@@ -81,12 +76,15 @@ func (r *expireRun) shrinkingLines() map[string]bool {
 	return shrinks
 }
 
-// findUnmarkable returns a finding for each store in which neither a reading nor a mark of verify can show damage,
-// before an expiry without a grace period. To see whether a store is full, it marks a backup that is given up.
+// findUnmarkable returns a finding for each store that is about to lose a backup, although neither a reading nor a mark
+// of verify can show damage of those that stay. To see whether a store is full, it marks that backup.
 func (r *expireRun) findUnmarkable(ctx context.Context) (findings []string) {
 	for _, store := range r.Repository.Stores() {
-		i := slices.IndexFunc(r.out.Verdicts, func(v Verdict) bool { return v.Store == store && !v.Keep })
-		if i < 0 || r.DeleteAfter > 0 || !slices.Contains(r.unproven, store) {
+		i := slices.IndexFunc(r.out.Verdicts, func(v Verdict) bool {
+			v.schedule(r.marks, r.now, r.DeleteAfter)
+			return v.Store == store && !v.Keep && v.DeleteAt.IsZero()
+		})
+		if i < 0 || !slices.Contains(r.unproven, store) {
 			continue
 		}
 		mark := catalog.BackupMark{Kind: catalog.MarkExpire, Backup: r.out.Verdicts[i].Snapshot.ID, Time: r.now}

@@ -91,3 +91,17 @@ func TestCheckAdvisesNoStartWithoutLog(t *testing.T) {
 	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
 	s.run("check", "dcs").Exits(t, 2, "its raft log is missing", "restore dcs --plan")
 }
+
+// The backups are encrypted to a key that this machine should have, and lacks.
+func TestIdentityThatDoesNotFit(t *testing.T) {
+	s := newSingleSite(t)
+	s.replace("    endpoints:", "    retention: {last: 1, minimum: 1}\n    endpoints:")
+	for i := range 2 {
+		s.put(i, i)
+		s.backup()
+	}
+	s.run("keygen").Exits(t, 0)
+	tool(t, "mv", filepath.Join(s.dir, "requorum.key"), filepath.Join(s.dir, "age.key"))
+	s.run("check", "dcs").Exits(t, 1, "does not decrypt")
+	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "does not decrypt")
+}

@@ -111,8 +111,8 @@ func TestConfigCheckWarnsOfSettings(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `
 up one 2379; $init; kill $!; wait $! || true
-mv one/member/wal wal; up one 2379 --wal-dir $PWD/wal; requorum config check`).
-		Exits(t, command.ExitOK, "a restore of dcs would be refused: one: flags", "/wal")
+mv one/member/wal wal; up one 2379 --wal-dir $PWD/wal --quota-backend-bytes 9000000; requorum config check`).
+		Exits(t, command.ExitOK, "a restore of dcs would be refused: one: flags", "/wal", "another quota")
 }
 
 // A file that was edited since the start of etcd does not show its data dir.

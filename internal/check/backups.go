@@ -68,6 +68,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	now := time.Now()
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
+			c.add(health.NewFinding(problem.Warning, health.Stores, wrong, "requorum config check"))
+		}
 		if s.SnapshotsErr == nil {
 			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
 			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)

@@ -73,6 +73,8 @@ func (c clusterProbe) warnObstacles(member string, problems []restore.Problem) {
 	for _, p := range problems {
 		if !p.Warn {
 			c.warn("a restore of %s would be refused: %s: %s: %s", c.Name, member, p.Check, p.Detail)
+		} else if p.Check == "service" {
+			c.warn("for a restore of %s: %s: %s", c.Name, member, p.Detail)
 		}
 	}
 }

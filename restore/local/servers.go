@@ -281,9 +281,13 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 	if all := cwd + strings.Join(argv, ""); !filepath.IsAbs(set[flag]) || printed.Line(all) != all {
 		return s
 	}
+	nextFlag := "--" // another path can begin with this one and a space
+	if slices.ContainsFunc(argv, func(a string) bool { return len(a) > 1 && a[0] == '-' && a[1] != '-' }) {
+		nextFlag = "--?[a-z]"
+	}
 	// The etcd of a container can have the same arguments.
 	find := "pgrep --ns $$ --nslist pid " + printed.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--",
-		"-"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( --?[a-z]|$)")
+		"(^|/)etcd[^ /]* (.* )?--?"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( "+nextFlag+"|$)")
 	return restore.Service{Start: printed.Command("cd", cwd) + " && exec " + printed.Command(argv...) + " &",
 		Stop: "kill $(" + find + ")", Status: find}
 }

@@ -267,9 +267,7 @@ func ParseManifest(b []byte) (Manifest, error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return Manifest{}, fmt.Errorf("not a manifest: %w", err)
 	}
-	for i := range m.Members {
-		m.Members[i].Name = printed.Line(m.Members[i].Name)
-	}
+	printed.Lines(&m)
 	contained, computed, err := manifestChecksum(b)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("not a manifest: %w", err)

@@ -188,3 +188,10 @@ func TestManifestLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestManifestForgesNoLine(t *testing.T) {
+	m, err := ParseManifest([]byte(`{"format":1,"auth_hash":"a\nb","members":[{"peer_urls":["a\nb"]}]}`))
+	if err != nil || strings.Contains(m.AuthHash+m.Members[0].PeerURLs[0], "\n") {
+		t.Errorf("%+v, %v", m, err)
+	}
+}

@@ -1,10 +1,12 @@
 package repository
 
 import (
+	"context"
 	"errors"
 	"slices"
 
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // IsUnreadable reports whether an error of [Repository.Manifest] or [Repository.Fetch] means that no copy of the backup
@@ -16,4 +18,17 @@ func IsUnreadable(err error) bool {
 	return !slices.ContainsFunc(StoreErrors(err), func(e *StoreError) bool {
 		return !errors.Is(e, seal.ErrCannotDecrypt)
 	})
+}
+
+// DescribeWrongKey returns for a person that the identities do not decrypt a backup. It returns "" if they do, if there
+// are none, or if that is unknown.
+func (r *Repository) DescribeWrongKey(ctx context.Context, snap catalog.Snapshot) string {
+	ids, _ := r.identities() // a machine that only takes backups may lack the file
+	if !snap.Encrypted || len(ids) == 0 {
+		return ""
+	}
+	if m, err := r.Manifest(ctx, snap); err != nil || seal.Fits(ids, m.Recipients) {
+		return ""
+	}
+	return "identity_file does not decrypt the newest backup, so a restore needs another key"
 }
