@@ -35,7 +35,7 @@ type PatroniNode struct {
 	SystemID  string          // of PostgreSQL, or ""
 	Problem   string          // why one of them is missing, or ""
 	Written   time.Time       // when PostgreSQL last wrote WAL, or the zero time
-	Timeline  int64           // of that WAL, or 0
+	Timeline  int64           // of that WAL if the data directory is a primary's, else 0
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

@@ -75,8 +75,6 @@ func (c contender) String() string {
 	}
 	if c.lastSeen.isKnown() {
 		text += " (last seen at " + c.lastSeen.String() + ")"
-	} else if c.lastSeen.Timeline > 0 {
-		text += fmt.Sprintf(" (on timeline %d)", c.lastSeen.Timeline)
 	}
 	switch {
 	case c.err != nil:

@@ -29,11 +29,13 @@ type release struct {
 	answered   map[string]bool     // by URL, the nodes that have answered since etcd opened
 	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
 	handedOver map[string]int64    // by URL, the timeline on which it had
+	writers    []string            // see noticeWriters; nil before
+	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
+	givesUp bool
 
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
 
-	searched bool // the disks of the silent nodes were read
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
 	waits    string   // what the hold waits for, or ""
@@ -83,7 +85,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		return
 	}
 	r.noticeHandovers(ctx, s, h)
-	r.noticeSuccessors(ctx, s)
+	r.noticeWriters(ctx, s)
 	var changes []agents.Change
 	if changes, r.waits = r.next(s, h); len(changes) == 0 {
 		return
@@ -98,6 +100,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string) {
 	later := r.done.Later != nil && accepts(*r.done.Later, s.scope.name())
 	accepted, waited := h.Accepted || later, s.at.Sub(r.done.HealthyAt)
+	r.givesUp = later || h.Accepted && r.done.Later == nil
 	nodes := r.contenders(s, h, accepted)
 	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !s.isAnswered() || later) {
 		return s.scope.endHold(h, h.Optime), "no node has registered"
@@ -115,6 +118,9 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 			changes = append(changes, s.scope.change("leader", []byte(noNode)))
 		}
 		return changes, h.adviseSplit(s.scope)
+	}
+	if waits = r.findRival(s, nodes); waits != "" && !led && h.Split+h.Released == "" {
+		return nil, waits
 	}
 	changes, waits = r.lead(s, h, nodes, accepted)
 	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest)); advice != "" {
@@ -140,7 +146,7 @@ func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]a
 	}
 	// A replaced primary was to be copied and to stay off, so it is not waited for.
 	isOff := func(n contender) bool { return n.err != nil && cmp.Or(r.base.Names[n.URL], n.label) == h.Replaced }
-	return r.admit(s, h, slices.DeleteFunc(nodes, isOff), accepted)
+	return r.admit(s, h, slices.DeleteFunc(nodes, isOff))
 }
 
 // unfence lets a primary that runs take the leader key. The other nodes then follow it, and lose the rows that it
@@ -195,7 +201,7 @@ func (r *release) describePause() string {
 }
 
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
-func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
 	if c.best != nil && r.furthest.less(c.best.Position) {
 		r.furthest, r.further = c.best.Position, c.best.Name
@@ -207,13 +213,15 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	}
 	h.Stopped, h.Lost = r.handedOver, new(r.base.lostAt())
 	remember := s.scope.remember(h)
+	// A node that was given up has returned before the promotion.
+	regrets := h.GivenUp != "" && slices.ContainsFunc(c.missing, func(n contender) bool {
+		return n.err == nil && n.Name != h.Released
+	})
 	h.GivenUp = c.risk()
-	// Rows are given up only by the flag of this call, because other nodes may be missing than in an earlier one.
-	accepted = accepted && (r.done.Later == nil || accepts(*r.done.Later, s.scope.name()))
 	switch {
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
-			(h.GivenUp == "" || accepted && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
+			(h.GivenUp == "" || r.givesUp && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
@@ -233,7 +241,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 			"wal_sender_timeout"
 	case c.barred:
 		waits = c.doubt
-	case accepted:
+	case r.givesUp:
 		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
 			"the restore again with --accept-unverified " + s.scope.word()
 	case later != nil && len(later.AcceptUnverified) > 0:
@@ -245,11 +253,11 @@ func (r *release) admit(s *sample, h hold, nodes []contender, accepted bool) ([]
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
 	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
 		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
-	if h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
-		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging) {
+	if !regrets && (h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
+		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging)) {
 		return remember, waits
 	}
-	h.GivenUp = ""
+	h.GivenUp, h.Released = "", ""
 	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
 }
 

@@ -728,13 +728,40 @@ func TestFlagCoversOnlySilentNodes(t *testing.T) {
 	w.expect(15, "db2")
 }
 
-// A silent node was promoted by hand, which only its disk shows.
-func TestSilentNodeOnALaterTimeline(t *testing.T) {
-	for timeline, want := range map[int64]string{3: "db1", 4: "paused"} {
-		w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
-		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
-			return []agents.PatroniNode{{Scope: "main", REST: ":80", SystemID: sysID, Written: w.now, Timeline: timeline}}, nil
+// A silent node was promoted by hand, which only its disk shows. A clone that has not written since is no rival.
+func TestSilentNodeThatWasAPrimary(t *testing.T) {
+	for _, test := range []struct {
+		timeline int64
+		after    time.Duration
+		want     string
+	}{{0, time.Minute, "db1"}, {3, time.Minute, "paused"}, {4, time.Minute, "paused"}, {4, -time.Minute, "db1"}} {
+		w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), nil)
+		w.nodes["db1"] = demotedAt(3, 0x4000)
+		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", Written: lostAt.Add(test.after),
+				Timeline: test.timeline}}, nil
 		}
-		w.expect(60, want)
+		w.again()
+		w.expect(60, test.want)
+		w.again("main")
+		w.expect(15, "db1")
 	}
+}
+
+// A later timeline does not outrank the node that was the primary until etcd was lost.
+func TestCloneOnALaterTimeline(t *testing.T) {
+	w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), nil)
+	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), demotedAt(4, 0x2000)
+	w.expect(60, "paused", "db2 has been a primary too")
+	w.nodes["db1"] = nil
+	w.again("main")
+	w.expect(15, "db2")
+}
+
+func TestPrimaryReturnsAfterItWasGivenUp(t *testing.T) {
+	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, replicaAt(3, 0x3000))
+	w.expect(15, "db2")
+	w.nodes["db1"] = downAs("primary", "stopped")
+	w.again()
+	w.expect(1, "starting")
 }

@@ -36,7 +36,7 @@ type PatroniNode struct {
 	SystemID string          `json:"system_identifier,omitempty"` // of PostgreSQL
 	Problem  string          `json:"problem,omitempty"`           // why one of them is missing
 	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
-	Timeline int64           `json:"timeline,omitempty"`          // of that WAL
+	Timeline int64           `json:"timeline,omitempty"`          // of that WAL, if the data is a primary's
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
@@ -312,6 +312,11 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 	id, iderr := readSystemID(as, dataDir)
 	n.SystemID = id
 	n.Written, n.Timeline = findLastWAL(as, dataDir)
+	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf", "backup_label"} {
+		if _, err := as.readFile(filepath.Join(dataDir, name)); !isMissing(err) {
+			n.Timeline = 0
+		}
+	}
 	if err := errors.Join(err, iderr); err != nil {
 		n.Problem = err.Error()
 	}
