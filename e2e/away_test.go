@@ -180,3 +180,13 @@ func TestRollbackKeepsTheLastCopy(t *testing.T) {
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, kept)
 	s.run("import", "dcs", kept).Exits(t, command.ExitOK, "8 keys")
 }
+
+// The backup is damaged after an interrupted run has fetched it.
+func TestRollbackKeepsTheLastGoodCopy(t *testing.T) {
+	s := newSingleSite(t)
+	b := s.backup()
+	s.lose()
+	s.killed("exchange", "restore", "dcs", "--yes")
+	tool(t, "truncate", "-s", "9", filepath.Join(s.storeDir(), "dcs", b.Data.Key))
+	s.run("rollback", "dcs", "--yes", "-q").Exits(t, command.ExitOK, "has the last copy")
+}

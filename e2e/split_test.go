@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -47,4 +48,27 @@ func TestMinorityThatDeletedKeys(t *testing.T) {
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "removes 2 keys", "--from survivor:")
 	s.restore("--from", "survivor:"+s.Members[1].Name)
 	etcdtest.MustEqual(t, want, unleased(s.rows()))
+}
+
+// The best disk has a wrong value. The other has stopped with it, but has applied fewer entries, so no hash compares.
+func TestWrongValueOnTheBestDisk(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.putEach("/data/", 3)
+	wrong := s.Followers(t)[0]
+	s.damage(wrong, changeValue)
+	s.WaitHealthy(t)
+	followers := slices.DeleteFunc(s.Followers(t), func(m *etcdtest.Member) bool { return m == wrong })
+	followers[0].Stop(t)
+	s.putEach("/later/", 1)
+	wrong.WaitHealthy(t)
+	s.Kill(t)
+	for _, m := range s.Members {
+		if m != wrong && m != followers[0] {
+			m.Wipe(t)
+		}
+	}
+	tool(t, "find", wrong.DataDir, followers[0].DataDir, "-name", "*.wal", "-exec", "touch", "{}", "+")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--from survivor:"+followers[0].Name)
 }

@@ -286,8 +286,14 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 		if c.src.Kind == "survivor" {
 			named = survivorFlag(c.src.ID)
 		}
-		refuse(named+" or "+survivorFlag(known.forked), "the data of %s is of another history than %s", known.forked,
-			c.src.from)
+		others := ""
+		for _, s := range c.o.disks {
+			if s.Name != c.src.ID && s.Name != known.forked && s.passed == "" && s.revision > 1 {
+				others += " or " + survivorFlag(s.Name)
+			}
+		}
+		refuse(named+" or "+survivorFlag(known.forked)+others, "the data of %s is of another history than %s",
+			known.forked, c.src.from)
 	case c.choosesState(c.src) && remain*2 < keys:
 		refuse(named, "%s has %s, and %s has %d", c.src.describe(), catalog.Count(remain, "key"), known.name, keys)
 	}

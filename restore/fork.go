@@ -34,10 +34,9 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" has another cluster id, and was not compared")
 			}
 			continue
-		case slices.ContainsFunc(disks[:i], s.endedWith) && !disks[0].lacksWritesOf(ctx, s):
-			continue
 		case s.log.DBBytes > cluster.SmallDatabase:
-			if c.src.Kind != state.KindStore {
+			if c.src.Kind != state.KindStore && (!slices.ContainsFunc(disks[:i], s.endedWith) ||
+				disks[0].lacksWritesOf(ctx, s)) {
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" stopped earlier, and is too large to be compared")
 			}
 			continue

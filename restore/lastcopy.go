@@ -12,12 +12,16 @@ import (
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // discard removes the staged dirs, which may have the last copy of the source.
 func (x *execution) discard(ctx context.Context) error {
 	if err := x.keepLastCopy(ctx); err != nil {
 		return err
+	}
+	if _, err := os.Stat(x.keptFile(x.plan.Run)); err == nil {
+		x.addNote("%s has the last copy of the run's source", x.keptFile(x.plan.Run))
 	}
 	return x.applyAll(ctx, ActDiscard)
 }
@@ -89,7 +93,9 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		return err == nil && !info.ModTime().After(x.plan.Started)
 	case state.KindStore:
 		snaps, _ := x.backupRepository().Snapshots(ctx) // no answer is unknown
-		return slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == src.ID && !s.Failed() })
+		return slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
+			return s.ID == src.ID && !s.Failed() && !x.isDamagedBackup(ctx, s)
+		})
 	case "before":
 		disks, _, _ := x.survivors(ctx, nil, src.ID)
 		return slices.ContainsFunc(disks, func(s survivor) bool { return s.from != "" && s.log.Index >= src.Index })
@@ -105,5 +111,17 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		continues := now.ChangeSum == seen.ChangeSum || now.Term > seen.Term || src.Kind == state.KindCluster
 		return s.Name == src.ID && now.Problem == seen.Problem && now.ClusterID == seen.ClusterID && continues &&
 			now.compare(seen) >= 0 && s.maxRevision() >= src.Revision
+	})
+}
+
+// isDamagedBackup reports whether every copy of a backup turns out to be damaged before ctx ends.
+func (r *restoration) isDamagedBackup(ctx context.Context, snap catalog.Snapshot) bool {
+	repo, reads := r.backupRepository().(*repository.Repository)
+	return reads && !slices.ContainsFunc(snap.Stores, func(store string) bool {
+		m, err := repo.Manifest(ctx, snap.In(store))
+		if err == nil {
+			err = repo.Stored(ctx, snap.In(store), m, nil)
+		}
+		return !errors.Is(err, repository.ErrVerify)
 	})
 }
