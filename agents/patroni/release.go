@@ -213,10 +213,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	}
 	h.Stopped, h.Lost = r.handedOver, new(r.base.lostAt())
 	remember := s.scope.remember(h)
-	// A node that was given up has returned before the promotion.
-	regrets := h.GivenUp != "" && slices.ContainsFunc(c.missing, func(n contender) bool {
-		return n.err == nil && n.Name != h.Released
-	})
+	// A release that has given rows up is withdrawn if another node may be the better one by now.
+	isOther := func(n contender) bool { return n.err == nil && n.Name != h.Released }
+	regrets := h.GivenUp != "" && (c.best != nil && isOther(*c.best) || slices.ContainsFunc(c.missing, isOther))
 	h.GivenUp = c.risk()
 	switch {
 	case h.GivenUp == "" && c.proven,
@@ -227,9 +226,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	case h.GivenUp == "":
 		return remember, "waits a moment for nodes that have not registered"
 	}
-	start := "Start what is down. If it is lost, and its Patroni is stopped"
+	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
 	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
-		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, and its Patroni is stopped"
+		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
 	} else if len(c.missing) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
 	}

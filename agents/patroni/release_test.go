@@ -759,9 +759,11 @@ func TestCloneOnALaterTimeline(t *testing.T) {
 }
 
 func TestPrimaryReturnsAfterItWasGivenUp(t *testing.T) {
-	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, replicaAt(3, 0x3000))
-	w.expect(15, "db2")
-	w.nodes["db1"] = downAs("primary", "stopped")
-	w.again()
-	w.expect(1, "starting")
+	for _, now := range [][2]*status{{downAs("primary", "stopped"), replicaAt(3, 0x3000)}, {demotedAt(3, 0x4000), nil}} {
+		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, replicaAt(3, 0x3000))
+		w.expect(15, "db2")
+		w.nodes["db1"], w.nodes["db2"] = now[0], now[1]
+		w.again()
+		w.expect(1, "starting")
+	}
 }

@@ -96,7 +96,7 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 	}
 	if strings.Contains(output.String(), "sets ignore_slots") {
 		silences := func(e event) bool { // Patroni does not answer after a start without etcd
-			return (e.action == patroniKilled || e.action == patroniRestarted) && e.step <= inOutage
+			return (e.action == patroniKilled || e.action == patroniRestarted) && e.step <= planned
 		}
 		if p.story.loss != powerFailure && p.gone == nil && !slices.ContainsFunc(p.story.events, silences) {
 			fail("the settings of the nodes were not read")
