@@ -71,4 +71,27 @@ func TestWrongValueOnTheBestDisk(t *testing.T) {
 	}
 	tool(t, "find", wrong.DataDir, followers[0].DataDir, "-name", "*.wal", "-exec", "touch", "{}", "+")
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--from survivor:"+followers[0].Name)
+	s.run("restore", "dcs", "--yes", "--before", "/later/000").Exits(t, command.ExitRefused, "one of them is damaged")
+}
+
+// The member with a wrong value still runs, without a quorum.
+func TestRunningMemberIsOutvoted(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.putEach("/data/", 3)
+	want := s.rows()
+	s.damage(s.Members[0], changeValue)
+	s.putEach("/later/", 1)
+	s.WaitHealthy(t)
+	for _, m := range s.Members[1:] {
+		if _, err := s.Client(t).Defragment(t.Context(), m.ClientURL); err != nil { // it commits the database
+			t.Fatal(err)
+		}
+	}
+	for _, m := range s.Members[1:] {
+		m.Kill(t)
+	}
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows()[:len(want)])
 }

@@ -282,7 +282,8 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 			refuse("--discard-writes", "the old data dirs had revision %d, and what is left of them has %d",
 				c.src.keptRevision, installed.Revision)
 		}
-	case known.forked != "" && c.At+c.From == "" && (found.Removed+found.Reset > 0 || keys > 0 && !found.IsEmpty()):
+	case known.forked != "" && c.From == "" && (c.At == "" || c.src.Kind == "survivor") &&
+		(found.Removed+found.Reset > 0 || keys > 0 && !found.IsEmpty()):
 		if c.src.Kind == "survivor" {
 			named = survivorFlag(c.src.ID)
 		}
@@ -292,8 +293,8 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 				others += " or " + survivorFlag(s.Name)
 			}
 		}
-		refuse(named+" or "+survivorFlag(known.forked)+others, "the data of %s is of another history than %s",
-			known.forked, c.src.from)
+		refuse(named+" or "+survivorFlag(known.forked)+others, "the data of %s is of another history than %s, or one of "+
+			"them is damaged", known.forked, c.src.from)
 	case c.choosesState(c.src) && remain*2 < keys:
 		refuse(named, "%s has %s, and %s has %d", c.src.describe(), catalog.Count(remain, "key"), known.name, keys)
 	}

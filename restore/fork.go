@@ -23,7 +23,7 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
 		}
 		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.revision <= 1 || s.passed != "" && s.passed != lacking ||
-			slices.ContainsFunc(disks[:i], s.isPeer) {
+			slices.ContainsFunc(disks[:i], s.hasHashOf) {
 			continue
 		}
 		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.log.DBIndex, s.revision, own.report, disks)
@@ -35,8 +35,8 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 			}
 			continue
 		case s.log.DBBytes > cluster.SmallDatabase:
-			if c.src.Kind != state.KindStore && (!slices.ContainsFunc(disks[:i], s.endedWith) ||
-				disks[0].lacksWritesOf(ctx, s)) {
+			isAbreast := slices.ContainsFunc(disks[:i], s.isPeer) || slices.ContainsFunc(disks[:i], s.endedWith)
+			if c.src.Kind != state.KindStore && (!isAbreast || disks[0].lacksWritesOf(ctx, s)) {
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" stopped earlier, and is too large to be compared")
 			}
 			continue

@@ -53,7 +53,7 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 	saver := &dirSaver{r: r, history: history, known: map[fingerprint]dirCopy{}}
 	switch last := latest(states); {
 	case last == nil:
-		return nil, fmt.Errorf("%w: no host has the journal of a run of cluster %s beside its data dir",
+		return nil, fmt.Errorf("%w: there is nothing to prune, because no host remembers a run of cluster %s",
 			ErrNothingToRestore, r.Cluster)
 	case !last.Ended:
 		return nil, r.unfinishedError(last)

@@ -3,8 +3,10 @@ package restore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 )
@@ -51,6 +53,11 @@ func (s survivor) isPeer(o survivor) bool {
 		s.log.DBDamage+o.log.DBDamage == "" && !s.hasOtherLog(o)
 }
 
+// hasHashOf reports whether the hashes of two peers prove that they have the same keys.
+func (s survivor) hasHashOf(o survivor) bool {
+	return s.isPeer(o) && s.log.DBHash != "" && s.log.DBHash == o.log.DBHash
+}
+
 // hasOtherLog reports whether two members have reached one raft index by different changes.
 func (s survivor) hasOtherLog(o survivor) bool {
 	a, b := s.log, o.log
@@ -69,7 +76,7 @@ func (s survivor) votes(all []survivor) (agree, differ int) {
 		switch {
 		case !s.isPeer(o):
 		case s.revision != o.revision, isOther(s.log.DBAccess, o.log.DBAccess),
-			s.log.DBCompacted == o.log.DBCompacted && isOther(s.log.DBHash, o.log.DBHash):
+			max(0, s.log.DBCompacted) == max(0, o.log.DBCompacted) && isOther(s.log.DBHash, o.log.DBHash):
 			differ++
 		default:
 			agree++
@@ -78,17 +85,20 @@ func (s survivor) votes(all []survivor) (agree, differ int) {
 	return agree, differ
 }
 
-// comparedSurvivors is [restoration.survivors] for the choice of a source. The hosts of stopped peers also hash their
-// databases.
+// comparedSurvivors is [restoration.survivors] for the choice of a source. Peers also hash their databases.
 func (r *restoration) comparedSurvivors(ctx context.Context, o *observation, run string) ([]survivor, []error, error) {
 	found, unreadable, err := r.survivors(ctx, o.statuses, run)
 	if err != nil {
 		return nil, nil, err
 	}
 	var peers []Placed
-	for _, s := range found {
-		if agree, differ := s.votes(found); agree+differ > 1 && !s.running {
+	for i, s := range found {
+		switch agree, differ := s.votes(found); {
+		case agree+differ <= 1:
+		case !s.running:
 			peers = append(peers, s.Placed)
+		case s.status != nil && len(o.healthy) == 0: // without a quorum, the hash stalls no write
+			r.askHash(ctx, &found[i])
 		}
 	}
 	states, _, err := inspectMembers(ctx, peers, InspectRequest{Run: run, Log: true, Hash: true}) // no answer is unknown
@@ -99,6 +109,20 @@ func (r *restoration) comparedSurvivors(ctx context.Context, o *observation, run
 	}
 	rankSurvivors(found)
 	return found, unreadable, err
+}
+
+// askHash adds the hash of a member that runs, if it answers.
+func (r *restoration) askHash(ctx context.Context, s *survivor) {
+	c, err := r.Connect([]string{s.ClientURL})
+	if err != nil {
+		return
+	}
+	defer func() { _ = c.Close() }() // only reads
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if hash, err := c.HashKV(ctx, s.ClientURL, 0); err == nil {
+		s.log.DBHash, s.log.DBCompacted = fmt.Sprintf("%08x", hash.Hash), hash.CompactRevision
+	}
 }
 
 // disks returns the survivors in the present data dirs. It reads them once, so that every part of a plan sees the same.
