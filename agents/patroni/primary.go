@@ -96,6 +96,9 @@ type choice struct {
 	doubt   string      // another reason why rows may be missing, or ""
 }
 
+const keepOne = "Copy their data directories, stop Patroni on every node except the one to keep, and " +
+	"PostgreSQL too, and continue with --accept-unverified"
+
 // choose returns the node that was the primary last. then is the last promotion that was known before etcd opened.
 //
 // A primary has every row that its replicas have. So if it is proven to be the last one, no other node has to answer.
@@ -132,6 +135,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 	}
 	unnamed := slices.IndexFunc(nodes, func(n contender) bool { return n.tells() && n.Name == "" })
 	left := slices.IndexFunc(told, func(n contender) bool { return n.handedOver > 0 && n.handedOver >= top.Timeline })
+	longer := slices.IndexFunc(told, func(n contender) bool { return n.Position.Timeline > 0 && n.Position.LSN > top.LSN })
 	switch {
 	case unnamed >= 0:
 		c.doubt = nodes[unnamed].URL + " has not registered under this address"
@@ -142,8 +146,10 @@ func choose(nodes []contender, then promotion) (c choice) {
 			"Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
 	case len(outrun) > 0 && top.Timeline > 0 && told[0].evidence != proven: // no replica outruns its own primary
 		c.barred, c.doubt = true, fmt.Sprintf("%s was the primary of a timeline %d, and %s may be on another timeline with "+
-			"this number, with rows of its own. Copy their data directories, stop Patroni on every node except the one to "+
-			"keep, and continue with --accept-unverified", strings.Join(outrun, " and "), top.Timeline, told[0].label)
+			"this number, with rows of its own. %s", strings.Join(outrun, " and "), top.Timeline, told[0].label, keepOne)
+	case longer >= 0 && !c.proven && top.Timeline > then.Timeline:
+		c.barred, c.doubt = true, fmt.Sprintf("%s is on the later timeline %d, perhaps as a clone, but %s has more WAL, "+
+			"with rows of its own. %s", told[0].label, top.Timeline, told[longer].label, keepOne)
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)

@@ -154,10 +154,19 @@ func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]a
 func (r *release) unfence(
 	s *sample, h hold, primary contender, nodes []contender, accepted bool,
 ) ([]agents.Change, string) {
+	// No answer shows that Patroni has promoted it, and not a person.
+	isAlone := h.Released+h.Split == "" && s.scope.reserved != nil && r.base.node(primary.URL).Led == "" &&
+		primary.Name != r.base.Then.Leader && !slices.ContainsFunc(nodes, func(n contender) bool {
+		return n.Name != primary.Name && n.lastSeen.Timeline > r.base.Then.Timeline
+	})
 	for _, n := range nodes {
 		switch {
 		case primary.Name == "":
 			return nil, "waits for " + primary.label + " to register"
+		case isAlone && n.err == nil && n.Position.isKnown() && n.Position.Timeline < primary.Position.Timeline,
+			isAlone && n.err != nil && n.URL != "" && r.base.Names[n.URL] == r.base.Then.Leader && !r.givesUp:
+			return nil, fmt.Sprintf("%s runs as a primary, perhaps after a promotion by hand, and %s may have rows that it "+
+				"lacks. %s %s", primary.label, n.label, keepOne, s.scope.word())
 		case s.scope.reserved == nil, r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
 		case s.at.Sub(r.done.HealthyAt) < r.wait:
 			return nil, "waits a moment for the position of " + n.label
@@ -238,7 +247,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"
-	case c.barred:
+	case c.barred && (r.givesUp || len(c.missing) == 0):
 		waits = c.doubt
 	case r.givesUp:
 		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +

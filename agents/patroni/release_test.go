@@ -341,7 +341,7 @@ func TestFormerPrimaryProvesNothing(t *testing.T) {
 	w.nodes["db1"], w.nodes["db3"] = demotedAt(3, 0x8000), replicaAt(3, 0x7000)
 	w.expect(60, "starting", "db2")
 	w.again()
-	w.nodes["db2"] = demotedAt(4, 0x5000)
+	w.nodes["db2"] = demotedAt(4, 0x8800)
 	w.expect(11, "db2")
 	w.lead("db2", 5, dynamic)
 }
@@ -766,4 +766,26 @@ func TestPrimaryReturnsAfterItWasGivenUp(t *testing.T) {
 		w.again()
 		w.expect(1, "starting")
 	}
+}
+
+// After a power failure no node is proven, and the WAL of db1 goes beyond all of the later timeline.
+func TestCloneAfterAPowerFailure(t *testing.T) {
+	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, nil)
+	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), demotedAt(4, 0x2000)
+	w.expect(60, "paused", "db1 has more WAL")
+	w.nodes["db2"] = nil
+	w.again("main")
+	w.expect(15, "db1")
+}
+
+// The primary is off, and a person has promoted a replica that lagged.
+func TestReplicaThatWasPromotedByHand(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil, replicaAt(3, 0x4000))
+	w.nodes["db2"] = primaryAt(4, 0x5000)
+	w.expect(60, "paused", "by hand, and db1")
+	w.again("main")
+	w.expect(60, "paused", "by hand, and db3")
+	w.nodes["db3"] = nil
+	w.again("main")
+	w.expect(15, "paused", "to take the leader key")
 }
