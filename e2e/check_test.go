@@ -104,4 +104,6 @@ func TestIdentityThatDoesNotFit(t *testing.T) {
 	tool(t, "mv", filepath.Join(s.dir, "requorum.key"), filepath.Join(s.dir, "age.key"))
 	s.run("check", "dcs").Exits(t, 1, "does not decrypt")
 	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "does not decrypt")
+	s.file("age.key", "")
+	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "does not decrypt")
 }

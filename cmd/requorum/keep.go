@@ -56,6 +56,9 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	}
 	snap := point.Backup
 	message := t.protected(snap.ID)
+	if snap.Failed() && !release {
+		a.printNote("warning: backup %s is damaged, and may not be restorable", snap.ID)
+	}
 	if release {
 		err = backup.Release(ctx, repo, snap, describeAction("released"))
 		message = fmt.Sprintf("backup %s is released: the retention decides about it again", snap.ID)
@@ -83,7 +86,8 @@ func (t *target) reportEmptyStores(ctx context.Context) error {
 	}
 	snaps, _ := repo.Marked(ctx) // storing has reported the stores that do not answer
 	if empty := state.EmptyStores(repo.Stores(), snaps); len(empty) > 0 {
-		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is", backup.ErrPartial, empty[0])
+		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is; if it is new: "+
+			"requorum copy %s --to %[2]s", backup.ErrPartial, empty[0], t.cluster.Name)
 	}
 	return nil
 }

@@ -20,11 +20,11 @@ func IsUnreadable(err error) bool {
 	})
 }
 
-// DescribeWrongKey returns for a person that the identities do not decrypt a backup. It returns "" if they do, if there
-// are none, or if that is unknown.
+// DescribeWrongKey returns for a person that the identities do not decrypt a backup. It returns "" if they do, if none
+// are configured, or if the manifest cannot be read.
 func (r *Repository) DescribeWrongKey(ctx context.Context, snap catalog.Snapshot) string {
-	ids, _ := r.identities() // a machine that only takes backups may lack the file
-	if !snap.Encrypted || len(ids) == 0 {
+	ids, err := r.identities()
+	if !snap.Encrypted || err == nil && len(ids) == 0 {
 		return ""
 	}
 	if m, err := r.Manifest(ctx, snap); err != nil || seal.Fits(ids, m.Recipients) {
