@@ -89,7 +89,7 @@ func TestCheckAdvisesNoStartWithoutLog(t *testing.T) {
 	s.backup()
 	s.Stop(t)
 	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
-	s.run("check", "dcs").Exits(t, 2, "its raft log is missing", "restore dcs --plan")
+	s.run("check", "dcs").Exits(t, 2, "its raft log cannot be read", "restore dcs --plan")
 }
 
 // The backups are encrypted to a key that this machine should have, and lacks.

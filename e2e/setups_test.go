@@ -261,3 +261,21 @@ etcd --name one --data-dir $PWD/one/ --listen-peer-urls http://127.0.0.1:12379 2
 await 2379; requorum restore dcs --replace-healthy dcs --yes`).
 		Exits(t, command.ExitError, "nothing was changed", "stop commands do not find it")
 }
+
+// A monitoring user cannot enter the data dir of a stopped member, and must not call it empty.
+func TestCheckWithoutRights(t *testing.T) {
+	t.Parallel()
+	r := inPrivate(t, `
+for i in 1 2 3; do all+=,m$i=http://127.0.0.1:1237$i; done
+for i in 1 2 3; do
+	c=http://127.0.0.1:237$i; p=http://127.0.0.1:1237$i
+	etcd --name m$i --data-dir $PWD/m$i --listen-client-urls $c --advertise-client-urls $c --listen-peer-urls $p \
+		--initial-advertise-peer-urls $p --initial-cluster ${all#,} 2>>log &
+done
+for i in $(seq 600); do [ $(grep -c "ready to serve client" log) = 3 ] && break; sleep .1; done
+$init; kill $!; wait $! || true; chmod -R a+rX requorum.yaml b
+setpriv --reuid nobody --regid nogroup --clear-groups requorum check dcs`).Exits(t, 2, "etcd on m3 is stopped")
+	if strings.Contains(r.Stdout, "do not start") {
+		t.Errorf("the member is taken for lost:\n%s", r)
+	}
+}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -99,7 +100,7 @@ func startAdvice(stopped []string, running, majority int) string {
 // emptyMembers returns the members that are stopped, without data.
 func (r *restoration) emptyMembers(o *observation) (names []string) {
 	for _, m := range r.targets() {
-		if s, known := o.states[m.Name]; known && !s.Exists && s.Stopped() {
+		if s, known := o.states[m.Name]; known && !s.Exists && !s.Unseen && s.Stopped() {
 			names = append(names, m.Name)
 		}
 	}
@@ -134,7 +135,7 @@ func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[
 		case s.isDamaged():
 			unfit[s.Name] = "its database is damaged"
 		case !s.isWhole():
-			unfit[s.Name] = "its raft log is missing or damaged"
+			unfit[s.Name] = "its raft log cannot be read (" + cmp.Or(s.log.Problem, s.log.Damage) + ")"
 		case leader == nil:
 		case !s.sharesHistory(*leader):
 			unfit[s.Name] = "its data has another cluster id than that of " + leader.Name

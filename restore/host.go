@@ -214,6 +214,8 @@ type State struct {
 	AtomicSwaps bool      `json:"atomic_swaps"`           // the file system can exchange two dirs at once
 	MaxDatabase int64     `json:"max_database,omitempty"` // the largest, in bytes, that requorum can open there; 0: any
 	Log         *RaftLog  `json:"log,omitempty"`          // with Log, unless there is no member
+	// Unseen reports that this user may not see whether the database exists.
+	Unseen bool `json:"unseen,omitempty"`
 	// EntrySum is the checksum of the wanted raft entry, or nil if the log lacks it.
 	EntrySum *uint32 `json:"entry_sum,omitempty"`
 	// Unsavable describes, with Log, what the kept dirs have that no saved database would have; "" if there is nothing.

@@ -33,8 +33,8 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 	}
 }
 
-// findRival returns what to do if another node has been a primary beside the last one, as
-// after a promotion by hand; else "". Nothing shows which of the two the clients have used, so a person must choose.
+// findRival returns what to do if another node has been a primary beside the last one, as after a promotion by hand;
+// else "". Nothing shows which of the two the clients have used, so a person must choose.
 func (r *release) findRival(s *sample, nodes []contender) string {
 	last, known := r.base.primary()
 	i := slices.IndexFunc(nodes, func(n contender) bool { return known && n.URL == last.URL && n.err == nil })

@@ -69,6 +69,8 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 
 	if info, err := os.Stat(p.dbPath(p.unitDir())); err == nil {
 		s.Exists, s.DataBytes = true, info.Size()
+	} else {
+		s.Unseen = !isMissing(err)
 	}
 	s.LastWrite = lastWrite(p.wal).UTC()
 	if req.Deep {
