@@ -439,6 +439,9 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 		if _, err := release.askAgents(ctx); err != nil {
 			return x.describeStop(ctx, StepAgents, err)
 		}
+		for _, v := range release.verdicts { // this run gets no report
+			r.Progress.Say("%s is released: %s", v.Name, state.JoinNotes(v.Verdict, v.Next))
+		}
 	}
 	if plan.step(StepResume) != nil {
 		if err := x.lockAll(ctx); err != nil {

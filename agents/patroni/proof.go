@@ -127,7 +127,8 @@ func (p *proof) whyIncomparable() string {
 		return fmt.Sprintf("Patroni has replaced %s by %s since the hold ended", p.release.primary, leader)
 	case replaced >= 0 && p.release.furthest.isKnown() && !p.now.scope.config.isStandby():
 		return fmt.Sprintf("Patroni has promoted %s since, and then replaced it by %s", history[replaced].Leader, leader)
-	case (len(p.absent) > 0 || p.base.Holds) && !seen && known && last.Name != leader:
+	case (len(p.absent) > 0 || p.base.Holds) && !seen && known && last.Name != leader,
+		known && slices.ContainsFunc(p.absent, func(w answer) bool { return w.base == last.URL }):
 		return fmt.Sprintf("%s was the last primary, and may have rows after %s", last.label(), last.Position)
 	case slices.ContainsFunc(p.absent, func(w answer) bool { return !p.base.excludes(w.base) }):
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)

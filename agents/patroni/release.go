@@ -113,7 +113,7 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	split, lost := findSplit(r.contenders(s, h, true), r.base.Then, &h)
 	// A replaced primary that has demoted itself meanwhile would still be rewound.
 	answers := slices.ContainsFunc(nodes, func(n contender) bool { return n.label == h.Replaced && n.err == nil })
-	if split && (!accepted || !lost && !led) || answers && !accepted && !led {
+	if split && (!r.givesUp || !lost && !led) || answers && !r.givesUp && !led {
 		if changes = s.scope.remember(h); !led && s.scope.reserved == nil {
 			changes = append(changes, s.scope.change("leader", []byte(noNode)))
 		}
@@ -136,7 +136,7 @@ func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]a
 	}
 	registered := r.contenders(s, h, true)
 	if i := slices.IndexFunc(registered, contender.isPrimary); i >= 0 {
-		return r.unfence(s, h, registered[i], nodes, accepted)
+		return r.unfence(s, h, registered[i], nodes)
 	}
 	if s.scope.config.isStandby() && s.isAnswered() {
 		return r.endStandby(s, h, nodes, accepted)
@@ -151,9 +151,7 @@ func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]a
 
 // unfence lets a primary that runs take the leader key. The other nodes then follow it, and lose the rows that it
 // lacks. So unless the gate has proven it, they must show that they have not replaced it.
-func (r *release) unfence(
-	s *sample, h hold, primary contender, nodes []contender, accepted bool,
-) ([]agents.Change, string) {
+func (r *release) unfence(s *sample, h hold, primary contender, nodes []contender) ([]agents.Change, string) {
 	// No answer shows that Patroni has promoted it, and not a person.
 	isAlone := h.Released+h.Split == "" && s.scope.reserved != nil && r.base.node(primary.URL).Led == "" &&
 		primary.Name != r.base.Then.Leader && !slices.ContainsFunc(nodes, func(n contender) bool {
@@ -170,7 +168,7 @@ func (r *release) unfence(
 		case s.scope.reserved == nil, r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
 		case s.at.Sub(r.done.HealthyAt) < r.wait:
 			return nil, "waits a moment for the position of " + n.label
-		case n.err == nil && !accepted:
+		case n.err == nil && !r.givesUp:
 			return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Stop Patroni and then "+
 				"PostgreSQL on %[1]s, copy its data directory, and start its Patroni again: the most advanced node is "+
 				"promoted. Or keep it with --accept-unverified %[3]s", primary.label, n, s.scope.word())

@@ -789,3 +789,14 @@ func TestReplicaThatWasPromotedByHand(t *testing.T) {
 	w.again("main")
 	w.expect(15, "paused", "to take the leader key")
 }
+
+// The operator has kept a second primary, and stopped the last one. Their positions do not compare.
+func TestLastPrimaryIsAbsent(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
+	w.nodes["db1"] = nil
+	w.lead("db2", 3, string(protectSlots([]byte(dynamic))))
+	p := proof{base: w.base, release: w.r, now: &sample{scope: w.scope()}, absent: w.answers()[:1]}
+	if why := p.whyIncomparable(); !strings.Contains(why, "db1 was the last primary") {
+		t.Errorf("a loss is excluded: %q", why)
+	}
+}
