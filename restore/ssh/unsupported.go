@@ -14,8 +14,8 @@ import (
 var unsupported = map[purpose][]string{
 	toConnect: {"addressfamily", "bindaddress", "bindinterface", "controlpath", "proxyusefdpass"},
 	toTrust:   {"controlpath", "gssapikeyexchange", "knownhostscommand", "stricthostkeychecking", "verifyhostkeydns"},
-	toIdentify: {"bindaddress", "bindinterface", "controlpath", "gssapiauthentication", "hostbasedauthentication",
-		"pkcs11provider", "securitykeyprovider"},
+	toIdentify: {"controlpath", "gssapiauthentication", "hostbasedauthentication", "pkcs11provider",
+		"securitykeyprovider"},
 }
 
 // A purpose is a part of a login.
