@@ -134,3 +134,13 @@ func TestLimitsOfInput(t *testing.T) {
 		}
 	}
 }
+
+// An object is not read far beyond the size in its manifest, and a restore names the backup before the damaged one.
+func TestOversizedBackup(t *testing.T) {
+	s := newSingleSite(t)
+	good := s.backup()
+	s.put(1, 1)
+	tool(t, "truncate", "-s", "1G", filepath.Join(s.storeDir(), "dcs", s.backup().Data.Key))
+	s.lose()
+	s.run("restore", "dcs", "--yes").Exits(t, 13, "at least 1048576 bytes more", "--at "+good.ID)
+}

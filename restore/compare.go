@@ -287,14 +287,13 @@ func (c comparison) refuseEffect(plan *Plan, installed dbfile.Report, known know
 		if c.src.Kind == "survivor" {
 			named = survivorFlag(c.src.ID)
 		}
-		others := ""
+		flags := named + " or " + survivorFlag(known.forked)
 		for _, s := range c.o.disks {
 			if s.Name != c.src.ID && s.Name != known.forked && s.passed == "" && s.revision > 1 {
-				others += " or " + survivorFlag(s.Name)
+				flags += " or " + survivorFlag(s.Name)
 			}
 		}
-		refuse(named+" or "+survivorFlag(known.forked)+others, "the data of %s is of another history than %s, or one of "+
-			"them is damaged", known.forked, c.src.from)
+		refuse(flags, "the data of %s is of another history than %s, or one of them is damaged", known.forked, c.src.from)
 	case c.choosesState(c.src) && remain*2 < keys:
 		refuse(named, "%s has %s, and %s has %d", c.src.describe(), catalog.Count(remain, "key"), known.name, keys)
 	}

@@ -96,7 +96,8 @@ func (p *play) judge(results []command.Result, row *seedRow) {
 	}
 	if strings.Contains(output.String(), "sets ignore_slots") {
 		silences := func(e event) bool { // Patroni does not answer after a start without etcd
-			return (e.action == patroniKilled || e.action == patroniRestarted) && e.step <= planned
+			return (e.action == patroniKilled || e.action == patroniRestarted) &&
+				(e.step <= inOutage || e.step == planned && e.onPrimary)
 		}
 		if p.story.loss != powerFailure && p.gone == nil && !slices.ContainsFunc(p.story.events, silences) {
 			fail("the settings of the nodes were not read")
