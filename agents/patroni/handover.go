@@ -3,8 +3,6 @@ package patroni
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 )
@@ -29,48 +27,6 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		}
 		if r.stopped[w.base] || remembered {
 			r.handedOver[w.base] = cmp.Or(timeline, r.handedOver[w.base], w.Timeline)
-		}
-	}
-}
-
-// findRival returns what to do if another node has been a primary beside the last one, as after a promotion by hand;
-// else "". Nothing shows which of the two the clients have used, so a person must choose.
-func (r *release) findRival(s *sample, nodes []contender) string {
-	last, known := r.base.primary()
-	i := slices.IndexFunc(nodes, func(n contender) bool { return known && n.URL == last.URL && n.err == nil })
-	if i < 0 {
-		return ""
-	}
-	for _, n := range nodes {
-		own := nodes[i].lastSeen.Timeline
-		isRival := slices.Contains(r.writers, n.URL) || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
-		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
-			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too: each may have rows "+
-				"that the other lacks. Copy both data directories, stop Patroni and PostgreSQL on the one to give up, let "+
-				"Patroni run on the other, and run the restore again with --accept-unverified %s", nodes[i].label, n.label,
-				s.scope.word())
-		}
-	}
-	return ""
-}
-
-// noticeWriters finds the nodes that are or were silent, and whose disks show that they have written as a
-// primary since the last one saw etcd. It asks only machines that are up, so that a missing replica delays nothing.
-func (r *release) noticeWriters(ctx context.Context, s *sample) {
-	last, known := r.base.primary()
-	if r.writers != nil || r.done.PatroniNodes == nil || !known {
-		return
-	}
-	r.writers = []string{}
-	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
-	defer cancel()
-	up := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool {
-		return w.base == last.URL || errors.Is(w.err, context.DeadlineExceeded) ||
-			w.err == nil && r.base.node(w.base).Seen > 0
-	})
-	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
-		if n := d.node; n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
-			r.writers = append(r.writers, d.base)
 		}
 	}
 }

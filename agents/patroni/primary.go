@@ -49,6 +49,7 @@ type contender struct {
 	lastSeen   position // zero if unknown
 	evidence   evidence
 	leads      bool  // it runs a primary and has the leader key
+	witnessed  bool  // it is proven, and was released, or its Patroni has run since etcd was lost
 	handedOver int64 // the timeline on which it had stopped before etcd was lost, or 0
 }
 
@@ -96,9 +97,6 @@ type choice struct {
 	doubt   string      // another reason why rows may be missing, or ""
 }
 
-const keepOne = "Copy their data directories, stop Patroni on every node except the one to keep, and " +
-	"PostgreSQL too, and continue with --accept-unverified"
-
 // choose returns the node that was the primary last. then is the last promotion that was known before etcd opened.
 //
 // A primary has every row that its replicas have. So if it is proven to be the last one, no other node has to answer.
@@ -110,15 +108,14 @@ func choose(nodes []contender, then promotion) (c choice) {
 		return cmp.Or(b.Position.compare(a.Position), cmp.Compare(b.evidence, a.evidence))
 	})
 	var top position
+	var rivals []contender
 	if len(told) > 0 {
-		top = told[0].Position
+		top, rivals = told[0].Position, findRivals(told[0], nodes, then)
 	}
-	most, outrun := noEvidence, []string{} // primaries of the newest timeline that another node is not behind
+	most := noEvidence
 	for _, n := range told {
 		if n.Position.Timeline == top.Timeline {
-			if most = max(most, n.evidence); n.evidence >= ledTimeline && n.URL != told[0].URL {
-				outrun = append(outrun, n.label)
-			}
+			most = max(most, n.evidence)
 		}
 	}
 	c.proven = most == proven
@@ -135,7 +132,6 @@ func choose(nodes []contender, then promotion) (c choice) {
 	}
 	unnamed := slices.IndexFunc(nodes, func(n contender) bool { return n.tells() && n.Name == "" })
 	left := slices.IndexFunc(told, func(n contender) bool { return n.handedOver > 0 && n.handedOver >= top.Timeline })
-	longer := slices.IndexFunc(told, func(n contender) bool { return n.Position.Timeline > 0 && n.Position.LSN > top.LSN })
 	switch {
 	case unnamed >= 0:
 		c.doubt = nodes[unnamed].URL + " has not registered under this address"
@@ -144,12 +140,8 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case c.best == nil || c.best.Position.less(top):
 		c.barred, c.doubt = true, told[0].label+" has the newest rows, and its tags forbid a promotion. "+
 			"Remove nofailover or failover_priority in its patroni.yml, and reload its Patroni"
-	case len(outrun) > 0 && top.Timeline > 0 && told[0].evidence != proven: // no replica outruns its own primary
-		c.barred, c.doubt = true, fmt.Sprintf("%s was the primary of a timeline %d, and %s may be on another timeline with "+
-			"this number, with rows of its own. %s", strings.Join(outrun, " and "), top.Timeline, told[0].label, keepOne)
-	case longer >= 0 && !c.proven && top.Timeline > then.Timeline:
-		c.barred, c.doubt = true, fmt.Sprintf("%s is on the later timeline %d, perhaps as a clone, but %s has more WAL, "+
-			"with rows of its own. %s", told[0].label, top.Timeline, told[longer].label, keepOne)
+	case len(rivals) > 0:
+		c.barred, c.doubt = true, adviseChoice(told[0], rivals)
 	case then.isUnaccounted(top, told):
 		c.doubt = fmt.Sprintf("%s was promoted to timeline %d, and the nodes that answer are on %d",
 			cmp.Or(then.Leader, "a node"), then.Timeline, top.Timeline)
@@ -160,35 +152,6 @@ func choose(nodes []contender, then promotion) (c choice) {
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
 	return c
-}
-
-// findSplit reports whether a primary runs although another node has replaced it, and records that in h. lost reports
-// that no node of the other side answers.
-func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
-	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes, func(a, b contender) int {
-		return cmp.Or(cmp.Compare(a.lastSeen.Timeline, b.lastSeen.Timeline), cmp.Compare(a.evidence, b.evidence))
-	})
-	i := slices.IndexFunc(nodes, contender.isPrimary)
-	if i < 0 {
-		return false, false
-	}
-	primary, lost, split := nodes[i], true, ""
-	if then.isUnaccounted(primary.Position, nodes) {
-		h.Successor = cmp.Or(then.Leader, "another node")
-		split = fmt.Sprintf("%s was promoted to timeline %d", h.Successor, then.Timeline)
-	}
-	for _, n := range nodes[i+1:] {
-		if n.isPrimary() || n.lastSeen.Timeline > primary.Position.Timeline && primary.Position.Timeline > 0 {
-			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
-			h.Successor = n.label
-		}
-	}
-	if split != "" {
-		h.Replaced, h.Split = primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s",
-			primary.label, primary.Position.Timeline, split)
-	}
-	return split != "", lost
 }
 
 // isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a

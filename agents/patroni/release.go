@@ -119,7 +119,7 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 		}
 		return changes, h.adviseSplit(s.scope)
 	}
-	if waits = r.findRival(s, nodes); waits != "" && !led && h.Split+h.Released == "" {
+	if waits = r.findSecondPrimary(s, nodes); waits != "" && !led && h.Split+h.Released == "" {
 		return nil, waits
 	}
 	changes, waits = r.lead(s, h, nodes, accepted)
@@ -152,28 +152,27 @@ func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]a
 // unfence lets a primary that runs take the leader key. The other nodes then follow it, and lose the rows that it
 // lacks. So unless the gate has proven it, they must show that they have not replaced it.
 func (r *release) unfence(s *sample, h hold, primary contender, nodes []contender) ([]agents.Change, string) {
-	// No answer shows that Patroni has promoted it, and not a person.
-	isAlone := h.Released+h.Split == "" && s.scope.reserved != nil && r.base.node(primary.URL).Led == "" &&
-		primary.Name != r.base.Then.Leader && !slices.ContainsFunc(nodes, func(n contender) bool {
-		return n.Name != primary.Name && n.lastSeen.Timeline > r.base.Then.Timeline
-	})
-	for _, n := range nodes {
-		switch {
-		case primary.Name == "":
-			return nil, "waits for " + primary.label + " to register"
-		case isAlone && n.err == nil && n.Position.isKnown() && n.Position.Timeline < primary.Position.Timeline,
-			isAlone && n.err != nil && n.URL != "" && r.base.Names[n.URL] == r.base.Then.Leader && !r.givesUp:
-			return nil, fmt.Sprintf("%s runs as a primary, perhaps after a promotion by hand, and %s may have rows that it "+
-				"lacks. %s %s", primary.label, n.label, keepOne, s.scope.word())
-		case s.scope.reserved == nil, r.base.node(primary.URL).Led != "", n.tells(), n.lastSeen.isKnown(), n.isEmpty():
-		case s.at.Sub(r.done.HealthyAt) < r.wait:
-			return nil, "waits a moment for the position of " + n.label
-		case n.err == nil && !r.givesUp:
-			return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Stop Patroni and then "+
-				"PostgreSQL on %[1]s, copy its data directory, and start its Patroni again: the most advanced node is "+
-				"promoted. Or keep it with --accept-unverified %[3]s", primary.label, n, s.scope.word())
-		case n.err == nil:
-			h.GivenUp = "it may have been replaced by " + n.String()
+	if primary.Name == "" {
+		return nil, "waits for " + primary.label + " to register"
+	}
+	if s.scope.reserved != nil && !primary.witnessed {
+		if rivals := findRivals(primary, nodes, r.base.Then); len(rivals) > 0 && h.Split == "" {
+			return nil, adviseChoice(primary, rivals) + " " + s.scope.word()
+		}
+		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
+		for _, n := range nodes {
+			switch {
+			case n.tells(), n.lastSeen.isKnown() && n.evidence == noEvidence, n.isEmpty(), n.label == h.Replaced:
+			case s.at.Sub(r.done.HealthyAt) < r.wait:
+				return nil, "waits a moment for the position of " + n.label
+			case n.err != nil && (hasLed || h.Split != ""):
+			case !r.givesUp || r.mayCome(n):
+				return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Start what is down on %s. "+
+					"Or give up the rows that only it has: stop Patroni and PostgreSQL there, copy its data directory, and "+
+					"continue with --accept-unverified %s", primary.label, n, n.label, s.scope.word())
+			default:
+				h.GivenUp = "it may have been replaced by " + n.String()
+			}
 		}
 	}
 	h.addPrimary(primary.URL)
@@ -339,7 +338,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			n.evidence = primaryData
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
-		n.handedOver = r.handedOver[w.base]
+		gate := r.base.node(w.base)
+		n.witnessed = n.evidence == proven && (gate.Led != "" || gate.Seen > 0 || h.Released != "" && h.Released == n.Name)
+		n.HandedOver, n.handedOver = gate.HandedOver, r.handedOver[w.base]
 		nodes = append(nodes, n)
 	}
 	if !accepted {

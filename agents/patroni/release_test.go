@@ -240,7 +240,7 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 				return
 			}
 			w.expect(60, "paused", "db1", "--accept-unverified")
-			w.nodes["db1"] = primaryAt(5, 0x6000)
+			w.nodes["db1"], w.nodes["db3"] = primaryAt(5, 0x6000), replicaAt(4, 0x5000)
 			w.expect(15, "paused", "db1, which runs as the primary")
 		})
 	}
@@ -342,6 +342,8 @@ func TestFormerPrimaryProvesNothing(t *testing.T) {
 	w.expect(60, "starting", "db2")
 	w.again()
 	w.nodes["db2"] = demotedAt(4, 0x8800)
+	w.expect(60, "starting", "db1 (timeline 3, LSN 0/8000) and db3")
+	w.nodes["db3"] = replicaAt(4, 0x7100) // only a leader is followed
 	w.expect(11, "db2")
 	w.lead("db2", 5, dynamic)
 }
@@ -364,7 +366,7 @@ func TestTwoPrimariesOfOneTimeline(t *testing.T) {
 			w.expect(12, "starting")
 			w.nodes["db1"], w.nodes["db2"] = demotedAt(4, 0x5000), demotedAt(4, 0x6000)
 			w.nodes["db3"] = replicaAt(4, 0x5800)
-			w.expect(20, "starting", "db1 was the primary of a timeline 4, and db2 may be on another")
+			w.expect(20, "starting", "db1 (timeline 4, LSN 0/5000) may have rows that db2")
 			w.nodes["db2"], w.nodes["db3"] = nil, nil
 			w.again("main")
 			w.expect(12, "db1")
@@ -375,9 +377,9 @@ func TestTwoPrimariesOfOneTimeline(t *testing.T) {
 // db3 is a replica of the other timeline 4, whose primary is off. The flag does not promote it either.
 func TestReplicaAheadOfTheLastPrimary(t *testing.T) {
 	w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), nil, replicaAt(4, 0x5800))
-	w.expect(12, "paused", "db1 was the primary of a timeline 4, and db3 may be on another")
+	w.expect(12, "paused", "db1 (timeline 4, LSN 0/5000) may have rows that db3")
 	w.again("main")
-	w.expect(12, "paused", "stop Patroni on every node except the one to keep")
+	w.expect(12, "paused", "on each other one, stop Patroni")
 	w.nodes["db3"] = nil
 	w.again("main")
 	w.expect(12, "db1")
@@ -632,7 +634,7 @@ func TestRandomOutages(t *testing.T) {
 		for i := range up {
 			up[i] = replicaAt(timeline-int64(rnd.IntN(2)), 0x5000-uint64(rnd.IntN(2))*0x100)
 		}
-		up[last] = demotedAt(timeline, 0x5000)
+		up[last], up[(last+1)%3].Timeline = demotedAt(timeline, 0x5000), timeline // a node has followed it
 		draw := func(i int) *status {
 			down := downAs("replica", "stopped")
 			if i == last {
@@ -768,26 +770,42 @@ func TestPrimaryReturnsAfterItWasGivenUp(t *testing.T) {
 	}
 }
 
-// After a power failure no node is proven, and the WAL of db1 goes beyond all of the later timeline.
+// After a power failure no node is proven. A crash moves even an idle clone beyond the WAL of the primary.
 func TestCloneAfterAPowerFailure(t *testing.T) {
-	w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, nil)
-	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), demotedAt(4, 0x2000)
-	w.expect(60, "paused", "db1 has more WAL")
-	w.nodes["db2"] = nil
-	w.again("main")
-	w.expect(15, "db1")
+	for _, lsn := range []uint64{0x2000, 0x1000000} {
+		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, nil)
+		w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), demotedAt(4, lsn)
+		w.expect(60, "paused", "db1 (timeline 3, LSN 0/4000) may have rows that db2")
+		w.nodes["db2"] = nil
+		w.again("main")
+		w.expect(15, "db1")
+	}
 }
 
-// The primary is off, and a person has promoted a replica that lagged.
+// The primary is off, and a person has promoted a replica that lagged, or has started it without standby.signal.
 func TestReplicaThatWasPromotedByHand(t *testing.T) {
-	w := newWorld(t, agents.Options{}, nil, nil, replicaAt(3, 0x4000))
-	w.nodes["db2"] = primaryAt(4, 0x5000)
-	w.expect(60, "paused", "by hand, and db1")
-	w.again("main")
-	w.expect(60, "paused", "by hand, and db3")
-	w.nodes["db3"] = nil
-	w.again("main")
-	w.expect(15, "paused", "to take the leader key")
+	for _, timeline := range []int64{3, 4} {
+		for _, third := range []*status{replicaAt(3, 0x4000), downAs("primary", "stopped")} {
+			w := newWorld(t, agents.Options{}, nil, nil, nil)
+			w.nodes["db2"], w.nodes["db3"] = primaryAt(timeline, 0x5000), third
+			w.again("main")
+			if w.expect(60, "paused", "db3"); !w.isFenced() {
+				t.Fatal("the flag has given up a node that answers")
+			}
+			w.nodes["db3"] = nil
+			w.again()
+			w.expect(60, "paused", "may have been replaced by db1")
+			w.again("main")
+			w.expect(15, "paused", "to take the leader key")
+		}
+	}
+}
+
+// The leader of the backup was a replica after a switchover, and was started without standby.signal.
+func TestFormerLeaderOnALaterTimeline(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.nodes["db1"] = primaryAt(4, 0x5000)
+	w.expect(60, "paused", "may have been replaced by db2")
 }
 
 // The operator has kept a second primary, and stopped the last one. Their positions do not compare.

@@ -1,0 +1,124 @@
+package patroni
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file finds nodes with histories that exclude each other. Only a person knows which of them the clients used.
+
+// findRivals returns the nodes that answer, and may have rows that they lose if they follow the candidate. Positions
+// order only one history, so a later timeline counts only if something shows that Patroni has begun it.
+func findRivals(candidate contender, nodes []contender, then promotion) (rivals []contender) {
+	at := candidate.Position
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return n.label == candidate.label })
+	isElected := candidate.witnessed || at.Timeline <= then.Timeline ||
+		slices.ContainsFunc(others, func(n contender) bool {
+			return n.lastSeen.Timeline == at.Timeline || // it has followed, or has stopped for a switchover
+				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1
+		})
+	// It was started without standby.signal, or has missed a promotion.
+	isSecond := candidate.evidence >= primaryData && at.Timeline == then.Timeline && then.Leader != "" &&
+		then.Leader != candidate.Name
+	for _, n := range others {
+		isRival := false
+		switch {
+		case !n.Position.isKnown() || n.Position.Timeline > at.Timeline:
+		case n.Position.Timeline < at.Timeline:
+			hasLed := candidate.Name == then.Leader && n.Position.Timeline <= then.Timeline && n.evidence < primaryData
+			isRival = !isElected && !hasLed
+		case !candidate.witnessed: // a timeline has one primary, which no replica outruns
+			isRival = n.evidence >= ledTimeline || isSecond || at.less(n.Position)
+		}
+		if isRival {
+			rivals = append(rivals, n)
+		}
+	}
+	return rivals
+}
+
+// adviseChoice returns how to choose between a candidate and its rivals.
+func adviseChoice(candidate contender, rivals []contender) string {
+	var names []string
+	for _, n := range rivals {
+		names = append(names, fmt.Sprintf("%s (%s)", n.label, n.Position))
+	}
+	return fmt.Sprintf("%s may have rows that %s (%s) lacks, as after a failover or a promotion by hand. Keep the node "+
+		"that your clients used last: on each other one, stop Patroni and PostgreSQL, and copy the data directory. Then "+
+		"continue with --accept-unverified", strings.Join(names, " and "), candidate.label, candidate.Position)
+}
+
+// findSplit reports whether a primary runs although another node has replaced it, and records that in h. lost reports
+// that no node of the other side answers.
+func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b contender) int {
+		return cmp.Or(cmp.Compare(a.lastSeen.Timeline, b.lastSeen.Timeline), cmp.Compare(a.evidence, b.evidence))
+	})
+	i := slices.IndexFunc(nodes, contender.isPrimary)
+	if i < 0 {
+		return false, false
+	}
+	primary, lost, split := nodes[i], true, ""
+	if then.isUnaccounted(primary.Position, nodes) {
+		h.Successor = cmp.Or(then.Leader, "another node")
+		split = fmt.Sprintf("%s was promoted to timeline %d", h.Successor, then.Timeline)
+	}
+	for _, n := range nodes[i+1:] {
+		if n.isPrimary() || n.lastSeen.Timeline > primary.Position.Timeline && primary.Position.Timeline > 0 {
+			split, lost = fmt.Sprintf("%s was on timeline %d", n.label, n.lastSeen.Timeline), lost && n.err != nil
+			h.Successor = n.label
+		}
+	}
+	if split != "" {
+		h.Replaced, h.Split = primary.label, fmt.Sprintf("%s was found running as a primary on timeline %d, but %s",
+			primary.label, primary.Position.Timeline, split)
+	}
+	return split != "", lost
+}
+
+// findSecondPrimary returns what to do if another node has been a primary beside the last one, as after a promotion by hand;
+// else "". Nothing shows which of the two the clients have used, so a person must choose.
+func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
+	last, known := r.base.primary()
+	i := slices.IndexFunc(nodes, func(n contender) bool { return known && n.URL == last.URL && n.err == nil })
+	if i < 0 {
+		return ""
+	}
+	for _, n := range nodes {
+		own := nodes[i].lastSeen.Timeline
+		isRival := slices.Contains(r.writers, n.URL) || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
+		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
+			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too: each may have rows "+
+				"that the other lacks. Copy both data directories, stop Patroni and PostgreSQL on the one to give up, let "+
+				"Patroni run on the other, and run the restore again with --accept-unverified %s", nodes[i].label, n.label,
+				s.scope.word())
+		}
+	}
+	return ""
+}
+
+// noticeWriters finds the nodes that are or were silent, and whose disks show that they have written as a
+// primary since the last one saw etcd. It asks only machines that are up, so that a missing replica delays nothing.
+func (r *release) noticeWriters(ctx context.Context, s *sample) {
+	last, known := r.base.primary()
+	if r.writers != nil || r.done.PatroniNodes == nil || !known {
+		return
+	}
+	r.writers = []string{}
+	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
+	defer cancel()
+	up := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool {
+		return w.base == last.URL || errors.Is(w.err, context.DeadlineExceeded) ||
+			w.err == nil && r.base.node(w.base).Seen > 0
+	})
+	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
+		if n := d.node; n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
+			r.writers = append(r.writers, d.base)
+		}
+	}
+}
