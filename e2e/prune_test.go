@@ -255,3 +255,18 @@ func TestPruneKeepsWhatARollbackNeeds(t *testing.T) {
 	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "--unproven")
 	tool(t, "test", "-d", away.DataDir+".before-"+r.Run)
 }
+
+// A person has gone back to the old data dir by a link.
+func TestPruneKeepsThePresentData(t *testing.T) {
+	s := newSingleSite(t)
+	s.putEach("/data/", 5)
+	s.backup()
+	s.restore("--replace-healthy", "dcs")
+	s.Kill(t)
+	old, _ := filepath.Glob(s.Members[0].DataDir + ".before-*/member")
+	present := filepath.Join(s.Members[0].DataDir, "member")
+	tool(t, "rm", "-r", present)
+	tool(t, "ln", "-s", old[0], present)
+	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitError, "linked as the present data")
+	tool(t, "test", "-s", filepath.Join(present, "snap", "db"))
+}

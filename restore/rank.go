@@ -53,9 +53,9 @@ func (s survivor) isPeer(o survivor) bool {
 		s.log.DBDamage+o.log.DBDamage == "" && !s.hasOtherLog(o)
 }
 
-// hasHashOf reports whether the hashes of two peers prove that they have the same keys.
+// hasHashOf reports whether the hashes of two peers prove that they have the same keys, users and roles.
 func (s survivor) hasHashOf(o survivor) bool {
-	return s.isPeer(o) && s.log.DBHash != "" && s.log.DBHash == o.log.DBHash
+	return s.isPeer(o) && s.log.DBHash != "" && s.log.DBHash == o.log.DBHash && s.log.DBAccess == o.log.DBAccess
 }
 
 // hasOtherLog reports whether two members have reached one raft index by different changes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/internal/clock"
@@ -373,9 +374,32 @@ func (p *memberDirs) prune(req restore.ApplyRequest) error {
 		} else if len(used) > 0 {
 			return p.hostError(restore.HostRunning, "", "prune: %s", placeUse{processes: used})
 		}
+		if p.hasPresentData(u.Before) {
+			return p.hostError(restore.HostChanged, "", "prune: %s is mounted or linked as the present data of the "+
+				"member, and stays", u.Before)
+		}
+	}
+	for _, u := range p.units() {
 		if err := os.RemoveAll(u.Before); err != nil {
 			return fmt.Errorf("%s: prune: %w", p.member.Name, err)
 		}
 	}
 	return nil
+}
+
+// hasPresentData reports whether a directory contains that of the member's database or raft log, under any name.
+func (p *memberDirs) hasPresentData(dir string) (found bool) {
+	db, _ := filepath.EvalSymlinks(p.dbPath(p.unitDir())) // "" without a database
+	dbDir, _ := filepath.Split(db)
+	for _, path := range []string{dbDir, p.wal} {
+		present, err := os.Stat(path)
+		if err != nil {
+			continue
+		}
+		_ = filepath.Walk(dir, func(_ string, info os.FileInfo, _ error) error { // what cannot be read cannot be removed
+			found = found || os.SameFile(info, present)
+			return nil
+		})
+	}
+	return found
 }
