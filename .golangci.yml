@@ -87,6 +87,7 @@ linters:
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/owner$
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/internal/unnamed$

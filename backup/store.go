@@ -68,7 +68,7 @@ func (r *backupRun) upload(ctx context.Context, up *repository.Upload, spool *sp
 		done("failed")
 		return err
 	}
-	done(fmt.Sprintf("%s in %s", catalog.Size(data.StoredBytes), up.Store()))
+	done(fmt.Sprintf("compressed to %s, sent to %s", catalog.Size(data.StoredBytes), up.Store()))
 	return nil
 }
 

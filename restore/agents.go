@@ -78,7 +78,7 @@ func (r *restoration) warnUnasked(gate map[string]agents.Baseline) {
 
 // warnIfUnseen prints a warning of the plan if no one sees the plan.
 func (r *restoration) warnIfUnseen(text string) {
-	if r.Confirm == nil && !r.rehearses {
+	if r.Confirm == nil && !r.rehearses && r.narrator() == nil {
 		r.Progress.Say("warning: %s", text)
 	}
 }

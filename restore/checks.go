@@ -65,7 +65,7 @@ func (r *restoration) checkStopped(o *observation) []Check {
 		return nil
 	}
 	return []Check{{Name: "survivors", Status: CheckWarning,
-		Detail: fmt.Sprintf("the data dirs of %s are there, which is a quorum: %s shows whether it is enough to start etcd",
+		Detail: fmt.Sprintf("a quorum still has its data (%s), so it may be enough to start etcd; see: %s",
 			strings.Join(there, ", "), r.commandLine("check"))}}
 }
 
@@ -120,8 +120,7 @@ func checkFlags(m Member, s State) []Check {
 	f := s.Flags
 	if f == nil {
 		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
-			Detail: "etcd's flags are neither in a running process nor in the start command; nobody compared them " +
-				"with the configuration"}}
+			Detail: "not found, so not compared with the configuration"}}
 	}
 	switch {
 	case slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" && !p.Warn }):

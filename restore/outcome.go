@@ -257,7 +257,7 @@ func (x *execution) report(failure error) Report {
 // lostUntil returns until when writes can be lost that are newer than the source, and how this is known. The last
 // moment that the cluster is known to have served counts only if that was its end.
 func (p *Plan) lostUntil() (until time.Time, basis string) {
-	until, basis = p.Started, "the start of this run: no disk shows when the cluster ended"
+	until, basis = p.Started, "up to the start of this run, because no disk shows the last write"
 	if last := p.LastServed; last.Time.After(p.Source.Time) &&
 		(last.Basis == stillServes || strings.HasPrefix(last.Basis, lastWriteOf)) {
 		until, basis = last.Time, last.Basis
@@ -272,6 +272,11 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
+		isRead := func(name string) bool { return !p.Disks[name].isBlank() }
+		if unread := slices.DeleteFunc(append(p.memberNames(), p.Without...), isRead); len(unread) > 0 &&
+			p.Disks != nil && p.Elsewhere == "" {
+			basis += "; unless " + strings.Join(unread, ", ") + ", whose data was not read, has run as a cluster of its own"
+		}
 		for _, c := range p.Source.Candidates {
 			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&
 				!c.Time.Before(until) {

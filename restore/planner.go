@@ -367,8 +367,8 @@ func (p *Plan) raiseRevision(o *observation) {
 
 // checkFile checks what only the database file contains: alarms, a downgrade, users.
 func (r *restoration) checkFile(p *preparedFile, report dbfile.Report) (checks []Check) {
-	checks = append(checks, Check{Name: "database", Status: CheckOK, Detail: fmt.Sprintf("revision %d, %d keys, %s",
-		report.Revision, report.Keys, catalog.Size(report.Size))})
+	checks = append(checks, Check{Name: "database", Status: CheckOK, Detail: fmt.Sprintf("revision %d, %s, %s",
+		report.Revision, catalog.Count(report.Keys, "key"), catalog.Size(report.Size))})
 	for _, a := range report.Alarms {
 		c := Check{Name: "alarms", Status: CheckWarning, Detail: "the source has alarm " + a.Type + "; it is cleared"}
 		switch a.Type {
@@ -480,7 +480,8 @@ func (p Plan) describeRestore(line lineWriter) {
 	for _, row := range p.Source.Table() {
 		line(fmt.Sprintf("%9s", strings.TrimSpace(row[:1])), "%s", row[2:]) // the chosen one has its mark before it
 	}
-	line("opens at", "revision %d: %d known from %s, and %d more", p.TargetRevision, p.Highest, p.HighestFrom, p.Bump)
+	line("opens at", "revision %d, far above the highest known one (%d, from %s), so that no client sees it go back",
+		p.TargetRevision, p.Highest, p.HighestFrom)
 	for _, m := range p.Members {
 		line("member", "%s on %s: %s", m.Name, m.Host, m.DataDir)
 	}

@@ -63,7 +63,8 @@ func (x *execution) proveOnce(ctx context.Context, c *cluster.Client) (members i
 		return 0, err
 	}
 	if len(x.proof) == 0 {
-		x.addProof("health", true, fmt.Sprintf("%d members serve linearizable reads, cluster id %s", len(statuses),
+		x.addProof("health", true, fmt.Sprintf("linearizable reads on %s, cluster id %s",
+			catalog.Count(len(statuses), "member"),
 			x.plan.Prepared.ClusterID))
 		if err := x.proveContent(ctx, c, statuses); err != nil {
 			x.proof = nil
@@ -351,7 +352,9 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		return ok, err
 	}
 	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.Agents) > fewAgents+1}
-	done.Tell = watch.report
+	if done.Tell = watch.report; x.narrator() != nil {
+		done.Tell = x.narrator().Waiting
+	}
 	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
 	defer cancel()
 	if x.verdicts, err = agents.Verify(ctx, x.Agents, x.plan.Gate, done); err != nil {
@@ -377,9 +380,11 @@ const NoFirstBackup = "the first backup of the new cluster failed"
 
 // firstBackup opens the new line and takes its first backup. Before that, it reports that the cluster can be used.
 func (x *execution) firstBackup(ctx context.Context) (string, error) {
-	if len(x.verdicts) == 0 {
+	switch {
+	case x.narrator() != nil:
+	case len(x.verdicts) == 0:
 		x.Progress.Say("etcd is back; its first backup follows")
-	} else if x.areAgentsBack() {
+	case x.areAgentsBack():
 		x.Progress.Say("etcd and all agents are back; the first backup follows")
 	}
 	if err := x.openLine(ctx); err != nil {

@@ -53,8 +53,8 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 	saver := &dirSaver{r: r, history: history, known: map[fingerprint]dirCopy{}}
 	switch last := latest(states); {
 	case last == nil:
-		return nil, fmt.Errorf("%w: there is nothing to prune, because no host remembers a run of cluster %s",
-			ErrNothingToRestore, r.Cluster)
+		return nil, fmt.Errorf("%w, and nothing to prune: no host remembers a run of cluster %s",
+			ErrNothingToRollBack, r.Cluster)
 	case !last.Ended:
 		return nil, r.unfinishedError(last)
 	case run != "":

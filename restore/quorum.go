@@ -111,7 +111,7 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 			Flag: flag,
 		}
 	}
-	risk := "everything written since the backup is lost, and its clients see a cut"
+	risk := "everything written since the backup is lost, and its clients are interrupted"
 	for _, m := range r.targets() {
 		if !slices.Contains(o.healthy, m.ClientURL) && len(o.hidden) == 0 && len(o.unnamed) == 0 {
 			risk += "; a single lost member is replaced instead, while the others serve on: " +

@@ -171,6 +171,9 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 		}
 		return Report{}, x.describeStop(ctx, StepLock, err)
 	}
+	if n := x.narrator(); n != nil {
+		n.Begin(x.plan.shown(), x.resumed)
+	}
 	whole := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	var beats sync.WaitGroup
@@ -375,7 +378,11 @@ func (x *execution) savePlan(ctx context.Context) error {
 
 func (x *execution) addNote(format string, args ...any) {
 	n := fmt.Sprintf(format, args...)
-	x.Log.Warn(n)
+	if x.narrator() != nil {
+		x.narrator().Note(n)
+	} else {
+		x.Log.Warn(n)
+	}
 	if !slices.Contains(x.plan.Notes, n) {
 		x.plan.Notes = append(x.plan.Notes, n)
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/requorum/requorum/agents"
 )
 
 // StageTime is the time of one stage of a run, named as in [Progress]. Stages can overlap.
@@ -77,4 +79,20 @@ func (r *restoration) announce(format string, args ...any) (end func()) {
 		close(ended)
 		waiting.Wait()
 	}
+}
+
+// A narrator is a [Progress] that describes a run in its own words, so that the run reports only what is unusual.
+type narrator interface {
+	// Begin is called before a plan changes anything. It shows the warnings of the plan.
+	Begin(plan Plan, resumed bool)
+	// Note shows notes that the report will have, too.
+	Note(notes ...string)
+	// Waiting gets each preliminary verdict. Calls can run at once.
+	Waiting(agents.Verdict)
+}
+
+// narrator returns the progress if it is a narrator, or nil.
+func (r *restoration) narrator() narrator {
+	n, _ := r.Progress.Progress.(narrator)
+	return n
 }

@@ -99,7 +99,7 @@ type stepDefinition struct {
 var (
 	prepareStep = stepDefinition{
 		kind: StepPrepare,
-		does: "fetch the database, check it, remove ghosts, and start it once to know what it must serve",
+		does: "fetch the database, check it, remove outdated leased keys, and test it in a temporary etcd",
 		run:  withoutDetail((*execution).prepareAgain),
 		done: (*execution).isPrepared,
 	}
@@ -118,7 +118,7 @@ var (
 	}
 	gateStep = stepDefinition{
 		kind: StepGate,
-		does: "ask the agents once more where they stand",
+		does: "record the last state of the agents, such as Patroni's WAL positions",
 		run:  withoutDetail((*execution).gate),
 		done: (*execution).isExchangeBegun,
 	}
@@ -158,13 +158,13 @@ var (
 	}
 	agentsStep = stepDefinition{
 		kind:    StepAgents,
-		does:    "wait for the agents' verdicts",
+		does:    "wait until the agents are back",
 		expects: "every agent registered anew",
 		run:     (*execution).askAgents,
 	}
 	backupStep = stepDefinition{
 		kind:    StepBackup,
-		does:    "take a first backup of the new line",
+		does:    "take a first backup of the restored cluster",
 		planned: func(r *restoration) bool { return r.Backup != nil },
 		run:     (*execution).firstBackup,
 	}
@@ -179,7 +179,7 @@ var (
 var (
 	removeStep = stepDefinition{
 		kind: StepRemove,
-		does: "remove the lost member from the cluster, which serves on",
+		does: "remove the lost member from the cluster, which keeps serving",
 		run:  (*execution).removeMember,
 	}
 	addStep = stepDefinition{

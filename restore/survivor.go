@@ -150,7 +150,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 			return nil, err
 		}
 		src := r.survivorSource(history, ahead[0], all)
-		src.Note = "the freshest of all: " + src.Note
+		src.Note = "the newest that was found, " + src.Note
 		src.addNote(describeUnreadable(unreadable))
 		src.addRival(stored, storedErr)
 		return src, nil
@@ -434,7 +434,7 @@ func (r *restoration) recoverCopy(ctx context.Context, s survivor, dst *os.File,
 	if err != nil {
 		return "", fmt.Errorf("copy the recovered database: %w", err)
 	}
-	replayed = fmt.Sprintf("%d entries that only its raft log held were applied", recovery.Replayed)
+	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
 	r.Progress.Done("replay", replayed)
 	return replayed, nil
 }
@@ -575,12 +575,16 @@ func (r *restoration) reloadSurvivor(ctx context.Context, plan *Plan) (*database
 // isWhole reports whether the database and the raft log could be read to their ends.
 func (s survivor) isWhole() bool { return s.log.Problem+s.log.Damage+s.log.DBDamage == "" }
 
+// isBlank reports whether a disk shows no write, as after an empty start: it has forgotten what it had acknowledged.
+func (l RaftLog) isBlank() bool { return l.DBRevision <= 1 && l.Change == 0 }
+
 // describeGap returns why these disks may lack acknowledged writes, or "". Such a write is in the logs of a majority,
 // so the disks have all of them only if every majority has a member whose log was read.
 func (r *restoration) describeGap(disks []survivor) string {
 	whole := 0
 	for _, s := range disks {
-		if s.isWhole() {
+		if s.log.DBRevision = s.revision; s.isWhole() && s.sharesHistory(disks[0]) &&
+			(!s.log.isBlank() || disks[0].revision <= 1) {
 			whole++
 		}
 	}

@@ -58,8 +58,7 @@ func (w *watcher) report(v agents.Verdict) {
 			}
 			w.said[""], missing = now, missing[:1]
 		}
-		w.say("  %s: not yet after %.0f s:\n      %s", v.Name, now.Sub(w.since).Seconds(),
-			strings.Join(missing, "\n      "))
+		w.say("  %s: not yet after %.0f s: %s", v.Name, now.Sub(w.since).Seconds(), strings.Join(missing, "; "))
 	}
 }
 

@@ -288,5 +288,5 @@ func (p *proof) checkProgress(then, now *sample, l level) []result {
 		}
 	}
 	slices.Sort(wrong.wrong)
-	return []result{wrong.result(l, "WAL moves on every replica", fmt.Sprintf("%d replicas", replicas))}
+	return []result{wrong.result(l, "WAL moves on every replica", fmt.Sprintf("all %d", replicas))}
 }

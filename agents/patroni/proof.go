@@ -343,7 +343,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 	}
 	// A node that was behind can begin a timeline with the same number. The LSNs of the two cannot be compared.
 	fork := func(name string) lossVerdict {
-		return lossOn(further, "%s began another timeline %d, and at the gate %s was at %s", name, want.Timeline,
+		return lossOn(further, "%s began another timeline %d, and before the restore %s was at %s", name, want.Timeline,
 			further, want)
 	}
 	if h := p.release.last; h.Split != "" && h.Replaced == string(s.scope.value("leader")) {
@@ -352,7 +352,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 		return lossOn(h.Replaced, "%s", h.Split)
 	}
 	if !want.isKnown() {
-		return lossOf(agents.Converged, "no agent told its position at the gate: loss is unknown")
+		return lossOf(agents.Converged, "no node had reported its position: loss is unknown")
 	}
 	leader := s.names[string(s.scope.value("leader"))]
 	final := position{Timeline: leader.Timeline, LSN: leader.lsn()}
@@ -373,12 +373,12 @@ func (p *proof) loss(s *sample) lossVerdict {
 		}
 		told = told || c.Timeline == want.Timeline
 		if c.LSN < want.LSN {
-			return lossOn(further, "timeline %d ended at LSN %s, but at the gate %s was at %s", c.Timeline,
+			return lossOn(further, "timeline %d ended at LSN %s, but before the restore %s was at %s", c.Timeline,
 				formatLSN(c.LSN), further, want)
 		}
 	}
 	if final.less(want) {
-		return lossOn(further, "%s is at %s, but at the gate %s was at %s", leader.name, final, further, want)
+		return lossOn(further, "%s is at %s, but before the restore %s was at %s", leader.name, final, further, want)
 	}
 	if !told {
 		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss "+
@@ -387,6 +387,6 @@ func (p *proof) loss(s *sample) lossVerdict {
 	if why := p.whyIncomparable(); why != "" {
 		return lossOf(agents.Converged, "at %s, not below %s; but %s, so loss is unknown", final, want, why)
 	}
-	return lossOf(agents.NoLoss, "at %s; at the gate the furthest of the known nodes was at %s. What Patroni's own "+
+	return lossOf(agents.NoLoss, "at %s; before the restore, the furthest known node was at %s. What Patroni's own "+
 		"failovers dropped before etcd was lost is not known", final, want)
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"io"
 	"log/slog"
+	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -43,22 +45,36 @@ func (a *app) log() *slog.Logger {
 	if a.logger != nil {
 		return a.logger
 	}
-	if a.verbose {
-		return slog.New(slog.NewTextHandler(a.err, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	}
 	level := slog.LevelWarn
-	if a.quiet {
+	switch {
+	case a.verbose:
+		level = slog.LevelDebug
+	case a.quiet:
 		level = slog.LevelError
 	}
-	return slog.New(plainLog{mu: new(sync.Mutex), w: a.err, level: level})
+	return slog.New(plainLog{mu: new(sync.Mutex), w: a.prose(a.err), level: level})
+}
+
+// isDetailed reports whether the output shows every step and check, and not only results and warnings.
+func (a *app) isDetailed() bool {
+	always, _ := strconv.ParseBool(os.Getenv("REQUORUM_DETAIL"))
+	return a.verbose || always
 }
 
 // startReporter starts to show progress on stderr, unless -q is set. It needs the global flags.
 func (a *app) startReporter() {
 	if !a.quiet {
-		a.reporter = progress.New(printed.Raw(a.err), columns(a.err))
+		a.reporter = a.newReporter(a.err)
 		a.err = &printed.Writer{To: a.reporter}
 	}
+}
+
+func (a *app) newReporter(to io.Writer) *progress.Reporter {
+	r := progress.New(printed.Raw(to), columns(to))
+	if !a.isDetailed() {
+		r.Brief = a.finishText
+	}
+	return r
 }
 
 // now returns the time for commands. Scheduled work has a clock that tests can replace.

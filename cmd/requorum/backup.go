@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/storage/catalog"
@@ -36,9 +37,8 @@ func newBackupCommand(a *app) *cobra.Command {
 		Use:        "backup CLUSTER",
 		SuggestFor: []string{"snapshot", "save"},
 		Short:      "Take one backup now",
-		Long: `Chooses a member, streams its database into the spool at full speed, compresses, encrypts and uploads it
-meanwhile, checks every page and row of it, has the store confirm what it holds, and only then writes the
-manifest that makes the backup exist.`,
+		Long: `Takes a snapshot from a healthy member, checks all of it, and stores it compressed and, if configured,
+encrypted. The backup is listed only after the store has confirmed that it is complete.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.backup(cmd.Context(), from, strings.Join(args, ""), f, dryRun)
@@ -47,9 +47,8 @@ manifest that makes the backup exist.`,
 	from.addEndpoints(cmd)
 	from.addSpool(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&f.prove, "prove", false, "compare with the HashKV of a running follower before the backup exists")
-	flags.BoolVar(&f.held, "refuse-held", false, "take none while a restore of the cluster is under way (for "+
-		"schedules)")
+	flags.BoolVar(&f.prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
+	flags.BoolVar(&f.held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")
 	flags.BoolVar(&dryRun, "dry-run", false, "say which member would be asked and where the backup would go")
 	return cmd
@@ -86,6 +85,14 @@ func (a *app) printBackup(result backup.Result, err error) error {
 	}
 	m := result.Manifest
 	sealed := "not encrypted"
+	if !a.isDetailed() {
+		if m.Sealed() {
+			sealed = "encrypted"
+		}
+		fmt.Fprintf(a.prose(a.out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
+			brief.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
+		return err
+	}
 	if m.Sealed() {
 		sealed = "encrypted to " + catalog.Count(len(m.Recipients), "recipient")
 	}

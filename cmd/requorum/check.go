@@ -34,8 +34,8 @@ func newCheckCommand(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:        "check CLUSTER",
-		SuggestFor: []string{"status", "health", "doctor"},
-		Short:      "Members, agents, age of backups, against the objectives",
+		SuggestFor: []string{"status", "health", "doctor", "info"},
+		Short:      "Check the members, the agents and the age of the backups",
 		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
 0 ok, 1 warning, 2 critical, 3 unknown.`,
 		Args: maxArgs(1),

@@ -18,7 +18,7 @@ func newConfigCheckCommand(a *app) *cobra.Command {
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Resolve everything, connect, say what is wrong",
+		Short: "Check the configuration, and all endpoints, hosts and stores in it",
 		Long: `Reads the whole configuration, opens every file that it names, asks every endpoint, compares which cluster
 answers there with that of the members, logs in to every member's host, compares data_dir with what etcd uses there,
 and tries to write to every store. It reports all mistakes at once, with file, line and key, and leaves nothing

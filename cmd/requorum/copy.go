@@ -20,10 +20,9 @@ func newCopyCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "copy CLUSTER --to STORE",
-		Short: "Bring every backup to another store",
-		Long: `Copies the backups that STORE does not hold, the stored bytes as they are: checked against the manifest on
-the way, never decrypted, the manifest last. A protected backup is protected in STORE too. Interrupted, the same
-command continues.`,
+		Short: "Copy all backups to another store",
+		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
+backup is protected in STORE too. After an interruption, the same command continues.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.copy(cmd.Context(), args[0], to, dryRun) },
 	}
@@ -77,7 +76,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	case dryRun && lack.Unknown != nil:
 		t.printNote("%v", lack.Unknown)
 	case len(missing) == 0 && lack.Unknown == nil:
-		fmt.Fprintf(a.out, "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
+		fmt.Fprintf(a.prose(a.out), "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
 	case len(missing) > 0 && !dryRun:
 		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
 			catalog.Count(len(missing), "good backup"))

@@ -14,8 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/demo"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -26,10 +24,10 @@ func newDemoCommand(a *app) *cobra.Command {
 		Use:   "demo",
 		Short: "Show a backup, a disaster and a restore on this machine, in a minute",
 		Long: `Starts three embedded etcd members, a handful of agents that elect a leader, and an application. The
-scheduler takes a proven backup. Then the leader changes, and all three members and their data are destroyed. The
-restore rebuilds the cluster, and the demo checks its promises: no ghosts, every agent back, the last leader still
-leads, and all writes in the backup are there. Then a few keys are deleted by mistake, found in the backups, and put
-back. Nothing needs to be installed, and nothing is left behind.`,
+scheduler takes a proven backup. Then the leader changes, and all three members and their data are
+destroyed. The restore rebuilds the cluster, and the demo checks its promises: no outdated locks, every
+agent back, the last leader still leads, and all writes in the backup are there. Then a few keys are deleted
+by mistake, found in the backups, and put back. Nothing needs to be installed, and nothing is left behind.`,
 		Args: a.exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.demo(cmd.Context(), store, keep) },
 	}
@@ -48,7 +46,7 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 	case a.json():
 		shown.out = a.err
 	default:
-		a.reporter = progress.New(printed.Raw(a.out), columns(a.out))
+		a.reporter = a.newReporter(a.out)
 		shown.reporter = a.reporter
 	}
 	dir, err := os.MkdirTemp("", "requorum-demo-")
@@ -124,6 +122,7 @@ func (a *app) demoProduct(configFile string) (p demo.Product, err error) {
 		return t.take(ctx, repo, takeFlags{prove: true, held: true}, t.reporter)
 	}
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
+		t.narrate()
 		r, err := t.restorer(ctx, restoreFlags{yes: true})
 		if err != nil {
 			return restore.Report{}, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,29 +18,54 @@ import (
 func newDiffCommand(a *app) *cobra.Command {
 	var from sourceFlags
 	var prefix string
+	var isPrefix bool
 	cmd := &cobra.Command{
-		Use:   "diff CLUSTER A [B]",
+		Use:   "diff CLUSTER A [B] [KEY]",
 		Short: "Keys that differ between two revisions, moments or backups",
 		Long: `Prints which keys were added, changed and deleted from A to B. Each is a revision, a moment such as
 "2h ago", or the ID of a backup. Without B, it is the running cluster. A key is changed if its value is another one.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 3 {
+			if len(args) == 3 || len(args) == 4 {
 				return nil
 			}
 			return a.exactArgs("CLUSTER", "A")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.diff(cmd.Context(), from, args[0], prefix, args[1:])
+			refs, keys, err := splitDiffArgs(args[1:], prefix, isPrefix)
+			if err != nil {
+				return err
+			}
+			return a.diff(cmd.Context(), from, args[0], keys, refs)
 		},
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with `PREFIX`")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with KEY, or with `PREFIX`")
+	addKeyIsPrefix(cmd, &isPrefix)
 	from.addEndpoints(cmd)
 	from.addIdentity(cmd)
 	from.addSpool(cmd)
 	return cmd
 }
 
-func (a *app) diff(ctx context.Context, from sourceFlags, name, prefix string, refs []string) error {
+// splitDiffArgs returns the states and the keys in A [B] [KEY]. A mistyped B must not become a key that has no
+// differences, so without B a key needs a slash, or --prefix.
+func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, keys dbfile.KeyRange, err error) {
+	last := args[len(args)-1]
+	_, notState := state.ParseRef(last, now())
+	isKey := len(args) > 1 && notState != nil && (isPrefix || len(args) == 3 || strings.HasPrefix(last, "/"))
+	switch {
+	case !isKey && (isPrefix || len(args) == 3):
+		return nil, keys, usage("KEY is missing, or looks like a revision, a time or an id: give --prefix=KEY")
+	case !isKey:
+		return args, dbfile.WithPrefix(prefix), nil
+	case prefix != "":
+		return nil, keys, usage("either KEY or --prefix=%s", prefix)
+	case isPrefix:
+		return args[:len(args)-1], dbfile.WithPrefix(last), nil
+	}
+	return args[:len(args)-1], dbfile.OneKey(last), nil
+}
+
+func (a *app) diff(ctx context.Context, from sourceFlags, name string, keys dbfile.KeyRange, refs []string) error {
 	t, err := a.targetOr(&from, name)
 	if err != nil {
 		return err
@@ -49,7 +75,6 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name, prefix string, r
 		return err
 	}
 	defer f.Close()
-	keys := dbfile.WithPrefix(prefix)
 	points := make([]state.Point, len(refs))
 	for i, ref := range refs {
 		if points[i], err = t.resolve(ctx, f, state.Request{At: ref}); err != nil {

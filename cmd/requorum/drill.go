@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -46,8 +47,7 @@ the backup and the stop is lost. The old data dirs are kept, and "requorum rollb
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "",
-		"`WHAT` to restore: an id, exactly this revision, or a time such as \"2h ago\" (default the newest "+
-			"backup of the current line)")
+		"`WHAT` to restore: an id, exactly this revision, or a time such as \"2h ago\" (default the newest backup)")
 	flags.StringVar(&f.lostAt, "lost-at", "",
 		"`TIME` of the loss in the scenario, such as 15:10: RPO ends and the reaction time begins there (default now)")
 	flags.BoolVar(&f.compare, "compare", false, "also compare with the running cluster, without writing to it")
@@ -82,6 +82,9 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 	if err := t.drillable(); err != nil {
 		return err
 	}
+	if t.progress = t.reporter; !t.isDetailed() && !t.quiet {
+		t.progress = brief.Drill{Writer: &brief.Writer{Reporter: t.reporter, Out: t.prose(t.err)}}
+	}
 	if f.live {
 		return t.drillLive(ctx, f)
 	}
@@ -101,7 +104,7 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 		return err
 	}
 	t.warnOfOtherClusters(ctx)
-	o.Progress = t.reporter
+	o.Progress = t.progress
 	report, err := drills.Run(ctx, o)
 	t.reporter.Close()
 	return t.finishDrill(report, err, f.page)
@@ -178,7 +181,7 @@ func (t *target) confirmLive(ctx context.Context, given string) error {
 		return usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
 			"to ask on, so give --confirm %s", name, name)
 	}
-	fmt.Fprintf(t.err, "A live drill of %s takes a backup, stops etcd on all members, and restores them from that "+
+	fmt.Fprintf(t.prose(t.err), "A live drill of %s takes a backup, stops etcd on all members, and restores them from that "+
 		"backup.\nWhat clients write after the backup is lost.\n", name)
 	confirmed, err := t.askName(ctx)
 	if err == nil && !confirmed {
@@ -192,9 +195,9 @@ func (t *target) showPlannedDrill(r drills.Report) error {
 	if t.json() {
 		return t.printJSON(r)
 	}
-	fmt.Fprintf(t.out, "would restore backup %s of %s (revision %d, %d keys, %s) in a sandbox below %s: etcd %s, %s\n",
-		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, r.Source.Keys, catalog.Size(r.Source.Bytes),
-		t.cfg.SpoolDir, r.Versions.Etcd, r.Settings.Program)
+	fmt.Fprintf(t.out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
+		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, brief.Keys(r.Source.Keys),
+		catalog.Size(r.Source.Bytes), t.cfg.SpoolDir, r.Versions.Etcd, r.Settings.Program)
 	for _, s := range r.Steps {
 		for _, e := range s.Evidence {
 			t.printNote("  %s", e)
@@ -232,7 +235,7 @@ func (t *target) finishDrill(r drills.Report, err error, page string) error {
 		err, code = others, r.Failure.Code
 	}
 	if err != nil {
-		fmt.Fprintf(t.err, "requorum: %v\n", err)
+		fmt.Fprintf(t.prose(t.err), "requorum: %v\n", err)
 	}
 	if code == exitOK {
 		return nil

@@ -2,9 +2,12 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
@@ -24,24 +27,23 @@ func (t *target) showDrill(r drills.Report) {
 		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
 		drills.Failed: "FAILED",
 	}[r.Outcome]
-	if asked, _ := state.ParseRef(r.Source.Asked, now()); !asked.Moment.IsZero() {
-		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision, r.Source.Asked)
+	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
+		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
+			brief.Moment(asked.Moment, now()))
 	} else if asked.Revision > r.Source.Revision {
 		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d", r.Source.Revision, asked.Revision)
 	}
 	if r.Source.Asked != "" && r.Source.Note != "" {
 		verdict += " (" + r.Source.Note + ")"
 	}
-	w.line("drill %s of %s: %s", r.ID, r.Cluster, verdict)
-	if r.Source.ID != "" {
-		w.line("  source    %s of %s, revision %d, %d keys, %s", r.Source.ID, r.Source.Time.Format(time.RFC3339),
-			r.Source.Revision, r.Source.Keys, catalog.Size(r.Source.Bytes))
+	if t.isDetailed() {
+		w.line("drill %s of %s: %s", r.ID, r.Cluster, verdict)
+		w.steps()
+	} else {
+		w.summary()
 	}
-	w.steps()
 	w.losses()
-	for _, v := range r.Agents {
-		w.line("  agent     %s: %s", v.Name, v.Verdict)
-	}
+	w.agents()
 	for _, q := range r.Questions {
 		w.line("  question  a restore will ask: %s; %s (%s)", q.What, q.Risk, q.Flag)
 	}
@@ -56,11 +58,62 @@ func (t *target) showDrill(r drills.Report) {
 		w.line("  note      %s", n)
 	}
 	w.files()
+	if !t.isDetailed() {
+		w.line("%s: %s", r.Cluster, verdict)
+	}
 }
 
-func (w drillWriter) line(format string, args ...any) { printed.Linef(w.of.out, format, args...) }
+// summary writes the source, and what the steps have proven.
+func (w drillWriter) summary() {
+	source := ""
+	if s := w.Source; s.ID != "" {
+		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, brief.Moment(s.Time, now()), brief.Keys(s.Keys))
+	}
+	w.line("Drill of %s%s", w.Cluster, source)
+	where := "in a sandbox"
+	if w.Kind == drills.Live {
+		where = "of the real cluster"
+	}
+	proves := map[string]string{
+		"prove":   fmt.Sprintf("etcd is healthy on %s %s", catalog.Count(len(w.Members), "member"), where),
+		"content": "every key was compared with the backup",
+		"access":  "users and roles are as in the backup",
+	}
+	for _, s := range w.Steps {
+		if s.OK && proves[s.Name] != "" {
+			w.line("  ok        %s", proves[s.Name])
+		}
+	}
+	if c := w.Compared; c != nil {
+		w.line("  compared  the running cluster is %s ahead, with %s; the hash is %s: %s",
+			catalog.Count(c.Behind, "revision"), brief.Keys(c.Keys), c.Hash, c.Why)
+	}
+}
+
+// agents writes the verdicts. Unless all detail is asked for, many that are OK share a line.
+func (w drillWriter) agents() {
+	fine := map[string]int{}
+	for _, v := range w.Agents {
+		if v.OK && len(w.Agents) > fewVerdicts && !w.of.isDetailed() {
+			fine[v.Verdict]++
+			continue
+		}
+		w.line("  agent     %s: %s", v.Name, v.Verdict)
+	}
+	for _, verdict := range slices.Sorted(maps.Keys(fine)) {
+		w.line("  agents    %d: %s", fine[verdict], verdict)
+	}
+}
+
+func (w drillWriter) line(format string, args ...any) {
+	printed.Linef(w.of.prose(w.of.out), format, args...)
+}
 
 func (w drillWriter) steps() {
+	if s := w.Source; s.ID != "" {
+		w.line("  source    %s of %s, revision %d, %s, %s", s.ID, s.Time.Format(time.RFC3339), s.Revision,
+			catalog.Count(s.Keys, "key"), catalog.Size(s.Bytes))
+	}
 	for _, s := range w.Steps {
 		mark, detail := "ok", ""
 		if !s.OK {

@@ -27,26 +27,25 @@ func newExpireCommand(a *app) *cobra.Command {
 	var f expireFlags
 	cmd := &cobra.Command{
 		Use:   "expire CLUSTER",
-		Short: "Apply retention now, sweep leftovers",
+		Short: "Delete old backups, as the retention asks",
 		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
-retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep" keeps a
-backup. It also sweeps what killed runs left behind. Nothing is decided on a part: a store that cannot be listed
-ends it before the first deletion.
+retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
+keeps a backup. It also removes incomplete uploads. If a store cannot be listed, it deletes nothing.
 
-It changes nothing and exits with 14 if something looks like a mistake: a wrong clock, backups with a date in the
-future, a retention that gives up more than half of the backups, most backups failed their verification, or the
-last backup before a loss of more than half of the keys would be given up.
+It changes nothing and exits with 14 if something looks like a mistake: a wrong clock, backups with a date
+in the future, a retention that gives up more than half of the backups, most backups failed their
+verification, or the last backup before a loss of more than half of the keys would be given up.
 
-It also removes what backups, verifications, expiries and watching have recorded more than 90 days ago, but for the
-newest record of each kind and outcome, and for all since the newest backup. Records of restores and drills stay.`,
+It also removes the records of runs after 90 days. These stay: records of restores and drills, the newest of
+each kind and result, and all since the newest backup.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.expire(cmd.Context(), strings.Join(args, ""), f)
 		},
 	}
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "explain each verdict and delete nothing")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show why each backup stays or goes, and delete nothing")
 	cmd.Flags().BoolVar(&f.atOnce, "now", false, "delete what is marked, or would be marked, at once")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask before --now deletes")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask before --now deletes")
 	cmd.Flags().BoolVar(&f.acceptUnusual, "accept-unusual", false,
 		"continue although something looks like a mistake; --dry-run shows what")
 	return cmd

@@ -21,13 +21,15 @@ func newExportCommand(a *app) *cobra.Command {
 	var f exportFlags
 	cmd := &cobra.Command{
 		Use:   "export CLUSTER [ID] -f FILE",
-		Short: "A plain etcd snapshot that etcdutl takes",
-		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist. It
-holds every secret that the cluster holds. A plain restore of it brings ghosts back: see docs/format.md.
+		Short: "Write a backup to a snapshot file for etcdutl",
+		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist.
+It contains all secrets of the cluster. A restore with etcdutl also brings back outdated locks and leader
+keys: see docs/format.md.
 
 With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster
-contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no history of them.
---before KEY finds the revision before a mistake: the last one before KEY was changed or deleted.`,
+contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no
+history of them. --before KEY finds the revision before a mistake: the last one before KEY was changed or
+deleted.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return a.missingArgument(cmd, "CLUSTER")

@@ -17,10 +17,10 @@ func newImportCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import CLUSTER FILE",
-		Short: "A snapshot made by etcdctl, or a raw member/snap/db",
-		Long: `Checks the file as a backup is checked, unpacks it if it is a .gz, .bz2, .zst or .zip, and stores it on a line
-of its own, which no restore chooses unless it is named. A raw member/snap/db must be a copy, or of a member that
-is stopped. No retention deletes the backup until "requorum keep --release" releases it.`,
+		Short: "Store a snapshot of etcdctl, or a member/snap/db, as a backup",
+		Long: `Checks the file as a backup is checked, unpacks it if it is a .gz, .bz2, .zst or .zip, and stores it. A
+restore uses it only with --at ID. A raw member/snap/db must be a copy, or of a member that is stopped. No
+retention deletes the backup until "requorum keep --release" releases it.`,
 		Args: a.exactArgs("CLUSTER", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.importFile(cmd.Context(), args[0], args[1], dryRun)

@@ -40,7 +40,7 @@ the next steps.
 It overwrites no file, and changes nothing in etcd. The cluster is called etcd unless you give another name.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
-  requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert client.pem --key client-key.pem`,
+  requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := "etcd"
@@ -80,7 +80,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	if err := f.validate(isTerminal(a.in)); err != nil {
 		return err
 	}
-	if err := f.completeURLs(); err != nil {
+	if err := errors.Join(a.readEtcdctl(&f.sourceFlags, name), f.completeURLs()); err != nil {
 		return err
 	}
 	found, err := a.inspectCluster(ctx, f.configFlags(name))
@@ -101,6 +101,16 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	}
 	if os.Geteuid() != 0 { // the default is for root
 		d.SpoolDir = string(cfg.SpoolDir)
+	}
+	if f.password != "" {
+		d.PasswordFile = filepath.Join(filepath.Dir(a.configFile), "requorum.password")
+		if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
+			return err
+		}
+		if err := owner.WriteNew(d.PasswordFile, []byte(f.password)); err != nil {
+			return err
+		}
+		a.printNote("wrote the password to %s", d.PasswordFile)
 	}
 	if f.encrypt {
 		if err := refuseExisting(keyFile, "to use it again, give --recipient with the recipient in its "+
@@ -150,8 +160,8 @@ func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) er
 	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete()}
 	if d.IdentityFile == "requorum.key" {
 		result.KeyFile = keyFile
-		defer a.printNote("Copy %s to a safe place, away from this machine and the backups: without it, nobody can "+
-			"read them.", keyFile)
+		a.printNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
+			"can read them.", keyFile)
 	}
 	service := setup.ServiceFor(a.configFile)
 	if service != nil {
@@ -203,6 +213,11 @@ func (a *app) commandPrefix() string {
 
 // printNextSteps prints the commands that a person probably wants now. service is nil if no service is installed.
 func (a *app) printNextSteps(ctx context.Context, d setup.Draft, service *setup.ServiceAccount) {
+	if service != nil {
+		for _, problem := range service.Problems(ctx, a.configFile, d.Stores) {
+			a.printNote("warning: the service runs as user %s: %s", setup.ServiceUser, problem)
+		}
+	}
 	a.printNote("\nNext:")
 	if !d.Complete() {
 		a.printNote("  complete members in %s: a restore needs them", a.configFile)
@@ -210,21 +225,15 @@ func (a *app) printNextSteps(ctx context.Context, d setup.Draft, service *setup.
 	command := a.commandPrefix()
 	next := [][2]string{
 		{command + "restore " + d.Cluster + " --plan", "show what a restore would do"},
-		{command + "drill " + d.Cluster, "rehearse a restore; schedules.drill in " + a.configFile + " repeats it"},
+		{command + "drill " + d.Cluster, "rehearse a restore; schedules.drill repeats it"},
 		{command + "serve", "take a backup every hour: run it as a service"},
 	}
 	if service != nil {
 		next[2] = [2]string{"systemctl enable --now requorum", "take a backup every hour"}
 	}
 	for _, n := range next {
-		a.printNote("  %-*s  %s", max(len(next[0][0]), len(next[2][0])), n[0], n[1])
+		a.printNote("  %-*s  # %s", max(len(next[0][0]), len(next[2][0])), n[0], n[1])
 	}
-	if service != nil {
-		for _, problem := range service.Problems(ctx, a.configFile, d.Stores) {
-			a.printNote("\nwarning: the service runs as user %s: %s", setup.ServiceUser, problem)
-		}
-	}
-	a.printNote("")
 }
 
 // refuseExisting returns an error if a file exists.

@@ -74,7 +74,7 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 	if a.json() {
 		return a.printResult(kept{t.cluster.Name, snap.ID, !release}, err)
 	}
-	fmt.Fprintln(a.out, message)
+	fmt.Fprintln(a.prose(a.out), message)
 	return err
 }
 

@@ -23,10 +23,9 @@ func newListCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "list [CLUSTER]",
 		SuggestFor: []string{"ls", "backups", "snapshots"},
-		Short:      "Backups, lines, verdicts",
-		Long: `Lists the backups of one cluster or of all, oldest first. The table needs only listings of the stores and
-the small objects that open lines. A backup that the retention does not keep has the date of its deletion;
-"requorum keep" keeps it. --ranges reads manifests, and lists which revisions --at finds exactly.`,
+		Short:      "List the backups, and whether they were verified",
+		Long: `Lists the backups of one cluster or of all, oldest first. A backup that the retention does not keep has the
+date of its deletion; "requorum keep" keeps it. --ranges lists which revisions --at finds exactly.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, err := a.targets(&from, args)

@@ -12,8 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/printed"
 )
 
-// plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)". With -v, another log also writes times and
-// levels.
+// plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)".
 type plainLog struct {
 	mu    *sync.Mutex
 	w     io.Writer
@@ -24,9 +23,12 @@ type plainLog struct {
 func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
 
 func (l plainLog) Handle(_ context.Context, r slog.Record) error {
-	word := "warning"
-	if r.Level >= slog.LevelError {
+	word := "log"
+	switch {
+	case r.Level >= slog.LevelError:
 		word = "error"
+	case r.Level >= slog.LevelWarn:
+		word = "warning"
 	}
 	var more []string
 	for _, a := range l.attrs {

@@ -68,7 +68,7 @@ func run(ctx context.Context, args []string, std streams) error {
 	std.out, std.err = &printed.Writer{To: std.out}, &printed.Writer{To: std.err}
 	app := &app{streams: std, args: args, tunnels: &tunnels{}}
 	root := newRoot(app)
-	root.SetArgs(args)
+	root.SetArgs(markBarePrefix(root, args))
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)
@@ -78,7 +78,7 @@ func run(ctx context.Context, args []string, std streams) error {
 		err = checkError{err}
 	}
 	if err != nil && !errors.Is(err, errReported) && !isBrokenPipe(err) {
-		app.report(ctx, err)
+		app.report(ctx, cmd, err)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 // printNote writes a line for people.
 func (a *app) printNote(format string, args ...any) {
 	if !a.quiet {
-		fmt.Fprintf(a.err, format+"\n", args...)
+		fmt.Fprintf(a.prose(a.err), format+"\n", args...)
 	}
 }
 
@@ -66,7 +66,7 @@ func (a *app) printResult(v any, err error) error {
 	if err == nil || errors.Is(err, errReported) {
 		return err
 	}
-	fmt.Fprintf(a.err, "requorum: %v\n", err)
+	fmt.Fprintf(a.prose(a.err), "requorum: %v\n", err)
 	return codeError{exitCode(err, 0)}
 }
 

@@ -10,12 +10,12 @@ func newReplaceMemberCommand(a *app) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "replace-member CLUSTER NAME",
-		Short: "Replace one lost member while the others serve on",
-		Long: `For a cluster that has its quorum: it forgets the lost member and gets a learner in its place, which
-begins with nothing but its identity, catches up, and then gets its vote. The old data dir is kept as
-DIR.before-RUN. What the member's service says about the initial cluster does not matter.
+		Short: "Replace one lost member while the others keep serving",
+		Long: `For a cluster that has its quorum. It removes the lost member, adds it again as a learner with an empty data
+dir, and promotes it when it has caught up. The old data dir is kept as DIR.before-RUN. You need not change
+the member's --initial-cluster flags.
 
-It is refused (exit code 14) for a member that serves. Interrupted at any point, the same command continues.`,
+It refuses (exit code 14) to replace a healthy member. After an interruption, the same command continues.`,
 		Args: a.exactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.plan = f.plan || f.dryRun
@@ -25,7 +25,7 @@ It is refused (exit code 14) for a member that serves. Interrupted at any point,
 	flags := cmd.Flags()
 	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "the same as --plan")
-	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
 	flags.BoolVar(&f.resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
 	flags.StringVar(&f.replaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves, or is ahead")
@@ -47,6 +47,7 @@ func (a *app) replaceMember(ctx context.Context, name, member string, f restoreF
 	}
 	healthy := f.replaceHealthy
 	f.replaceHealthy = "" // of a restore it is the cluster's name
+	t.narrate()
 	r, err := t.restorer(ctx, f)
 	if err != nil {
 		return err

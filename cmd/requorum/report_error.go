@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
@@ -16,18 +18,18 @@ import (
 )
 
 // report writes an error to stderr, and as JSON to stdout with -o json.
-func (a *app) report(ctx context.Context, err error) {
+func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 	a.reporter.Close()
 	var s signalError
 	refusals, rest := splitRefusals(err)
 	switch {
 	case errors.As(context.Cause(ctx), &s) && !strings.Contains(err.Error(), s.Error()):
-		fmt.Fprintf(a.err, "requorum: %v: %v\n", s, err)
+		fmt.Fprintf(a.prose(a.err), "requorum: %v: %v\n", s, err)
 	case rest != nil:
-		fmt.Fprintf(a.err, "requorum: %v\n", rest)
+		fmt.Fprintf(a.prose(a.err), "requorum: %v\n", rest)
 	}
 	for _, r := range refusals {
-		fmt.Fprintf(a.err, "requorum: refused: %s\n  risk:   %s\n  answer: %s\n", r.What, r.Risk, r.Flag)
+		fmt.Fprintf(a.prose(a.err), "requorum: refused: %s\n  risk:   %s\n  answer: %s\n", r.What, r.Risk, r.Flag)
 	}
 	var unknown checkError
 	if errors.As(err, &unknown) && !a.json() {
@@ -36,7 +38,10 @@ func (a *app) report(ctx context.Context, err error) {
 	}
 	advice := adviceFor(err)
 	if advice != "" {
-		fmt.Fprintf(a.err, "  %s\n", advice)
+		fmt.Fprintf(a.prose(a.err), "  %s\n", advice)
+	}
+	if commands := answerCommands(cmd.Flags(), a.args, refusals); len(commands) > 0 && rest == nil {
+		fmt.Fprintf(a.err, "To continue all the same:\n  %s\n", strings.Join(commands, "\nor:\n  "))
 	}
 	if a.json() {
 		_ = a.printJSON(map[string]any{"error": map[string]any{
@@ -115,15 +120,13 @@ func adviceFor(err error) string {
 		return "give the key that fits as identity_file in the configuration; show, verify and export also take " +
 			"--identity-file FILE"
 	case errors.Is(err, restore.ErrAgents) && !errors.As(err, &stopped):
-		return "the checks of the report say who is not back and why; when that is mended, requorum check " +
-			"asks again, " +
-			"without another restore, and warns of this one until somebody runs: requorum runs acknowledge " +
-			"CLUSTER RUN. After DATA LOSS SUSPECTED, first do what the report names as next"
+		return "Do not restore again. First do what the report names as next. Afterwards `requorum check CLUSTER` " +
+			"shows the state, and warns until you run: requorum runs acknowledge CLUSTER RUN"
 	case errors.As(err, new(notInBackups)):
-		return "requorum list shows the backups there are; --at also accepts the ID of one"
+		return "requorum list shows the backups; --at also accepts the ID of one"
 	case errors.Is(err, restore.ErrNothingToRestore), errors.Is(err, catalog.ErrNothingToRestore):
-		return "requorum list shows the backups there are, requorum runs what was done; a snapshot from elsewhere is " +
-			"restored with: requorum restore CLUSTER --from file:FILE"
+		return "requorum list shows the backups; to restore a snapshot from elsewhere: " +
+			"requorum restore CLUSTER --from file:FILE"
 	}
 	return ""
 }

@@ -3,10 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/brief"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 )
@@ -16,12 +21,13 @@ func newRestoreCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore CLUSTER",
 		Short: "Rebuild the whole cluster from a backup, and prove it",
-		Long: `Plans, shows the plan, asks, and then rebuilds every member: stages new data dirs beside the old ones,
-swaps them in barriers over all members, starts them, and proves that etcd and every agent are back. The old data
-dirs are kept as DIR.before-RUN.
+		Long: `Shows what it will do and what is lost, and asks. Then it stops etcd, gives every member the restored data,
+starts etcd, and checks that etcd and its clients, such as Patroni, work again. The old data dirs are kept
+as DIR.before-RUN.
 
-Whatever is in doubt is refused (exit code 14) with the flag that would allow it and what that risks; --yes answers
-none of these. Interrupted at any point, the same command continues, and "requorum rollback" undoes it.`,
+If it could lose data that you have not given up, it refuses (exit code 14), and prints the risk and the
+command that continues. --yes does not override that. After an interruption, the same command continues, and
+"requorum rollback" undoes it.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
@@ -36,7 +42,7 @@ none of these. Interrupted at any point, the same command continues, and "requor
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "",
 		"`WHAT` to restore: an id, exactly this revision, or a moment such as \"2h ago\" "+
-			"(default the newest backup of the current line)")
+			"(default the newest)")
 	flags.StringVar(&f.before, "before", "", "the state before the last change of `KEY`")
 	flags.StringVar(&f.from, "from", "",
 		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
@@ -48,7 +54,7 @@ none of these. Interrupted at any point, the same command continues, and "requor
 		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")
 	flags.StringVar(&f.as, "as", "",
 		"build a cluster of its own with this `NAME`, on other members, from the backups of CLUSTER "+
-			"or, with --from survivor:MEMBER, from what a member of it holds")
+			"or, with --from survivor:MEMBER, from the disk of one of its members")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "install data of another cluster")
 	f.emptyFlags.add(cmd)
 	f.add(cmd)
@@ -78,6 +84,7 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 	if err := t.spool().Ready(0); err != nil {
 		return nil, nil, err
 	}
+	t.narrate()
 	r, err := t.restorer(ctx, f)
 	return t, r, err
 }
@@ -108,8 +115,15 @@ func (t *target) showPlan(plan restore.Plan, err error) error {
 		}
 		return t.printJSON(plan)
 	}
-	if plan.TargetRevision > 0 || plan.Replace != nil { // else it came to an end before there was anything to plan with
-		fmt.Fprint(t.out, plan.Text())
+	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
+		t.printPlan(t.out, plan)
+	}
+	if err == nil && t.brief != nil {
+		args := slices.DeleteFunc(slices.Clone(t.args), func(arg string) bool {
+			return strings.HasPrefix(arg, "--plan") || strings.HasPrefix(arg, "--dry-run")
+		})
+		fmt.Fprint(t.out, printed.Wrap("Nothing was changed. To do it: "+
+			printed.Command(slices.Insert(args, 0, os.Args[0])...)+"\n"))
 	}
 	return err
 }
@@ -125,4 +139,32 @@ func (t *target) showRestore(report restore.Report, err error) error {
 	}
 	t.showReport(report)
 	return err
+}
+
+// narrate makes the next restorer describe its run briefly, unless all detail is asked for.
+func (t *target) narrate() {
+	if t.isDetailed() {
+		return
+	}
+	out := t.out
+	switch {
+	case t.json() && t.quiet:
+		out = io.Discard
+	case t.json():
+		out = t.err
+	}
+	t.brief = &brief.Writer{Reporter: t.reporter, Out: t.prose(out), Now: now(),
+		Undo: printed.Command("requorum", "rollback", t.cluster.Name)}
+	t.progress = t.brief
+}
+
+func (t *target) printPlan(to io.Writer, plan restore.Plan) {
+	if t.brief == nil {
+		fmt.Fprint(to, plan.Text())
+		return
+	}
+	out := t.brief.Out
+	t.brief.Out = t.prose(to)
+	t.brief.Plan(plan)
+	t.brief.Out = out
 }

@@ -41,10 +41,10 @@ type restoreFlags struct {
 // add adds the flags that both commands have.
 func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.yes, "yes", false, "do not ask the ordinary question")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
 	flags.StringVar(&f.takeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
 	flags.StringVar(&f.members, "members", "",
-		"`FILE` with the members: of NAME, as in a configuration, if NAME is not configured")
+		"with --as: `FILE` that lists the new members, as in a configuration")
 	flags.StringArrayVar(&f.without, "without", nil, "leave the member `NAME` out; may be repeated")
 	flags.StringArrayVar(&f.fenced, "fenced", nil, "the member `NAME` is powered off and stays so; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
@@ -56,9 +56,9 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.openPaused, "open-paused", false,
 		"pause Patroni scopes that are not configured, until patronictl resume")
 	flags.StringArrayVar(&f.keepLeased, "keep-leased", nil,
-		"leased keys below `PREFIX` are data and stay; may be repeated")
+		"restore the leased keys below `PREFIX`; may be repeated")
 	flags.StringArrayVar(&f.dropLeased, "drop-leased", nil,
-		"leased keys below `PREFIX` are registrations and go; may be repeated")
+		"leave out the leased keys below `PREFIX`, such as locks; may be repeated")
 	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
 		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
 	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/putback"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 type restoreKeysFlags struct {
@@ -27,16 +28,29 @@ type restoreKeysFlags struct {
 
 func newRestoreKeysCommand(a *app) *cobra.Command {
 	var f restoreKeysFlags
+	var isPrefix bool
 	cmd := &cobra.Command{
-		Use:   "restore-keys CLUSTER",
+		Use:   "restore-keys CLUSTER [KEY]",
 		Short: "Put deleted keys back into the running cluster",
 		Long: `Compares keys of a past state with the running cluster, shows what it would write, asks, and writes. It
-creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as it is.
-After an interruption, the same command continues. Keys with a lease and Patroni's own keys always stay as they are.
-So does a key that may have changed between the last known state and the one of --at (exit code 3).
-The keys are saved first, for 30 days. The last line is the command that undoes the writes.`,
-		Args: a.exactArgs("CLUSTER"),
+creates missing keys; --overwrite also resets changed ones. A key that somebody changes meanwhile stays as
+it is. After an interruption, the same command continues. Keys with a lease stay as they are, and so do
+Patroni's own keys except config. So does a key that may have changed between the last known state and the
+one of --at (exit code 3). The keys are saved first, for 30 days. The last line is the command that undoes
+the writes.`,
+		Example: `  requorum restore-keys dcs /app/ --prefix --at "2h ago"`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if isPrefix || len(args) > 1 && len(f.prefixes)+len(f.keys) == 0 && f.undo == "" {
+				return a.exactArgs("CLUSTER", "KEY")(cmd, args)
+			}
+			return a.exactArgs("CLUSTER")(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if isPrefix {
+				f.prefixes = append(f.prefixes, args[1])
+			} else {
+				f.keys = append(f.keys, args[1:]...)
+			}
 			for _, name := range []string{"identity-file", "spool-dir", "allow-tmpfs-spool", "yes"} {
 				if flag := cmd.Flag(name); flag.Changed {
 					f.again = append(f.again, strings.TrimSuffix("--"+name+"="+flag.Value.String(), "=true"))
@@ -46,7 +60,8 @@ The keys are saved first, for 30 days. The last line is the command that undoes 
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.prefixes, "prefix", nil, "all keys that begin with `PREFIX`; may be repeated")
+	flags.StringArrayVar(&f.prefixes, "prefix", nil, "all keys that begin with KEY, or with `PREFIX`; may be repeated")
+	addKeyIsPrefix(cmd, &isPrefix)
 	flags.StringArrayVar(&f.keys, "key", nil, "one `KEY`; may be repeated")
 	flags.BoolVar(&f.all, "all-keys", false, "every key of the cluster")
 	addAt(cmd, &f.at)
@@ -56,7 +71,7 @@ The keys are saved first, for 30 days. The last line is the command that undoes 
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "write the keys although they are another cluster's")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys although etcd can reach its quota")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be written")
-	flags.BoolVar(&f.yes, "yes", false, "do not ask")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	f.from.addIdentity(cmd)
 	f.from.addSpool(cmd)
 	return cmd
@@ -71,7 +86,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	case f.undo != "" && f.at != "":
 		return usage("either --undo or --at")
 	case !f.all && f.undo == "" && len(f.prefixes)+len(f.keys) == 0:
-		return usage("--prefix or --key is missing: which keys to put back")
+		return usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
 	case slices.Contains(f.keys, ""):
 		return usage("--key is empty")
 	case !f.yes && !f.dryRun && !isTerminal(a.in):
@@ -170,9 +185,9 @@ func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []p
 	case writes == 0:
 		t.printNote("nothing to write; requorum log %s shows when keys were changed, for --at", t.cluster.Name)
 	case f.dryRun:
-		t.printNote("would write %d keys", writes)
+		t.printNote("would write %s", catalog.Count(writes, "key"))
 	case asks:
-		t.printNote("This writes %d keys into the running cluster %s.", writes, t.cluster.Name)
+		t.printNote("This writes %s into the running cluster %s.", catalog.Count(writes, "key"), t.cluster.Name)
 		if confirmed, err := t.askName(ctx); err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,10 +72,10 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 		o.Askable = t.askable
 	}
 	if !f.yes {
-		o.Confirm = func(ctx context.Context, plan restore.Plan) (yes bool, err error) {
-			t.reporter.Aside(func() { yes, err = t.confirm(ctx, plan) })
-			return yes, err
-		}
+		o.Confirm = t.confirm
+	}
+	if t.progress != nil {
+		o.Progress = t.progress
 	}
 	trial.Sweep(o.SpoolDir)
 	return restore.New(o)
@@ -178,11 +177,11 @@ func (t *target) askable(plan restore.Plan) error {
 }
 
 // confirm shows the plan and asks whether to execute it.
-func (t *target) confirm(ctx context.Context, plan restore.Plan) (bool, error) {
-	fmt.Fprint(t.err, plan.Text())
+func (t *target) confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
+	t.printPlan(t.err, plan)
 	if err := t.askable(plan); err != nil { // going back to the old dirs needs no planning, and so was not asked before
 		return false, err
 	}
-	fmt.Fprintln(t.err)
-	return t.askName(ctx)
+	t.reporter.Aside(func() { yes, err = t.askName(ctx) })
+	return yes, err
 }

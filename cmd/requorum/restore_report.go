@@ -15,7 +15,7 @@ import (
 // fewVerdicts is the number of agents up to which a report describes each of them in full.
 const fewVerdicts = 3
 
-// reportWriter writes the report of a restore, rollback or replacement for a person.
+// reportWriter writes the report of a restore, rollback or replacement with all detail.
 type reportWriter struct {
 	restore.Report
 	out     io.Writer
@@ -23,6 +23,10 @@ type reportWriter struct {
 }
 
 func (t *target) showReport(r restore.Report) {
+	if t.brief != nil {
+		t.brief.Report(r, t.cluster.Name)
+		return
+	}
 	w := reportWriter{Report: r, out: t.out, cluster: t.cluster.Name}
 	outcome := "ok"
 	if !r.OK {
@@ -40,7 +44,7 @@ func (t *target) showReport(r restore.Report) {
 	w.agents()
 	w.times()
 	if r.Backup != "" {
-		w.line("  backup   %s is the first of the new line", r.Backup)
+		w.line("  backup   %s is the first of the restored cluster", r.Backup)
 	}
 	for _, n := range r.Notes {
 		w.line("  note     %s", n)
@@ -91,11 +95,11 @@ func (w reportWriter) opened() {
 		for _, g := range w.Ghosts {
 			removed += g.Count
 		}
-		w.line("  ghosts   %d removed; -o json lists them, and the changes to the keys of agents", removed)
+		w.line("  leased   %d removed; -o json lists them, and the changes to the keys of agents", removed)
 		return
 	}
 	for _, g := range w.Ghosts {
-		w.line("  ghosts   %d removed below %s", g.Count, g.Prefix)
+		w.line("  leased   %d removed below %s", g.Count, g.Prefix)
 	}
 	for _, e := range w.Edits {
 		if e.Action != "remove" { // the ghosts include removed keys
@@ -155,7 +159,7 @@ func (w reportWriter) agents() {
 func (w reportWriter) times() {
 	for _, s := range w.Stages {
 		if s.Seconds > 0 {
-			w.line("  stage    %-9s %.2f s", s.Name, s.Seconds)
+			w.line("  step     %-9s %.2f s", s.Name, s.Seconds)
 		}
 	}
 	if !w.isProven() || w.Kind == restore.PlanReplace {

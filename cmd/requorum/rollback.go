@@ -14,13 +14,12 @@ func newRollbackCommand(a *app) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "rollback CLUSTER [RUN]",
-		Short: "Back to the data dirs as they were before a restore",
-		Long: `Until the first new member has started, this renames the old data dirs back. After that it is itself a
-restore, from the old dirs, with the same checks and the same proof; what clients wrote to the new cluster is given
-up, which is asked about.
+		Short: "Undo a restore",
+		Long: `Undoes the last restore, or RUN. If no restored member has started yet, it renames the old data dirs back.
+Otherwise it restores the cluster from the old data dirs, and refuses (exit code 14) if clients have written
+since.
 
-With nothing to undo it changes nothing and exits with 10: after a restore that was killed while it was planned,
-and when it is called again. To undo a rollback, name the rollback's own run.`,
+If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return a.missingArgument(cmd, "CLUSTER")

@@ -13,29 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/config"
 )
 
-const rootHelp = `requorum backs etcd up, rebuilds a healthy cluster from the backup with one
-command, and proves that the agents that live on it have come back.
-
-Start here:
-  requorum demo                    the whole job on this machine, in a minute
-  requorum init                    write the configuration, take the first backup
-  requorum backup CLUSTER          take a proven backup now
-  requorum restore CLUSTER --plan  what a restore would do
-  requorum restore CLUSTER         do it
-
-Data goes to stdout, prose and progress to stderr. With -o json the data is JSON,
-errors too; that is a contract, the text is not.`
-
-const exitHelp = `Exit codes:
-  0 ok                                12 cannot decrypt
-  1 error                             13 verification failed
-  2 usage or configuration            14 refused for safety; the message names the flag
-  3 partly done                       15 etcd is healthy but the agents are not
-  10 nothing to restore from          130 SIGINT, 143 SIGTERM
-  11 another run holds the lock
-"requorum check" has its own: 0 ok, 1 warning, 2 critical, 3 unknown.
-`
-
 // newRoot returns the command requorum with all its commands. The code of a command is in the file of its name: that of
 // "requorum runs prune" is in runs_prune.go.
 func newRoot(a *app) *cobra.Command {
@@ -47,7 +24,7 @@ func newRoot(a *app) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains([]string{"table", "json"}, a.output) {
+			if !slices.Contains([]string{"table", "json", "simple"}, a.output) { // etcdctl calls its default simple
 				return usage("-o %s: the output is table or json", a.output)
 			}
 			if err := rejectBlank(cmd, args); err != nil {
@@ -60,9 +37,10 @@ func newRoot(a *app) *cobra.Command {
 	a.addGlobalFlags(root)
 	groupCommand(root)
 	root.SetFlagErrorFunc(a.flagError)
-	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + exitHelp + "{{end}}")
+	formatHelp(root)
 	a.addCommands(root)
 	a.addCompletion(root)
+	root.SetGlobalNormalizationFunc(ownFlagName)
 	return root
 }
 
@@ -114,8 +92,10 @@ func (a *app) addGlobalFlags(root *cobra.Command) {
 	flags.StringVarP(&a.output, "output", "o", "table", "`FORMAT` of the data on stdout: table or json")
 	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"},
 		cobra.ShellCompDirectiveNoFileComp))
-	flags.BoolVarP(&a.quiet, "quiet", "q", false, "no prose, no progress")
-	flags.BoolVarP(&a.verbose, "verbose", "v", false, "say more on the way")
+	flags.StringVarP(&a.output, "write-out", "w", "table", "")
+	flags.Lookup("write-out").Hidden = true
+	flags.BoolVarP(&a.quiet, "quiet", "q", false, "no messages and no progress, only results and errors")
+	flags.BoolVarP(&a.verbose, "verbose", "v", false, "show every step and every check")
 }
 
 // addCommands adds all commands, in the groups of the help text.
@@ -132,7 +112,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			newOpenCommand(a), newRestoreKeysCommand(a)}},
 		{"restore", "Restore:", []*cobra.Command{newRestoreCommand(a), newRollbackCommand(a),
 			newReplaceMemberCommand(a), newRunsCommand(a)}},
-		{"watch", "Look after:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
+		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
 			newNotifyCommand(a), newDrillCommand(a), newDrillsCommand(a), newSchedulesCommand(a)}},
 		{"setup", "Set up:", []*cobra.Command{newInitCommand(a), newConfigCommand(a), newKeygenCommand(a),
 			newVersionCommand(a)}},
@@ -179,7 +159,7 @@ func similarFlag(cmd *cobra.Command, name string) (meant string) {
 	return meant
 }
 
-var wantsJSON = regexp.MustCompile(`(^| )(-o|--output)[ =]?json( |$)`)
+var wantsJSON = regexp.MustCompile(`(^| )(-o|--output|-w|--write-out)[ =]?json( |$)`)
 
 // groupCommand makes a command with subcommands print its help, and reject unknown subcommands with a suggestion.
 func groupCommand(cmd *cobra.Command) {
@@ -189,9 +169,16 @@ func groupCommand(cmd *cobra.Command) {
 			return nil
 		}
 		advice := "see " + cmd.CommandPath() + " --help"
-		meant := cmd.SuggestionsFor(args[0]) // a command may be similar and have an alias of that name
-		slices.Sort(meant)
-		if meant = slices.Compact(meant); len(meant) > 0 {
+		var meant []string
+		for _, c := range cmd.Commands() {
+			if slices.Contains(c.SuggestFor, strings.ToLower(args[0])) {
+				meant = append(meant, c.Name())
+			}
+		}
+		if len(meant) == 0 { // a word with the same meaning counts more than one with similar letters
+			meant = cmd.SuggestionsFor(args[0])
+		}
+		if len(meant) > 0 {
 			advice = "did you mean " + joinOr(meant) + "?"
 		}
 		return usage("unknown command %q for %s; %s", args[0], cmd.CommandPath(), advice)

@@ -18,7 +18,7 @@ func newAcknowledgeCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "acknowledge CLUSTER RUN",
-		Short: "Confirm that you know what a restore did not prove, or why a backup is suspicious",
+		Short: "End the warning about an incomplete restore, or a suspicious backup",
 		Long: `After a restore or rollback that did not prove everything - an agent lost data, may have lost data, or is not
 back, a member or a backup is missing - "requorum check" and serve warn until somebody acknowledges the run. A member
 that was left out needs no acknowledgement after "requorum replace-member" has rebuilt it.

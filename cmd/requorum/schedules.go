@@ -18,8 +18,7 @@ func newSchedulesCommand(a *app) *cobra.Command {
 		Use:   "schedules [CLUSTER]",
 		Short: "Last and next runs",
 		Long: `Shows when serve runs what: the last run by the records in the stores, and the next ones as serve plans
-them, with each cluster's part of the jitter. A run that is missing since the last due time is shown as due now:
-serve makes it up at once.`,
+them, including the jitter. A missed run is shown as due now, because serve starts it at once.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.schedules(cmd.Context(), args, count) },
 	}

@@ -27,7 +27,7 @@ func newServeCommand(a *app) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Scheduler, watching, metrics, JSON API, a page for people",
+		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
 		Long: `Runs the scheduled work of all clusters, watches the clusters, and serves metrics, a JSON API and, at /, a page
 for people, until SIGTERM. Then current runs have serve.grace to end, or are undone. The exit code is 0.
 

@@ -17,8 +17,9 @@ import (
 func newShowCommand(a *app) *cobra.Command {
 	var from sourceFlags
 	cmd := &cobra.Command{
-		Use:   "show CLUSTER [ID]",
-		Short: "One backup: manifest, proof, agents and leased keys it holds",
+		Use:        "show CLUSTER [ID]",
+		SuggestFor: []string{"info", "describe", "inspect"},
+		Short:      "Show what one backup contains, and how it was checked",
 		Long: `ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
 "15:10" or 2026-11-22T05:55:00Z (the last backup at or before it).`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -87,8 +88,12 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	}
 	line("backup", "%s of cluster %s, line %s", m.ID, m.Cluster, m.Line)
 	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), ageOf(time.Now(), m.Time), m.Source)
-	line("revision", "%d, compacted at %d, %s, %s",
-		m.Revision, m.CompactRevision, catalog.Count(m.Keys, "key"), catalog.Count(m.Leases, "lease"))
+	compacted := "never compacted"
+	if m.CompactRevision > 0 {
+		compacted = fmt.Sprint("compacted at ", m.CompactRevision)
+	}
+	line("revision", "%d, %s, %s, %s",
+		m.Revision, compacted, catalog.Count(m.Keys, "key"), catalog.Count(m.Leases, "lease"))
 	line("cluster id", "%s, raft term %d", orUnknown(m.ClusterID), m.RaftTerm)
 	if m.Member != nil {
 		line("member", "%s at %s, etcd %s", m.Member.Name, m.Member.Endpoint, orUnknown(m.Member.ServerVersion))
@@ -100,7 +105,7 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(snap.Stores, ", "), m.Codec)
 	line("sha256", "%s raw", m.Data.SHA256)
 	line("", "%s stored", m.Data.StoredSHA256)
-	line("hashkv", "%08x at revision %d, compacted at %d", m.HashKV.Hash, m.HashKV.Revision, m.HashKV.CompactRevision)
+	line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
 	for _, p := range m.Proofs {
 		if p.OK {
 			line("proof", "ok  %s (%s) %s", p.Name, p.Where, p.Detail)

@@ -27,19 +27,22 @@ type sourceFlags struct {
 	ca, crt, key string
 	serverName   string
 	username     string
+	user         string // NAME or NAME:PASSWORD
+	password     string
 	passwordFile string
 	recipients   []string
 	identity     string
 	spoolDir     string
 	tmpfs        bool
 
-	instead string // the flags of this command that replace a configuration, or ""
+	instead  string // the flags of this command that replace a configuration, or ""
+	connects bool   // the command has the flags for a running cluster
 }
 
 func (f *sourceFlags) addStores(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.stores, "store", nil,
-		"without a configuration: a store: a directory, or a `URL` such as s3://bucket/prefix?region=…; may "+
+		"without a configuration: where the backups are, a directory or a `URL` such as s3://bucket/prefix?region=…; may "+
 			"be repeated")
 	flags.StringVar(&f.path, "path", "", "`PATH` in that store (default the cluster's name)")
 	f.instead = "--store"
@@ -51,8 +54,8 @@ func (f *sourceFlags) addIdentity(cmd *cobra.Command) {
 
 func (f *sourceFlags) addSpool(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.spoolDir, "spool-dir", "", "`DIR` for whole databases in plain text")
-	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "let the spool directory be in memory")
+	flags.StringVar(&f.spoolDir, "spool-dir", "", "`DIR` for temporary, unencrypted copies of the database")
+	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "allow a --spool-dir in memory")
 }
 
 // addEndpoints adds the flags of a cluster that serves, and those of its stores.
@@ -62,14 +65,17 @@ func (f *sourceFlags) addEndpoints(cmd *cobra.Command) {
 		"without a configuration: client `URLS` of the members, or HOST:PORT")
 	flags.StringVar(&f.ca, "ca", "", "`FILE` of the authority that signed the members' certificates")
 	flags.StringVar(&f.crt, "cert", "", "client certificate `FILE`")
-	flags.StringVar(&f.key, "key", "", "client key `FILE`")
+	flags.StringVar(&f.key, "key", "", "`FILE` with the private key of --cert")
 	flags.StringVar(&f.serverName, "server-name", "",
 		"`NAME` that the members' certificates are for, if not the endpoints' own")
 	flags.StringVar(&f.username, "username", "", "etcd `USER`")
+	flags.StringVar(&f.user, "user", "", "`NAME[:PASSWORD]`, as for etcdctl; other users can see it in ps")
+	flags.StringVar(&f.password, "password", "", "")
+	flags.Lookup("password").Hidden = true
 	flags.StringVar(&f.passwordFile, "password-file", "", "`FILE` with the user's password")
 	flags.StringArrayVar(&f.recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
 	f.addStores(cmd)
-	f.instead = "--endpoints and --store"
+	f.instead, f.connects = "--endpoints and --store", true
 }
 
 func (f *sourceFlags) given() bool { return len(f.stores) > 0 || len(f.endpoints) > 0 }
@@ -82,7 +88,7 @@ func (f *sourceFlags) flagWithoutStore() string {
 	}{{"--path", f.path != ""}, {"--ca", f.ca != ""}, {"--cert", f.crt != ""}, {"--key", f.key != ""},
 		{"--server-name", f.serverName != ""},
 		{"--username", f.username != ""}, {"--password-file", f.passwordFile != ""},
-		{"--recipient", len(f.recipients) > 0}} {
+		{"--user", f.user != ""}, {"--password", f.password != ""}, {"--recipient", len(f.recipients) > 0}} {
 		if flag.given {
 			return flag.name
 		}
@@ -104,7 +110,10 @@ func (f *sourceFlags) completeURLs() error {
 			return usage("--store %s: write s3://bucket/prefix?region=…, or ./%[1]s for a directory of "+
 				"that name", store)
 		}
-		dir, err := filepath.Abs(store)
+		dir, err := expandHome(store)
+		if err == nil {
+			dir, err = filepath.Abs(dir)
+		}
 		if err != nil {
 			return usage("--store %s: %v", store, err)
 		}
@@ -124,6 +133,24 @@ func (f *sourceFlags) completeURLs() error {
 		f.endpoints[i] = scheme + "://" + endpoint
 	}
 	return nil
+}
+
+// expandHome replaces ~ or ~USER at the beginning of a path. No shell does that after a question, or in --store=~/DIR.
+func expandHome(path string) (string, error) {
+	first, rest, _ := strings.Cut(path, "/")
+	switch name, isHome := strings.CutPrefix(first, "~"); {
+	case !isHome:
+		return path, nil
+	case name == "":
+		home, err := os.UserHomeDir()
+		return filepath.Join(home, rest), err
+	default:
+		u, err := user.Lookup(name)
+		if err != nil {
+			return "", err
+		}
+		return filepath.Join(u.HomeDir, rest), nil
+	}
 }
 
 // speaksTLS reports whether a server completes a TLS handshake. It does not check the certificate.
@@ -155,7 +182,7 @@ func (f *sourceFlags) configFlags(name string) config.Flags {
 		TLS: config.TLS{CA: config.File(f.ca), Cert: config.File(f.crt), Key: config.File(f.key),
 			ServerName: f.serverName},
 		Username: f.username, PasswordFile: f.passwordFile, Recipients: f.recipients, IdentityFile: f.identity,
-		SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
+		Password: f.password, SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
 }
 
 // suggestFlags adds the flags that can replace a configuration to the error that there is no file.
@@ -195,6 +222,9 @@ func (a *app) targetOr(f *sourceFlags, name string) (*target, error) {
 
 // clusterFromFlags returns the cluster that the flags describe.
 func (a *app) clusterFromFlags(f *sourceFlags, name string) (*target, error) {
+	if err := a.readEtcdctl(f, name); err != nil {
+		return nil, err
+	}
 	cfg, err := f.config(name)
 	if err != nil {
 		return nil, err

@@ -12,11 +12,13 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -30,6 +32,9 @@ type target struct {
 	// That are open already, by name, for several targets; nil: each repository opens its own.
 	stores map[string]storage.Store
 	urls   []string // of the stores, where flags describe the cluster; nil: a configuration does
+
+	progress restore.Progress // of restores, if it is not the reporter
+	brief    *brief.Writer    // see narrate; nil for other commands, and with -v
 }
 
 // withLog returns the same target with another log.

@@ -28,11 +28,11 @@ func newVerifyCommand(a *app) *cobra.Command {
 	var f verifyFlags
 	cmd := &cobra.Command{
 		Use:   "verify CLUSTER [ID]",
-		Short: "Read back, decrypt, check, hash; --deep starts etcd on it",
-		Long: `Reads every stored byte of a backup (default the newest), in every store that holds it: sha256, decryption,
-decompression, database structure, HashKV, all against the manifest. The verdict is recorded beside the backup; a
-failed one neither counts for retention nor is it chosen by a restore. Without an identity only the stored bytes are
-compared.`,
+		Short: "Download a backup and check it; --deep also starts etcd on it",
+		Long: `Downloads a backup (default the newest) from every store that has it, and checks its checksum, its database
+and its HashKV. The result is stored beside the backup. A damaged backup does not count for the retention,
+and a restore does not choose it. Without the private key, only the checksum of the encrypted file is
+checked.`,
 		Args: maxArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.verify(cmd.Context(), from, args, f) },
 	}

@@ -7,6 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // Hash is a HashKV: the checksum of a member's rows up to Revision, after a compaction at CompactRevision. Two hashes
@@ -79,7 +81,7 @@ func (h Hash) Compare(other Hash) (Comparison, string) {
 		return Different, fmt.Sprintf("%08x against %08x at revision %d, compacted at %d",
 			h.Hash, other.Hash, h.Revision, h.CompactRevision)
 	}
-	return Equal, fmt.Sprintf("%08x at revision %d, compacted at %d", h.Hash, h.Revision, h.CompactRevision)
+	return Equal, printed.Hash(h.Hash, h.Revision, h.CompactRevision)
 }
 
 // CountKeys returns the number of keys of the member at endpoint. With authentication, it needs the right to read all.

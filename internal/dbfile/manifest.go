@@ -3,6 +3,7 @@ package dbfile
 import (
 	"fmt"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -20,7 +21,7 @@ func (c Comparison) OK() bool { return c.Found == c.Want }
 func (r Report) CompareManifest(m catalog.Manifest) []Comparison {
 	revision := func(n int64) string { return fmt.Sprint(n) }
 	hash := func(h catalog.HashKV) string {
-		return fmt.Sprintf("%08x at revision %d, compacted at %d", h.Hash, h.Revision, h.CompactRevision)
+		return printed.Hash(h.Hash, h.Revision, h.CompactRevision)
 	}
 	leases := func(n int, sha256 string) string { return fmt.Sprintf("%d, sha256 %s", n, sha256) }
 	auth := func(enabled bool, sha256 string) string {

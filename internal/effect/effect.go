@@ -172,7 +172,7 @@ func (f *Finding) Summarize() *Finding {
 	case f.Later != "" && f.IsEmpty():
 		f.Summary = "undoes " + f.Later
 	case f.Later != "":
-		f.Summary += "; and " + f.Later
+		f.Summary += "; and loses " + f.Later
 	}
 	if f.Doubt != "" {
 		f.Summary += "; but " + f.Doubt

@@ -3,6 +3,7 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -18,6 +19,10 @@ import (
 // Reporter shows stages, of which several can run at once. It is safe for concurrent use. A nil Reporter shows nothing,
 // but its Aside still runs the function.
 type Reporter struct {
+	// Brief, if it is set before the first use, prepares the lines of Say. Finished stages then leave no line, and bars
+	// have plain labels.
+	Brief func(text string) string
+
 	w     io.Writer
 	width func() int // nil without a terminal
 
@@ -32,6 +37,7 @@ type Reporter struct {
 
 type stage struct {
 	name  string
+	label string
 	began time.Time
 	bytes int64
 	total int64 // 0 if unknown
@@ -52,7 +58,11 @@ func (r *Reporter) Start(name string, total int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removeStage(name)
-	r.stages = append(r.stages, &stage{name: name, began: time.Now(), total: total})
+	label := name
+	if r.Brief != nil {
+		label = cmp.Or(labels[name], name)
+	}
+	r.stages = append(r.stages, &stage{name: name, label: label, began: time.Now(), total: total})
 	if r.width != nil && r.stopAnimation == nil {
 		r.stopAnimation = r.startAnimation()
 	}
@@ -80,6 +90,11 @@ func (r *Reporter) Done(name, detail string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.removeStage(name)
+	if r.Brief != nil {
+		r.clearBars()
+		r.drawBars()
+		return
+	}
 	if s == nil {
 		s = &stage{name: name, began: time.Now()}
 	}
@@ -128,7 +143,7 @@ func (r *Reporter) Aside(f func()) {
 	f()
 }
 
-// Close stops all stages and leaves their last bars on the screen. The Reporter can be used again.
+// Close stops all stages and leaves their last bars on the screen, unless it is brief. It can be used again.
 func (r *Reporter) Close() {
 	if r == nil {
 		return
@@ -137,7 +152,9 @@ func (r *Reporter) Close() {
 	stop := r.stopAnimation
 	r.stopAnimation = nil
 	r.clearBars()
-	r.drawBars()
+	if r.Brief == nil {
+		r.drawBars()
+	}
 	r.stages, r.drawn = nil, 0
 	r.mu.Unlock()
 	if stop != nil {
@@ -158,7 +175,9 @@ func (r *Reporter) removeStage(name string) *stage {
 
 // printLine prints a line above the bars, or after Aside if it is running.
 func (r *Reporter) printLine(text string) {
-	text = printed.Line(text)
+	if text = printed.Line(text); r.Brief != nil {
+		text = r.Brief(text)
+	}
 	if r.aside {
 		r.delayed.WriteString(text + "\n")
 		return
@@ -220,7 +239,7 @@ func (r *Reporter) drawBars() {
 // bar.
 func (s *stage) bar(columns, frame int) string {
 	elapsed := time.Since(s.began)
-	text := fmt.Sprintf("%-22s %8s ", s.name, elapsed.Truncate(time.Second))
+	text := fmt.Sprintf("%-22s %8s ", s.label, elapsed.Truncate(time.Second))
 	if s.total > 0 {
 		text += " " + s.counts(elapsed)
 		width := min(columns-1-len(text)-4, 30) // 4 columns for the spaces and brackets

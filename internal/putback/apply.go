@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Outcome is what [Apply] has done.
@@ -56,6 +57,6 @@ func Apply(ctx context.Context, f *state.Finder, client *cluster.Client, to save
 		}
 	}
 	err = Write(ctx, client, slices.Values(writes), done)
-	f.Say("%d of %d keys written", len(o.Results)-o.Left, len(steps))
+	f.Say("%d of %s written", len(o.Results)-o.Left, catalog.Count(len(steps), "key"))
 	return o, adviseRights(err)
 }

@@ -84,7 +84,7 @@ func Open(ctx context.Context, p Point, dst *os.File, o OpenOptions) (*Database,
 			}
 		}
 	}
-	o.Progress.Done(StageCheck, fmt.Sprintf("revision %d, %d keys", db.State.Revision, db.State.Keys))
+	o.Progress.Done(StageCheck, fmt.Sprintf("revision %d, %s", db.State.Revision, catalog.Count(db.State.Keys, "key")))
 	return db, nil
 }
 

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// This file accepts what people type for etcdctl.
+
+// ownFlagName returns our name for a flag of etcdctl.
+func ownFlagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	return pflag.NormalizedName(cmp.Or(map[string]string{"cacert": "ca", "rev": "at"}[name], name))
+}
+
+// keyIsPrefix is the hidden flag that stands for --prefix without a value, in commands whose --prefix also takes one.
+const keyIsPrefix = "key-is-prefix"
+
+func addKeyIsPrefix(cmd *cobra.Command, set *bool) {
+	cmd.Flags().BoolVar(set, keyIsPrefix, false, "")
+	cmd.Flag(keyIsPrefix).Hidden = true
+}
+
+// markBarePrefix replaces each --prefix that no value follows by keyIsPrefix, if the command has that flag.
+func markBarePrefix(root *cobra.Command, args []string) []string {
+	cmd, _, err := root.Find(args)
+	if err != nil || cmd.Flag(keyIsPrefix) == nil {
+		return args
+	}
+	isFlag := func(arg string) bool {
+		name, _, _ := strings.Cut(arg, "=")
+		if long, isLong := strings.CutPrefix(name, "--"); isLong {
+			return long == "" || cmd.Flag(long) != nil
+		}
+		return len(name) > 1 && name[0] == '-' && cmd.Flags().ShorthandLookup(name[1:2]) != nil
+	}
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if arg == "--prefix" && !slices.Contains(args[:i], "--") && (i+1 == len(args) || isFlag(args[i+1])) {
+			args[i] = "--" + keyIsPrefix
+		}
+	}
+	return args
+}
+
+// readEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names
+// the cluster. Variables add nothing to a login that flags describe.
+func (a *app) readEtcdctl(f *sourceFlags, name string) error {
+	if f.connects && a.configured().Clusters[name] == nil {
+		var used []string
+		read := func(value *string, variable string) {
+			if text := os.Getenv("ETCDCTL_" + variable); *value == "" && text != "" {
+				*value, used = text, append(used, "ETCDCTL_"+variable)
+			}
+		}
+		endpoints := strings.Join(f.endpoints, ",")
+		read(&endpoints, "ENDPOINTS")
+		f.endpoints = strings.FieldsFunc(endpoints, func(r rune) bool { return r == ',' })
+		if f.username+f.crt == "" {
+			read(&f.user, "USER")
+		}
+		if f.user != "" && !strings.Contains(f.user, ":") && f.passwordFile == "" {
+			read(&f.password, "PASSWORD")
+		}
+		if !strings.Contains(endpoints, "http://") {
+			read(&f.ca, "CACERT")
+			read(&f.crt, "CERT")
+			read(&f.key, "KEY")
+		}
+		if len(used) > 0 {
+			a.printNote("using %s", strings.Join(used, ", "))
+		}
+	}
+	switch {
+	case f.user == "":
+	case f.username != "":
+		return usage("either --user or --username")
+	case f.password != "": // the name can contain a colon then
+		f.username = f.user
+	default:
+		f.username, f.password, _ = strings.Cut(f.user, ":")
+	}
+	f.user = ""
+	return nil
+}

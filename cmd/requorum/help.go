@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/printed"
+)
+
+const rootHelp = `requorum backs etcd up, rebuilds a healthy cluster from the backup with one command, and proves that
+Patroni, Kubernetes and other clients have come back.
+
+Start here:
+  requorum demo                    the whole job on this machine, in a minute
+  requorum init                    write the configuration, take the first backup
+  requorum backup CLUSTER          take a proven backup now
+  requorum restore CLUSTER --plan  show what a restore would do
+  requorum restore CLUSTER         do it
+
+Five words are requorum's own:
+  agent     a client of etcd that must come back after a restore, such as a Patroni cluster
+  hold      the time after a restore in which Patroni may promote only the last primary
+  line      one unbroken history of a cluster; each restore begins a new one
+  run       one backup, restore or drill, with an id
+  survivor  a member that has lost its quorum, but still has its data
+
+Results go to stdout, messages and progress to stderr. Scripts should use -o json, because the text can change.`
+
+const exitHelp = `Exit codes:
+  0 ok                                12 cannot decrypt
+  1 error                             13 verification failed
+  2 usage or configuration            14 refused for safety; the message names the flag
+  3 partly done                       15 etcd is healthy but the agents are not
+  10 nothing to restore from          130 SIGINT, 143 SIGTERM
+  11 another run holds the lock
+"requorum check" has its own: 0 ok, 1 warning, 2 critical, 3 unknown.
+`
+
+// softBreak matches a line break inside a paragraph.
+var softBreak = regexp.MustCompile(`(\S)\n(\S)`)
+
+// formatHelp makes the help of all commands fit the screen.
+func formatHelp(root *cobra.Command) {
+	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", printed.Width))
+	root.SetUsageTemplate(usage + "{{if not .HasParent}}\n" + exitHelp + "{{end}}")
+	show := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		lines := strings.Split(softBreak.ReplaceAllString(cmd.Long, "$1 $2"), "\n")
+		for i, line := range lines {
+			lines[i] = strings.ReplaceAll(printed.Wrap(line), "\n  ", "\n")
+		}
+		cmd.Long = strings.Join(lines, "\n")
+		show(cmd, args)
+	})
+}

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/requorum/requorum/internal/printed"
+)
+
+// advised matches the beginning of a command in a message, if the command reads a configuration and names none.
+var advised = regexp.MustCompile("(^|[ \"`(])requorum (backup|check|config check|copy|diff|drills?|expire|export|get|" +
+	`import|keep|lines|list|log|replace-member|restore|rollback|runs|serve|show|verify)\b`)
+
+// finishText prepares a message for a person: its commands get the -c of this call, and its lines fit the screen.
+func (a *app) finishText(text string) string {
+	if a.configFile != "" {
+		text = advised.ReplaceAllString(text, "${1}"+strings.ReplaceAll(a.commandPrefix(), "$", "$$")+"${2}")
+	}
+	if a.isDetailed() {
+		return text
+	}
+	return printed.Wrap(text)
+}
+
+// prose returns a writer for messages, which applies finishText. Each write must consist of whole lines.
+func (a *app) prose(to io.Writer) io.Writer { return proseWriter{to, a.finishText} }
+
+type proseWriter struct {
+	to     io.Writer
+	finish func(string) string
+}
+
+func (w proseWriter) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(w.to, w.finish(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

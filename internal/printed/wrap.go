@@ -1,0 +1,50 @@
+package printed
+
+import (
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// Width is the number of columns that text for people fits.
+const Width = 100
+
+// unbroken matches what must stay on one line, so that it can be pasted: a command up to the end of its clause, quoted
+// text, a flag with its value, or else a word.
+var unbroken = regexp.MustCompile(` *(?:` +
+	`(?:\S*requorum'?|etcdctl|etcdutl|systemctl|patronictl)(?: (?:'[^']*'|[^\s;,]|[;,]\S)+)+\S*` +
+	"|\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|\S+)`)
+
+// label matches the beginning of a line below which its continuation is indented.
+var label = regexp.MustCompile(`^ +(?:answer:|\S+ ) +|^ *`)
+
+// Wrap breaks lines at [Width], and indents what follows. A line is longer only if it is one command or word.
+func Wrap(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		if utf8.RuneCountInString(line) > Width {
+			lines[i] = wrapLine(strings.ReplaceAll(line, "\t", " "))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func wrapLine(line string) string {
+	head := label.FindString(line)
+	indent := len(head)
+	if strings.TrimSpace(head) == "" {
+		indent += 2
+	}
+	var b strings.Builder
+	b.WriteString(head)
+	column := len(head)
+	for i, part := range unbroken.FindAllString(line[len(head):], -1) {
+		if i > 0 && column+utf8.RuneCountInString(part) > Width {
+			b.WriteString("\n" + strings.Repeat(" ", indent))
+			column, part = indent, strings.TrimLeft(part, " ")
+		}
+		b.WriteString(part)
+		column += utf8.RuneCountInString(part)
+	}
+	return b.String()
+}
