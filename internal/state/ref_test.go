@@ -2,6 +2,8 @@ package state
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +29,22 @@ func TestParseTime(t *testing.T) {
 		"1 hour 30 minutes ago":   "2026-12-18T14:30:00+01:00",
 		"90 sec ago":              "2026-12-18T15:58:30+01:00",
 		" 3d ago ":                "2026-12-15T16:00:00+01:00",
+
+		"now":                          "2026-12-18T16:00:00+01:00",
+		"2026-12-18":                   "2026-12-18T00:00:00+01:00",
+		"15:14:27":                     "2026-12-18T15:14:27+01:00",
+		"16:00:05":                     "2026-12-18T16:00:05+01:00", // from a clock that is ahead
+		"9:05 UTC":                     "2026-12-18T09:05:00Z",
+		"Yesterday 15:00":              "2026-12-17T15:00:00+01:00",
+		"today 17:00":                  "2026-12-18T17:00:00+01:00",
+		"2026-12-17 21:19:00+00":       "2026-12-17T21:19:00Z",
+		"2026-12-17 21:19:00.25-03:30": "2026-12-17T21:19:00.25-03:30",
+		"2026-12-17 21:19:00.123 UTC":  "2026-12-17T21:19:00.123Z",
+		"2026-12-17 21:19:00,123":      "2026-12-17T21:19:00.123+01:00",
+		"2026-12-17T21:19:10+0200":     "2026-12-17T21:19:10+02:00",
+		"Dec  5 21:19:10":              "2026-12-05T21:19:10+01:00",
+		"Mar 05 21:19:10":              "2026-03-05T21:19:10+01:00",
+		"Dec 18 21:19:10":              "2026-12-18T21:19:10+01:00", // not last year
 	} {
 		expected, err := time.Parse(time.RFC3339, want)
 		if err != nil {
@@ -36,10 +54,35 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "20x", "tomorrow", "2026-12-18", "2026-13-01 10:00", "25:00", "-2h ago",
-		"1 month ago", "ago"} {
+	for _, text := range []string{"", "20x", "tomorrow", "2026-02-30", "2026-13-01 10:00", "25:00", "-2h ago",
+		"1 month ago", "ago", "1M ago", "today", "UTC", "03/04/2026", "3:10 PM", "10:00-11:00", "2026-12-18 15:10 CST",
+		"Feb 29 10:00", "Fri 18 10:00", "Dec 1510:00", "0001-01-01 UTC"} {
 		if got, err := ParseTime(text, now); err == nil {
 			t.Errorf("%q is %v, want an error", text, got)
+		}
+	}
+}
+
+func TestParseTimeAcrossChanges(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Skip(err)
+	}
+	now := time.Date(2027, 1, 1, 0, 30, 0, 0, berlin)
+	for text, want := range map[string]string{
+		"Dec 31 23:50:00":           "2026-12-31T23:50:00+01:00",
+		"23:10 UTC":                 "2026-12-31T23:10:00Z",
+		"2026-10-25 01:59":          "2026-10-25T01:59:00+02:00",
+		"2026-10-25 03:00":          "2026-10-25T03:00:00+01:00",
+		"2026-10-25 02:30:00+02:00": "2026-10-25T02:30:00+02:00",
+		"2026-03-29 02:30 UTC":      "2026-03-29T02:30:00Z",
+		"2026-10-25 02:30":          `write "2026-10-25 02:30:00+02:00" or "2026-10-25 02:30:00+01:00"`,
+		"Mar 29 02:30:00":           "is ambiguous",
+		"noon":                      `cannot read "noon" as a time: write it like "2h ago"`,
+	} {
+		at, err := ParseTime(text, now)
+		if got := fmt.Sprint(at.Format(time.RFC3339), err); !strings.Contains(got, want) {
+			t.Errorf("%q: %s; want %s", text, got, want)
 		}
 	}
 }
