@@ -8,14 +8,14 @@ import (
 	"github.com/requorum/requorum/internal/setting"
 )
 
-// Bytes is a size, written with a unit: 8GiB, 500MB.
+// Bytes is a size, written with a unit or in bytes: 8GiB, 8Gi, 500MB, 8589934592.
 type Bytes int64
 
 var byteUnits = []struct {
 	name string
 	size float64
 }{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9},
-	{"TB", 1e12}, {"B", 1}}
+	{"TB", 1e12}, {"B", 1}, {"Ki", 1 << 10}, {"Mi", 1 << 20}, {"Gi", 1 << 30}, {"Ti", 1 << 40}, {"", 1}}
 
 // UnmarshalText implements [setting.Value].
 func (b *Bytes) UnmarshalText(text []byte) error {
@@ -29,10 +29,13 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 		if err != nil || !(n >= 0 && n*u.size < math.MaxInt64) {
 			break
 		}
+		if u.name == "" && n > 0 && n < 1<<20 { // 8 or 8192 is hardly meant as bytes
+			return setting.NewError(quote(string(text))+" has no unit", advice)
+		}
 		*b = Bytes(n * u.size)
 		return nil
 	}
-	return setting.NewError(quote(string(text))+" is no size", advice)
+	return setting.NewError(quote(string(text))+" is not a size", advice)
 }
 
 // Describe implements [setting.Value].

@@ -9,7 +9,7 @@ func TestBytes(t *testing.T) {
 			t.Errorf("%q is %v, %v; want %v", text, b, f, want)
 		}
 	}
-	for _, text := range []string{"", "8", "-1GiB", "GiB", "NaNB", "infTB", "1e30TiB", "8Gi"} {
+	for _, text := range []string{"", "8", "-1GiB", "GiB", "NaNB", "infTB", "1e30TiB", "8G", "8192"} {
 		if f := new(Bytes).UnmarshalText([]byte(text)); f == nil {
 			t.Errorf("%q is taken for a size", text)
 		}

@@ -164,6 +164,10 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 	if isValue(t) || t.Kind() == reflect.String {
 		plain = isText
 	}
+	if t == reflect.TypeFor[Bytes]() || t == reflect.TypeFor[Percent]() ||
+		t == reflect.TypeFor[Duration]() && n.Value == "0" {
+		plain = true // these types read numbers, and have their own advice
+	}
 	if n.Kind != yaml.ScalarNode || !plain && !expanded {
 		r.wrongType(place, n, key, t)
 		return nil

@@ -140,6 +140,12 @@ func plural(name string) string {
 	return name + "s"
 }
 
+// tlsKeys are our keys for those of etcdctl, etcd, Patroni and Prometheus. By its letters, cacert would be cert.
+var tlsKeys = map[string]string{
+	"cacert": "ca", "ca_cert": "ca", "cafile": "ca", "ca_file": "ca", "trusted_ca_file": "ca",
+	"certfile": "cert", "cert_file": "cert", "keyfile": "key", "key_file": "key",
+}
+
 // similarKey returns advice for an unknown key: a similar one, or the mapping in which the key is valid.
 func similarKey(wrong string, t reflect.Type) string {
 	if len(wrong) > 60 {
@@ -148,6 +154,9 @@ func similarKey(wrong string, t reflect.Type) string {
 	best, distance := "", 1+max(1, len(wrong)/3)
 	norm := strings.ReplaceAll(strings.ToLower(wrong), "-", "_")
 	here := fields(t)
+	if ours := tlsKeys[norm]; ours != "" && slices.Contains(names(t), ours) {
+		return "did you mean " + ours + "?"
+	}
 	for _, f := range here {
 		if d := edits(norm, f.name); d < distance {
 			best, distance = f.name, d

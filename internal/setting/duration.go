@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
-// Duration is a length of time that is written with units from ns to w: 90m, 1h30m, 7d, 2w. A day is 24 hours.
+// Duration is a length of time that is written with units from ns to w: 90m, 1h30m, 7d, 90 min. A day is 24 hours.
 type Duration time.Duration
 
 // Day is the unit d of a [Duration].
@@ -17,6 +18,11 @@ const Day = 24 * time.Hour
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "ms": time.Millisecond,
 	"s": time.Second, "m": time.Minute, "h": time.Hour, "d": Day, "w": 7 * Day,
+
+	"sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
+	"min": time.Minute, "mins": time.Minute, "minute": time.Minute, "minutes": time.Minute,
+	"hr": time.Hour, "hrs": time.Hour, "hour": time.Hour, "hours": time.Hour,
+	"day": Day, "days": Day, "week": 7 * Day, "weeks": 7 * Day,
 }
 
 // ParseDuration reads a duration. A negative one is an error, and so is one without a unit, except 0.
@@ -34,9 +40,9 @@ func ParseDuration(text string) (Duration, error) {
 	var sum float64
 	for rest != "" {
 		number := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789."))]
-		rest = rest[len(number):]
-		unit := rest[:len(rest)-len(strings.TrimLeft(rest, "nuµmshdw"))]
-		rest = rest[len(unit):]
+		rest = strings.TrimSpace(rest[len(number):])
+		unit := rest[:len(rest)-len(strings.TrimLeftFunc(rest, unicode.IsLetter))]
+		rest = strings.TrimSpace(rest[len(unit):])
 		n, err := strconv.ParseFloat(number, 64)
 		size, ok := units[unit]
 		switch {

@@ -6,17 +6,19 @@ import (
 	"strings"
 )
 
-// Percent is a share of a whole, written with its sign: 75%.
+// Percent is a share of a whole, written as 75% or 75.
 type Percent int
 
 // UnmarshalText implements [Value].
 func (p *Percent) UnmarshalText(text []byte) error {
 	const advice = "write it like 75%"
-	number, ok := strings.CutSuffix(strings.TrimSpace(string(text)), "%")
+	number, hasSign := strings.CutSuffix(strings.TrimSpace(string(text)), "%")
 	n, err := strconv.Atoi(strings.TrimSpace(number))
 	switch {
-	case !ok || err != nil:
-		return &Error{Quote(string(text)) + " is no percentage", advice}
+	case err != nil:
+		return &Error{Quote(string(text)) + " is not a whole percentage", advice}
+	case !hasSign && n == 1:
+		return &Error{"1 can mean 1% or 100%", advice}
 	case n < 0 || n > 100:
 		return &Error{Quote(string(text)) + " is not from 0% to 100%", advice}
 	}

@@ -74,6 +74,7 @@ func TestParseDuration(t *testing.T) {
 		"1.5d":          36 * time.Hour,
 		"1w2d3h4m5s6ms": 9*Day + 3*time.Hour + 4*time.Minute + 5*time.Second + 6*time.Millisecond,
 		"250ms":         250 * time.Millisecond, "3us": 3000, "3µs": 3000,
+		"1 hour 30 minutes": 90 * time.Minute, "7 days": 7 * Day,
 	} {
 		got, err := ParseDuration(text)
 		if err != nil || time.Duration(got) != want {
@@ -84,7 +85,7 @@ func TestParseDuration(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", " ", "90", "-1h", "1x", "h", "1.2.3s", "1h30",
-		"1e3s", "300000w", "1h -3m", "NaNs", "."} {
+		"1e3s", "300000w", "1h -3m", "NaNs", ".", "1 month", "1M", "1 30m", "1 mss"} {
 		if got, err := ParseDuration(text); err == nil {
 			t.Errorf("%q: got %v, want an error", text, got)
 		}
@@ -98,7 +99,7 @@ func TestPercent(t *testing.T) {
 			t.Errorf("%q is %v, %v; want %v", text, p, f, want)
 		}
 	}
-	for _, text := range []string{"", "75", "-1%", "101%", "7.5%", "%"} {
+	for _, text := range []string{"", "1", "0.75", "-1%", "101%", "7.5%", "%"} {
 		if f := new(Percent).UnmarshalText([]byte(text)); f == nil {
 			t.Errorf("%q is taken for a percentage", text)
 		}
