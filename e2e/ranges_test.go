@@ -59,7 +59,9 @@ func TestCompactedRevisions(t *testing.T) {
 	s.run("list", "dcs").Exits(t, command.ExitOK, summary)
 	s.run("list", "--ranges").Exits(t, command.ExitOK, fmt.Sprintf("gap    %d-%d", want[1].First, want[1].Last))
 	api := s.serveAPI()
-	until(t, "the ranges on the page", func() bool { return strings.Contains(api(http.MethodGet, "/"), summary) })
+	until(t, "the ranges on the page", func() bool {
+		return strings.Contains(api(http.MethodGet, "/"), "UTC, and some earlier times")
+	})
 	if page := api(http.MethodGet, "/clusters/dcs"); !strings.Contains(page, ">gap<") {
 		t.Errorf("the page of the cluster shows no gap:\n%s", page)
 	}

@@ -37,8 +37,9 @@ func statuses() map[string]service.Status {
 			Verified: ago(8 * time.Minute),
 			Drill:    &service.DrillState{Time: now.AddDate(0, 0, -20), RPO: 1380, RTO: 28.4}, Stores: both,
 			Listed:  ago(4 * time.Minute),
-			Members: members,
-			Ranges:  catalog.Ranges{{State: catalog.RangeExact, First: 1_000_041_823, Last: 1_482_190_331}},
+			Members: members, Quorum: service.QuorumExists,
+			Ranges: catalog.Ranges{{State: catalog.RangeExact, First: 1_000_041_823, Last: 1_482_190_331,
+				From: *ago(96 * time.Hour), Until: *ago(23 * time.Minute)}},
 			Agents: []service.AgentState{{Name: "patroni /service/main", Leader: "db1", Live: true},
 				{Name: "leased /locks/"}},
 			History: service.NewHistory(runs, now), RPO: 90 * time.Minute}
@@ -54,7 +55,7 @@ func statuses() map[string]service.Status {
 	sick.Failed, sick.Drilled, sick.Verified, sick.Drill = 2, &service.Rehearsed{ID: "d4t7k2m9q0xw",
 		Time: now.Add(-time.Hour)}, nil, nil
 	sick.Stores = []service.StoreState{{Name: "main", OK: true}, {Name: strings.Repeat("offsite", 12)}}
-	sick.Members = []service.MemberState{{Name: "etcd1", State: "stopped", Class: "bad"},
+	sick.Members = []service.MemberState{{Name: strings.Repeat("etcd1", 20), State: "stopped", Class: "bad"},
 		{Name: "etcd2", State: "runs without a leader", Class: "bad"}, {Name: "etcd3", State: "no answer",
 			Class: "fair"}}
 	sick.Agents = []service.AgentState{{Name: "patroni /service/main", Problem: "no leader, db2: stopped", Live: true},

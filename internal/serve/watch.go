@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,7 @@ type watcher struct {
 	detailsValid time.Duration     // how long details is valid
 	names        map[string]string // of the configured members, by their client URLs
 	voters       int               // in the last member list
+	quota        int64             // configured, or 0
 	agents       []agents.Configured
 	reports      []service.AgentState // on the agents; nil: unknown
 	reportsAt    time.Time
@@ -77,7 +79,7 @@ func (c clusterWork) watch() (service.Watcher, func(), error) {
 	thresholds := c.Check.Thresholds
 	thresholds.Reboot = rebootTime
 	var w service.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
-		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log,
+		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -123,6 +125,7 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 	w.detailsValid = detailsValidFor(found)
 	out := service.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
 		Down:     o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
+		Quorum:   quorums[o.Serving()],
 		Accepted: func() { w.accepted(o) },
 	}
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
@@ -130,7 +133,7 @@ func (w *watcher) Observe(ctx context.Context) (service.Observation, error) {
 			Time: now.UTC()}
 	}
 	for _, m := range o.Members {
-		out.Members = append(out.Members, memberState(m))
+		out.Members = append(out.Members, memberState(m, w.quota))
 	}
 	out.Agents = w.reportAgents(ctx, o)
 	slices.SortFunc(out.Members, func(a, b service.MemberState) int { return strings.Compare(a.Name, b.Name) })
@@ -244,16 +247,24 @@ func agentState(r agents.Report) service.AgentState {
 		Leaderless: r.Leaderless, Held: r.Held}
 }
 
-// memberState describes a member for the page.
-func memberState(m health.Member) service.MemberState {
-	s := service.MemberState{Name: m.Name, Leader: m.Leader, State: "no answer", Class: "fair"}
+// quorums translates what is known about a quorum for the page.
+var quorums = map[health.Serving]service.Quorum{
+	health.ServingYes: service.QuorumExists, health.ServingNo: service.QuorumLost,
+}
+
+// memberState describes a member for the page. quota counts if the member reports no quota.
+func memberState(m health.Member, quota int64) service.MemberState {
+	s := service.MemberState{Name: m.Name, Leader: m.Leader, State: "no answer", Class: "fair",
+		Version: m.Version, Size: m.DBBytes, Quota: cmp.Or(m.QuotaBytes, quota)}
 	switch {
 	case m.Healthy:
-		s.State, s.Class = "serves", "good"
+		s.State, s.Class = "healthy", "good"
 	case m.Proves == cluster.AnswerNothingListens:
 		s.State, s.Class = "stopped", "bad"
 	case m.Proves == cluster.AnswerNoLeader:
 		s.State, s.Class = "runs without a leader", "bad"
+	case m.Learner && m.Answered: // it rejects the read that proves health
+		s.State, s.Class = "answers", "quiet"
 	}
 	if m.Learner {
 		s.State += ", learner"

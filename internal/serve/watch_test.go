@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/service"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"
@@ -66,6 +67,9 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if o.Quorum != service.QuorumLost {
+			t.Errorf("the page gets the quorum %d", o.Quorum)
+		}
 		i := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Quorum })
 		j := slices.IndexFunc(o.Problems, func(p problem.Problem) bool { return p.Name == health.Quorum })
 		if i < 0 || j < 0 {
@@ -93,5 +97,19 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	if check, serve := advice(); check != serve || !strings.Contains(check, "run "+run.Run+" rebuilds the members") ||
 		!strings.Contains(check, run.GoOn()) {
 		t.Errorf("during a restore, check advises %q and serve %q", check, serve)
+	}
+}
+
+// The page has the version, the size and the quota of a member. The configured quota is for etcd before 3.6.
+func TestMemberState(t *testing.T) {
+	if got := memberState(health.Member{Learner: true, Answered: true}, 0); got.Class != "quiet" {
+		t.Errorf("a learner that answers is %+v", got)
+	}
+	for reported, quota := range map[int64]int64{0: 8, 2: 2} {
+		got := memberState(health.Member{Healthy: true, Version: "3.6.1", DBBytes: 1, QuotaBytes: reported}, 8)
+		want := service.MemberState{State: "healthy", Class: "good", Version: "3.6.1", Size: 1, Quota: quota}
+		if got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	}
 }

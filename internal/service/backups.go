@@ -199,8 +199,14 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	c.Repository.FailUnreadable(list, stored.Backups)
 	stored.Holds, stored.HoldsErr = c.Repository.Holds(list)
 	stored.Restores, stored.RestoresErr = c.Repository.Restores(list)
-	if runs, err := c.Repository.Recorded(list, u.s.o.Now().Add(-historyHours*time.Hour)); err == nil {
+	runs, err := c.Repository.Recorded(list, u.s.o.Now().Add(-historyHours*time.Hour))
+	if err == nil {
 		stored.History = NewHistory(runs, u.s.o.Now())
+	}
+	for _, r := range runs {
+		if isFailure(r) {
+			stored.failures = append(stored.failures, r)
+		}
 	}
 	stored.readAgents(list, c.Repository, u.current().Stored)
 	if c.Drilled != nil {

@@ -134,6 +134,8 @@ type Stored struct {
 	Agents  []AgentState   // in the newest backup; nil: unknown, or no agent is configured
 	newest  string         // the backup of Agents
 
+	failures []catalog.Run // of the last days in the stores that answered, without their errors
+
 	Drill    *LastDrill // the newest that proved a restore, or nil
 	DrillErr error      // why it is not known
 }
@@ -188,10 +190,23 @@ func (s *Stored) addEarlier(old Stored) {
 // MemberState is a member for the page.
 type MemberState struct {
 	Name   string
-	State  string // such as "serves" or "stopped"
-	Class  string // good, bad, or fair if it is unknown whether the member serves
+	State  string // such as "healthy" or "stopped"
+	Class  string // good, bad, quiet for a learner, or fair if it is unknown whether the member serves
 	Leader bool
+
+	Version     string // of etcd; "" if unknown
+	Size, Quota int64  // of the database in bytes; 0 if unknown
 }
+
+// Quorum is what the last answers of the members prove. A problem is reported only after several observations.
+type Quorum int
+
+// The states of a quorum.
+const (
+	QuorumUnknown Quorum = iota
+	QuorumExists
+	QuorumLost
+)
 
 // AgentState is an agent for the page.
 type AgentState struct {
@@ -293,6 +308,7 @@ type Observation struct {
 	// long enough. nil: no other problem exists.
 	Undecided func(name string) bool
 
+	Quorum  Quorum        // for the page
 	Members []MemberState // for the page
 	Agents  []AgentState  // for the page; nil: unknown
 

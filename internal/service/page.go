@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -47,22 +48,29 @@ func writePage(w http.ResponseWriter, page []byte) {
 
 // Page returns the status as an HTML page. It has no scripts, loads no other files, and reloads itself.
 func (s Status) Page() ([]byte, error) {
-	return render(pageText, s.Now, statusView{s})
+	return s.render(pageText, statusView{s})
 }
 
 //go:embed style.html
 var styleText string
 
+//go:embed parts.html
+var partsText string
+
 // render executes the template of a page.
-func render(text string, now time.Time, data any) ([]byte, error) {
+func (s Status) render(text string, data any) ([]byte, error) {
 	t, err := template.New("page").Funcs(template.FuncMap{
-		"ago":   func(t time.Time) string { return since(now.Sub(t)) },
+		"ago":   func(t time.Time) string { return since(s.Now.Sub(t)) },
 		"day":   func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"size":  catalog.Size,
-		"when":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
+		"when":  when,
 		"count": func(n int, what string) string { return catalog.Count(n, what) },
 		"took":  func(seconds float64) string { return brief(clock.Seconds(seconds)) },
-	}).Parse(styleText + text)
+
+		"classOf": classOf,
+		"refresh": pageRefresh.Seconds,
+		"runbook": func(a Alert) string { return runbook(a.Name, s.cluster(a.Cluster).Quorum) },
+	}).Parse(styleText + partsText + text)
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +79,14 @@ func render(text string, now time.Time, data any) ([]byte, error) {
 		return nil, fmt.Errorf("create the page: %w", err)
 	}
 	return b.Bytes(), nil
+}
+
+// when formats a time as --at reads it.
+func when(t time.Time) string {
+	if t.IsZero() {
+		return "unknown"
+	}
+	return t.UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
 // since describes a time that was d ago, or that is in the future if d is negative.
@@ -98,9 +114,6 @@ func brief(d time.Duration) string {
 // statusView has the methods that the template of the page calls.
 type statusView struct{ Status }
 
-// Refresh returns pageRefresh in seconds.
-func (statusView) Refresh() int { return int(pageRefresh.Seconds()) }
-
 // Headline returns the state of all clusters in a few words.
 func (v statusView) Headline() string {
 	text, _ := v.state()
@@ -113,17 +126,22 @@ func (v statusView) Class() string {
 	return class
 }
 
-// state returns the headline and its colour. It reports the most important fact: open problems, then schedules that are
-// not followed, then agents with problems.
+// state returns the headline and its colour. It reports the most important fact: a lost quorum, open problems,
+// schedules that are not followed, then agents and members with problems.
 func (v statusView) state() (text, class string) {
 	cards := v.Cards()
+	lost := slices.DeleteFunc(slices.Clone(cards), func(c card) bool { return c.Quorum != QuorumLost })
 	switch {
+	case len(lost) > 0:
+		return "No quorum in " + catalog.Count(len(lost), "cluster"), "bad"
 	case len(v.Alerts) > 0:
 		return countBySeverity(v.Alerts), classOf(v.Alerts)
 	case v.Down != "":
 		return "Schedules are not followed", "fair"
 	case slices.ContainsFunc(cards, card.hasAgentProblem):
-		return "Agents have problems", "fair"
+		return "Clients have problems", "fair"
+	case slices.ContainsFunc(cards, func(c card) bool { return c.Mine() && c.hasMemberProblem() }):
+		return "Not every member is known to be healthy", "fair"
 	}
 	class = "good"
 	for _, c := range cards {
@@ -177,6 +195,9 @@ func (v statusView) Cards() []card {
 		cards = append(cards, card{ClusterState: c, Problems: v.problemsOf(c.Cluster)})
 	}
 	rank := func(c card) int {
+		if c.Quorum == QuorumLost {
+			return -1
+		}
 		if len(c.Problems) == 0 {
 			return severityRank("")
 		}
@@ -200,6 +221,62 @@ func (c card) hasAgentProblem() bool {
 	return slices.ContainsFunc(c.Agents, func(a AgentState) bool { return a.Live && a.Problem != "" })
 }
 
+// hasStoreProblem reports whether a store of the cluster did not answer.
+func (c card) hasStoreProblem() bool {
+	return slices.ContainsFunc(c.Stores, func(s StoreState) bool { return !s.OK })
+}
+
+// hasMemberProblem reports whether a member is unhealthy or unknown. An alert follows only if that lasts.
+func (c card) hasMemberProblem() bool {
+	return c.Quorum != QuorumExists ||
+		slices.ContainsFunc(c.Members, func(m MemberState) bool { return m.Class == "bad" || m.Class == "fair" })
+}
+
+// Versions returns the versions of the members that answered.
+func (c card) Versions() string {
+	var all []string
+	for _, m := range c.Members {
+		if m.Version != "" && !slices.Contains(all, m.Version) {
+			all = append(all, m.Version)
+		}
+	}
+	return cmp.Or(strings.Join(all, ", "), "unknown")
+}
+
+// Database describes the database that is nearest to its quota, or the largest one with an unknown quota.
+func (c card) Database() string {
+	share := func(m MemberState) float64 { return float64(m.Size) / float64(max(m.Quota, 1)) }
+	var m MemberState
+	for _, other := range c.Members {
+		if share(other) > share(m) {
+			m = other
+		}
+	}
+	switch {
+	case m.Size == 0:
+		return "unknown"
+	case m.Quota == 0:
+		return catalog.Size(m.Size) + "; quota unknown: set thresholds.quota"
+	}
+	return fmt.Sprintf("%s, %.0f %% of the quota of %s", catalog.Size(m.Size), 100*share(m), catalog.Size(m.Quota))
+}
+
+// Restorable describes the newest period of which the backups contain every revision. There must be ranges.
+func (c card) Restorable() string {
+	r := c.Ranges[len(c.Ranges)-1]
+	if r.State != catalog.RangeExact {
+		return "unknown"
+	}
+	text := when(r.Until)
+	if from := when(r.From); from != text {
+		text = from + " to " + text
+	}
+	if len(c.Ranges) > 1 {
+		text += ", and some earlier times"
+	}
+	return text
+}
+
 // Word returns the state of the cluster in a few words.
 func (c card) Word() string {
 	text, _ := c.state()
@@ -215,24 +292,30 @@ func (c card) Class() string {
 // state returns the most important fact about the cluster with its colour.
 func (c card) state() (text, class string) {
 	switch {
+	case c.Quorum == QuorumLost:
+		return "no quorum", "bad"
+	case c.Mine() && c.Quorum == QuorumUnknown && len(c.Problems) > 0:
+		return "quorum unknown", classOf(c.Problems)
 	case len(c.Problems) > 0:
 		return catalog.Count(len(c.Problems), "problem"), classOf(c.Problems)
 	case !c.Mine():
-		return "another replica's", "quiet"
+		return "unknown here", "quiet"
 	case c.Held:
 		return "a restore is in progress", "fair"
-	case c.Listed == nil:
-		return "not looked at yet", "quiet"
+	case c.Quorum == QuorumUnknown:
+		return "quorum unknown", "fair"
+	case c.hasMemberProblem():
+		return "a member is unhealthy", "fair"
 	case c.Backups == nil:
-		return "not known", "quiet"
+		return "backups unknown", "quiet"
 	case *c.Backups == 0:
 		return "no backup yet", "fair"
-	case slices.ContainsFunc(c.Stores, func(s StoreState) bool { return !s.OK }):
+	case c.hasStoreProblem():
 		return "a store does not answer", "fair"
 	case c.hasAgentProblem():
-		return "see its agents", "fair"
+		return "a client has a problem", "fair"
 	}
-	return "no problem", "good"
+	return "healthy", "good"
 }
 
 // Picture returns what happened in the last days.

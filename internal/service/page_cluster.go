@@ -18,16 +18,21 @@ var clusterText string
 
 // clusterView is what the page of a cluster shows.
 type clusterView struct {
-	Cluster     string
-	Listed      time.Time // zero if the stores have not been listed yet
-	Error       error     // of the stores
-	Backups     []catalog.Snapshot
-	Ranges      catalog.Ranges
-	Drills      []repository.StoredDrill
-	DrillsError error
+	Now    time.Time
+	Down   string // see [Status]
+	Card   card
+	Stored Stored // zero if the stores have not been listed
+
+	// The newest come first.
+	Backups                    []catalog.Snapshot
+	Ranges                     catalog.Ranges
+	Failures, Restores, Drills []event
+
+	OlderFailures int // how many are not shown
+	DrillsError   error
 }
 
-// clusterPage shows the ranges, backups and drills of a cluster, the newest first.
+// clusterPage shows the state and the problems of a cluster, and then its past.
 func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 	u, err := a.Service.unit(r.PathValue("cluster"))
 	if err != nil {
@@ -35,18 +40,30 @@ func (a API) clusterPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, _ := u.configuration()
-	v := clusterView{Cluster: c.Name}
-	if stored := u.current().Stored; stored != nil {
-		v.Listed, v.Error, v.Backups = stored.At, stored.Err, slices.Clone(stored.Backups)
-		v.Ranges = slices.Clone(stored.Ranges)
-		slices.Reverse(v.Ranges)
+	var v clusterView
+	v.Drills, v.DrillsError = u.drillEvents(r.Context(), c.Repository)
+	s := a.status()
+	v.Now, v.Down = s.Now, s.Down
+	v.Card = card{s.cluster(c.Name), s.problemsOf(c.Name)}
+	for _, p := range s.problemsOf("") { // the service reports each store once for all clusters
+		if p.Name == Stores && v.Card.hasStoreProblem() {
+			v.Card.Problems = worstFirst(append(v.Card.Problems, p))
+		}
 	}
+	if stored := u.current().Stored; stored != nil {
+		v.Stored = *stored
+		if s.Now.Sub(stored.At) > retryInterval { // the next refresh shows what people have done by hand
+			signal(u.listNow)
+		}
+	}
+	v.Backups, v.Ranges = slices.Clone(v.Stored.Backups), slices.Clone(v.Stored.Ranges)
 	slices.SortFunc(v.Backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
-	ctx, cancel := context.WithTimeout(r.Context(), smallTimeout)
-	defer cancel()
-	v.Drills, v.DrillsError = c.Repository.Drills(ctx)
-	slices.Reverse(v.Drills)
-	page, err := render(clusterText, a.Service.o.Now(), v)
+	slices.Reverse(v.Ranges)
+	v.Restores, v.Failures = restoreEvents(c, v.Stored.Restores), u.failureEvents(v.Stored.failures, s.Now)
+	if n := len(v.Failures); n > shownFailures {
+		v.Failures, v.OlderFailures = v.Failures[:shownFailures], n-shownFailures
+	}
+	page, err := s.render(clusterText, v)
 	if err != nil {
 		a.Service.o.Log.Error("cannot create the page of a cluster", "cluster", c.Name, "error", err)
 		writeError(w, http.StatusInternalServerError, "cannot create the page", "see the log of the service")

@@ -32,7 +32,7 @@ func TestPageEscapes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, word := range []string{"<script", "<img", "http://", "https://"} {
-		if strings.Contains(string(page), word) {
+		if strings.Contains(strings.ReplaceAll(string(page), `<a href="`+runbookURL, ""), word) {
 			t.Errorf("%s stands in the page:\n%s", word, page)
 		}
 	}
@@ -64,7 +64,7 @@ func TestStates(t *testing.T) {
 		Drilled: catalog.Rehearsal{Drill: catalog.Drill{ID: "d0000000000a", Time: ago(1)}, Failed: true}}
 	bad := catalog.Snapshot{ID: "bbad00000000", Time: ago(1), Revision: 50, FailedAt: ago(1)}
 	old := catalog.Snapshot{ID: "bxld00000000", Time: ago(9), Revision: 30}
-	c := ClusterState{Cluster: "dcs", Role: Leader,
+	c := ClusterState{Cluster: "dcs", Role: Leader, Quorum: QuorumExists,
 		Next: map[Kind]time.Time{Verify: now.Add(3 * time.Hour), Snapshot: now.Add(time.Hour)}}
 	c.stored(Stored{At: now, Backups: []catalog.Snapshot{old, good, bad},
 		StoreErr: map[string]error{"main": nil, "away": errStore},
@@ -100,7 +100,7 @@ func TestStates(t *testing.T) {
 		"away <span class=\"bad\">does not answer", "main <span class=\"good\">answers", "snapshot in 1h",
 		"verify in 3h",
 		// in this order: the problems come first, and then the clusters that have them
-		`data-cluster="other"`, "another replica", `data-cluster="calm"`, "not looked at yet"} {
+		`data-cluster="other"`, "another replica", `data-cluster="calm"`, "quorum unknown"} {
 		i := strings.Index(string(page[at:]), word)
 		if i < 0 {
 			t.Fatalf("%q is not on the page, or not after what comes before it:\n%s", word, page[at:])
@@ -116,7 +116,7 @@ func TestStates(t *testing.T) {
 		!strings.Contains(string(text), `"backups":null`) {
 		t.Errorf("backups that nobody could list: %s", text)
 	}
-	for _, word := range []string{"2 warnings", "not known", "does not answer"} {
+	for _, word := range []string{"2 warnings", "unknown: not every store", "does not answer"} {
 		if !strings.Contains(string(page), word) {
 			t.Errorf("%q is not on the page:\n%s", word, page)
 		}
@@ -125,9 +125,9 @@ func TestStates(t *testing.T) {
 		t.Error("backups that nobody could list are none")
 	}
 	n := 1
-	known := ClusterState{Cluster: "known", Role: Leader, Backups: &n, Listed: &now}
+	known := ClusterState{Cluster: "known", Role: Leader, Quorum: QuorumExists, Backups: &n, Listed: &now}
 	for class, clusters := range map[string][]ClusterState{"good": {known}, "quiet": {known, other},
-		"fair": {known, other, {Cluster: "lacks", Role: Leader, Backups: &n, Listed: &now,
+		"fair": {known, other, {Cluster: "lacks", Role: Leader, Quorum: QuorumExists, Backups: &n, Listed: &now,
 			Stores: []StoreState{{Name: "away"}}}}} {
 		if calm, err := (Status{Now: now, Clusters: clusters}).Page(); err != nil ||
 			!strings.Contains(string(calm), `<h1 id="headline" class="`+class+`">No problem is known`) {
@@ -136,7 +136,7 @@ func TestStates(t *testing.T) {
 	}
 	known.Agents = []AgentState{{Live: true, Problem: "no leader"}}
 	page, err = Status{Now: now, Clusters: []ClusterState{known}}.Page()
-	if err != nil || !strings.Contains(string(page), `class="fair">Agents have problems`) {
+	if err != nil || !strings.Contains(string(page), `class="fair">Clients have problems`) {
 		t.Errorf("with an agent that has a problem: %v\n%s", err, page)
 	}
 }

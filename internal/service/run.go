@@ -200,6 +200,7 @@ func (u *unit) ended(run Run, r Result, term int) {
 		u.tried = r.Ended
 		u.mu.Unlock()
 	}
+	u.rememberFailure(run, r)
 	u.duringTerm(term, func() { u.judge(run, r) })
 	signal(u.listNow)
 }

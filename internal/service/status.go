@@ -35,12 +35,14 @@ type ClusterState struct {
 	Listed *time.Time   `json:"listed_at,omitempty"` // when the stores were listed
 
 	// Only the page uses the following fields.
-	Members []MemberState  `json:"-"`
-	Agents  []AgentState   `json:"-"`
-	History *History       `json:"-"`
-	Ranges  catalog.Ranges `json:"-"`
-	Outages []Outage       `json:"-"`
-	RPO     time.Duration  `json:"-"`
+	Quorum    Quorum         `json:"-"`
+	Encrypted bool           `json:"-"` // the newest backup
+	Members   []MemberState  `json:"-"`
+	Agents    []AgentState   `json:"-"`
+	History   *History       `json:"-"`
+	Ranges    catalog.Ranges `json:"-"`
+	Outages   []Outage       `json:"-"`
+	RPO       time.Duration  `json:"-"`
 }
 
 // Rehearsed is what a drill found about a backup.
@@ -71,6 +73,7 @@ func (s *Service) states() []ClusterState {
 			Alerts: len(s.problems.list(now.Cluster))}
 		u.mu.Lock()
 		c.Members, c.Outages, c.RPO = u.seen.Members, slices.Clone(u.outages), u.cluster.RPO
+		c.Quorum = u.seen.Quorum
 		live := u.seen.Agents
 		u.mu.Unlock()
 		if now.Stored != nil {
@@ -94,7 +97,7 @@ func (c *ClusterState) stored(s Stored) {
 		}
 	}
 	if newest := s.newestGood(); newest != nil {
-		c.Newest, c.Time, c.Revision = newest.ID, &newest.Time, newest.Revision
+		c.Newest, c.Time, c.Revision, c.Encrypted = newest.ID, &newest.Time, newest.Revision, newest.Encrypted
 		if !newest.VerifiedAt.IsZero() {
 			c.Verified = &newest.VerifiedAt
 		}
@@ -210,6 +213,14 @@ func severityRank(s problem.Severity) int {
 		return 2
 	}
 	return 3
+}
+
+// cluster returns the state of a cluster, which is unknown for a name that is not served.
+func (s Status) cluster(name string) ClusterState {
+	if i := slices.IndexFunc(s.Clusters, func(c ClusterState) bool { return c.Cluster == name }); i >= 0 {
+		return s.Clusters[i]
+	}
+	return ClusterState{Cluster: name}
 }
 
 // problemsOf returns the problems of a cluster, or with "" of the service itself, in the order of worstFirst.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/schedules"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // unit is one cluster in the service, with one configuration after the other.
@@ -16,6 +17,7 @@ type unit struct {
 	name    string
 	stop    chan struct{} // closed when no more runs must begin
 	listNow chan struct{} // asks for the stores to be listed
+	drills  sync.Map      // events for the page, by the IDs of drills
 
 	mu      sync.Mutex
 	cluster Cluster
@@ -28,6 +30,8 @@ type unit struct {
 	retired bool
 	removed bool // the configuration no longer has the cluster
 	running sync.WaitGroup
+
+	failures []catalog.Run // the last failed runs of this replica; guarded by mu
 
 	// The cluster is reported only during a term. After it another replica does so, and two reports could differ.
 	terms  sync.RWMutex

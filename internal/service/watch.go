@@ -35,6 +35,7 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 			return
 		case err != nil:
 			failed++
+			u.duringTerm(term, u.forgetMembers)
 			u.s.o.Log.Warn("the cluster could not be observed", "cluster", c.Name, "error", err)
 			if failed >= patience {
 				u.duringTerm(term, func() { u.s.problems.set(c.Name, observationSource, notWatched(c)) })
@@ -71,6 +72,7 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c Cluster,
 			return watcher, closeWatcher
 		}
 		u.duringTerm(term, func() {
+			u.forgetMembers()
 			u.s.problems.set(c.Name, watchSource, problem.Problem{Name: "access", Severity: problem.Unknown,
 				What: "cluster " + c.Name + " cannot be watched: " + err.Error()})
 		})
@@ -107,6 +109,13 @@ func (u *unit) setObservation(o Observation) {
 	defer u.mu.Unlock()
 	u.seen = o
 	u.outages = trackOutages(u.outages, o.Down, u.s.o.Now())
+}
+
+// forgetMembers makes the pages show the cluster as unknown, instead of its last answers.
+func (u *unit) forgetMembers() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.seen.Quorum, u.seen.Members, u.seen.Agents = QuorumUnknown, nil, nil
 }
 
 // spread returns a delay below limit that depends only on the name.
