@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -106,5 +107,29 @@ func TestOtherLogIsNotOutvoted(t *testing.T) {
 	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": found[0].log}}}
 	if witness, _, _ := x.findNewWrites(t.Context(), found[1:]); witness == "" {
 		t.Error("another log of the same length counts as unchanged")
+	}
+}
+
+// A member that was started empty has forgotten what it had acknowledged, so it is no witness for RPO 0.
+func TestEmptyMemberClosesNoGap(t *testing.T) {
+	r := restoration{Options: &Options{Members: make([]Placed, 3)}}
+	for revision, wantGap := range map[int64]bool{1: true, 5: false} {
+		if gap := r.describeGap([]survivor{{revision: 8}, {revision: revision}}); (gap != "") != wantGap {
+			t.Errorf("beside revision %d, the gap is %q", revision, gap)
+		}
+	}
+	p := Plan{Source: Source{Kind: "survivor"}, Members: []Member{{Name: "m1"}, {Name: "m2"}}, Without: []string{"m3"},
+		Disks: map[string]RaftLog{"m1": {DBRevision: 8}, "m2": {DBRevision: 8}}}
+	if _, basis := p.lostUntil(); !strings.Contains(basis, "unless m3, whose data was not read") {
+		t.Errorf("the basis of the RPO is %q", basis)
+	}
+}
+
+// The hash of a member that runs does not cover its users.
+func TestHashOfKeysDoesNotProveUsers(t *testing.T) {
+	running := survivor{revision: 8, log: RaftLog{DBIndex: 9, DBHash: "keys"}}
+	stopped := running
+	if stopped.log.DBAccess = "users"; stopped.hasHashOf(running) {
+		t.Error("the stopped disk would not be compared")
 	}
 }

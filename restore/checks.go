@@ -251,8 +251,7 @@ func (r *restoration) findVersion(o *observation, src *databaseSource) (version 
 	}
 	if src.serverVersion != "" {
 		check.Status = CheckUnknown
-		check.Detail = src.serverVersion + ", as the source says: the hosts do not tell theirs; if it is another " +
-			"one, say so with --target-version"
+		check.Detail = src.serverVersion + ", as in the source; for another one give --target-version"
 		return src.serverVersion, check, nil
 	}
 	return "", check, fmt.Errorf("the version of the servers is not known, neither from the hosts nor from "+

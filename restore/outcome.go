@@ -47,7 +47,7 @@ func (x *execution) describeLeftOut() (partly []omission) {
 		if x.lacksQuorum {
 			next = "the present one has no quorum: " + x.commandLine("restore")
 		}
-		partly = append(partly, omit("other", "%s is out of the cluster that is no more: its old data dir is "+
+		partly = append(partly, omit("other", "%s has left the replaced cluster: its old data dir is "+
 			"back, its etcd stopped, and starts are forbidden; %s", strings.Join(names, ", "), next))
 	case len(out) > 0:
 		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "),

@@ -152,7 +152,7 @@ func (r *restoration) refuseLeftBehind(ctx context.Context, last *HostRun) error
 	if name != "" {
 		left := strings.Join(last.Members, ", ")
 		return fmt.Errorf("run %s was rolled back on %s while %s could not be reached: nothing can continue "+
-			"it. Take %s out of the cluster that is no more with %q, and add it to the present one with %q",
+			"it. Take %s out of the replaced cluster with %q, and add it to the present one with %q",
 			last.Plan.Run, name, left, left, r.commandLine("rollback"),
 			r.replaceCommand(last.Members[0]))
 	}

@@ -125,3 +125,20 @@ func lagsAfterBackup(t *testing.T, o labOptions) *lab {
 	l.standing("before")
 	return l
 }
+
+// The default output names the primary before and after, in at most 20 lines.
+func TestDefaultOutput(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{})
+	l.writer.more(50)
+	l.backup()
+	l.lose()
+	l.demoted("a")
+	r := command.Run(t, command.Options{Dir: l.dir, Env: []string{"REQUORUM_DETAIL="}}, l.program, "restore", "dcs", "-y")
+	r.Exits(t, command.ExitOK, ": a was the primary, and will be again.\n",
+		": a accepts writes; replicated to b, c; no loss detected\n")
+	if strings.Count(r.Stdout+r.Stderr, "\n") >= 20 {
+		t.Errorf("with the question, these are more than 20 lines:\n%s", r)
+	}
+}

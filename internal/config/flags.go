@@ -65,9 +65,7 @@ func FromFlags(f Flags) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{file: CommandLine, dir: dir, lookup: func(name string) (string, bool) {
-		return f.Password, name == "ETCDCTL_PASSWORD" && f.Password != ""
-	}}
+	r := &reader{file: CommandLine, dir: dir, lookup: func(string) (string, bool) { return "", false }}
 	c, err := decode(r, root)
 	if err == nil {
 		return c, nil
@@ -112,9 +110,7 @@ func (f Flags) clusterNode(stores *yaml.Node) *yaml.Node {
 	set(cluster, "endpoints", textList(f.Endpoints))
 	set(cluster, "tls", tls)
 	set(cluster, "username", text(f.Username))
-	if f.Password != "" { // a variable, because the password itself can look like one
-		set(cluster, "password", text("${ETCDCTL_PASSWORD}"))
-	}
+	set(cluster, "password", text(f.Password))
 	set(cluster, "password_file", text(f.PasswordFile))
 	set(cluster, "stores", stores)
 	set(cluster, "path", text(f.Path))

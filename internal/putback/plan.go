@@ -185,7 +185,7 @@ func refuseKubernetes(d history.Difference) error {
 		if kubernetes.IsObject(value) {
 			return agents.Refusal{
 				What: state.ShowKey(k.Key) + " is an object of Kubernetes",
-				Risk: "controllers do not see what is written behind the API server, and act on old objects",
+				Risk: "the write would bypass validation, admission and the audit log of the API server",
 				Flag: "no flag allows this: create the object again with kubectl, or choose other keys",
 			}
 		}

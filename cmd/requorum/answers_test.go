@@ -1,0 +1,40 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
+)
+
+func TestAnswerCommands(t *testing.T) {
+	for _, tc := range []struct{ call, answers, want string }{
+		{"restore c -y", "--fenced a --fenced b|--other-cluster", "restore c -y --fenced a --fenced b --other-cluster"},
+		{"restore c --rev=7", "--at b1 for line l1, or --at b2 for line l2", "restore c --at b1|restore c --at b2"},
+		{"restore c --before k", "instead of --before, --at b1@4 for revision 4", "restore c --at b1@4"},
+		{"restore c", "--at b1 or --from store|--at b3", "restore c --at b1|restore c --from store"},
+		{"restore c", "--drop-leased 'a or b'", "restore c --drop-leased 'a or b'"},
+		{"restore c", "the same command, or --replace-healthy c", "restore c|restore c --replace-healthy c"},
+		{"restore c", "--other-cluster|repair the store", ""},
+		{"restore c", "--at instead of --before", ""},
+		{"restore c", "--patroni-config main=FILE", ""},
+		{"restore-keys c -- -k", "--ignore-quota", "restore-keys c --ignore-quota -- -k"},
+		{"backup c --user me:secret", "--unencrypted", "backup c --unencrypted --user me"},
+	} {
+		args := strings.Fields(tc.call)
+		cmd, rest, err := newRoot(&app{}).Find(args)
+		if err != nil || cmd.ParseFlags(rest) != nil {
+			t.Fatal(tc.call, err)
+		}
+		var refusals []agents.Refusal
+		for answer := range strings.SplitSeq(tc.answers, "|") {
+			refusals = append(refusals, agents.Refusal{Flag: answer})
+		}
+		got := strings.Join(answerCommands(cmd.Flags(), args, refusals), "|")
+		if got = strings.ReplaceAll(got, printed.Command(os.Args[0])+" ", ""); got != tc.want {
+			t.Errorf("%s, answered by %s: got %q, want %q", tc.call, tc.answers, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package e2e
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/requorum/requorum/agents/agentstest"
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+var _ = flag.Bool("update", false, "write the golden files")
+
+// varying replaces what differs between two runs.
+var varying = []struct{ pattern, by string }{
+	{`\b([bdr])[0-9a-z]{11}\b`, "${1}ID"}, {`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d UTC|\d{8}T\d{6}Z`, "TIME"},
+	{`\d+ (second|minute)s? ago`, "N ago"}, {`[\d.]+ (s|kB)\b`, "N $1"}, {`(term|index) \d+`, "$1 N"},
+	{`127\.[\d.]+:\d+`, "ADDRESS"}, {`; entries applied from its raft log: \d+`, ""}, {`(?m)^  waiting for .*\n`, ""},
+	{`(?m)^warning: .*\s+is\s+in\s+memory\s.*\n(  .*\n)*`, ""}, {`version: [\d.]+`, "version: N"},
+}
+
+// typed runs a line in a shell as a person would, with the default output, and returns all that it prints.
+func (s *site) typed(line string, code int) string {
+	s.t.Helper()
+	env := []string{"REQUORUM_DETAIL=", "TZ=UTC", "PATH=" + filepath.Dir(s.program) + ":" + os.Getenv("PATH")}
+	return command.Run(s.t, command.Options{Dir: s.dir, Env: env}, "sh", "-c", line+" 2>&1").Exits(s.t, code).Stdout
+}
+
+// TestDefaultOutput compares what the main commands print with testdata/default.golden, and with their limits.
+func TestDefaultOutput(t *testing.T) {
+	s := newSingleSite(t)
+	var all strings.Builder
+	show := func(line string, code, most int) (last string) {
+		t.Helper()
+		text := s.typed(line, code)
+		lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+		if len(lines) > most {
+			t.Errorf("%s prints %d lines, more than %d", line, len(lines), most)
+		}
+		for _, l := range lines {
+			if utf8.RuneCountInString(l) > 100 {
+				t.Errorf("%s prints a line of more than 100 columns: %s", line, l)
+			}
+		}
+		all.WriteString("$ " + line + "\n" + text + "\n")
+		return strings.TrimSpace(lines[len(lines)-1])
+	}
+	s.put(1, 1)
+	show("requorum -c new.yaml init --endpoints "+s.endpoints[0]+" --store other --encrypt --spool-dir spool "+
+		"--allow-tmpfs-spool", command.ExitOK, 20)
+	s.put(2, 5)
+	show("requorum backup dcs", command.ExitOK, 5)
+	show("requorum drill dcs", command.ExitOK, 20)
+	s.lose()
+	show("requorum restore dcs --plan", command.ExitOK, 20)
+	show("requorum restore dcs -y", command.ExitOK, 20)
+	s.put(6, 7)
+	answer := show("requorum restore dcs -y", command.ExitRefused, 20)
+	_, undo, _ := strings.Cut(show(answer, command.ExitOK, 20), "To undo it: ")
+	show(undo+" -y", command.ExitOK, 20)
+	if got := len(s.rows()); got != 7 {
+		t.Errorf("after the printed commands, the cluster has %d keys, want 7", got)
+	}
+	text := all.String()
+	for _, v := range varying {
+		text = regexp.MustCompile(v.pattern).ReplaceAllString(text, v.by)
+	}
+	agentstest.Golden(t, "default", text)
+	if detail := s.typed("requorum backup dcs -v", command.ExitOK); !strings.Contains(detail, "\nupload ") {
+		t.Errorf("-v shows no steps:\n%s", detail)
+	}
+}
+
+// The flags and variables of etcdctl work, unless a configuration names the cluster.
+func TestEtcdctlSpellings(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, TLS: true}})
+	s.put(1, 2)
+	s.EnableAuth(t, "a:${B}")
+	const spool = " --spool-dir spool --allow-tmpfs-spool"
+	env := "ETCDCTL_ENDPOINTS=" + s.endpoints[0] + " ETCDCTL_CERT=" + s.Certs.Client.Cert + " ETCDCTL_KEY=" +
+		s.Certs.Client.Key + " "
+	s.typed(env+"requorum backup a --user 'root:a:${B}' --store st --cacert "+s.Certs.CA+spool, command.ExitOK)
+	got := s.typed("requorum get a /app/ --prefix --rev 2 -w json --store st"+spool, command.ExitOK)
+	if !strings.Contains(got, `"/app/01"`) || strings.Contains(got, "/app/02") {
+		t.Errorf("revision 2 is %s", got)
+	}
+	env += "ETCDCTL_CACERT=" + s.Certs.CA + " ETCDCTL_USER=root ETCDCTL_PASSWORD='a:${B}' HOME=$PWD/home "
+	s.typed(env+"requorum backup dcs --store st --unencrypted"+spool, command.ExitUsage)
+	s.typed("mkdir home; "+env+"requorum -c new.yaml init b --store '~/st' --unencrypted"+spool, command.ExitOK)
+	s.typed("test -d home/st/b && requorum -c new.yaml backup b", command.ExitOK)
+}
