@@ -36,6 +36,7 @@ type PatroniNode struct {
 	Problem   string          // why one of them is missing, or ""
 	Written   time.Time       // when PostgreSQL last wrote WAL, or the zero time
 	Timeline  int64           // of that WAL if the data directory is a primary's, else 0
+	Promoted  time.Time       // when its newest timeline began, or the zero time
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

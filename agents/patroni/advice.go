@@ -9,6 +9,9 @@ import (
 	"github.com/requorum/requorum/agents"
 )
 
+// noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key is reserved.
+const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that patronictl shows is not real"
+
 // adviseCopy returns the advice for nodes that may have rows which the primary lacks, or "" without nodes.
 func adviseCopy(nodes []string) string {
 	if len(nodes) == 0 {

@@ -93,6 +93,9 @@ func (t *scopeEdits) decideOthers() {
 // holdScope writes config and status so that no node can be promoted. newer are the settings of the nodes, or nil.
 func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted()}
+	if earlier, held := holdOf(newer); held && earlier.isOpen() {
+		h.Undecided, h.Primaries = true, earlier.Primaries
+	}
 	config, whose := withoutHold(t.value("config")), "the backup's settings"
 	switch {
 	case newer != nil:
@@ -122,10 +125,11 @@ func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	t.write("config", h.mark(config), "%s", whose)
 	t.write("status", t.statusAt(unreachable), "a position that no node has, so that `patronictl resume` promotes "+
 		"no node either")
-	if !known.Complete || slices.ContainsFunc(known.Agents, known.isBehind) {
+	if h.Undecided || !known.Complete || slices.ContainsFunc(known.Agents, known.isBehind) {
 		name := noNode
 		if last, ok := known.primary(); ok && last.isPrimary() && last.Name != "" &&
-			last.Position.Timeline >= known.Then.Timeline {
+			last.Position.Timeline >= known.Then.Timeline && known.isElected(last) &&
+			(!h.Undecided || last.Name == known.Then.Leader && last.Position.Timeline == known.Then.Timeline) {
 			name = last.Name
 		}
 		t.edits = slices.DeleteFunc(t.edits, func(e agents.Edit) bool { return e.Key == t.dir+"leader" })

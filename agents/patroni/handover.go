@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/requorum/requorum/agents"
 )
 
 // noticeHandovers finds the former primaries that had stopped before etcd was lost, as in a switchover or after a
@@ -70,7 +72,7 @@ func (r *release) examineUnproven(ctx context.Context, w answer) bool {
 	if lost == 0 {
 		return false
 	}
-	own, written := r.base.node(w.base).Seen, r.readLastWrite(ctx, w)
+	own, written := r.base.node(w.base).Seen, r.readNode(ctx, w).Written
 	if own > lost { // it has only seen the etcd of an earlier hold
 		own = 0
 	}
@@ -94,19 +96,19 @@ func (r *release) findLastWrite(ctx context.Context, s *sample, former answer, s
 		}
 	}
 	if last.Before(seen) {
-		if written := r.readLastWrite(ctx, former); !written.IsZero() {
+		if written := r.readNode(ctx, former).Written; !written.IsZero() {
 			return written, true
 		}
 	}
 	return last, false
 }
 
-// readLastWrite returns when the WAL on the disk of a node was last written, or the zero time.
-func (r *release) readLastWrite(ctx context.Context, w answer) time.Time {
+// readNode returns what a node has on its disk, or the zero value.
+func (r *release) readNode(ctx context.Context, w answer) agents.PatroniNode {
 	if r.done.PatroniNodes == nil {
-		return time.Time{}
+		return agents.PatroniNode{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, diskTime/2)
 	defer cancel()
-	return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint).node.Written
+	return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint).node
 }

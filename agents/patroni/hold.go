@@ -50,6 +50,8 @@ type hold struct {
 	Successor string `json:"successor,omitempty"`
 	// Seen are the URLs of the nodes that have no rows of an earlier timeline which the released node lacks.
 	Seen []string `json:"seen,omitempty"`
+	// Undecided reports that the scope was still in an earlier hold, which had accepted no primary.
+	Undecided bool `json:"undecided,omitempty"`
 	// Rewritten reports that config was replaced during the hold.
 	Rewritten bool `json:"rewritten,omitempty"`
 	// Released is the name of the node that was last allowed to be promoted, or "".
@@ -70,6 +72,9 @@ func (h hold) mark(config []byte) []byte {
 	value, _ := json.Marshal(h) // Mode is part of a valid config
 	return with(config, holdSetting, value)
 }
+
+// isOpen reports whether the hold has not accepted a primary yet.
+func (h hold) isOpen() bool { return h.Released == "" && h.Seen == nil }
 
 func (h *hold) addPrimary(url string) {
 	if !slices.Contains(h.Primaries, url) {

@@ -265,7 +265,9 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, agents.Check{Name: "the planned settings stayed", Detail: "config was replaced " +
 			"during the hold, with any ignore_slots. Patroni drops the replication slots that it does not name: check them"})
 	}
-	v.Unfinished = p.release.waits
+	if v.Unfinished = p.release.waits; v.Unfinished != "" {
+		v.Unfinished += ". " + noReinit
+	}
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""
 		v.Next = p.next(v)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 )
 
 // registerTime is how long a Patroni that runs may need to find the new etcd. At its start, it tries every 5 s.
@@ -30,6 +31,7 @@ type release struct {
 	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
 	handedOver map[string]int64    // by URL, the timeline on which it had
 	writers    []string            // see noticeWriters; nil before
+	examined   bool                // noticePromotion has run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
 	givesUp bool
 
@@ -84,6 +86,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		}
 		return
 	}
+	r.noticePromotion(ctx, s, h)
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)
 	var changes []agents.Change
@@ -155,10 +158,10 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 	if primary.Name == "" {
 		return nil, "waits for " + primary.label + " to register"
 	}
+	if rivals := findRivals(primary, nodes, r.base.Then); len(rivals) > 0 && s.scope.reserved != nil {
+		return nil, adviseChoice(primary, rivals) + " " + s.scope.word()
+	}
 	if s.scope.reserved != nil && !primary.witnessed {
-		if rivals := findRivals(primary, nodes, r.base.Then); len(rivals) > 0 && h.Split == "" {
-			return nil, adviseChoice(primary, rivals) + " " + s.scope.word()
-		}
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
 		for _, n := range nodes {
 			switch {
@@ -166,10 +169,16 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 			case s.at.Sub(r.done.HealthyAt) < r.wait:
 				return nil, "waits a moment for the position of " + n.label
 			case n.err != nil && (hasLed || h.Split != ""):
+			case n.err == nil && n.evidence >= primaryData: // a start would make it a second primary
+				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
 			case !r.givesUp || r.mayCome(n):
-				return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. Start what is down on %s. "+
-					"Or give up the rows that only it has: stop Patroni and PostgreSQL there, copy its data directory, and "+
-					"continue with --accept-unverified %s", primary.label, n, n.label, s.scope.word())
+				start := "Start Patroni there"
+				if n.err == nil {
+					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + printed.Command(n.label) + "`"
+				}
+				return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. %s. Or give up the rows "+
+					"that only it has: stop Patroni and PostgreSQL there, copy its data directory, and continue with "+
+					"--accept-unverified %s", primary.label, n, start, s.scope.word())
 			default:
 				h.GivenUp = "it may have been replaced by " + n.String()
 			}
@@ -245,7 +254,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"
 	case c.barred && (r.givesUp || len(c.missing) == 0):
-		waits = c.doubt
+		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
+	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
+		waits = h.GivenUp + ". No node that answers has data, so none can be promoted"
 	case r.givesUp:
 		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
 			"the restore again with --accept-unverified " + s.scope.word()
@@ -339,7 +350,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
 		gate := r.base.node(w.base)
-		n.witnessed = n.evidence == proven && (gate.Led != "" || gate.Seen > 0 || h.Released != "" && h.Released == n.Name)
+		isReleased := h.Released != "" && h.Released == n.Name
+		n.chosen = isReleased && n.evidence == proven || h.Split != "" && r.givesUp
+		n.witnessed = n.evidence == proven && (gate.Led != "" || gate.Seen > 0 || isReleased)
 		n.HandedOver, n.handedOver = gate.HandedOver, r.handedOver[w.base]
 		nodes = append(nodes, n)
 	}

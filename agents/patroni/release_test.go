@@ -701,7 +701,7 @@ func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
 		db1    *status
 		unseen bool
 	}{{nil, true}, {demotedAt(3, 0x9000), true}, {downAs("demoted", "stopped"), true}, {replicaAt(4, 0x4000), false}} {
-		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000))
+		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
 		w.expect(1, "db2")
 		w.again()
 		w.nodes["db1"] = replicaAt(5, 0x9000)
@@ -816,5 +816,30 @@ func TestLastPrimaryIsAbsent(t *testing.T) {
 	p := proof{base: w.base, release: w.r, now: &sample{scope: w.scope()}, absent: w.answers()[:1]}
 	if why := p.whyIncomparable(); !strings.Contains(why, "db1 was the last primary") {
 		t.Errorf("a loss is excluded: %q", why)
+	}
+}
+
+// A person has promoted db2 while its Patroni ran, which has then demoted it. Only its disk tells that from a failover.
+func TestPromotionAfterTheLoss(t *testing.T) {
+	for after, want := range map[time.Duration]string{-time.Minute: "db2", 10 * time.Second: "paused"} {
+		w := newWorld(t, agents.Options{}, nil, demotedAt(4, 0x5000))
+		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", Promoted: lostAt.Add(after)}}, nil
+		}
+		w.expect(60, want)
+	}
+}
+
+// A rollback or a second restore finds a primary that runs and has seen etcd, but that no hold has accepted.
+func TestOpenChoiceSurvivesAnotherRun(t *testing.T) {
+	first := newWorld(t, agents.Options{}, nil, nil)
+	first.nodes["db2"] = primaryAt(4, 0x5000)
+	first.expect(60, "paused", "may have been replaced by db1")
+	held := first.scope().value("config")
+	for _, config := range [][]byte{held, protect(held, nil)} {
+		w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": config}}, nil, primaryAt(4, 0x6000))
+		if w.expect(60, "paused", "may have been replaced by db1"); !w.isFenced() {
+			t.Error("db2 can take the leader key")
+		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 func findRivals(candidate contender, nodes []contender, then promotion) (rivals []contender) {
 	at := candidate.Position
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return n.label == candidate.label })
-	isElected := candidate.witnessed || at.Timeline <= then.Timeline ||
+	isElected := candidate.chosen || isConfirmed(candidate.nodeState, then) ||
 		slices.ContainsFunc(others, func(n contender) bool {
 			return n.lastSeen.Timeline == at.Timeline || // it has followed, or has stopped for a switchover
 				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1
@@ -41,11 +41,46 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 	return rivals
 }
 
+// isConfirmed reports whether etcd has known the timeline of a primary, or all nodes accept it in failsafe mode.
+func isConfirmed(n nodeState, then promotion) bool {
+	return n.Position.Timeline <= then.Timeline || n.Failsafe
+}
+
+// isElected reports whether the answers before etcd opened show that Patroni has promoted a primary.
+func (b baseline) isElected(primary nodeState) bool {
+	return isConfirmed(primary, b.Then) || slices.ContainsFunc(b.Agents, func(n nodeState) bool {
+		return n.URL != primary.URL && n.Position.Timeline == primary.Position.Timeline
+	})
+}
+
+// noticePromotion withdraws the proof of a primary that Patroni has not elected: an earlier hold had not accepted it,
+// or its disk shows that it was promoted after it last saw etcd.
+func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
+	if r.examined || h.Released != "" {
+		return
+	}
+	r.examined = true
+	for i := range r.base.Agents {
+		n := &r.base.Agents[i]
+		k := slices.IndexFunc(s.answers, func(w answer) bool { return w.base == n.URL })
+		if n.Led == "" || k < 0 || r.base.Then == (promotion{Timeline: n.Position.Timeline, Leader: n.Name}) {
+			continue
+		}
+		if h.Undecided || !r.base.isElected(*n) && r.readNode(ctx, s.answers[k]).Promoted.Unix() > n.Seen+1 {
+			n.Led, n.Seen, r.evidence[n.URL] = "", 0, primaryData
+		}
+	}
+}
+
 // adviseChoice returns how to choose between a candidate and its rivals.
 func adviseChoice(candidate contender, rivals []contender) string {
 	var names []string
 	for _, n := range rivals {
-		names = append(names, fmt.Sprintf("%s (%s)", n.label, n.Position))
+		at := "stopped as a primary"
+		if n.Position.isKnown() {
+			at = n.Position.String()
+		}
+		names = append(names, n.label+" ("+at+")")
 	}
 	return fmt.Sprintf("%s may have rows that %s (%s) lacks, as after a failover or a promotion by hand. Keep the node "+
 		"that your clients used last: on each other one, stop Patroni and PostgreSQL, and copy the data directory. Then "+

@@ -107,7 +107,10 @@ func protectSlots(value []byte) []byte {
 
 // protect returns a config that drops no slot, and has synchronous mode on if any of the versions has.
 func protect(value []byte, versions []version) []byte {
-	value = protectSlots(withoutHold(value))
+	h, held := holdOf(value)
+	if value = protectSlots(withoutHold(value)); held && h.isOpen() { // the next hold must know that
+		value = hold{Primaries: h.Primaries}.mark(value)
+	}
 	for _, v := range versions {
 		other := parseConfig(withoutHold(v.config))
 		if parseConfig(value).synchronousMode() == "off" && other.synchronousMode() != "off" {

@@ -37,6 +37,7 @@ type PatroniNode struct {
 	Problem  string          `json:"problem,omitempty"`           // why one of them is missing
 	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
 	Timeline int64           `json:"timeline,omitempty"`          // of that WAL, if the data is a primary's
+	Promoted time.Time       `json:"promoted,omitzero"`           // when its newest timeline began
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
@@ -311,7 +312,7 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 	}
 	id, iderr := readSystemID(as, dataDir)
 	n.SystemID = id
-	n.Written, n.Timeline = findLastWAL(as, dataDir)
+	n.readWALDir(as, dataDir)
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf", "backup_label"} {
 		if _, err := as.readFile(filepath.Join(dataDir, name)); !isMissing(err) {
 			n.Timeline = 0
@@ -322,22 +323,24 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 	}
 }
 
-// findLastWAL returns when a WAL segment was last written, and its timeline, or zero values.
-func findLastWAL(as account, dataDir string) (last time.Time, timeline int64) {
+// readWALDir adds what the names and times of the files in pg_wal show.
+func (n *PatroniNode) readWALDir(as account, dataDir string) {
 	const segmentName, mostSegments = 24, 1 << 17
 	dir, err := as.open(filepath.Join(dataDir, "pg_wal"))
 	if err != nil {
-		return last, timeline
+		return
 	}
 	defer dir.Close()
 	files, _ := dir.Readdir(mostSegments) // none after an error
 	for _, file := range files {
-		if len(file.Name()) == segmentName && file.ModTime().After(last) {
-			last = file.ModTime().UTC()
-			timeline, _ = strconv.ParseInt(file.Name()[:8], 16, 64) // 0 for another file
+		switch at := file.ModTime().UTC(); {
+		case len(file.Name()) == segmentName && at.After(n.Written):
+			n.Written = at
+			n.Timeline, _ = strconv.ParseInt(file.Name()[:8], 16, 64) // 0 for another file
+		case filepath.Ext(file.Name()) == ".history" && at.After(n.Promoted):
+			n.Promoted = at
 		}
 	}
-	return last, timeline
 }
 
 // readSystemID returns the system identifier that pg_controldata prints. The program itself is not called, because only

@@ -82,6 +82,7 @@ func TestPatroniNodes(t *testing.T) {
 	}
 	n := find()
 	if n.Namespace != "/db" || n.REST != "10.0.0.1:8008" || string(n.Config) != `{"ttl": 30}` || n.Written != written ||
+		n.Promoted != written.Add(time.Hour) ||
 		time.Since(n.Saved) > time.Hour || n.SystemID != "7434512345678901234" || n.Problem != "" {
 		t.Errorf("the node is %+v", n)
 	}
