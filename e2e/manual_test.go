@@ -61,7 +61,7 @@ func follow(t *testing.T, page string, fails ...string) (shown, home string) {
 	script = strings.Replace(script, "--spool-dir spool\n", "--spool-dir spool --allow-tmpfs-spool\n", 1)
 	script = `trap 'echo "FAILED: $BASH_COMMAND"' ERR` + "\n" + script
 	write(t, filepath.Join(programs, "page"), []byte(script))
-	env := []string{"HOME=" + home, "PATH=" + programs + ":" + os.Getenv("PATH"), "TERM=dumb",
+	env := []string{"HOME=" + home, "PATH=" + programs + ":" + os.Getenv("PATH"), "TERM=dumb", "REQUORUM_DETAIL=",
 		"ETCDCTL_DIAL_TIMEOUT=2m", "ETCDCTL_COMMAND_TIMEOUT=2m"}
 	r := command.Start(t, command.Options{Dir: home, Env: env, Through: apart}, "sh", "-c",
 		`ip link set lo up && echo dcs | script -qec "bash '`+filepath.Join(programs, "page")+`'" /dev/null`).Wait(t)
@@ -93,7 +93,7 @@ func shows(t *testing.T, text string, patterns ...string) {
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	shown, _ := follow(t, "README.md")
-	shows(t, shown, `dcs: backup b\w+ at revision 2: 1 key, `, `restore r\w+: ok\n  source   store b\w+, revision 2 `,
+	shows(t, shown, `dcs: backup b\w+ at revision 2: 1 key, `, `Restore dcs from backup b\w+ `, `dcs is restored`,
 		`\ngreeting\nhello\n`)
 }
 
@@ -103,21 +103,16 @@ func TestStart(t *testing.T) {
 	shown, home := follow(t, "docs/start.md", "requorum check dcs")
 	shows(t, shown,
 		`requorum.yaml: ok, 1 cluster, 1 store, every endpoint, host and store answers`,
-		`dcs: backup b\w+ at revision 4\d: 4[01] keys, .*, encrypted to 1 recipient\n`,
-		`drill d\w+ of dcs: restore proven\n`,
+		`dcs: backup b\w+ at revision 4\d: 4[01] keys, .*, encrypted\n`,
+		`dcs: restore proven\n`,
 		`CRITICAL: dcs: 0 of 3 members healthy`,
-		`restore r\w+: ok\n  source   survivor etcd3, revision 5\d `,
-		`opened   at revision 10000000\d\d`,
-		`ghosts   1 removed`,
-		`member   etcd1 healthy`,
-		`agent    leased myapp/: RECONNECTED`,
-		`RPO `, `RTO `,
+		`Restore dcs from the disk of etcd3 \(50 keys\)`,
+		`ok  etcd is healthy`,
+		`ok  leased myapp/: reconnected`,
+		`dcs is restored`,
 		`\n50\n`,
 		`etcd3: removed `,
 	)
-	if strings.Contains(shown, "newer than what was asked for") {
-		t.Errorf("a backup is newer than what was asked for, but nothing was asked for:\n%s", shown)
-	}
 	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
 		t.Errorf("it left %v, %v", left, err)
 	}

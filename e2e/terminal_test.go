@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// On a terminal, a backup shows bars with bytes and rate. Elsewhere, it writes one line for each stage, without control
+// On a terminal, a backup shows bars with bytes and rate. Elsewhere, -v writes one line for each stage, without control
 // characters.
 func TestProgress(t *testing.T) {
 	t.Parallel()
@@ -22,9 +22,10 @@ func TestProgress(t *testing.T) {
 	s.endpoints = []string{"http://" + slow.Addr()}
 	s.configure()
 
-	terminal := command.Start(t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=xterm")}, "script", "-qec",
+	env := []string{"TERM=xterm", "REQUORUM_DETAIL="}
+	terminal := command.Start(t, command.Options{Dir: s.dir, Env: env}, "script", "-qec",
 		"stty cols 120 rows 40; exec "+program+" backup dcs", "/dev/null").Wait(t).Exits(t, command.ExitOK)
-	if !regexp.MustCompile(`stream +\d+s  [\d.]+ [kM]B of [\d.]+ [kM]B, [\d.]+ [kM]B/s, \d+s left  \[=+ *\]`).
+	if !regexp.MustCompile(`snapshot +\d+s  [\d.]+ [kM]B of [\d.]+ [kM]B, [\d.]+ [kM]B/s, \d+s left  \[=+ *\]`).
 		MatchString(terminal.Stdout) {
 		t.Errorf("no bar with bytes and rate is on the terminal:\n%s", fmt.Sprintf("%q", terminal.Stdout))
 	}

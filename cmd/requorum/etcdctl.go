@@ -31,20 +31,22 @@ func markBarePrefix(root *cobra.Command, args []string) []string {
 	if err != nil || cmd.Flag(keyIsPrefix) == nil {
 		return args
 	}
-	isFlag := func(arg string) bool {
-		name, _, _ := strings.Cut(arg, "=")
-		if long, isLong := strings.CutPrefix(name, "--"); isLong {
-			return long == "" || cmd.Flag(long) != nil
-		}
-		return len(name) > 1 && name[0] == '-' && cmd.Flags().ShorthandLookup(name[1:2]) != nil
-	}
 	args = slices.Clone(args)
 	for i, arg := range args {
-		if arg == "--prefix" && !slices.Contains(args[:i], "--") && (i+1 == len(args) || isFlag(args[i+1])) {
+		if arg == "--prefix" && !slices.Contains(args[:i], "--") && (i+1 == len(args) || isFlag(cmd, args[i+1])) {
 			args[i] = "--" + keyIsPrefix
 		}
 	}
 	return args
+}
+
+// isFlag reports whether an argument is a flag of a command, or the end of the flags.
+func isFlag(cmd *cobra.Command, arg string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	if long, isLong := strings.CutPrefix(name, "--"); isLong {
+		return long == "" || cmd.Flag(long) != nil
+	}
+	return len(name) == 2 && name[0] == '-' && cmd.Flags().ShorthandLookup(name[1:]) != nil
 }
 
 // readEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names

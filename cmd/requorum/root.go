@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -27,7 +28,7 @@ func newRoot(a *app) *cobra.Command {
 			if !slices.Contains([]string{"table", "json", "simple"}, a.output) { // etcdctl calls its default simple
 				return usage("-o %s: the output is table or json", a.output)
 			}
-			if err := rejectBlank(cmd, args); err != nil {
+			if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
 				return err
 			}
 			a.startReporter()
@@ -67,6 +68,18 @@ func rejectRepeats(cmd *cobra.Command) {
 			f.Value = singleValue{f.Value, f}
 		}
 	}
+}
+
+// rejectMissingValue rejects a flag that has taken the next flag for its value. Otherwise an unset variable could
+// swallow --plan or --dry-run.
+func rejectMissingValue(cmd *cobra.Command, line []string) error {
+	for i := 0; i+1 < len(line) && line[i] != "--"; i++ {
+		name, isLong := strings.CutPrefix(line[i], "--")
+		if f := cmd.Flag(name); isLong && f != nil && f.Changed && f.NoOptDefVal == "" && isFlag(cmd, line[i+1]) {
+			return usage("%s needs a value, and %s is a flag; if that is the value, write %[1]s=%[2]s", line[i], line[i+1])
+		}
+	}
+	return nil
 }
 
 // rejectBlank rejects blank arguments and states, so that an unset variable does not mean the default, or "all".
