@@ -305,7 +305,9 @@ func TestOtherMachines(t *testing.T) {
 	s.path = bin + ":" + s.path
 	for _, test := range []struct{ system, machine, want string }{
 		{"Linux", "riscv64", "linux/riscv64 and this requorum is for linux/amd64: get or build requorum test for " +
-			"linux/riscv64 (GOOS=linux GOARCH=riscv64), and name its file in ssh.binaries"},
+			"linux/riscv64, and name its file in ssh.binaries"},
+		{"Linux", "s390x",
+			"GOARCH=s390x go build -ldflags=-X=main.version=test -o requorum-linux-s390x ./cmd/requorum"},
 		{"FreeBSD", "amd64", "members are restored on Linux"},
 	} {
 		uname(test.system, test.machine)

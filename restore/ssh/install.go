@@ -106,7 +106,7 @@ func (p *program) identify() (string, error) {
 }
 
 // programs returns this program and those for other platforms: first the files in o.Binaries, then the files named
-// requorum-linux-ARCH in the directory of this program.
+// requorum-linux-ARCH in otherProgramDirs.
 func (o Options) programs() ([]*program, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -124,9 +124,13 @@ func (o Options) programs() ([]*program, error) {
 		}
 		all = append(all, &program{path: path, file: path, platform: platform})
 	}
-	beside, err := filepath.Glob(filepath.Join(filepath.Dir(self), "requorum-linux-*"))
-	if err != nil {
-		return nil, fmt.Errorf("look for programs for other hosts: %w", err)
+	var beside []string
+	for _, dir := range otherProgramDirs(self) {
+		found, err := filepath.Glob(filepath.Join(dir, "requorum-linux-*"))
+		if err != nil {
+			return nil, fmt.Errorf("look for programs for other hosts: %w", err)
+		}
+		beside = append(beside, found...)
 	}
 	for _, path := range beside {
 		if platform, err := platformOf(path); err == nil &&
@@ -135,6 +139,15 @@ func (o Options) programs() ([]*program, error) {
 		}
 	}
 	return all, nil
+}
+
+// otherProgramDirs returns the directories with the builds of the program self for other platforms. Only the program of
+// the package uses the package's builds, because any other program may have another version.
+func otherProgramDirs(self string) []string {
+	if self == "/usr/bin/requorum" {
+		return []string{"/usr/lib/requorum", "/usr/bin"}
+	}
+	return []string{filepath.Dir(self)}
 }
 
 // isTrustedProgram reports whether a program that is not in Options.Binaries may run on hosts: it has the same owner as
@@ -256,9 +269,10 @@ func (h *Host) programFor(m machine) (*program, error) {
 		also = " (" + strings.Join(others, ", ") + ")"
 	}
 	_, arch, _ := strings.Cut(m.platform(), "/")
-	return nil, fmt.Errorf("host %s is %s and this requorum is for %s%s: get or build requorum %s for %[2]s "+
-		"(GOOS=linux GOARCH=%[6]s), and name its file in ssh.binaries, or put it beside this program as "+
-		"requorum-linux-%[6]s",
+	return nil, fmt.Errorf("host %s is %s and this requorum is for %s%s: get or build requorum %s for %[2]s, "+
+		"and name its file in ssh.binaries, or put it beside this program as requorum-linux-%[6]s. "+
+		"In the source code of that version, run: CGO_ENABLED=0 GOOS=linux GOARCH=%[6]s "+
+		"go build -ldflags=-X=main.version=%[5]s -o requorum-linux-%[6]s ./cmd/requorum",
 		h.url, m.platform(), h.hosts.programs[0].platform, also, h.hosts.opt.Version, arch)
 }
 

@@ -3,6 +3,7 @@ package ssh
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -42,6 +43,18 @@ func TestTrustedPrograms(t *testing.T) {
 		}
 		if isTrustedProgram(path+"2", self) {
 			t.Error("another user's program is trusted")
+		}
+	}
+}
+
+// A program from elsewhere must not copy the package's builds to hosts, because their version may differ.
+func TestOtherProgramDirs(t *testing.T) {
+	for self, want := range map[string][]string{
+		"/usr/bin/requorum":       {"/usr/lib/requorum", "/usr/bin"},
+		"/usr/local/bin/requorum": {"/usr/local/bin"},
+	} {
+		if got := otherProgramDirs(self); !slices.Equal(got, want) {
+			t.Errorf("%s searches %q, want %q", self, got, want)
 		}
 	}
 }
