@@ -13,6 +13,7 @@ CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/requorum-test
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 COMMIT  := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
+BUILD   := $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)'
 
 GOLANGCI_VERSION := 2.15.0
 GOLANGCI         := $(CACHE)/golangci-lint-$(GOLANGCI_VERSION)/golangci-lint
@@ -20,6 +21,12 @@ GOTESTSUM_VERSION := 1.13.0
 GOTESTSUM        := $(CACHE)/gotestsum-$(GOTESTSUM_VERSION)/gotestsum
 APIDIFF_VERSION  := 0.0.0-20261121134650-e1094eeca1b5
 APIDIFF          := $(CACHE)/apidiff-$(APIDIFF_VERSION)/apidiff
+NFPM_VERSION     := 2.48.0
+NFPM             := $(CACHE)/nfpm-$(NFPM_VERSION)/nfpm
+REGCTL_VERSION   := 0.12.0
+REGCTL           := $(CACHE)/regctl-$(REGCTL_VERSION)/regctl
+ACTIONLINT_VERSION := 1.7.12
+ACTIONLINT       := $(CACHE)/actionlint-$(ACTIONLINT_VERSION)/actionlint
 # Programs that compile with the packages of this commit must keep compiling.
 API_COMMIT       := 06bab3229cf8b83ffe4202f3b55f3366b2b294bc
 
@@ -41,6 +48,10 @@ HOST_PROGRAMS := sshd sudo ip nft systemd-nspawn debootstrap
 # The S3 servers of lab-stores. The directory gets a new number when the packages change.
 STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
 STORES         := $(CACHE)/stores-1
+
+# What lab-release runs. These Debian packages are only unpacked, so that no daemon starts on this machine.
+RUNTIME_PACKAGES := containerd runc qemu-user-static
+RUNTIMES         := $(CACHE)/runtimes-1
 
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
 # vet. Without symbols, linking takes half of the time.
@@ -80,13 +91,13 @@ WITH      :=
 SHRINK    := yes
 
 .DEFAULT_GOAL := help
-.PHONY: lab lab-danger lab-kubernetes lab-stores help build demo check test test-thorough test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories deb image clean packages servers
+.PHONY: lab lab-danger lab-kubernetes lab-stores help build demo check test test-thorough test-all race race-short lint fmt vet bench bench-fast bench-disk fuzz soak chaos stories clean packages servers
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/requorum, one static binary
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o bin/requorum ./cmd/requorum
+	$(BUILD) -o bin/requorum ./cmd/requorum
 
 demo: build ## the whole job on this machine in a minute, nothing else needed
 	./bin/requorum demo
@@ -192,11 +203,23 @@ stories: servers ## a confused operator in a changing world, and five invariants
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
-deb: build ## dist/requorum_VERSION_ARCH.deb
-	deploy/debian/build.sh bin/requorum $$($(GO) env GOARCH) '$(VERSION)' dist
+include deploy/release.mk
 
-image: ## the container image requorum:VERSION, built and tested with podman or docker
-	deploy/image.sh '$(VERSION)' '$(COMMIT)'
+.PHONY: lab-release lint-workflow
+lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
+	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }
+	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_RUNTIMES=$(RUNTIMES) \
+	  $(GO) test -v $(TESTFLAGS) -timeout 60m -run '^TestRelease' ./e2e/hosts
+
+$(RUNTIMES):
+	rm -rf $@.part && mkdir -p $@.part
+	apt-get update -qq
+	cd $@.part && apt-get download $(RUNTIME_PACKAGES) && for p in *.deb; do dpkg -x "$$p" .; done && rm *.deb
+	find $@.part -name 'qemu-*-static' -type f ! -name qemu-aarch64-static ! -name qemu-x86_64-static -delete
+	mv $@.part $@
+
+lint-workflow: $(ACTIONLINT) ## check the workflow for GitHub with actionlint
+	$(ACTIONLINT) .github/workflows/*.yml
 
 clean: ## remove what was built; programs for tests stay in the cache directory
 	rm -rf bin dist coverage.out
@@ -239,3 +262,13 @@ $(GOLANGCI):
 
 $(APIDIFF):
 	GOBIN=$(@D) $(GO) install golang.org/x/exp/cmd/apidiff@v$(APIDIFF_VERSION)
+
+# These two run on this machine, also if GOARCH selects a package for another one.
+$(NFPM):
+	GOOS= GOARCH= GOBIN=$(@D) $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v$(NFPM_VERSION)
+
+$(REGCTL):
+	GOOS= GOARCH= GOBIN=$(@D) $(GO) install github.com/regclient/regclient/cmd/regctl@v$(REGCTL_VERSION)
+
+$(ACTIONLINT):
+	GOBIN=$(@D) $(GO) install github.com/rhysd/actionlint/cmd/actionlint@v$(ACTIONLINT_VERSION)

@@ -114,12 +114,12 @@ func TestCommands(t *testing.T) {
 	reference := string(read(t, "../docs/reference/commands.md"))
 	flag := regexp.MustCompile(`--[a-z][a-z-]+`)
 	for _, path := range []string{"systemd/requorum.service", "kubernetes/deployment.yaml", "kubernetes/cronjob.yaml",
-		"Containerfile"} {
+		"release.mk"} {
 		for line := range strings.Lines(string(read(t, path))) {
 			if !strings.Contains(line, "requorum.yaml") || strings.HasPrefix(strings.TrimSpace(line), "#") {
 				continue
 			}
-			for _, f := range flag.FindAllString(line, -1) {
+			for _, f := range flag.FindAllString(strings.Replace(line, "--config-cmd", "", 1), -1) {
 				if !strings.Contains(reference, "`"+f) {
 					t.Errorf("%s uses %s, which no command has", path, f)
 				}
@@ -308,75 +308,32 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// The package must install every file that a first hour needs, upgrade a package that was named after a commit, and be
-// upgraded by every release.
-func TestDebianPackage(t *testing.T) {
-	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		t.Skip("dpkg-deb is not installed")
+// The package of each version must upgrade those before it.
+func TestPackageVersions(t *testing.T) {
+	if _, err := exec.LookPath("dpkg"); err != nil {
+		t.Skip("dpkg is not installed")
 	}
-	program := filepath.Join(t.TempDir(), "requorum")
-	if err := os.WriteFile(program, []byte("#!/bin/sh\necho \"$@\"\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	run := func(name string, args ...string) string {
-		t.Helper()
-		out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s %q: %v\n%s", name, args, err, out)
+	older := ""
+	for _, describe := range []string{"9aea0c4", "9aea0c4-dirty", "v0.1.0-rc1", "v0.1.0-rc1-2-gf00d484", "v0.1.0",
+		"v0.1.0-3-gfa0d484", "v0.1.0-10-g1a0d484", "v0.1.1"} {
+		cmd := exec.CommandContext(t.Context(), "make", "-sf", "release.mk", "VERSION="+describe, "SOURCE_DATE_EPOCH=1",
+			"--eval=version: ; @printf %s '$(PACKAGE_VERSION)'", "version")
+		cmd.Env = append(cmd.Environ(), "MAKEFLAGS=")
+		out, err := cmd.Output()
+		version := string(out)
+		if err != nil || strings.Contains(version, "-") { // rpm allows no hyphen
+			t.Fatalf("%s has the version %q: %v", describe, version, err)
 		}
-		return strings.TrimSpace(string(out))
-	}
-	versions := []string{"9aea0c4"} // the oldest first
-	for _, describe := range []string{"9aea0c4", "v0.1.0-rc1", "v0.1.0", "v0.1.0-3-g1a0d484"} {
-		file := run("debian/build.sh", program, "arm64", describe, t.TempDir())
-		versions = append(versions, run("dpkg-deb", "--field", file, "Version"))
-		if contents := run("dpkg-deb", "--contents", file) + "\n"; describe == "v0.1.0" {
-			for _, want := range []string{"/usr/bin/requorum", "/man1/requorum.1.gz",
-				"/bash-completion/completions/requorum", "/_requorum",
-				"/requorum.fish", "/examples/requorum.yaml", "/requorum.service", "/reference/configuration.md",
-				"/etc/requorum/"} {
-				if !strings.Contains(contents, want+"\n") {
-					t.Errorf("the package lacks %s:\n%s", want, contents)
-				}
-			}
+		if exec.CommandContext(t.Context(), "dpkg", "--compare-versions", older, "lt", version).Run() != nil {
+			t.Errorf("version %s is not older than %s", older, version)
 		}
-	}
-	for i := range len(versions) - 1 {
-		if err := exec.CommandContext(t.Context(), "dpkg", "--compare-versions", versions[i], "lt",
-			versions[i+1]).Run(); err != nil {
-			t.Errorf("version %s is not older than %s", versions[i], versions[i+1])
-		}
+		older = version
 	}
 }
 
-// make image must build and run the image with the version, and must not pass if it could do neither.
-func TestImage(t *testing.T) {
-	dir := t.TempDir()
-	podman := "#!/bin/sh\necho \"$@\" >>" + dir + "/calls\nfor last; do :; done\nif [ \"$last\" = version ]; then " +
-		"echo \"requorum $VERSION (commit x)\"; fi\n"
-	if err := os.WriteFile(filepath.Join(dir, "podman"), []byte(podman), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		version, path string
-		want          string
-		ok            bool
-	}{
-		{"v1.2.3", dir + ":/usr/bin:/bin", "requorum:v1.2.3 works", true},
-		{"v1.2.4", dir + ":/usr/bin:/bin", "reports the wrong version", false},
-		{"v1.2.3", t.TempDir() + ":/usr/bin:/bin", "No container image was built", false},
-	} {
-		cmd := exec.CommandContext(t.Context(), "./image.sh", c.version, "abc")
-		cmd.Env = []string{"PATH=" + c.path, "VERSION=v1.2.3"}
-		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), c.want) || (err == nil) != c.ok {
-			if _, lookErr := os.Stat("/usr/bin/podman"); lookErr == nil && !strings.HasPrefix(c.path, dir) {
-				continue // a builder is installed here
-			}
-			t.Errorf("version %s: %v, want %q:\n%s", c.version, err, c.want, out)
-		}
-	}
-	if calls := string(read(t, filepath.Join(dir, "calls"))); !strings.Contains(calls,
-		"build -f deploy/Containerfile --build-arg VERSION=v1.2.3 ") {
-		t.Errorf("the image was not built:\n%s", calls)
+// README offers go install with a version, which refuses a module with these directives.
+func TestGoInstall(t *testing.T) {
+	if found := regexp.MustCompile(`(?m)^\s*(replace|exclude)\b.*`).Find(read(t, "../go.mod")); found != nil {
+		t.Errorf("go.mod has %q", found)
 	}
 }

@@ -2,9 +2,7 @@ package hosts
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -18,10 +16,21 @@ const (
 	packagedConfig = "/etc/requorum/requorum.yaml"
 )
 
-// On a fresh Debian, the package and one command lead to a proven backup and to a configuration with all members, which
-// run as systemd units and as a static pod. The service continues with what root has created.
+// The first hour works with the program, the unit and the script of the package. TestReleaseFirstHour uses the package.
 func TestFirstHour(t *testing.T) {
 	t.Parallel()
+	runFirstHour(t, func(t *testing.T, h *debian) string {
+		must(t, "install", requorum, h.disk("root", "/usr/bin/requorum"))
+		must(t, "cp", "../../deploy/systemd/requorum.service", h.disk("root", "/usr/lib/systemd/system"))
+		must(t, "cp", "../../deploy/debian/postinst", h.disk("root", "/root"))
+		return h.exec(t, "sh", "-c", "mkdir /etc/requorum && sh /root/postinst configure")
+	})
+}
+
+// runFirstHour checks that on a fresh Debian, install and one command lead to a proven backup and to a configuration
+// with all members, which run as systemd units and as a static pod. It returns the host, on which the service continues
+// with what root has created.
+func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string)) *debian {
 	s, hosts := newDebians(t, 3)
 	hosts[0].installUnit(t, hosts)
 	hosts[1].installUnit(t, hosts)
@@ -40,17 +49,9 @@ func TestFirstHour(t *testing.T) {
 	}
 	h.file(t, "/root/.ssh/id_ed25519", string(key), 0o600)
 	h.file(t, "/root/.ssh/known_hosts", hosts[1].knownHost()+hosts[2].knownHost(), 0o600)
-	out, err := exec.CommandContext(t.Context(), "../../deploy/debian/build.sh", requorum, runtime.GOARCH, "v0.1.0",
-		h.disk("root", "root")).Output()
-	if err != nil {
-		t.Fatalf("build the package: %v\n%s", err, out)
-	}
-	file := "/root/" + filepath.Base(strings.TrimSpace(string(out)))
 
 	begun := time.Now()
-	// The hosts have no internet, and so no recommended packages.
-	if out := h.exec(t, "apt-get", "install", "--yes", "--no-install-recommends", file); !strings.Contains(out,
-		"sudo requorum init") {
+	if out := install(t, h); !strings.Contains(out, "sudo requorum init") {
 		t.Errorf("the installation does not name the next step:\n%s", out)
 	}
 	// A process of systemd sees the names of cgroups as root does after a login.
@@ -98,4 +99,5 @@ func TestFirstHour(t *testing.T) {
 			t.Errorf("with a host that has no known key, the configuration lacks %q:\n%s", want, partly)
 		}
 	}
+	return h
 }
