@@ -346,7 +346,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			}
 		}
 		if slices.Contains(h.Primaries, w.base) {
-			n.evidence = primaryData
+			n.evidence, n.undecided = primaryData, h.Undecided
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
 		gate := r.base.node(w.base)

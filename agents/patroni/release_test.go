@@ -843,3 +843,11 @@ func TestOpenChoiceSurvivesAnotherRun(t *testing.T) {
 		}
 	}
 }
+
+// The old data dirs know the failover that the backup did not know. The person was asked, and has not answered.
+func TestRollbackMakesNoChoice(t *testing.T) {
+	held := hold{Primaries: []string{"http://db2"}}.mark([]byte(dynamic))
+	w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": held}}, demotedAt(3, 0x5000),
+		replicaAt(2, 0x6000))
+	w.expect(60, "paused", "db2 (timeline 2, LSN 0/6000) may have rows")
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/restore"
 )
 
 func TestAnswerCommands(t *testing.T) {
@@ -36,5 +37,14 @@ func TestAnswerCommands(t *testing.T) {
 		if got = strings.ReplaceAll(got, printed.Command(os.Args[0])+" ", ""); got != tc.want {
 			t.Errorf("%s, answered by %s: got %q, want %q", tc.call, tc.answers, got, tc.want)
 		}
+	}
+}
+
+func TestNextCommandCanBePasted(t *testing.T) {
+	t.Setenv("REQUORUM_DETAIL", "")
+	got := new(app).describeError(&restore.Stopped{Run: "r1", Step: restore.StepGate, Err: os.ErrClosed,
+		Next: []string{"requorum restore c  (continues from here)"}})
+	if got != "run r1 is unfinished: file already closed\n  next (continues from here):\n    requorum restore c" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -24,9 +24,9 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 	refusals, rest := splitRefusals(err)
 	switch {
 	case errors.As(context.Cause(ctx), &s) && !strings.Contains(err.Error(), s.Error()):
-		fmt.Fprintf(a.prose(a.err), "requorum: %v: %v\n", s, err)
+		fmt.Fprintf(a.prose(a.err), "requorum: %v: %s\n", s, a.describeError(err))
 	case rest != nil:
-		fmt.Fprintf(a.prose(a.err), "requorum: %v\n", rest)
+		fmt.Fprintf(a.prose(a.err), "requorum: %s\n", a.describeError(rest))
 	}
 	for _, r := range refusals {
 		fmt.Fprintf(a.prose(a.err), "requorum: refused: %s\n  risk:   %s\n  answer: %s\n", r.What, r.Risk, r.Flag)
@@ -47,6 +47,20 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 		_ = a.printJSON(map[string]any{"error": map[string]any{
 			"what": err.Error(), "where": whereOf(err), "advice": adviceIn(err), "code": exitCode(err, s.Signal)}})
 	}
+}
+
+// describeError returns the text of an error. Without -v, each command that continues a run has a line of its own.
+func (a *app) describeError(err error) string {
+	text := err.Error()
+	if stopped, ok := errors.AsType[*restore.Stopped](err); ok && !a.isDetailed() {
+		for _, next := range stopped.Next {
+			if command, does, explained := strings.Cut(next, "  ("); explained {
+				text = strings.Replace(text, ": "+next, " ("+does+":\n    "+command, 1)
+			}
+		}
+		text = strings.Replace(text, fmt.Sprintf(" stopped at %q:", stopped.Step), " is unfinished:", 1)
+	}
+	return text
 }
 
 // splitRefusals returns the refusals in an error and the rest of the error. If the error has further text around the

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The Makefile and the Containerfile set both when they link the program. main sets version for other builds.
+// The Makefile sets both when it links the program. main sets version for other builds.
 var (
 	version string
 	commit  string
