@@ -352,6 +352,17 @@ linters:
           files: ["${base-path}/internal/printed/**", "!$test"]
           allow:
             - $gostd
+        brief:
+          list-mode: strict
+          files: ["${base-path}/internal/brief/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/internal/effect$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/progress$
         census:
           list-mode: strict
           files: ["${base-path}/internal/census/**", "!$test"]

@@ -701,7 +701,7 @@ func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
 		db1    *status
 		unseen bool
 	}{{nil, true}, {demotedAt(3, 0x9000), true}, {downAs("demoted", "stopped"), true}, {replicaAt(4, 0x4000), false}} {
-		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
+		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000), replicaAt(4, 0x4000))
 		w.expect(1, "db2")
 		w.again()
 		w.nodes["db1"] = replicaAt(5, 0x9000)

@@ -116,8 +116,8 @@ func findSplit(nodes []contender, then promotion, h *hold) (found, lost bool) {
 	return split != "", lost
 }
 
-// findSecondPrimary returns what to do if another node has been a primary beside the last one, as after a promotion by hand;
-// else "". Nothing shows which of the two the clients have used, so a person must choose.
+// findSecondPrimary returns what to do if another node has been a primary beside the last one, as after a promotion by
+// hand; else "". Nothing shows which of the two the clients have used, so a person must choose.
 func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 	last, known := r.base.primary()
 	i := slices.IndexFunc(nodes, func(n contender) bool { return known && n.URL == last.URL && n.err == nil })

@@ -181,8 +181,8 @@ func (t *target) confirmLive(ctx context.Context, given string) error {
 		return usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
 			"to ask on, so give --confirm %s", name, name)
 	}
-	fmt.Fprintf(t.prose(t.err), "A live drill of %s takes a backup, stops etcd on all members, and restores them from that "+
-		"backup.\nWhat clients write after the backup is lost.\n", name)
+	fmt.Fprintf(t.prose(t.err), "A live drill of %s takes a backup, stops etcd on all members, and restores them "+
+		"from that backup.\nWhat clients write after the backup is lost.\n", name)
 	confirmed, err := t.askName(ctx)
 	if err == nil && !confirmed {
 		err = restore.ErrDeclined

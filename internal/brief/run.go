@@ -60,7 +60,7 @@ func (w *Writer) Waiting(v agents.Verdict) {
 	}
 }
 
-// Report writes what the run has found since its plan, and the result. If the run has failed, the caller adds the error.
+// Report writes what the run has found since its plan, and the result. The caller adds the error of a failed run.
 func (w *Writer) Report(r restore.Report, cluster string) {
 	for _, m := range r.Members {
 		if !m.Healthy {

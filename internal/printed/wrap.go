@@ -11,9 +11,24 @@ const Width = 100
 
 // unbroken matches what must stay on one line, so that it can be pasted: a command up to the end of its clause, quoted
 // text, a flag with its value, or else a word.
-var unbroken = regexp.MustCompile(` *(?:` +
-	`(?:\S*requorum'?|etcdctl|etcdutl|systemctl|patronictl)(?: (?:'[^']*'|[^\s;,]|[;,]\S)+)+\S*` +
-	"|\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|\S+)`)
+var unbroken = regexp.MustCompile("^ *(?:\\S*`[^`]*`\\S*" + `|"[^"]*"\S*|` +
+	`((?:\S*requorum'?|etcdctl|etcdutl|systemctl|patronictl)(?: (?:'[^']*'|[^\s;,]|[;,]\S)+)+\S*)` +
+	`|--[a-z-]+ (?:'[^']*'|[^\s-])\S*|\S+)`)
+
+// beforeProse matches a command that the rest of a sentence follows.
+var beforeProse = regexp.MustCompile(`^((?:[^']|'[^']*')+?) (?:shows|reads|and|or|to|if|with|is|has|for|on|the) `)
+
+// nextPart returns the beginning of a text up to the first place where a line can be broken.
+func nextPart(text string) string {
+	found := unbroken.FindStringSubmatch(text)
+	if found == nil {
+		return text
+	}
+	if command := beforeProse.FindStringSubmatch(found[0]); found[1] != "" && command != nil {
+		return command[1]
+	}
+	return found[0]
+}
 
 // label matches the beginning of a line below which its continuation is indented.
 var label = regexp.MustCompile(`^ +(?:answer:|\S+ ) +|^ *`)
@@ -38,8 +53,9 @@ func wrapLine(line string) string {
 	var b strings.Builder
 	b.WriteString(head)
 	column := len(head)
-	for i, part := range unbroken.FindAllString(line[len(head):], -1) {
-		if i > 0 && column+utf8.RuneCountInString(part) > Width {
+	for rest := strings.TrimRight(line[len(head):], " "); rest != ""; {
+		part := nextPart(rest)
+		if rest = rest[len(part):]; column > indent && column+utf8.RuneCountInString(part) > Width {
 			b.WriteString("\n" + strings.Repeat(" ", indent))
 			column, part = indent, strings.TrimLeft(part, " ")
 		}
