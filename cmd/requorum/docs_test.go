@@ -162,7 +162,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 		for _, c := range commands {
 			found++
 			root := newRoot(&app{})
-			cmd, rest, err := root.Find(argument.FindAllString(string(c[1]), -1))
+			cmd, rest, err := root.Find(markBarePrefix(root, argument.FindAllString(string(c[1]), -1)))
 			if err == nil {
 				err = cmd.ParseFlags(rest)
 			}
