@@ -34,8 +34,8 @@ func (g *group) question(shortLived []string) Refusal {
 	r := Refusal{
 		What: fmt.Sprintf("%d %s under %s: no configured agent owns %s, and %s", g.Count, keys,
 			printed.Command(g.Prefix), them, ttl),
-		Risk: "kept, a registration of a program that is long gone is believed for that whole time; " +
-			"dropped, data that is no registration is lost",
+		Risk: "if they are kept, an old lock can block clients for that long; " +
+			"if they are dropped, their values are lost",
 
 		Configurable: true,
 	}
@@ -47,7 +47,7 @@ func (g *group) question(shortLived []string) Refusal {
 		}
 	}
 	if n := countPrefixed(shortLived, prefixes); n > 0 {
-		r.Risk += fmt.Sprintf("; --keep-leased also keeps %d ghosts there whose leases are shorter", n)
+		r.Risk += fmt.Sprintf("; --keep-leased also keeps %d keys there whose leases are shorter", n)
 	}
 	var keep, drop []string
 	for _, p := range prefixes {

@@ -51,7 +51,7 @@ func (r *backupRun) compareHistory(ctx context.Context, s *clusterState, all []c
 	}
 	if h.New && !s.newLine {
 		s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-		alerts = []string{"a new line was opened that no requorum run opened: " + h.Line.Reason}
+		alerts = []string{"a new history has begun without a restore: " + h.Line.Reason}
 	}
 	if s.newLine && h.WentBack == "" && identity.BeganEmpty(s.usable[0]) {
 		if missing := r.describeMissing(ctx, s.revision); missing != "" {
@@ -104,7 +104,7 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 	r.seen.Line = ""
 	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
-	r.alert("a new line was opened that no requorum run opened: " + h.Line.Reason)
+	r.alert("a new history has begun without a restore: " + h.Line.Reason)
 	r.doubtLine(ctx, s, m, last)
 	return errNewLine
 }

@@ -41,7 +41,7 @@ func TestRebuildUnderTheSameURLsAndToken(t *testing.T) {
 	if second.Line == first.Line || len(all) != 2 || all[1].Parent != first.Line || all[1].ParentKnown {
 		t.Errorf("lines %+v, the backups are of %s and %s", all, first.Line, second.Line)
 	}
-	if text := strings.Join(second.Alerts, "\n"); !strings.Contains(text, "no requorum run opened") ||
+	if text := strings.Join(second.Alerts, "\n"); !strings.Contains(text, "without a restore") ||
 		!strings.Contains(text, "fewer than half") ||
 		!strings.Contains(text, "requorum keep "+b.repo.Cluster()+" "+first.ID) {
 		t.Errorf("alerts %q, want those of a line that nobody opened and of lost keys", second.Alerts)
@@ -86,7 +86,7 @@ func TestRebuildByHand(t *testing.T) {
 		t.Errorf("the rebuilt cluster %s is of line %s, as before; want a new one (cluster %s before)", third.ClusterID,
 			third.Line, first.ClusterID)
 	}
-	if len(third.Alerts) != 1 || !strings.Contains(third.Alerts[0], "no requorum run opened") {
+	if len(third.Alerts) != 1 || !strings.Contains(third.Alerts[0], "without a restore") {
 		t.Errorf("alerts %q", third.Alerts)
 	}
 }
@@ -131,7 +131,7 @@ func TestTwoBackupsOpenALineAtOnce(t *testing.T) {
 		}
 		return nil
 	}}))
-	for i, rebuilt := range []string{"", "no requorum run opened"} {
+	for i, rebuilt := range []string{"", "without a restore"} {
 		first := b.take(t)
 		if second.Line != first.Line || len(lines(t, b)) != i+1 {
 			t.Errorf("the backups are of lines %s and %s, of %+v; want one", first.Line, second.Line, lines(t, b))

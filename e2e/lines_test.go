@@ -30,7 +30,7 @@ func TestRebuiltUnderTheSameToken(t *testing.T) {
 	if fresh.ClusterID != old.ClusterID {
 		t.Fatalf("cluster ids %s and %s: the test does not test what it says", old.ClusterID, fresh.ClusterID)
 	}
-	if fresh.Line == old.Line || !strings.Contains(strings.Join(fresh.Alerts, "\n"), "no requorum run opened") {
+	if fresh.Line == old.Line || !strings.Contains(strings.Join(fresh.Alerts, "\n"), "without a restore") {
 		t.Errorf("line %s (before: %s), alerts %q", fresh.Line, old.Line, fresh.Alerts)
 	}
 	s.run("list", "dcs").Exits(t, command.ExitOK, "2 lines of history", old.Line, fresh.Line)

@@ -270,3 +270,18 @@ func TestPruneKeepsThePresentData(t *testing.T) {
 	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitError, "linked as the present data")
 	tool(t, "test", "-s", filepath.Join(present, "snap", "db"))
 }
+
+// A copy is younger than its data, so its date gives no RPO.
+func TestCopyHasNoRPO(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	s.run("export", "dcs", "-f", "copy.db").Exits(t, command.ExitOK)
+	var imported taken
+	s.run("import", "dcs", "copy.db", "-o", "json").Exits(t, command.ExitOK).Decode(t, &imported)
+	for _, source := range []string{"--from=file:copy.db", "--at=" + imported.ID} {
+		s.lose()
+		s.run("restore", "dcs", "--yes", source, "-o", "json").Exits(t, command.ExitOK, `"rpo_seconds": null`,
+			"its data can be older")
+	}
+}

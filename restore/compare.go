@@ -371,7 +371,7 @@ func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
 		}
 	}
 	if s.Time = last.Time; last.ID != "" {
-		s.Note = state.JoinNotes(s.Note, "it has reached the revision of backup "+last.ID+", whose time counts for the RPO")
+		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", from whose time the RPO counts")
 	}
 }
 

@@ -53,7 +53,7 @@ func (c Changed) String() string {
 // countDiscards asks the cluster that a run built what its clients wrote. If the cluster has compacted these revisions,
 // only their number is known, which includes the run's own probe.
 func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation) (*Discards, error) {
-	d := &Discards{Detail: "how much was written since the cluster was opened is unknown: no member answers with " +
+	d := &Discards{Detail: "all writes since the restore, whose number is unknown: no member answers with " +
 		"its cluster id"}
 	endpoint, last := "", int64(0)
 	for _, s := range o.statuses {
@@ -164,7 +164,7 @@ func (r *restoration) refuseDiscard(d *Discards, of Plan) error {
 	}
 	return agents.Refusal{
 		What: fmt.Sprintf("rolling back run %s discards what clients wrote to the new cluster: %s", of.Run, d.Detail),
-		Risk: "these writes are lost, registrations that agents made anew among them; agents will register once more",
+		Risk: "these writes are lost, and clients must create their leased keys again",
 		Flag: "--discard-writes",
 	}
 }

@@ -163,7 +163,7 @@ func (x *execution) createHolds(ctx context.Context) {
 	}
 	for _, repo := range x.repositories() {
 		if err := repo.CreateHold(ctx, hold); err != nil && ctx.Err() == nil {
-			x.addNote("backups are not held while this runs: %v", err)
+			x.addNote("scheduled backups and expiry are not paused during this run: %v", err)
 		}
 	}
 }

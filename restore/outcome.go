@@ -126,6 +126,9 @@ func (x *execution) nextOfRestore(begun bool) []string {
 		return []string{x.commandLine("restore", flags...) + "  (begins anew; nothing was changed)"}
 	}
 	on, back := x.resumeLine("restore", flags), x.commandLine("rollback", flags...)
+	if x.opened() && x.plan.Disks != nil && len(x.plan.Disks) == 0 { // there is no old data
+		return []string{on}
+	}
 	if x.opened() {
 		return []string{on, back + "  (restores what was there before; it says first which writes that would discard)"}
 	}

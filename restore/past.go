@@ -69,7 +69,7 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	if p.Kind == state.KindStore {
 		src = storedSource(p.Source)
 		src.Candidates = listCandidates(history.lines, f.Snaps, p.Backup)
-		if src.Note = noteUnencrypted(f.Snaps, p.Backup); p.Backup.Failed() {
+		if src.addNote(noteUnencrypted(f.Snaps, p.Backup)); p.Backup.Failed() {
 			src.Note = state.JoinNotes("its last verification failed", src.Note)
 		}
 	}

@@ -67,6 +67,9 @@ func (r *restoration) chooseSource(ctx context.Context, history *storedHistory, 
 	return r.resolve(ctx, history, o, "", src)
 }
 
+// olderData ends the note of a source that has no time, and so no RPO: a copy is younger than what it contains.
+const olderData = ", and its data can be older"
+
 // fileSource returns an etcd snapshot in a file as a source.
 func fileSource(path string) (*databaseSource, error) {
 	info, err := os.Stat(path)
@@ -74,8 +77,8 @@ func fileSource(path string) (*databaseSource, error) {
 		return nil, fmt.Errorf("%w: --from file:%s: %w", ErrNothingToRestore, path, err)
 	}
 	return &databaseSource{
-		Source: Source{Kind: "file", ID: path, Where: path, Time: info.ModTime().UTC(),
-			Note: "its time is when the file was written"},
+		Source: Source{Kind: "file", ID: path, Where: path,
+			Note: "the file was written at " + stamp(info.ModTime()) + olderData},
 		from: state.File(path, info.Size()),
 	}, nil
 }
@@ -113,6 +116,9 @@ func storedSource(from *state.Source) *databaseSource {
 	snap, m := from.Backup, from.Manifest
 	src := &databaseSource{from: from, Source: Source{Kind: "store", ID: snap.ID, Where: strings.Join(snap.Stores, ", "),
 		Line: snap.Line, Revision: snap.Revision, Time: snap.Time}}
+	if m.Source == catalog.SourceImport {
+		src.Time, src.Note = time.Time{}, "it was stored at "+stamp(snap.Time)+olderData
+	}
 	if m.Member != nil {
 		src.serverVersion = m.Member.ServerVersion
 	}
@@ -140,19 +146,21 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 		switch {
 		case s.Failed() || imports[s.Line] || s.ID == chosen.ID:
 		case s.Line == chosen.Line:
-			if s.Revision <= chosen.Revision && s.Time.Before(chosen.Time) {
+			if s.Revision <= chosen.Revision && isNewer(chosen, s) {
 				earlier = append(earlier, s)
 			}
 		case r.At == "" && !s.Time.Before(newest[s.Line].Time): // "latest" names the current history
 			newest[s.Line] = s
 		}
 	}
+	current, _ := catalog.Current(history.lines)
 	for _, s := range newest {
 		// The line that a restore of ours left behind is no rival: its backups are older than the new line. Neither is
 		// the line that a person gave up for a new history of the same members, or the one that is proven to continue.
 		line := opened[chosen.Line]
 		continues := line.ParentKnown && line.Parent == s.Line
-		if (line.Run != "" || line.Accepted && !line.Elsewhere || continues) && !s.Time.After(line.Time) {
+		isKept := line.Accepted && !line.Elsewhere && line.Line == current.Line && chosen.Revision > 1
+		if (line.Run != "" || isKept || continues) && !s.Time.After(line.Time) {
 			continue
 		}
 		if r.Now().Sub(s.Time) > recent && chosen.Time.Sub(s.Time) > 0 {

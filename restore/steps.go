@@ -105,7 +105,7 @@ var (
 	}
 	stageStep = stepDefinition{
 		kind:    StepStage,
-		does:    "build {members} new data dirs beside the old ones",
+		does:    "build new data dirs beside the old ones, {members} in all",
 		expects: "data dirs on disk",
 		run:     (*execution).stage,
 		done:    (*execution).isStaged,

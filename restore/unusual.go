@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,9 @@ func (r *restoration) recentBackups(ctx context.Context, earlier []catalog.Snaps
 	old := func(s catalog.Snapshot) bool { return chosen.Time.Sub(s.Time) > recent }
 	d := &recentBackups{backups: slices.DeleteFunc(slices.Clone(earlier), old)}
 	d.read = func(s catalog.Snapshot) (catalog.Manifest, error) { return r.backupRepository().Manifest(ctx, s) }
-	slices.SortStableFunc(d.backups, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(d.backups, func(a, b catalog.Snapshot) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
+	})
 	d.manifests = make([]*catalog.Manifest, len(d.backups))
 	return d
 }

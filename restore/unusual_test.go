@@ -92,3 +92,19 @@ func TestRefuseUnusual(t *testing.T) {
 		})
 	}
 }
+
+// The half rule also holds within one second, and an accepted line does not make an empty backup the right one.
+func TestEmptyBackupIsNotChosenSilently(t *testing.T) {
+	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
+	full := catalog.Snapshot{ID: "full", Line: "l1", Time: now, Revision: 50}
+	lines := []catalog.Line{{Line: "l1"}, {Line: "l2", Time: now, Empty: true, Accepted: true}}
+	r := restoration{Options: &Options{Now: func() time.Time { return now },
+		Repository: &counted{manifests: map[string]catalog.Manifest{"full": {Keys: 49}}}}}
+	for _, empty := range []catalog.Snapshot{{Line: "l1", Time: now, Revision: 51}, {Line: "l2", Time: now, Revision: 1}} {
+		err := r.refuseChoice(t.Context(), &storedHistory{lines: lines}, []catalog.Snapshot{full, empty}, empty,
+			catalog.Manifest{})
+		if err == nil || !strings.Contains(err.Error(), "--at full") {
+			t.Errorf("in line %s: %v", empty.Line, err)
+		}
+	}
+}

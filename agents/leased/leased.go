@@ -106,7 +106,7 @@ func (a *Agent) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, erro
 
 // Gate returns an empty baseline, because leased keys do not contain the addresses of their owners.
 func (a *Agent) Gate(context.Context, agents.Known) (agents.Baseline, error) {
-	return agents.Baseline{Detail: fmt.Sprintf("nothing to ask: the owners of %s have no address", a.opt.Prefix)}, nil
+	return agents.Baseline{Detail: fmt.Sprintf("the clients must create their keys below %s again", a.opt.Prefix)}, nil
 }
 
 // leasedKeys returns the names of the leased keys under prefix, in key order.

@@ -41,7 +41,7 @@ func (b baseline) warnings(answers []answer) (all []string) {
 		all = append(all, adviseCopy(nodes))
 	}
 	if _, known := b.primary(); !known && !b.Unused && !b.Complete {
-		all = append(all, "A node that joined after the backup may be the last primary: start it, or add it to rest")
+		all = append(all, "A node that joined after the backup may be the last primary: start it, or add its URL to `rest`")
 	}
 	if b.Overwrites && (len(b.Unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
 		all = append(all, "Patroni before 3.0.3 takes the leader key when it wakes from a hang, and the true primary "+

@@ -5,12 +5,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/state"
 )
+
+// A call is the command line of this process.
+type call struct {
+	args  []string
+	flags *pflag.FlagSet // of the command, once they are parsed
+	began time.Time
+}
 
 // shellWord matches a word as [printed.Command] writes it.
 var shellWord = regexp.MustCompile(`(?:\$?'[^']*'|\\'|\S)+`)
@@ -23,15 +32,23 @@ var replacedFlags = map[string][]string{"--at": {"at", "before"}, "--from": {"fr
 
 // answerCommands returns the call with the flags that answer its refusals: one command for each choice of the first
 // refusal that has a choice. It returns nothing if no flag answers one of them.
-func answerCommands(flags *pflag.FlagSet, args []string, refusals []agents.Refusal) (commands []string) {
+func (c call) answerCommands(refusals []agents.Refusal) (commands []string) {
+	if len(refusals) == 0 {
+		return nil
+	}
 	answers := [][]string{nil}
 	for _, r := range refusals {
-		choices := findChoices(flags, r.Flag)
+		choices := findChoices(c.flags, r.Flag)
 		if len(choices) == 0 {
 			return nil
 		}
 		if len(choices) > 1 && len(answers) > 1 {
-			continue // the next call asks, if it still has to
+			for i := range answers { // the same kind of question gets the same answer; the next call asks the others
+				if i < len(choices) && len(choices[i]) > 0 && hasFlag(answers[i], choices[i][0]) {
+					answers[i] = addFlags(answers[i], choices[i])
+				}
+			}
+			continue
 		}
 		var longer [][]string
 		for _, given := range answers {
@@ -42,11 +59,16 @@ func answerCommands(flags *pflag.FlagSet, args []string, refusals []agents.Refus
 		answers = longer
 	}
 	for _, answer := range answers {
-		if command := repeatCall(flags, args, answer); len(refusals) > 0 && !slices.Contains(commands, command) {
+		if command := c.repeat(answer); !slices.Contains(commands, command) {
 			commands = append(commands, command)
 		}
 	}
 	return commands
+}
+
+// hasFlag reports whether a flag is among the given ones, with any value.
+func hasFlag(given []string, flag string) bool {
+	return slices.ContainsFunc(given, func(g string) bool { return strings.Fields(g)[0] == strings.Fields(flag)[0] })
 }
 
 // addFlags adds flags with their values, except a second choice of the source.
@@ -91,9 +113,16 @@ func groupFlags(flags *pflag.FlagSet, words []string) (grouped []string, ok bool
 	return grouped, len(grouped) > 0
 }
 
-// repeatCall returns the command line with more flags, and without those that they replace. It never has a password.
-func repeatCall(flags *pflag.FlagSet, args, more []string) string {
-	dropped := []string{"password"}
+// repeat returns the command line with more flags, and without dropped or replaced ones. It never has a password,
+// and a time such as "5m ago" keeps the meaning that it had when the call began.
+func (c call) repeat(more []string, dropped ...string) string {
+	flags, args := c.flags, c.args
+	dropped = append(dropped, "password")
+	if at := flags.Lookup("at"); at != nil && !hasFlag(more, "--at") {
+		if ref, _ := state.ParseRef(at.Value.String(), c.began); !ref.Moment.IsZero() {
+			more = append(more, "--at "+ref.Moment.Truncate(time.Millisecond).Format(time.RFC3339Nano))
+		}
+	}
 	if user, _ := flags.GetString("user"); strings.Contains(user, ":") {
 		name, _, _ := strings.Cut(user, ":")
 		dropped, more = append(dropped, "user"), append(more, printed.Command("--user", name))
@@ -107,7 +136,7 @@ func repeatCall(flags *pflag.FlagSet, args, more []string) string {
 		name, isFlag := strings.CutPrefix(name, "--")
 		if f := flags.Lookup(name); !isFlag || f == nil || !slices.Contains(dropped, f.Name) {
 			kept = append(kept, args[0])
-		} else if !hasValue && len(args) > 1 {
+		} else if !hasValue && f.NoOptDefVal == "" && len(args) > 1 {
 			args = args[1:]
 		}
 	}

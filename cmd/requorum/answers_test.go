@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/printed"
@@ -18,6 +19,9 @@ func TestAnswerCommands(t *testing.T) {
 		{"restore c", "--at b1 or --from store|--at b3", "restore c --at b1|restore c --from store"},
 		{"restore c", "--drop-leased 'a or b'", "restore c --drop-leased 'a or b'"},
 		{"restore c", "the same command, or --replace-healthy c", "restore c|restore c --replace-healthy c"},
+		{"restore c --at now", "--empty", "restore c --empty --at 2026-01-02T16:00:00Z"},
+		{"restore c", "--keep-leased a or --drop-leased a|--keep-leased b or --drop-leased b",
+			"restore c --keep-leased a --keep-leased b|restore c --drop-leased a --drop-leased b"},
 		{"restore c", "--other-cluster|repair the store", ""},
 		{"restore c", "--at instead of --before", ""},
 		{"restore c", "--patroni-config main=FILE", ""},
@@ -33,7 +37,8 @@ func TestAnswerCommands(t *testing.T) {
 		for answer := range strings.SplitSeq(tc.answers, "|") {
 			refusals = append(refusals, agents.Refusal{Flag: answer})
 		}
-		got := strings.Join(answerCommands(cmd.Flags(), args, refusals), "|")
+		c := call{args, cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
+		got := strings.Join(c.answerCommands(refusals), "|")
 		if got = strings.ReplaceAll(got, printed.Command(os.Args[0])+" ", ""); got != tc.want {
 			t.Errorf("%s, answered by %s: got %q, want %q", tc.call, tc.answers, got, tc.want)
 		}
@@ -43,8 +48,9 @@ func TestAnswerCommands(t *testing.T) {
 func TestNextCommandCanBePasted(t *testing.T) {
 	t.Setenv("REQUORUM_DETAIL", "")
 	got := new(app).describeError(&restore.Stopped{Run: "r1", Step: restore.StepGate, Err: os.ErrClosed,
-		Next: []string{"requorum restore c  (continues from here)"}})
-	if got != "run r1 is unfinished: file already closed\n  next (continues from here):\n    requorum restore c" {
+		Next: []string{"requorum restore c  (continues)", "requorum rollback c  (undoes it)"}})
+	if got != "run r1 is unfinished: file already closed\n  other command (undoes it):\n"+
+		"    requorum rollback c\n  next command (continues):\n    requorum restore c" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -23,7 +23,7 @@ type streams struct {
 // app has the global flags and the state that all commands share.
 type app struct {
 	streams
-	args       []string // the command line
+	call
 	configFile string
 	output     string // table or json
 	quiet      bool

@@ -105,11 +105,12 @@ func (a *app) showCheck(c *check.Result) {
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	printed.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
 		catalog.Count(len(c.Problems), "problem"))
+	out := a.prose(a.out) // monitoring systems read the first line, which stays whole
 	for i, p := range c.Problems {
-		printed.Linef(a.out, "%s: %s", p.Severity, p.What)
+		printed.Linef(out, "%s: %s", p.Severity, p.What)
 		// once for all that it is about
 		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
-			printed.Linef(a.out, "  try: %s", p.Advice)
+			printed.Linef(out, "  try: %s", p.Advice)
 		}
 	}
 	for _, m := range c.Members {
@@ -121,19 +122,22 @@ func (a *app) showCheck(c *check.Result) {
 			role = ", learner"
 		}
 		if m.Error == "" {
-			printed.Linef(a.out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
+			printed.Linef(out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
 				m.Version, m.Revision,
 				catalog.Size(m.DBBytes), role)
 		}
 	}
 	for _, v := range c.Agents {
-		printed.Linef(a.out, "agent %s: %s", v.Name, v.Verdict)
+		printed.Linef(out, "agent %s: %s", v.Name, v.Verdict)
 		for _, check := range v.Checks {
 			ok := "ok"
 			if !check.OK {
 				ok = "NO"
 			}
-			printed.Linef(a.out, "  %s %s: %s", ok, check.Name, check.Detail)
+			printed.Linef(out, "  %s %s: %s", ok, check.Name, check.Detail)
 		}
+	}
+	if len(c.Problems) > 1 && c.Problems[0].Advice != "" && !a.isDetailed() {
+		printed.Linef(out, "First: %s", c.Problems[0].Advice)
 	}
 }

@@ -63,7 +63,7 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 	}
 	switch {
 	case len(problems) > 0:
-		fmt.Fprintln(a.err, problems.Error())
+		fmt.Fprintln(a.prose(a.err), problems.Error())
 		a.printNote("%s: %s", path, catalog.Count(len(problems), "problem"))
 		return codeError{exitUsage}
 	case a.json():

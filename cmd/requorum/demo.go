@@ -62,7 +62,7 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
-	o := demo.Options{Dir: dir, Open: shown.demoProduct, Out: shown.out, Log: a.log()}
+	o := demo.Options{Dir: dir, Open: shown.demoProduct, Out: shown.prose(shown.out), Log: a.log()}
 	if storeURL != "" {
 		store, err := config.ParseStoreURL(storeURL)
 		if err != nil {
@@ -137,6 +137,7 @@ func (a *app) demoProduct(configFile string) (p demo.Product, err error) {
 	keys := *t.app // the history commands load the configuration themselves
 	keys.configFile = configFile
 	p.Log = func(ctx context.Context, prefix string) error {
+		keys.args = []string{"log", "demo", prefix, "--prefix"} // for its advice
 		return keys.changes(ctx, changesFlags{}, "demo", dbfile.WithPrefix(prefix))
 	}
 	p.RestoreKeys = func(ctx context.Context, prefix string, revision int64) error {

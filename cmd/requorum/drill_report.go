@@ -59,7 +59,7 @@ func (t *target) showDrill(r drills.Report) {
 	}
 	w.files()
 	if !t.isDetailed() {
-		w.line("%s: %s", r.Cluster, verdict)
+		w.line("Drill of %s: %s", r.Cluster, verdict)
 	}
 }
 

@@ -14,7 +14,7 @@ var advised = regexp.MustCompile("(^|[ \"`(])requorum (backup|check|config check
 
 // finishText prepares a message for a person: its commands get the -c of this call, and its lines fit the screen.
 func (a *app) finishText(text string) string {
-	if a.configFile != "" {
+	if a.configFile != "" && !strings.Contains(text, " [flags]") { // a synopsis is no advice
 		text = advised.ReplaceAllString(text, "${1}"+strings.ReplaceAll(a.commandPrefix(), "$", "$$")+"${2}")
 	}
 	if a.isDetailed() {

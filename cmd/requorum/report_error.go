@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -37,10 +40,14 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 		fmt.Fprintf(a.out, "UNKNOWN: %s\n", first)
 	}
 	advice := adviceFor(err)
+	as, _ := cmd.Flags().GetString("as")
+	if name := cmp.Or(as, cmd.Flags().Arg(0)); name != "" && strings.Contains(cmd.Use, "CLUSTER") {
+		advice = strings.ReplaceAll(advice, "CLUSTER", printed.Command(name))
+	}
 	if advice != "" {
 		fmt.Fprintf(a.prose(a.err), "  %s\n", advice)
 	}
-	if commands := answerCommands(cmd.Flags(), a.args, refusals); len(commands) > 0 && rest == nil {
+	if commands := a.answerCommands(refusals); len(commands) > 0 && rest == nil {
 		fmt.Fprintf(a.err, "To continue all the same:\n  %s\n", strings.Join(commands, "\nor:\n  "))
 	}
 	if a.json() {
@@ -49,18 +56,28 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 	}
 }
 
-// describeError returns the text of an error. Without -v, each command that continues a run has a line of its own.
+// describeError returns the text of an error. Without -v, each command for an unfinished run has a line of its own, and
+// the one that continues is the last.
 func (a *app) describeError(err error) string {
-	text := err.Error()
-	if stopped, ok := errors.AsType[*restore.Stopped](err); ok && !a.isDetailed() {
-		for _, next := range stopped.Next {
-			if command, does, explained := strings.Cut(next, "  ("); explained {
-				text = strings.Replace(text, ": "+next, " ("+does+":\n    "+command, 1)
-			}
-		}
-		text = strings.Replace(text, fmt.Sprintf(" stopped at %q:", stopped.Step), " is unfinished:", 1)
+	stopped, ok := errors.AsType[*restore.Stopped](err)
+	if !ok || a.isDetailed() {
+		return err.Error()
 	}
-	return text
+	state := *stopped
+	state.Next = nil
+	text := strings.Replace(state.Error(), fmt.Sprintf(" stopped at %q:", state.Step), " is unfinished:", 1)
+	for i, next := range slices.Backward(stopped.Next) {
+		label := "other command"
+		if i == 0 {
+			label = "next command"
+		}
+		command, does, explained := strings.Cut(next, "  (")
+		if explained {
+			label += " (" + does
+		}
+		text += "\n  " + label + ":\n    " + command
+	}
+	return strings.Replace(err.Error(), stopped.Error(), text, 1)
 }
 
 // splitRefusals returns the refusals in an error and the rest of the error. If the error has further text around the
@@ -134,8 +151,9 @@ func adviceFor(err error) string {
 		return "give the key that fits as identity_file in the configuration; show, verify and export also take " +
 			"--identity-file FILE"
 	case errors.Is(err, restore.ErrAgents) && !errors.As(err, &stopped):
-		return "Do not restore again. First do what the report names as next. Afterwards `requorum check CLUSTER` " +
-			"shows the state, and warns until you run: requorum runs acknowledge CLUSTER RUN"
+		return "Do not restore again. Repair what is marked NO, and then: requorum check CLUSTER"
+	case errors.Is(err, restore.ErrPartly):
+		return "To see what is left to do: requorum check CLUSTER"
 	case errors.As(err, new(notInBackups)):
 		return "requorum list shows the backups; --at also accepts the ID of one"
 	case errors.Is(err, restore.ErrNothingToRestore), errors.Is(err, catalog.ErrNothingToRestore):

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -119,11 +117,7 @@ func (t *target) showPlan(plan restore.Plan, err error) error {
 		t.printPlan(t.out, plan)
 	}
 	if err == nil && t.brief != nil {
-		args := slices.DeleteFunc(slices.Clone(t.args), func(arg string) bool {
-			return strings.HasPrefix(arg, "--plan") || strings.HasPrefix(arg, "--dry-run")
-		})
-		fmt.Fprint(t.out, printed.Wrap("Nothing was changed. To do it: "+
-			printed.Command(slices.Insert(args, 0, os.Args[0])...)+"\n"))
+		fmt.Fprint(t.out, printed.Wrap("Nothing was changed. To do it: "+t.repeat(nil, "plan", "dry-run")+"\n"))
 	}
 	return err
 }

@@ -31,6 +31,7 @@ func newRoot(a *app) *cobra.Command {
 			if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
 				return err
 			}
+			a.flags = cmd.Flags()
 			a.startReporter()
 			return nil
 		},

@@ -76,18 +76,18 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 		case f.dryRun:
 			verb = "would remove"
 		}
-		fmt.Fprintf(a.out, "%s: %s %s\n", k.Member, verb, k.Dir)
+		fmt.Fprintf(a.prose(a.out), "%s: %s %s\n", k.Member, verb, k.Dir)
 		switch {
 		case k.Saved != "":
-			fmt.Fprintf(a.out, "  saved as backup %s\n", k.Saved)
+			fmt.Fprintf(a.prose(a.out), "  saved as backup %s\n", k.Saved)
 		case k.Unsaved != "" && !k.Refused && !f.discardWrites:
-			fmt.Fprintf(a.out, "  would save it first, because no backup has: %s\n", k.Unsaved)
+			fmt.Fprintf(a.prose(a.out), "  would save it first, because no backup has: %s\n", k.Unsaved)
 		case k.Unsaved != "":
-			fmt.Fprintf(a.out, "  no backup has: %s\n", k.Unsaved)
+			fmt.Fprintf(a.prose(a.out), "  no backup has: %s\n", k.Unsaved)
 		}
 	}
 	if len(kept) == 0 && err == nil {
-		a.printNote("nothing is kept")
+		a.printNote("there are no old data dirs")
 	}
 	return err
 }

@@ -213,10 +213,11 @@ func (a *app) showVerification(v backup.Verification, err error) {
 	}
 	fmt.Fprintf(a.out, "%s: %s (%s)\n", v.ID, verdict, v.Scope)
 	for _, c := range v.Checks {
-		mark := "ok"
-		if !c.OK {
-			mark = "NO"
+		switch {
+		case !c.OK:
+			fmt.Fprintf(a.prose(a.out), "  NO %s: %s\n", c.Name, c.Detail)
+		case a.isDetailed():
+			fmt.Fprintf(a.out, "  ok %s: %s\n", c.Name, c.Detail)
 		}
-		fmt.Fprintf(a.out, "  %s %s: %s\n", mark, c.Name, c.Detail)
 	}
 }

@@ -63,6 +63,8 @@ func (w *Writer) effect(e *effect.Finding) {
 	case e == nil, e.Summary == w.quietEffect:
 	case e.Unknown != "":
 		w.line("  What this undoes %s.", e.Summary)
+	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
+		w.line("  Writes may be lost: %s.", e.Doubt)
 	default:
 		w.line("  This %s.", e.Summary)
 	}
@@ -71,7 +73,7 @@ func (w *Writer) effect(e *effect.Finding) {
 // Note writes notes of the run.
 func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
-		w.line("  note: %s", note)
+		w.line("  note: %s", strings.ReplaceAll(note, "\n", "; "))
 	}
 }
 

@@ -40,7 +40,9 @@ func (w *Writer) Plan(p restore.Plan) {
 	if len(p.Without) > 0 && p.Replace == nil {
 		w.line("  Left out: %s.", join(p.Without))
 	}
-	w.checks(p.Checks)
+	w.checks(slices.DeleteFunc(slices.Clone(p.Checks), func(c restore.Check) bool {
+		return c.Name == "survivors" && (w.resumes || reverts(p) || p.Kind == restore.PlanRollback) // advises a start
+	}))
 	w.Note(p.Notes...)
 }
 
@@ -68,7 +70,7 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		return "nothing: the new etcd is empty"
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
-	case s.Kind == "store":
+	case s.Kind == "store" && !s.Time.IsZero():
 		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	}
 	if p.Prepared != nil {
@@ -109,7 +111,7 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	case s.Kind == restore.FromEmpty:
 		w.line("  All keys are lost, except the settings of Patroni.")
 	case p.Elsewhere != "", isCompared && e != nil && e.Unknown == "":
-	case s.Kind == "store" && !s.Past:
+	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
 		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
 	default:
 		w.line("  Writes after revision %d are lost.", s.Revision)
@@ -130,16 +132,22 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	}
 }
 
-// describeAgents writes the leased keys that no agent writes again, the primaries, and the warnings of all agents.
+// describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.
 func (w *Writer) describeAgents(p restore.Plan) {
-	var unowned []string
+	var removed []string
+	owned := 0
 	for _, g := range p.Ghosts {
-		if g.Agent == "" {
-			unowned = append(unowned, fmt.Sprintf("%d below %s", g.Count, g.Prefix))
+		if g.Agent != "" {
+			owned += g.Count
+			continue
 		}
+		removed = append(removed, fmt.Sprintf("%d below %s", g.Count, g.Prefix))
 	}
-	if len(unowned) > 0 {
-		w.line("  Leased keys are removed: %s.", join(unowned))
+	if owned > 0 {
+		removed = append(removed, fmt.Sprintf("%d that agents create again", owned))
+	}
+	if len(removed) > 0 {
+		w.line("  Leased keys are left out: %s.", join(removed))
 	}
 	var warnings groups
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Gate)), func(n string) bool { return p.Gate[n].Detail == "" })

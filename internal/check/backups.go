@@ -109,7 +109,10 @@ func missingCopies(ctx context.Context, repo *repository.Repository, name string
 // or a mark protects it. The last one is what shows whether an etcd that was started empty has lost data.
 func missingBackups(ctx context.Context, repo *repository.Repository, name string, lines []catalog.Line,
 	snaps []catalog.Snapshot, newest catalog.Snapshot) (problems []health.Finding) {
-	isUndecided := func(l catalog.Line) bool { return l.Line == newest.Line && l.Empty && l.Unconfirmed() }
+	current, _ := catalog.Current(lines)
+	isUndecided := func(l catalog.Line) bool { // unless a later line has replaced it
+		return l.Line == newest.Line && l.Empty && l.Unconfirmed() && l.Time.After(current.Time)
+	}
 	isGood := func(s catalog.Snapshot) bool { return s.Current && !s.Failed() }
 	switch lost := repo.LostBackup(ctx, lines, snaps); {
 	case slices.ContainsFunc(lines, isUndecided) && !slices.ContainsFunc(snaps, isGood):

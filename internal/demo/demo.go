@@ -275,7 +275,7 @@ func (d *demo) loseCluster(ctx context.Context) error {
 	}
 	kept, lost := d.app.upTo(d.result.Backup.Revision)
 	d.print("         %d orders are in the backup. %d came after it and are lost with the disks.", len(kept), lost)
-	d.print("         A plain restore would bring back %s's leader key for a whole TTL: a ghost. %[1]s would "+
+	d.print("         A plain restore would bring back %s's leader key for a whole TTL. %[1]s would "+
 		"find its own",
 		names[0])
 	d.print("         name there and lead, although it has missed writes. With Patroni that loses committed rows.")
@@ -310,7 +310,7 @@ func (d *demo) summarize() {
 	}
 	r, keys := d.result.Restore, d.result.Keys
 	d.print("\n%s", verdict)
-	d.print("  RPO %.1f s, RTO %.1f s, %d ghosts removed, agents: %s, %d of %d orders of the backup intact, "+
+	d.print("  RPO %.1f s, RTO %.1f s, %d old leased keys removed, agents: %s, %d of %d orders of the backup intact, "+
 		"%.0f s in all",
 		r.RPOSeconds, r.RTOSeconds, keys["ghosts"], strings.Join(back, ", "), keys["held"]-keys["lost"], keys["held"],
 		d.result.Seconds)

@@ -236,7 +236,7 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 		open.Parent = own.Line
 	}
 	if len(lines) > 0 {
-		alerts = append(alerts, "a new line was opened that no requorum run opened: "+reason+
+		alerts = append(alerts, "a new history has begun without a restore: "+reason+
 			"; either the cluster was rebuilt by other means, or another cluster is backed up under this name")
 	}
 	return "", open, alerts

@@ -71,22 +71,22 @@ func TestContinue(t *testing.T) {
 		}},
 		{"rebuilt under the same URLs and token: a lower revision", []step{
 			{1, clusterA, 100, 2, 1, "first backup", ""},
-			{2, clusterA, 99, 2, 2, "revision 99 is below 100", "no requorum run opened"},
+			{2, clusterA, 99, 2, 2, "revision 99 is below 100", "without a restore"},
 			{3, clusterA, 120, 2, 2, "", ""},
 		}},
 		{"rebuilt under the same URLs and token: a lower term", []step{
 			{1, clusterA, 100, 7, 1, "first backup", ""},
-			{2, clusterA, 5000, 2, 2, "raft term 2 is below 7", "no requorum run opened"},
+			{2, clusterA, 5000, 2, 2, "raft term 2 is below 7", "without a restore"},
 			{3, clusterA, 5001, 2, 2, "", ""},
 		}},
 		{"rebuilt by hand: an unknown cluster id", []step{
 			{1, clusterA, 100, 2, 1, "first backup", ""},
-			{2, clusterB, 5000, 20, 2, "cluster id bbbbbbbbbbbbbbbb is unknown", "no requorum run opened"},
+			{2, clusterB, 5000, 20, 2, "cluster id bbbbbbbbbbbbbbbb is unknown", "without a restore"},
 			{3, clusterB, 5001, 20, 2, "", ""},
 		}},
 		{"two clusters under one name take turns", []step{
 			{1, clusterA, 100, 2, 1, "first backup", ""},
-			{2, clusterB, 7, 3, 2, "is unknown", "no requorum run opened"},
+			{2, clusterB, 7, 3, 2, "is unknown", "without a restore"},
 			{3, clusterA, 110, 2, 1, "", "two clusters share one name"},
 			{4, clusterB, 9, 3, 2, "", "two clusters share one name"},
 			{5, clusterA, 120, 2, 1, "", "two clusters share one name"},
@@ -95,9 +95,9 @@ func TestContinue(t *testing.T) {
 		}},
 		{"the newest line of a cluster id counts, not the best fitting", []step{
 			{1, clusterA, 1000, 2, 1, "first backup", ""},
-			{2, clusterA, 500, 2, 2, "is below", "no requorum run opened"},
+			{2, clusterA, 500, 2, 2, "is below", "without a restore"},
 			{3, clusterA, 2000, 2, 2, "", ""},
-			{4, clusterA, 1500, 2, 3, "revision 1500 is below 2000", "no requorum run opened"},
+			{4, clusterA, 1500, 2, 3, "revision 1500 is below 2000", "without a restore"},
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
