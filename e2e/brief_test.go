@@ -95,3 +95,12 @@ func TestEtcdctlSpellings(t *testing.T) {
 	s.typed("mkdir home; "+env+"requorum -c new.yaml init b --store '~/st' --unencrypted"+spool, command.ExitOK)
 	s.typed("test -d home/st/b && requorum -c new.yaml backup b", command.ExitOK)
 }
+
+// After a plain start of etcd, Patroni promotes a replica if the primary is off. Only a restore waits for it.
+func TestAdviceToStartWarnsOfPatroni(t *testing.T) {
+	s := newSingleSite(t)
+	s.cluster = "    agents: [{patroni: {scope: main}}]"
+	s.configure()
+	s.Kill(t)
+	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "ONLY if Patroni runs on the last primary")
+}

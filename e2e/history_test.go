@@ -192,13 +192,13 @@ func TestPutDeletedKeysBack(t *testing.T) {
 		"nothing to write",
 		"leave      /service/main/history  (Patroni owns it)")
 	s.run("restore-keys", "dcs", "--prefix", "/service/", "--at", good, "--yes", "--overwrite").Exits(t, command.ExitOK,
-		"create     /service/main/config", "1 of 1 keys written")
+		"create     /service/main/config", "1 of 1 key written")
 	etcdtest.Put(t, client, "/service/main/config", `{"ttl":30,"pause":true,"requorum_hold":{"pauses":true}}`)
 	s.run("restore-keys", "dcs", "--prefix", "/service/", "--at", good, "--yes", "--overwrite").Exits(t, command.ExitOK,
 		"nothing to write", "a restore holds the scope")
 	s.run("restore-keys", "dcs", "--prefix", "/app/counter", "--at", good, "--yes", "--overwrite").Exits(t,
 		command.ExitOK,
-		"overwrite  /app/counter", "1 of 1 keys written")
+		"overwrite  /app/counter", "1 of 1 key written")
 }
 
 // TestOpenThePast reads a past revision with a client. A key has a lease that has expired since.

@@ -37,10 +37,7 @@ func TestInit(t *testing.T) {
 	if !strings.Contains(r.Stdout, "encrypted to 1 recipient") {
 		t.Errorf("no encrypted backup was taken:\n%s", r.Stdout)
 	}
-	if lines := strings.Split(strings.TrimSpace(r.Stderr), "\n"); !strings.Contains(lines[len(lines)-1],
-		"Copy requorum.key") {
-		t.Errorf("the last line does not tell to keep a copy of the key:\n%s", r.Stderr)
-	}
+	r.Exits(t, command.ExitOK, "IMPORTANT: Copy requorum.key")
 
 	run("config", "check").Exits(t, command.ExitOK)
 	run("restore", "dcs", "--plan", "--replace-healthy", "dcs").Exits(t, command.ExitOK)

@@ -281,7 +281,7 @@ func TestCopyHasNoRPO(t *testing.T) {
 	s.run("import", "dcs", "copy.db", "-o", "json").Exits(t, command.ExitOK).Decode(t, &imported)
 	for _, source := range []string{"--from=file:copy.db", "--at=" + imported.ID} {
 		s.lose()
-		s.run("restore", "dcs", "--yes", source, "-o", "json").Exits(t, command.ExitOK, `"rpo_seconds": null`,
-			"its data can be older")
+		s.run("restore", "dcs", "--yes", source, "--target-version", string(etcdtest.Latest), "-o", "json").
+			Exits(t, command.ExitOK, `"rpo_seconds": null`, "its data can be older")
 	}
 }

@@ -163,7 +163,7 @@ func TestRestoreKeysStaysBelowQuota(t *testing.T) {
 			etcdtest.Delete(t, client, "/fill/", prefix)
 			s.run("restore-keys", "dcs", "--all-keys", "--yes").
 				Exits(t, command.ExitRefused, "free of its quota", "--ignore-quota")
-			s.run("restore-keys", "dcs", "--key", fill.Key(1), "--yes").Exits(t, command.ExitOK, "1 of 1 keys")
+			s.run("restore-keys", "dcs", "--key", fill.Key(1), "--yes").Exits(t, command.ExitOK, "1 of 1 key ")
 
 			etcdtest.Compact(t, client, etcdtest.Revision(t, client)) // as advised
 			if _, err := client.Defragment(t.Context(), s.endpoints[0]); err != nil {
@@ -264,7 +264,7 @@ func TestUndoLeavesWhatAClientWrote(t *testing.T) {
 	r := answer()
 	r.Exits(t, command.ExitPartly, "1 of 3 keys written")
 	id := regexp.MustCompile(`--undo (\w+)`).FindStringSubmatch(r.Stdout)[1]
-	s.run("restore-keys", "dcs", "--undo", id, "--yes").Exits(t, command.ExitOK, "1 of 1 keys written")
+	s.run("restore-keys", "dcs", "--undo", id, "--yes").Exits(t, command.ExitOK, "1 of 1 key written")
 }
 
 // A member that was started as a cluster of its own would get the keys alone.

@@ -155,7 +155,7 @@ func TestRestoreKeysAtUncertainMoment(t *testing.T) {
 	s.backup()
 	etcdtest.Delete(t, client, "/app/02")
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", at, "--yes").
-		Exits(t, command.ExitPartly, "leave      /app/01  (may have changed", "create     /app/02", "1 of 1 keys")
+		Exits(t, command.ExitPartly, "leave      /app/01  (may have changed", "create     /app/02", "1 of 1 key ")
 	s.put(1, 1) // as in the state that is found, which may be older than its deletion
 	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitPartly, "is not known")
 }
@@ -169,7 +169,7 @@ func TestRestoreKeysInGap(t *testing.T) {
 	etcdtest.Compact(t, s.Client(t), s.put(4, 5))
 	s.backup()
 	etcdtest.Delete(t, s.Client(t), "/app/", prefix)
-	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitOK, "1 of 1 keys")
+	s.run("restore-keys", "dcs", "--key", "/app/01", "--at", at, "--yes").Exits(t, command.ExitOK, "1 of 1 key ")
 	s.run("restore-keys", "dcs", "--prefix", "/app/", "--at", at, "--yes").
 		Exits(t, command.ExitPartly, "leave      /app/02  (may have changed", "nothing to write")
 	s.run("restore-keys", "dcs", "--key", "/app/03", "--at", at, "--yes").Exits(t, command.ExitPartly, "is not known")

@@ -65,8 +65,8 @@ func (r *restoration) checkStopped(o *observation) []Check {
 		return nil
 	}
 	return []Check{{Name: "survivors", Status: CheckWarning,
-		Detail: fmt.Sprintf("a quorum still has its data (%s), so it may be enough to start etcd; see: %s",
-			strings.Join(there, ", "), r.commandLine("check"))}}
+		Detail: fmt.Sprintf("a quorum still has its data (%s), so it may be enough to start etcd%s; see: %s",
+			strings.Join(there, ", "), r.cautionAgainstStart(), r.commandLine("check"))}}
 }
 
 // checkUnconfigured warns of members of the old cluster that the new one will not have.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/agents"
 )
 
 // DiagnosisState is what is known of a cluster that does not answer as it should.
@@ -51,7 +53,8 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	fit := slices.DeleteFunc(r.restartableMembers(o), func(name string) bool { return unfit[name] != "" })
 	if d.Advice = startAdvice(fit, r.countLeaderless(o), majority(len(r.Members))); d.Advice != "" && !forked {
-		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"
+		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
+			r.cautionAgainstStart()
 		return d, nil
 	}
 	if refused := r.refuseQuorum(o, lists); len(refused) > 0 {
@@ -71,6 +74,15 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	d.State, d.What = StateLost, "the quorum is lost: "+strings.Join(found, "; ")
 	d.Advice = r.commandLine("restore", "--plan")
 	return d, nil
+}
+
+// cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
+func (r *restoration) cautionAgainstStart() string {
+	if !slices.ContainsFunc(r.Agents, func(c agents.Configured) bool { _, held := c.Agent.(agents.Seeder); return held }) {
+		return ""
+	}
+	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +
+		"If in doubt, restore, which waits for the primary"
 }
 
 // countLeaderless counts the members that run and have no quorum.

@@ -61,7 +61,7 @@ func TestDescribeStage(t *testing.T) {
 	}
 	r := newRestoration(&Options{Members: []Placed{{}, {}}})
 	if !slices.ContainsFunc(r.planSteps(&restoreRun),
-		func(s Step) bool { return s.Does == "build 2 new data dirs beside the old ones" }) {
+		func(s Step) bool { return s.Does == "build new data dirs beside the old ones, 2 in all" }) {
 		t.Error("a plan does not say how many data dirs are built")
 	}
 }

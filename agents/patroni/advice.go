@@ -58,8 +58,9 @@ func (h hold) adviseSplit(s *scope) string {
 			"already, only an earlier copy has these rows. Then keep %[2]s with --accept-unverified %[4]s, or stop and "+
 			"copy it too, and start Patroni on %[3]s", h.Split, h.Replaced, h.Successor, s.word())
 	}
-	return fmt.Sprintf("%s. Each may have rows that the other lacks. Stop Patroni and then PostgreSQL on %s, copy its "+
-		"data directory, and leave it off until the restore has ended. Or give rows up with --accept-unverified %s: "+
+	return fmt.Sprintf("%s. Each may have rows that the other lacks: keep the one that your clients use. To give %s "+
+		"up, stop Patroni and then PostgreSQL on %[2]s, copy its data directory, and leave it off until the restore has "+
+		"ended. Or give rows up with --accept-unverified %s: "+
 		"those of %[2]s once it is no primary, or else those of nodes whose Patroni you stop",
 		h.Split, h.Replaced, s.word())
 }

@@ -51,7 +51,6 @@ type contender struct {
 	leads      bool  // it runs a primary and has the leader key
 	chosen     bool  // the hold has released it, or a person was asked
 	undecided  bool  // an earlier hold has found the data of a primary on it, and has released no node
-	witnessed  bool  // it is proven, and was released, or its Patroni has run since etcd was lost
 	handedOver int64 // the timeline on which it had stopped before etcd was lost, or 0
 }
 

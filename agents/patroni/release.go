@@ -161,7 +161,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 	if rivals := findRivals(primary, nodes, r.base.Then); len(rivals) > 0 && s.scope.reserved != nil {
 		return nil, adviseChoice(primary, rivals) + " " + s.scope.word()
 	}
-	if s.scope.reserved != nil && !primary.witnessed {
+	if s.scope.reserved != nil && primary.evidence != proven {
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
 		for _, n := range nodes {
 			switch {
@@ -349,11 +349,8 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 			n.evidence, n.undecided = primaryData, h.Undecided
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
-		gate := r.base.node(w.base)
-		isReleased := h.Released != "" && h.Released == n.Name
-		n.chosen = isReleased && n.evidence == proven || h.Split != "" && r.givesUp
-		n.witnessed = n.evidence == proven && (gate.Led != "" || gate.Seen > 0 || isReleased)
-		n.HandedOver, n.handedOver = gate.HandedOver, r.handedOver[w.base]
+		n.chosen = h.Released != "" && h.Released == n.Name && n.evidence == proven || h.Split != "" && r.givesUp
+		n.HandedOver, n.handedOver = r.base.node(w.base).HandedOver, r.handedOver[w.base]
 		nodes = append(nodes, n)
 	}
 	if !accepted {
@@ -380,9 +377,13 @@ func (r *release) notice(w answer, h hold) {
 	}
 	gate, seen := r.base.node(w.base), noEvidence
 	switch {
+	case w.isPrimary() && h.Released != "" && h.Released == cmp.Or(w.name, r.base.Names[w.base]):
+		seen = proven
+	case w.isPrimary(): // a person may have promoted it
+		seen = primaryData
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
-	case w.isPrimary(), h.Mode == nil && gate.Seen > 0 && !gate.HandedOver && w.lsn() > 0 &&
-		!r.base.isBehind(w.nodeState("")) && w.whyPrimary(gate.Seen) != "":
+	case h.Mode == nil && gate.Seen > 0 && !gate.HandedOver && w.lsn() > 0 && !r.base.isBehind(w.nodeState("")) &&
+		(gate.Position.Timeline == 0 || w.Timeline <= gate.Position.Timeline) && w.whyPrimary(gate.Seen) != "":
 		seen = proven
 	case w.hasPrimaryData():
 		seen = primaryData

@@ -851,3 +851,14 @@ func TestRollbackMakesNoChoice(t *testing.T) {
 		replicaAt(2, 0x6000))
 	w.expect(60, "paused", "db2 (timeline 2, LSN 0/6000) may have rows")
 }
+
+// The restore waits for db1, and a person promotes the replica meanwhile.
+func TestPromotionDuringTheHold(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, replicaAt(3, 0x4000))
+	w.nodes["db2"] = primaryAt(4, 0x5000)
+	if w.expect(60, "paused", "may have been replaced by db1"); !w.isFenced() {
+		t.Error("db2 can take the leader key")
+	}
+	w.nodes["db2"] = demotedAt(4, 0x5000)
+	w.expect(60, "paused", "the newest rows may be on db1")
+}

@@ -31,7 +31,7 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 		case n.Position.Timeline < at.Timeline:
 			hasLed := candidate.Name == then.Leader && n.Position.Timeline <= then.Timeline && n.evidence < primaryData
 			isRival = !isElected && !hasLed || n.undecided && !candidate.chosen
-		case !candidate.witnessed: // a timeline has one primary, which no replica outruns
+		case candidate.evidence != proven: // a timeline has one primary, which no replica outruns
 			isRival = n.evidence >= ledTimeline || isSecond || at.less(n.Position)
 		}
 		if isRival {

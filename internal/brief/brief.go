@@ -73,7 +73,11 @@ func (w *Writer) effect(e *effect.Finding) {
 // Note writes notes of the run.
 func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
-		w.line("  note: %s", strings.ReplaceAll(note, "\n", "; "))
+		label := "note:"
+		for text := range strings.Lines(note) { // such as commands
+			w.line("  %s %s", label, strings.TrimSpace(text))
+			label = "     "
+		}
 	}
 }
 

@@ -44,11 +44,11 @@ func (w *Writer) Done(stage, detail string) {
 
 // Waiting shows from time to time why a verdict is not final. It is safe for concurrent use.
 func (w *Writer) Waiting(v agents.Verdict) {
-	i := slices.IndexFunc(v.Checks, func(c agents.Check) bool { return !c.OK })
-	if i < 0 {
+	failed := failedChecks(v)
+	if len(failed) == 0 {
 		return
 	}
-	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), cmp.Or(v.Checks[i].Detail, v.Checks[i].Name))
+	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), cmp.Or(failed[0].Detail, failed[0].Name))
 	w.waiting.Lock()
 	defer w.waiting.Unlock()
 	if w.waited.IsZero() {
@@ -79,6 +79,9 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isInError)...)
 	w.line("")
 	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
+	if slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 }) {
+		took += ", but see the remarks above"
+	}
 	switch {
 	case !r.OK:
 	case w.plan.Replace != nil:
@@ -99,7 +102,7 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 func (w *Writer) verdicts(all []agents.Verdict) {
 	var fine groups
 	for _, v := range all {
-		failed := slices.DeleteFunc(slices.Clone(v.Checks), func(c agents.Check) bool { return c.OK })
+		failed := failedChecks(v)
 		switch {
 		case v.Unfinished != "": // the error has the reason, from which the failed checks follow
 			w.line("  NO  %s: not released yet", title(v.Name))
@@ -150,4 +153,8 @@ func describeVerdict(v agents.Verdict) string {
 		parts = append(parts, "a loss of rows is not excluded")
 	}
 	return strings.Join(parts, "; ")
+}
+
+func failedChecks(v agents.Verdict) []agents.Check {
+	return slices.DeleteFunc(slices.Clone(v.Checks), func(c agents.Check) bool { return c.OK })
 }

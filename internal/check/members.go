@@ -203,6 +203,9 @@ func (c *Result) diagnosed(d restore.Diagnosis, o health.Observation) health.Fin
 		c.Serving = health.ServingNo
 		p.What, p.Advice = "quorum lost: "+d.Advice, "systemctl start etcd on the host, or however it is run "+
 			"there: the members' data is there"
+		if _, caution, ok := strings.Cut(d.What, ". "); ok {
+			p.Advice += ". " + caution
+		}
 	case restore.StateLost:
 		c.Serving = health.ServingNo
 	case restore.StateUnknown:
