@@ -99,8 +99,16 @@ func TestEtcdctlSpellings(t *testing.T) {
 // After a plain start of etcd, Patroni promotes a replica if the primary is off. Only a restore waits for it.
 func TestAdviceToStartWarnsOfPatroni(t *testing.T) {
 	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	s.Kill(t)
+	if plan := s.typed("requorum restore dcs --plan", command.ExitOK); strings.Contains(plan, "start etcd") {
+		t.Errorf("only check knows whether a start is safe, but the plan advises one:\n%s", plan)
+	}
+	if advice := s.typed("requorum check dcs --wait 0", 2); strings.Contains(advice, "Patroni") {
+		t.Errorf("no Patroni is configured:\n%s", advice)
+	}
 	s.cluster = "    agents: [{patroni: {scope: main}}]"
 	s.configure()
-	s.Kill(t)
 	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "ONLY if Patroni runs on the last primary")
 }

@@ -58,17 +58,6 @@ func (r *restoration) checkSizes(o *observation, size int64) (checks []Check) {
 	return checks
 }
 
-// checkStopped warns of a cluster that may only have to be started.
-func (r *restoration) checkStopped(o *observation) []Check {
-	there := r.restartableMembers(o)
-	if len(o.healthy) > 0 || len(there) < majority(len(r.Members)) {
-		return nil
-	}
-	return []Check{{Name: "survivors", Status: CheckWarning,
-		Detail: fmt.Sprintf("a quorum still has its data (%s), so it may be enough to start etcd%s; see: %s",
-			strings.Join(there, ", "), r.cautionAgainstStart(), r.commandLine("check"))}}
-}
-
 // checkUnconfigured warns of members of the old cluster that the new one will not have.
 func (r *restoration) checkUnconfigured(ctx context.Context, o *observation) (checks []Check) {
 	if o.last == nil {

@@ -78,7 +78,10 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 
 // cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
 func (r *restoration) cautionAgainstStart() string {
-	if !slices.ContainsFunc(r.Agents, func(c agents.Configured) bool { _, held := c.Agent.(agents.Seeder); return held }) {
+	if !slices.ContainsFunc(r.Agents, func(c agents.Configured) bool {
+		_, isConfigured := c.Agent.(agents.Reporter)
+		return isConfigured && c.Kind == "patroni"
+	}) {
 		return ""
 	}
 	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +

@@ -40,9 +40,7 @@ func (w *Writer) Plan(p restore.Plan) {
 	if len(p.Without) > 0 && p.Replace == nil {
 		w.line("  Left out: %s.", join(p.Without))
 	}
-	w.checks(slices.DeleteFunc(slices.Clone(p.Checks), func(c restore.Check) bool {
-		return c.Name == "survivors" && (w.resumes || reverts(p) || p.Kind == restore.PlanRollback) // advises a start
-	}))
+	w.checks(p.Checks)
 	w.Note(p.Notes...)
 }
 
@@ -105,7 +103,10 @@ func (w *Writer) describeCluster(p restore.Plan) {
 // describeLoss writes which writes are lost. A backup alone never shows that there were none.
 func (w *Writer) describeLoss(p restore.Plan) {
 	s, e := p.Source, p.Effect
-	isCompared := p.LastServed.Basis == stillServes || len(p.Disks) > 0 && s.Gap == ""
+	isCompared := p.LastServed.Basis == stillServes || s.Gap == "" &&
+		slices.ContainsFunc(slices.Collect(maps.Values(p.Disks)), func(l restore.RaftLog) bool {
+			return l.DBRevision > 1 || l.Change > 0 // a member that was started empty shows nothing
+		})
 	isClean := e != nil && e.IsEmpty() && !e.Forked && e.Unknown+e.Later+e.Doubt == ""
 	switch {
 	case s.Kind == restore.FromEmpty:
