@@ -252,7 +252,8 @@ func (r *Repository) Continue(ctx context.Context, observed catalog.Seen) (line 
 		if len(silent) == 0 || len(silent) == len(r.stores) {
 			alerts = append(alerts, "the line was chosen by what could be read: "+partial.Error())
 		} else {
-			r.log.Warn("not all stores could be read to find the history of the cluster", "stores", slices.Sorted(maps.Keys(silent)))
+			r.log.Warn("not all stores could be read to find the history of the cluster",
+				"stores", slices.Sorted(maps.Keys(silent)))
 		}
 	}
 	id, open, more := catalog.Continue(lines, newest, observed)
