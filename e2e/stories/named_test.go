@@ -88,7 +88,9 @@ func (c *call) sources(v view) []replica {
 // isClear reports whether requorum can know which history is the current one, and which members are right.
 func (s *site) isClear(v view) bool {
 	newest := v.history.newest(v.disks)
-	right := filter(v.disks, func(d replica) bool { return !d.diverged && v.history.index(d) == newest })
+	right := filter(v.disks, func(d replica) bool { // a member that restarted empty has no vote
+		return !d.diverged && d.revision > 1 && v.history.index(d) == newest
+	})
 	if len(right) < 2 && anyDiverged(v.disks) {
 		return false
 	}
