@@ -37,6 +37,8 @@ type PatroniNode struct {
 	Written   time.Time       // when PostgreSQL last wrote WAL, or the zero time
 	Timeline  int64           // of that WAL if the data directory is a primary's, else 0
 	Promoted  time.Time       // when its newest timeline began, or the zero time
+	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest. It may be nil.
+	Forks map[int64]uint64
 }
 
 // Seeds are what the programs of the configured agents must find in a new, empty cluster.

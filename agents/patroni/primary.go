@@ -48,10 +48,11 @@ type contender struct {
 	err        error    // why it does not answer, or nil
 	lastSeen   position // zero if unknown
 	evidence   evidence
-	leads      bool  // it runs a primary and has the leader key
-	chosen     bool  // the hold has released it, or a person was asked
-	undecided  bool  // an earlier hold has found the data of a primary on it, and has released no node
-	handedOver int64 // the timeline on which it had stopped before etcd was lost, or 0
+	leads      bool   // it runs a primary and has the leader key
+	chosen     bool   // the hold has released it, or a person was asked
+	undecided  bool   // an earlier hold has found the data of a primary on it, and has released no node
+	handedOver int64  // the timeline on which it had stopped before etcd was lost, or 0
+	fork       uint64 // the LSN at which its timeline has begun, or 0
 }
 
 func (c contender) tells() bool { return c.Position.LSN > 0 }

@@ -34,6 +34,7 @@ type release struct {
 	examined   bool                // noticePromotion has run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
 	givesUp bool
+	forks   map[string]map[int64]uint64 // by URL; see noticeForks
 
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
@@ -50,7 +51,7 @@ type release struct {
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
-		stopped: map[string]bool{}, handedOver: map[string]int64{}}
+		stopped: map[string]bool{}, handedOver: map[string]int64{}, forks: map[string]map[int64]uint64{}}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
@@ -89,6 +90,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	r.noticePromotion(ctx, s, h)
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)
+	r.noticeForks(ctx, s)
 	var changes []agents.Change
 	if changes, r.waits = r.next(s, h); len(changes) == 0 {
 		return
@@ -337,6 +339,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		if w.err == nil {
 			n.nodeState = w.nodeState(cmp.Or(w.name, r.base.Names[w.base]))
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
+			n.fork = r.forks[w.base][w.Timeline]
 			r.notice(w, h)
 			if w.endsOwnWAL() {
 				n.evidence = ownWAL

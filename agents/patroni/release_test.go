@@ -862,3 +862,15 @@ func TestPromotionDuringTheHold(t *testing.T) {
 	w.nodes["db2"] = demotedAt(4, 0x5000)
 	w.expect(60, "paused", "the newest rows may be on db1")
 }
+
+// The power fails just after a switchover to db2, before db1 has followed. If db1 has more WAL, it was no switchover.
+func TestTimelineThatNoNodeHasFollowed(t *testing.T) {
+	for fork, want := range map[uint64]string{0x4000: "db2", 0x3FF8: "paused", 0: "paused"} {
+		w := newWorld(t, agents.Options{}, nil, nil)
+		w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), demotedAt(4, 0x5000)
+		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", Forks: map[int64]uint64{4: fork}}}, nil
+		}
+		w.expect(60, want)
+	}
+}

@@ -16,7 +16,10 @@ import (
 func findRivals(candidate contender, nodes []contender, then promotion) (rivals []contender) {
 	at := candidate.Position
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n contender) bool { return n.label == candidate.label })
-	isElected := candidate.chosen || isConfirmed(candidate.nodeState, then) ||
+	hasAllRows := !slices.ContainsFunc(others, func(n contender) bool { // as after a switchover
+		return !n.tells() || n.lastSeen.Timeline != at.Timeline-1 || n.lastSeen.LSN > candidate.fork
+	})
+	isElected := candidate.chosen || hasAllRows || isConfirmed(candidate.nodeState, then) ||
 		slices.ContainsFunc(others, func(n contender) bool {
 			return n.lastSeen.Timeline == at.Timeline || // it has followed, or has stopped for a switchover
 				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1
@@ -68,6 +71,18 @@ func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
 		}
 		if h.Undecided || !r.base.isElected(*n) && r.readNode(ctx, s.answers[k]).Promoted.Unix() > n.Seen+1 {
 			n.Led, n.Seen, r.evidence[n.URL] = "", 0, primaryData
+		}
+	}
+}
+
+// noticeForks reads where the timelines have begun that etcd has not known, while a node is on an earlier one.
+func (r *release) noticeForks(ctx context.Context, s *sample) {
+	for _, w := range s.answers {
+		_, read := r.forks[w.base]
+		isEarlier := func(o answer) bool { return o.Timeline > 0 && o.Timeline < w.Timeline }
+		if !read && w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven &&
+			slices.ContainsFunc(s.answers, isEarlier) && s.scope.keys["leader"] == nil {
+			r.forks[w.base] = r.readNode(ctx, w).Forks
 		}
 	}
 }

@@ -38,6 +38,8 @@ type PatroniNode struct {
 	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
 	Timeline int64           `json:"timeline,omitempty"`          // of that WAL, if the data is a primary's
 	Promoted time.Time       `json:"promoted,omitzero"`           // when its newest timeline began
+	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest.
+	Forks map[int64]uint64 `json:"forks,omitempty"`
 }
 
 // patroniFiles are where packages have the configuration of a Patroni that does not run.
@@ -338,9 +340,23 @@ func (n *PatroniNode) readWALDir(as account, dataDir string) {
 			n.Written = at
 			n.Timeline, _ = strconv.ParseInt(file.Name()[:8], 16, 64) // 0 for another file
 		case filepath.Ext(file.Name()) == ".history" && at.After(n.Promoted):
-			n.Promoted = at
+			n.Promoted, n.Forks = at, readFork(as, filepath.Join(dataDir, "pg_wal", file.Name()))
 		}
 	}
+}
+
+// readFork returns PatroniNode.Forks for the history file of a timeline, or nil.
+func readFork(as account, file string) map[int64]uint64 {
+	timeline, _ := strconv.ParseInt(strings.TrimSuffix(filepath.Base(file), ".history"), 16, 64)
+	text, _ := as.readFile(file)
+	for line := range strings.Lines(string(text)) {
+		var parent int64
+		var high, low uint64
+		if _, err := fmt.Sscanf(line, "%d %X/%X", &parent, &high, &low); err == nil && parent == timeline-1 {
+			return map[int64]uint64{timeline: high<<32 | low}
+		}
+	}
+	return nil
 }
 
 // readSystemID returns the system identifier that pg_controldata prints. The program itself is not called, because only

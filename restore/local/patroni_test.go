@@ -75,14 +75,14 @@ func TestPatroniNodes(t *testing.T) {
 	for name, age := range map[string]time.Duration{
 		"000000010000000000000001": 0, "000000010000000000000002": time.Hour, "00000002.history": -time.Hour,
 	} {
-		write("pg/pg_wal/"+name, nil)
+		write("pg/pg_wal/"+name, []byte("1\tA/15374F8\tno recovery target specified\n"))
 		if err := os.Chtimes(filepath.Join(dir, "pg/pg_wal", name), written, written.Add(-age)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	n := find()
 	if n.Namespace != "/db" || n.REST != "10.0.0.1:8008" || string(n.Config) != `{"ttl": 30}` || n.Written != written ||
-		n.Promoted != written.Add(time.Hour) ||
+		n.Promoted != written.Add(time.Hour) || n.Forks[2] != 0xA015374F8 ||
 		time.Since(n.Saved) > time.Hour || n.SystemID != "7434512345678901234" || n.Problem != "" {
 		t.Errorf("the node is %+v", n)
 	}
