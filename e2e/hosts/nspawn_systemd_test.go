@@ -114,7 +114,10 @@ func (h *debian) journal(t testing.TB) string {
 // lose ends etcd on the host at once, and removes its data.
 func (h *debian) lose(t testing.TB) {
 	t.Helper()
-	h.exec(t, "kill", "-KILL", h.unit(t, "etcd", "MainPID"))
+	pid := h.unit(t, "etcd", "MainPID")
+	// Without a pending stop, systemd would restart etcd, and with it the units that require it.
+	h.exec(t, "systemctl", "stop", "--no-block", "--job-mode=ignore-requirements", "etcd")
+	_, _ = h.try(t, "kill", "-KILL", pid) // it may have ended already
 	h.exec(t, "systemctl", "stop", "--job-mode=ignore-requirements", "etcd")
 	h.exec(t, "sh", "-c", "rm -rf "+debianData+" "+debianData+".*")
 }
