@@ -102,3 +102,14 @@ func TestWaitIsShownOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestPauseOfUnconfiguredScopeIsShown(t *testing.T) {
+	p, r := plainRestore(0)
+	p.Gate = map[string]agents.Baseline{"unconfigured": {}, "asked": {Data: []byte("{}")}}
+	for agent := range p.Gate {
+		p.Edits = append(p.Edits, restore.EditNote{Agent: agent, Action: "write", Key: "/" + agent, Reason: "paused"})
+	}
+	if text := play(t, p, r); !strings.Contains(text, "warning: /unconfigured: paused") {
+		t.Errorf("want a warning about the scope that is not asked, and no other:\n%s", text)
+	}
+}

@@ -174,8 +174,8 @@ func (w *Writer) describeAgents(p restore.Plan) {
 	if scopes := p.Request.Answers.AcceptUnverified; len(scopes) > 0 && !w.resumes {
 		warnings.add("scope "+join(scopes), "nodes that do not answer are given up, with the rows that only they have")
 	}
-	for _, e := range p.Edits { // no verdict follows for a scope that is not configured
-		if _, asked := p.Gate[e.Agent]; !asked && e.Action == "write" {
+	for _, e := range p.Edits { // a scope that is not configured has an empty baseline
+		if len(p.Gate[e.Agent].Data) == 0 && e.Action == "write" {
 			warnings.add(e.Key, e.Reason)
 		}
 	}
