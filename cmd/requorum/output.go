@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"unicode"
 
 	"golang.org/x/term"
@@ -72,26 +72,12 @@ func (a *app) printResult(v any, err error) error {
 
 // table writes rows in columns on stdout.
 func (a *app) table(header []string, rows [][]string) error {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
-	for _, row := range append([][]string{header}, rows...) {
-		for i, cell := range row {
-			if i > 0 {
-				fmt.Fprint(w, "\t")
-			}
-			fmt.Fprint(w, printed.Line(cell))
-		}
-		fmt.Fprintln(w)
+	width := printed.Width
+	if a.isDetailed() {
+		width = math.MaxInt
 	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
-	for line := range strings.Lines(b.String()) {
-		if _, err := fmt.Fprintln(a.out, strings.TrimRight(line, " \n")); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := io.WriteString(a.out, printed.Table(header, rows, width))
+	return err
 }
 
 func isTerminal(w any) bool {
