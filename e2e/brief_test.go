@@ -112,3 +112,17 @@ func TestAdviceToStartWarnsOfPatroni(t *testing.T) {
 	s.configure()
 	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "ONLY if Patroni runs on the last primary")
 }
+
+// lastLine returns the last line of a text, without indentation.
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return strings.TrimSpace(text[strings.LastIndex(text, "\n")+1:])
+}
+
+func TestHabitsOfEtcdctl(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	s.typed("requorum get dcs /app/02 --rev 0 | grep -x /app/02", command.ExitOK)
+	s.typed(lastLine(s.typed("requorum restore-keys --prefix dcs /app/ -y", command.ExitUsage)), command.ExitOK)
+}

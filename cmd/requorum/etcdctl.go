@@ -40,6 +40,22 @@ func markBarePrefix(root *cobra.Command, args []string) []string {
 	return args
 }
 
+// rejectClusterAsPrefix rejects "--prefix CLUSTER KEY", where the flag has taken the cluster for its value.
+func (a *app) rejectClusterAsPrefix(cmd *cobra.Command, args []string) error {
+	i := slices.Index(a.args, "--prefix")
+	if cmd.Flag(keyIsPrefix) == nil || len(args) != 1 || i < 0 || i+1 == len(a.args) || isFlag(cmd, a.args[i+1]) ||
+		strings.Contains(a.args[i+1], "/") {
+		return nil
+	}
+	if clusters := a.configured().Clusters; clusters[args[0]] != nil || clusters[a.args[i+1]] == nil {
+		return nil
+	}
+	moved := a.call
+	moved.args = slices.Concat(a.args[:i], a.args[i+1:])
+	return usage("--prefix has taken the cluster %s for its value. Write it after the key:\n  %s", a.args[i+1],
+		moved.repeat([]string{"--prefix"}))
+}
+
 // isFlag reports whether an argument is a flag of a command, or the end of the flags.
 func isFlag(cmd *cobra.Command, arg string) bool {
 	name, _, _ := strings.Cut(arg, "=")

@@ -56,6 +56,9 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if f.keysOnly && f.valueOnly {
 		return usage("either --keys-only or --print-value-only")
 	}
+	if f.at == "0" { // as for etcdctl
+		f.at = ""
+	}
 	if key == "" && !f.prefix {
 		return usage("KEY is empty: for all keys, add --prefix")
 	}

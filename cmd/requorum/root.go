@@ -33,7 +33,7 @@ func newRoot(a *app) *cobra.Command {
 			}
 			a.flags = cmd.Flags()
 			a.startReporter()
-			return nil
+			return a.rejectClusterAsPrefix(cmd, args)
 		},
 	}
 	a.addGlobalFlags(root)

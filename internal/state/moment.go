@@ -14,6 +14,10 @@ import (
 var timeForm = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d|TODAY|YESTERDAY|[A-Z]{3} \d\d?)(?:[ T]|$))?` +
 	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$`)
 
+// dateLayouts are the default formats of date(1) in the C locale and in English ones.
+var dateLayouts = []string{time.UnixDate, "Mon Jan 2 03:04:05 PM MST 2006", "Mon 2 Jan 15:04:05 MST 2006",
+	"Mon 2 Jan 2006 03:04:05 PM MST", "Mon 2 Jan 2006 15:04:05 MST"}
+
 // ParseTime reads a moment as people type it, and as requorum, PostgreSQL, Patroni and journalctl print it; see
 // docs/keys.md. A moment without a zone is in the zone of now. It is an error if daylight saving skips or repeats it.
 func ParseTime(text string, now time.Time) (time.Time, error) {
@@ -29,6 +33,16 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		return now, nil
 	case "yesterday":
 		return now.AddDate(0, 0, -1), nil
+	}
+	for _, layout := range dateLayouts {
+		t, err := time.ParseInLocation(layout, text, now.Location())
+		if err != nil || t.Year() <= 1 {
+			continue
+		}
+		if name, _ := t.Zone(); t.Location() != now.Location() && name != "UTC" && name != "GMT" {
+			return time.Time{}, fmt.Errorf("%q: %s is not the zone of this machine: use date -u", text, name)
+		}
+		return t, nil
 	}
 	wall, zone, ok := parseWallClock(strings.ToUpper(text), now)
 	if !ok {

@@ -45,6 +45,9 @@ func TestParseTime(t *testing.T) {
 		"Dec  5 21:19:10":              "2026-12-05T21:19:10+01:00",
 		"Mar 05 21:19:10":              "2026-03-05T21:19:10+01:00",
 		"Dec 18 21:19:10":              "2026-12-18T21:19:10+01:00", // not last year
+
+		"Sat Dec  5 21:19:10 CET 2026":    "2026-12-05T21:19:10+01:00",
+		"Sat Dec  5 09:19:10 PM UTC 2026": "2026-12-05T21:19:10Z",
 	} {
 		expected, err := time.Parse(time.RFC3339, want)
 		if err != nil {
@@ -56,7 +59,7 @@ func TestParseTime(t *testing.T) {
 	}
 	for _, text := range []string{"", "20x", "tomorrow", "2026-02-30", "2026-13-01 10:00", "25:00", "-2h ago",
 		"1 month ago", "ago", "1M ago", "today", "UTC", "03/04/2026", "3:10 PM", "10:00-11:00", "2026-12-18 15:10 CST",
-		"Feb 29 10:00", "Fri 18 10:00", "Dec 1510:00", "0001-01-01 UTC"} {
+		"Feb 29 10:00", "Fri 18 10:00", "Dec 1510:00", "0001-01-01 UTC", "Sat Dec 5 21:19:10 CST 2026"} {
 		if got, err := ParseTime(text, now); err == nil {
 			t.Errorf("%q is %v, want an error", text, got)
 		}
