@@ -184,7 +184,7 @@ func (d *drill) checkLeases(ctx context.Context, restored Contents) ([]string, e
 		return nil, &mismatch{
 			err: repository.ErrVerify, expected: fmt.Sprintf("none but the %d leases that were kept", len(kept)),
 			found: fmt.Sprintf("%d others, first %016x", len(unexpected), unexpected[0]),
-			try:   "keep the report: a lease that nobody planned to keep is a ghost",
+			try:   "keep the report: the restore has kept a lease that it should have removed",
 		}
 	}
 	return []string{fmt.Sprintf("%d leases live, of %d that were kept; the backup held %d",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -22,7 +23,7 @@ var styleText string
 // newPage parses the template of a page. The styles, and the table of controls, are those of all pages.
 func newPage(name, text string) (*template.Template, error) {
 	return template.New(name).Funcs(template.FuncMap{
-		"seconds": seconds, "bytes": formatSize, "number": formatNumber, "when": formatTime,
+		"seconds": seconds, "bytes": formatSize, "number": formatNumber, "when": formatTime, "plain": printed.Plain,
 		"clock": func(t time.Time) string { return t.UTC().Format("15:04:05") },
 		"day":   func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"short": func(s string) string { return s[:min(len(s), 16)] },
@@ -88,7 +89,7 @@ func (v view) Summary() string {
 	s := fmt.Sprintf("Backup %s of %s (revision %s, %s keys, %s)", v.Source.ID, formatTime(v.Source.Time),
 		formatNumber(v.Source.Revision), formatNumber(v.Source.Keys), formatSize(v.Source.Bytes))
 	if v.RTOSeconds == 0 {
-		return s + " was to be rebuilt " + where + "; it did not come to a proof."
+		return s + " was to be rebuilt " + where + "; the restore was not proven."
 	}
 	lost := "when the drill began"
 	if v.ReactionSeconds > 0 {
@@ -245,7 +246,8 @@ func (v view) Charts() []chart {
 			class := map[Outcome]string{Proven: "good", Missed: "fair"}[p.Outcome]
 			title := fmt.Sprintf("%s: %s %s", formatTime(p.Started), c.Name, seconds(value(p)))
 			if class == "" {
-				class, h, title = "bad", 1000, fmt.Sprintf("%s: failed at %s", formatTime(p.Started), p.Failed)
+				class, h, title = "bad", 1000, fmt.Sprintf("%s: failed at %s", formatTime(p.Started),
+					printed.Plain(p.Failed))
 			}
 			if i == len(all)-1 {
 				class += " now"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -115,13 +116,13 @@ func (l *stepLog) addRestore(started time.Time, r restore.Report, err error) err
 		}
 	}
 	for _, g := range r.Ghosts {
-		l.addEvidence("edit", fmt.Sprintf("%s removed below %s", catalog.Count(g.Count, "ghost"), g.Prefix))
+		l.addEvidence("edit", fmt.Sprintf("%s removed below %s", catalog.Count(g.Count, "leased key"), g.Prefix))
 	}
 	for _, check := range r.Proof {
 		l.addEvidence("prove", fmt.Sprintf("%s: %s: %s", check.Name, check.Status, check.Detail))
 	}
 	for _, v := range r.Agents {
-		l.addEvidence("agents", v.Name+": "+v.Verdict)
+		l.addEvidence("agents", v.Name+": "+printed.Plain(v.Verdict))
 	}
 	if err == nil {
 		return nil

@@ -49,7 +49,7 @@ func TestDemo(t *testing.T) {
 		}
 	}
 	hasFields(t, "demo", []byte(last), "ok", "backup", "restore", "agents")
-	for _, told := range []string{"Disaster", "ghost", "restore demo --yes", "restore-keys demo",
+	for _, told := range []string{"Disaster", "no old leased key", "restore demo --yes", "restore-keys demo",
 		"deleted keys are back"} {
 		if !strings.Contains(r.Stderr, told) {
 			t.Errorf("the demo does not explain %q:\n%s", told, r.Stderr)

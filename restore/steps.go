@@ -254,7 +254,7 @@ var prepareStages = map[string]struct{ does, expects string }{
 		"stored bytes with the size and sha256 of the manifest, and a key that decrypts them"},
 	"check": {"check the database's structure and recompute its hashes",
 		"a whole etcd database whose revision, HashKV, key count, leases and users are those of the manifest"},
-	"edit": {"remove ghosts, raise the revision", "a database that can be edited"},
+	"edit": {"remove outdated leased keys, raise the revision", "a database that can be edited"},
 	"predict": {"start etcd on the prepared database or a sample of it, and compute what each member must serve",
 		"an etcd that starts on the prepared database"},
 }

@@ -49,7 +49,7 @@ func (t *target) showDrill(r drills.Report) {
 	}
 	w.objectives()
 	if f := r.Failure; f != nil {
-		w.line("  failed    step %s (exit code %d)", f.Step, f.Code)
+		w.line("  failed    step %s (exit code %d)", w.name(f.Step), f.Code)
 		w.line("  expected  %s", f.Expected)
 		w.line("  found     %s", f.Found)
 		w.line("  try       %s", f.Try)
@@ -98,11 +98,19 @@ func (w drillWriter) agents() {
 			fine[v.Verdict]++
 			continue
 		}
-		w.line("  agent     %s: %s", v.Name, v.Verdict)
+		w.line("  agent     %s: %s", v.Name, w.name(v.Verdict))
 	}
 	for _, verdict := range slices.Sorted(maps.Keys(fine)) {
-		w.line("  agents    %d: %s", fine[verdict], verdict)
+		w.line("  agents    %d: %s", fine[verdict], w.name(verdict))
 	}
+}
+
+// name returns the name of a step or a result. The detailed output has the names of the JSON.
+func (w drillWriter) name(stored string) string {
+	if w.of.isDetailed() {
+		return stored
+	}
+	return printed.Plain(stored)
 }
 
 func (w drillWriter) line(format string, args ...any) {

@@ -111,7 +111,7 @@ func (a *app) showSignatures(found []drills.Signature) error {
 		if err := a.printJSON(found); err != nil {
 			return err
 		}
-	} else if err := a.table([]string{"DRILL", "WHERE", "VERDICT", "DETAIL"}, rows); err != nil {
+	} else if err := a.table([]string{"DRILL", "WHERE", "RESULT", "DETAIL"}, rows); err != nil {
 		return err
 	}
 	if code != exitOK {

@@ -100,7 +100,7 @@ func (t *target) showExpiry(report expiry.Report) error {
 			fmt.Sprint(b.Revision), verdict,
 			strings.Join(why, "; ")})
 	}
-	if err := t.table([]string{"STORE", "ID", "LINE", "TIME", "REVISION", "VERDICT", "WHY"}, rows); err != nil {
+	if err := t.table([]string{"STORE", "ID", "LINE", "TIME", "REVISION", "ACTION", "WHY"}, rows); err != nil {
 		return err
 	}
 	if len(marked) > 0 {

@@ -108,7 +108,7 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
 	for _, p := range m.Proofs {
 		if p.OK {
-			line("proof", "ok  %s (%s) %s", p.Name, p.Where, p.Detail)
+			line("check", "ok  %s (%s) %s", p.Name, printed.Plain(p.Where), p.Detail)
 		} else { // early manifests have what could not be compared; what differed was never stored
 			line("not proven", "%s: %s", p.Name, p.Detail)
 		}
@@ -118,13 +118,13 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	}
 	switch {
 	case snap.Failed():
-		line("verdict", "FAILED at %s", snap.FailedAt.Format(time.RFC3339))
+		line("status", "FAILED at %s", snap.FailedAt.Format(time.RFC3339))
 	case len(snap.Damaged) > 0:
-		line("verdict", "DAMAGED in store %s", strings.Join(snap.Damaged, " and "))
+		line("status", "DAMAGED in store %s", strings.Join(snap.Damaged, " and "))
 	case !snap.VerifiedAt.IsZero():
-		line("verdict", "verified at %s", snap.VerifiedAt.Format(time.RFC3339))
+		line("status", "verified at %s", snap.VerifiedAt.Format(time.RFC3339))
 	default:
-		line("verdict", "not verified since it was taken")
+		line("status", "not verified since it was taken")
 	}
 	switch {
 	case drill == nil:

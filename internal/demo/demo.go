@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -242,7 +243,7 @@ func (d *demo) backUp(ctx context.Context) error {
 	d.print("         Backup %s has revision %d: %s, %s, encrypted.",
 		b.ID, b.Revision, catalog.Count(b.Keys, "key"), catalog.Size(b.Data.Bytes))
 	for _, p := range b.Proofs {
-		d.check("proof: "+p.Name, p.OK, "%s", strings.TrimSuffix(p.Where+"; "+p.Detail, "; "))
+		d.check(p.Name, p.OK, "%s", strings.TrimSuffix(printed.Plain(p.Where)+"; "+p.Detail, "; "))
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func (d *demo) checkPromises(ctx context.Context, report restore.Report, leader 
 	if err != nil {
 		return err
 	}
-	d.check("no ghost is left", ghosts > len(names) && len(old.Kvs) == 0,
+	d.check("no old leased key is left", ghosts > len(names) && len(old.Kvs) == 0,
 		"%d removed from the file, %d keys older than the restore", ghosts, len(old.Kvs))
 	for _, a := range report.Agents {
 		d.check("agents are back: "+a.Name, a.OK, "%s", a.Verdict)
