@@ -591,6 +591,9 @@ func (r *restoration) describeGap(disks []survivor) string {
 	if whole > (len(r.Members)-1)/2 {
 		return ""
 	}
+	if whole == 0 {
+		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
+	}
 	return fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
 		"acknowledged without them is lost", whole, len(r.Members))
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/restore/ssh"
@@ -31,6 +32,8 @@ type app struct {
 	logger     *slog.Logger // of serve; nil: log makes one
 	ssh        *ssh.Hosts   // that members live on; nil until one is asked for
 	tunnels    *tunnels     // through members' machines
+	said       *sync.Map    // the warnings and causes that were printed; can be nil
+	named      string       // the cluster that the command line names; can be empty
 	resumes    bool         // the command may resume an unfinished run
 
 	// reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. err writes through it, so
@@ -52,7 +55,24 @@ func (a *app) log() *slog.Logger {
 	case a.quiet:
 		level = slog.LevelError
 	}
-	return slog.New(plainLog{mu: new(sync.Mutex), w: a.prose(a.err), level: level})
+	return slog.New(plainLog{mu: new(sync.Mutex), w: a.prose(a.err), level: level, repeats: a.repeatsWarning})
+}
+
+// repeatsWarning reports whether a line of the log adds nothing to an earlier one.
+func (a *app) repeatsWarning(message, line string) bool {
+	if message == cluster.AuthDisabled && a.named != "" { // whichever member reports it
+		line = message
+	}
+	return a.repeats(line)
+}
+
+// repeats reports whether it was called with a text before. The detailed output and serve print everything.
+func (a *app) repeats(text string) bool {
+	if a.said == nil || a.isDetailed() || a.logger != nil {
+		return false
+	}
+	_, seen := a.said.LoadOrStore(text, true)
+	return seen
 }
 
 // isDetailed reports whether the output shows every step and check, and not only results and warnings.

@@ -18,6 +18,8 @@ type plainLog struct {
 	w     io.Writer
 	level slog.Level
 	attrs []slog.Attr
+
+	repeats func(message, line string) bool // such a line is left out
 }
 
 func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
@@ -41,6 +43,9 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	text := word + ": " + r.Message
 	if len(more) > 0 {
 		text += " (" + strings.Join(more, ", ") + ")"
+	}
+	if l.repeats(r.Message, text) {
+		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

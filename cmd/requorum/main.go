@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
@@ -66,7 +67,7 @@ func signalContext(parent context.Context) (ctx context.Context, caught func() s
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
 	std.out, std.err = &printed.Writer{To: std.out}, &printed.Writer{To: std.err}
-	app := &app{streams: std, call: call{args: args, began: now()}, tunnels: &tunnels{}}
+	app := &app{streams: std, call: call{args: args, began: now()}, tunnels: &tunnels{}, said: new(sync.Map)}
 	root := newRoot(app)
 	root.SetArgs(markBarePrefix(root, args))
 	root.SetIn(std.in)

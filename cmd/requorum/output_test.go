@@ -2,7 +2,10 @@ package main
 
 import (
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/requorum/requorum/internal/cluster"
 )
 
 func TestTableFits(t *testing.T) {
@@ -16,5 +19,18 @@ func TestTableFits(t *testing.T) {
 		if err != nil || out.String() != want {
 			t.Errorf("got %q, %v; want %q", out.String(), err, want)
 		}
+	}
+}
+
+func TestWarningIsPrintedOnce(t *testing.T) {
+	t.Setenv("REQUORUM_DETAIL", "")
+	var out strings.Builder
+	a := &app{streams: streams{err: &out}, said: new(sync.Map), named: "dcs"}
+	for _, endpoint := range []string{"a", "b", "a"} {
+		a.log().Warn(cluster.AuthDisabled, "endpoint", endpoint)
+		a.log().Warn("slow", "endpoint", endpoint)
+	}
+	if got := out.String(); strings.Count(got, "authentication") != 1 || strings.Count(got, "slow") != 2 {
+		t.Errorf("want one warning about the cluster, and one about each member:\n%s", got)
 	}
 }

@@ -31,7 +31,7 @@ func newRoot(a *app) *cobra.Command {
 			if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
 				return err
 			}
-			a.flags = cmd.Flags()
+			a.flags, a.named = cmd.Flags(), namedCluster(cmd)
 			a.startReporter()
 			return a.rejectClusterAsPrefix(cmd, args)
 		},
@@ -44,6 +44,15 @@ func newRoot(a *app) *cobra.Command {
 	a.addCompletion(root)
 	root.SetGlobalNormalizationFunc(ownFlagName)
 	return root
+}
+
+// namedCluster returns the cluster that a command line names, or "".
+func namedCluster(cmd *cobra.Command) string {
+	if !strings.Contains(cmd.Use, "CLUSTER") {
+		return ""
+	}
+	as, _ := cmd.Flags().GetString("as")
+	return cmp.Or(as, cmd.Flags().Arg(0))
 }
 
 // stateFlags choose the state that a command reads or installs.

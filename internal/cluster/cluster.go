@@ -270,8 +270,7 @@ func (c *Client) authenticate(ctx context.Context, e *endpoint) error {
 	})
 	if isAuthDisabled(err) {
 		// The backup must not fail, but the operator probably believes that the cluster is protected.
-		c.options.Log.Warn("etcd has authentication disabled, although a user name is configured: "+
-			"everyone who can connect can read and write all keys", "endpoint", e.name, "user", c.options.Username)
+		c.options.Log.Warn(AuthDisabled, "endpoint", e.name, "user", c.options.Username)
 		e.token.disable()
 		return nil
 	}
@@ -320,3 +319,7 @@ func (t *token) GetRequestMetadata(context.Context, ...string) (map[string]strin
 // RequireTransportSecurity implements credentials.PerRPCCredentials. Like etcd's own clients, requorum also sends
 // tokens over connections without TLS if the operator configures http.
 func (t *token) RequireTransportSecurity() bool { return false }
+
+// AuthDisabled is a warning about the whole cluster, which each connection logs.
+const AuthDisabled = "etcd has authentication disabled, although a user name is configured: " +
+	"everyone who can connect can read and write all keys"
