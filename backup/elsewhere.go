@@ -32,8 +32,8 @@ func (r *backupRun) compareClusters(ctx context.Context, s *clusterState) (alert
 		}
 		if s.newLine {
 			s.line.Elsewhere = true
-			alert += fmt.Sprintf(" Until somebody confirms line %s, its backups are restored only by name "+
-				"(requorum lines accept %s %[1]s)", s.line.Line, r.Cluster)
+			alert += fmt.Sprintf(" Until somebody confirms line %s, its backups are restored only by name. "+
+				"To confirm it: requorum lines accept %s %[1]s", s.line.Line, r.Cluster)
 		}
 		alerts = append(alerts, alert)
 	}

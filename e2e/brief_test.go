@@ -126,3 +126,13 @@ func TestHabitsOfEtcdctl(t *testing.T) {
 	s.typed("requorum get dcs /app/02 --rev 0 | grep -x /app/02", command.ExitOK)
 	s.typed(lastLine(s.typed("requorum restore-keys --prefix dcs /app/ -y", command.ExitUsage)), command.ExitOK)
 }
+
+func TestResultIsLastDespiteAnError(t *testing.T) {
+	s := newSingleSite(t)
+	s.put(1, 2)
+	s.backup()
+	s.typed(`touch "$(dirname "$(find . -name snapshots | head -1)")/drills"`, command.ExitOK)
+	if got := s.typed("requorum drill dcs", command.ExitPartly); lastLine(got) != "Drill of dcs: restore proven" {
+		t.Errorf("the result is not the last line:\n%s", got)
+	}
+}

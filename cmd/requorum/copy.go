@@ -82,7 +82,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			catalog.Count(len(missing), "good backup"))
 	}
 	if err != nil && len(copied) > 0 {
-		fmt.Fprintf(a.err, "requorum: %v\n", err)
+		fmt.Fprintf(a.prose(a.err), "requorum: %v\n", err)
 		return codeError{exitPartly}
 	}
 	return err

@@ -223,19 +223,19 @@ func (t *target) finishDrill(r drills.Report, err error, page string) error {
 		}
 		err, others = errors.Join(err, pageErr), errors.Join(others, pageErr)
 	}
+	code := exitCode(err, 0)
+	if r.Failure != nil {
+		err, code = others, r.Failure.Code
+	}
+	if err != nil { // before the report, which ends with the result
+		fmt.Fprintf(t.prose(t.err), "requorum: %v\n", err)
+	}
 	if t.json() {
 		if printErr := t.printJSON(r); printErr != nil {
 			return printErr
 		}
 	} else {
 		t.showDrill(r)
-	}
-	code := exitCode(err, 0)
-	if r.Failure != nil {
-		err, code = others, r.Failure.Code
-	}
-	if err != nil {
-		fmt.Fprintf(t.prose(t.err), "requorum: %v\n", err)
 	}
 	if code == exitOK {
 		return nil

@@ -195,7 +195,7 @@ func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o b
 	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(leaving, "backup"),
 		t.cluster.Name)
 	if !isTerminal(t.in) {
-		return usage("%s and must be confirmed: there is no terminal to ask on, so give --yes; --dry-run "+
+		return needsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --dry-run "+
 			"shows them", what)
 	}
 	t.printNote("%s. This cannot be undone.", what)

@@ -79,7 +79,7 @@ func run(ctx context.Context, args []string, std streams) error {
 		err = checkError{err}
 	}
 	if err != nil && !errors.Is(err, errReported) && !isBrokenPipe(err) {
-		app.report(ctx, cmd, err)
+		app.report(ctx, err)
 	}
 	return err
 }

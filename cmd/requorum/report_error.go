@@ -1,19 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -21,7 +17,7 @@ import (
 )
 
 // report writes an error to stderr, and as JSON to stdout with -o json.
-func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
+func (a *app) report(ctx context.Context, err error) {
 	a.reporter.Close()
 	var s signalError
 	refusals, rest := splitRefusals(err)
@@ -39,16 +35,11 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		fmt.Fprintf(a.out, "UNKNOWN: %s\n", first)
 	}
-	advice := adviceFor(err)
-	as, _ := cmd.Flags().GetString("as")
-	if name := cmp.Or(as, cmd.Flags().Arg(0)); name != "" && strings.Contains(cmd.Use, "CLUSTER") {
-		advice = strings.ReplaceAll(advice, "CLUSTER", printed.Command(name))
-	}
-	if advice != "" {
+	if advice := adviceFor(err); advice != "" {
 		fmt.Fprintf(a.prose(a.err), "  %s\n", advice)
 	}
-	if commands := a.answerCommands(refusals); len(commands) > 0 && rest == nil {
-		fmt.Fprintf(a.err, "To continue all the same:\n  %s\n", strings.Join(commands, "\nor:\n  "))
+	if label, commands := a.nextCommands(err); len(commands) > 0 {
+		fmt.Fprintf(a.err, "%s:\n  %s\n", label, strings.Join(commands, "\nor:\n  "))
 	}
 	if a.json() {
 		_ = a.printJSON(map[string]any{"error": map[string]any{

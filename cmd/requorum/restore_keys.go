@@ -90,7 +90,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	case slices.Contains(f.keys, ""):
 		return usage("--key is empty")
 	case !f.yes && !f.dryRun && !isTerminal(a.in):
-		return usage("there is no terminal to ask on, so give --yes; --dry-run shows what would be written")
+		return needsYes("there is no terminal to ask on, so give --yes; --dry-run shows what would be written")
 	}
 	t, err := a.targetOr(&f.from, name)
 	if err != nil {

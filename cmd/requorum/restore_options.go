@@ -172,7 +172,7 @@ func (t *target) askable(plan restore.Plan) error {
 	if plan.Replace != nil {
 		what = "member " + plan.Replace.Member
 	}
-	return usage("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
+	return needsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
 		"--dry-run shows the plan", plan.Kind, what, t.cluster.Name)
 }
 
