@@ -40,12 +40,16 @@ func (s *site) critical(name string) (advice, all string) {
 	return "", ""
 }
 
-// paste runs the command in an advice that has this verb.
+// paste runs the command in an advice that has this verb. A restore without flags may name them in a refusal.
 func (s *site) paste(advice, verb string, more ...string) command.Result {
 	s.t.Helper()
 	for part := range strings.SplitSeq(advice, ";") {
 		if _, args, ok := strings.Cut(part, "requorum "); ok && slices.Contains(strings.Fields(args), verb) {
-			return s.run(append(strings.Fields(args), more...)...).Exits(s.t, command.ExitOK)
+			r := s.run(append(strings.Fields(args), more...)...)
+			if _, next, ok := strings.Cut(r.Stderr, "To continue all the same:"); ok && strings.HasSuffix(args, "restore dcs") {
+				r = s.run(strings.Fields(next)[1:]...)
+			}
+			return r.Exits(s.t, command.ExitOK)
 		}
 	}
 	s.t.Fatalf("no command %s in the advice %q", verb, advice)
@@ -723,4 +727,14 @@ func TestFailedStartsOnLostDisks(t *testing.T) {
 	}
 	s.restore()
 	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// The member that is asked first is damaged, and must not speak for the cluster.
+func TestDiffReadsTheMajority(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	etcdtest.Put(t, s.Client(t), "/data/a", "new")
+	s.backup()
+	s.damage(s.Members[0], changeValue)
+	s.run("diff", "dcs", "latest").Exits(t, command.ExitOK, "the majority is compared", "0 changed")
 }

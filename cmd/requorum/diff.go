@@ -103,6 +103,12 @@ func (t *target) diffRunning(ctx context.Context, f *state.Finder, point state.P
 		return err
 	}
 	defer client.Close()
+	if d := client.AskMajority(ctx); len(d.Outvoted) > 0 {
+		t.printNote("warning: the members have different data, and the majority is compared: %s", d.What)
+	} else if d.What != "" {
+		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: requorum check %s", d.What,
+			t.cluster.Name)
+	}
 	revision, after, err := history.Current(ctx, client, keys)
 	if err != nil {
 		return err

@@ -101,6 +101,20 @@ func (c *Client) CompareData(ctx context.Context, all []MemberStatus) Difference
 	return c.vote(ctx, members)
 }
 
+// AskMajority lets the next requests go to a member that is not outvoted, and returns how the members differ.
+func (c *Client) AskMajority(ctx context.Context) Difference {
+	all, _ := c.Status(ctx) // the next request reports the end of ctx
+	d := c.CompareData(ctx, all)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range all {
+		if d.What != "" && s.Err == nil && !d.Outvotes(s.MemberID) {
+			c.first = slices.Index(c.Endpoints(), s.Endpoint)
+		}
+	}
+	return d
+}
+
 // CompareKeys returns one of the keys that members have with other values at one revision, or "". Unlike a hash, it
 // works with any size and with rights to only these keys. What cannot be read is no difference.
 func (c *Client) CompareKeys(ctx context.Context, keys []string) (differing string) {

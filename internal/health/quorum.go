@@ -14,7 +14,7 @@ import (
 
 // startEtcd is the advice if no process listens on the port of a member.
 const startEtcd = "systemctl start etcd on the host, or however it is run there; if it runs, correct the port in the " +
-	"configuration. If other members were started empty or on old copies, copy its data dir first"
+	"configuration. If other members lost their disks, a start can overwrite the last copy: copy all data dirs first"
 
 // problem returns what is wrong with a member that does not serve, or that could not be asked whether it does.
 func (m Member) problem() Finding {
