@@ -22,7 +22,8 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		}
 		switch {
 		case examined, w.err != nil, w.isPrimary():
-		case gate.Seen > 0 && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() && w.whyPrimary(gate.Seen) != "":
+		case gate.mayBeDemoted() && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() &&
+			w.whyPrimary(gate.Seen) != "":
 			r.stopped[w.base] = r.examineDemoted(ctx, s, h, w)
 		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
 			r.stopped[w.base] = r.examineUnproven(ctx, w)
@@ -32,6 +33,10 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		}
 	}
 }
+
+// mayBeDemoted reports whether the answer at the gate allows that the loss of etcd has demoted the node. A replica that
+// is restarted later looks demoted too.
+func (n nodeState) mayBeDemoted() bool { return n.Seen > 0 && (n.Led != "" || n.Position.LSN == 0) }
 
 // examineDemoted withdraws the proof of a primary that only looks as if the loss of etcd had demoted it. It reports
 // whether its disk shows that.

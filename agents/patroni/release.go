@@ -385,7 +385,7 @@ func (r *release) notice(w answer, h hold) {
 	case w.isPrimary(): // a person may have promoted it
 		seen = primaryData
 	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
-	case h.Mode == nil && gate.Seen > 0 && !gate.HandedOver && w.lsn() > 0 && !r.base.isBehind(w.nodeState("")) &&
+	case h.Mode == nil && gate.mayBeDemoted() && !gate.HandedOver && w.lsn() > 0 && !r.base.isBehind(w.nodeState("")) &&
 		(gate.Position.Timeline == 0 || w.Timeline <= gate.Position.Timeline) && w.whyPrimary(gate.Seen) != "":
 		seen = proven
 	case w.hasPrimaryData():

@@ -874,3 +874,12 @@ func TestTimelineThatNoNodeHasFollowed(t *testing.T) {
 		w.expect(60, want)
 	}
 }
+
+// A replica that is restarted after the gate looks like a demoted primary, and must not be released in its place.
+func TestReplicaRestartsDuringTheHold(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, replicaAt(3, 0x3000))
+	w.nodes["db2"] = demotedAt(3, 0x3000)
+	if w.expect(60, "paused"); w.r.evidence[w.answers()[1].base] != noEvidence {
+		t.Errorf("the replica counts as a former primary: %v", w.r.evidence)
+	}
+}
