@@ -386,7 +386,7 @@ func TestEmptyHistoryIsAccepted(t *testing.T) {
 	want := s.rows()
 	advice, _ := s.critical("went_back")
 	s.paste(advice, "accept")
-	s.healthy()
+	s.run("check", "dcs", "--wait", "0").Exits(t, 1, "has no good backup")
 	fresh := s.backup()
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, fresh.ID)
 	s.run("lines", "withdraw", "dcs", fresh.Line).Exits(t, command.ExitOK, "is withdrawn")
@@ -737,4 +737,17 @@ func TestDiffReadsTheMajority(t *testing.T) {
 	s.backup()
 	s.damage(s.Members[0], changeValue)
 	s.run("diff", "dcs", "latest").Exits(t, command.ExitOK, "the majority is compared", "0 changed")
+}
+
+// A member that was started empty has acknowledged writes that only its raft log has.
+func TestEmptyRestartWithWritesInItsLog(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 20)
+	s.backup()
+	s.Members[0].Args = append(s.Members[0].Args, "--backend-batch-interval=1h")
+	s.restartEmpty()
+	s.putEach("/new/", 2)
+	s.Kill(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history")
 }

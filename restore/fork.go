@@ -22,8 +22,8 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 		if s.passed == outvoted && s.Name != c.src.ID {
 			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
 		}
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.revision <= 1 || s.passed != "" && s.passed != lacking ||
-			slices.ContainsFunc(disks[:i], s.hasHashOf) {
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.revision <= 1 && s.log.isBlank() ||
+			s.passed != "" && s.passed != lacking || slices.ContainsFunc(disks[:i], s.hasHashOf) {
 			continue
 		}
 		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.log.DBIndex, s.revision, own.report, disks)
@@ -116,7 +116,7 @@ func (c comparison) compareDisk(ctx context.Context, s survivor, all []survivor,
 			c.keeps(c.answers))
 	}
 	fork, err = compare(known.Revision)
-	if fork == effect.ProvenFork && !isSuspect && s.revision < known.Revision {
+	if fork == effect.ProvenFork && !isSuspect && s.revision < known.Revision && len(c.Members) > 1 {
 		fork, err = compare(s.revision)
 		fork = max(fork, effect.PossibleFork)
 	}

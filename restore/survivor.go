@@ -278,7 +278,8 @@ func (r *restoration) chooseSurvivor(ctx context.Context, history *storedHistory
 	name string) (*databaseSource, error) {
 	served := o.servedRevision()
 	mayBeAhead := func(s survivor) bool { // perhaps only in its raft log
-		return s.revision > served || s.Name == name && s.log.DBIndex < s.log.Change && s.maxRevision() > served
+		return s.revision > served || s.Name == name &&
+			(s.log.DBIndex < s.log.Change && s.maxRevision() > served || r.compareHistory(ctx, o).WentBack != "")
 	}
 	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(r.stoppedDisks(ctx, o), mayBeAhead)) {
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and no stopped disk shows a later "+

@@ -119,6 +119,9 @@ func missingBackups(ctx context.Context, repo *repository.Repository, name strin
 		problems = append(problems, health.NewFinding(problem.Critical, health.Stores,
 			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
 			"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line))
+	case current.Accepted && !slices.ContainsFunc(snaps, isGood):
+		problems = append(problems, health.NewFinding(problem.Warning, health.Rebuilt,
+			"the accepted line "+current.Line+" has no good backup", "requorum backup "+name))
 	case lost != "":
 		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
 			"backup "+lost+" was taken after the others of its line, and is in no store",
