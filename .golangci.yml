@@ -83,6 +83,7 @@ linters:
           files: ["${base-path}/backup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/internal/disk$
@@ -108,6 +109,8 @@ linters:
           files: ["${base-path}/restore/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
+            - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/printed$
             - github.com/cespare/xxhash/v2
             - golang.org/x/sync
@@ -198,6 +201,7 @@ linters:
           files: ["${base-path}/storage/repository/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
             - golang.org/x/sys
@@ -245,6 +249,8 @@ linters:
           files: ["${base-path}/drills/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/owner$
+            - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/disk$
             - golang.org/x/sync
             - golang.org/x/sys
@@ -298,6 +304,7 @@ linters:
           files: ["${base-path}/internal/config/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
             - golang.org/x/sys
@@ -433,11 +440,39 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/internal/problem$
+        changes:
+          list-mode: strict
+          files: ["${base-path}/internal/changes/**", "!$test"]
+          allow:
+            - $gostd
+            - golang.org/x/sync
+            - filippo.io/age
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/internal/seal$
+            - github.com/requorum/requorum/internal/locked$
+        capture:
+          list-mode: strict
+          files: ["${base-path}/internal/capture/**", "!$test"]
+          allow:
+            - $gostd
+            - golang.org/x/sync
+            - go.etcd.io/etcd/api/v3
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/storage/repository$
+            - github.com/requorum/requorum/internal/changes$
+            - github.com/requorum/requorum/internal/claim$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/cluster$
+            - github.com/requorum/requorum/internal/dbfile$
         state:
           list-mode: strict
           files: ["${base-path}/internal/state/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
+            - github.com/requorum/requorum/internal/progress$
             - golang.org/x/sync
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
@@ -499,6 +534,7 @@ linters:
           files: ["${base-path}/internal/copies/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/storage/repository$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/storage/catalog$
@@ -513,6 +549,7 @@ linters:
           files: ["${base-path}/internal/identity/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/census$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/internal/cluster$
@@ -588,6 +625,8 @@ linters:
           files: ["${base-path}/internal/serve/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/capture$
+            - github.com/requorum/requorum/internal/copies$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/drills$
@@ -662,6 +701,7 @@ linters:
           files: ["${base-path}/internal/expiry/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/backup$
         outline:
           list-mode: strict

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage"
@@ -31,6 +32,8 @@ type ExpireOptions struct {
 	// marked or not.
 	DeleteAfter time.Duration
 
+	// ChangesFor is how long captured changes are kept. Zero keeps all.
+	ChangesFor time.Duration
 	// Cautious changes nothing if the expiry looks like a mistake ([ErrUnusual]), and gives up a backup that failed its
 	// verification only after a second failure on another day.
 	Cautious bool
@@ -70,6 +73,7 @@ type Expiry struct {
 	Unusual  []string           // what looks like a mistake, for people; only if the expiry was to be cautious
 	Swept    []repository.Swept // in a dry run what would be swept, with no error
 	Records  []Records          // stores that have none to remove are left out; in a dry run what would be removed
+	Changes  []changes.Expired  // stores without captured changes are left out
 }
 
 const (
@@ -147,6 +151,10 @@ func (r *expireRun) run(ctx context.Context) error {
 	if err := r.keepUnseen(ctx, lines, own); err != nil {
 		return err
 	}
+	captured, err := r.keepForChanges(ctx, lines)
+	if err != nil {
+		return err
+	}
 	if r.Cautious {
 		if err := r.refuseUnusual(ctx, own); err != nil {
 			return err
@@ -155,6 +163,7 @@ func (r *expireRun) run(ctx context.Context) error {
 	for i := range r.out.Verdicts {
 		r.out.Verdicts[i].schedule(r.marks, r.now, r.DeleteAfter)
 	}
+	r.expireChanges(ctx, captured)
 	spent, spentErr := spentRecords(ctx, r.Repository, r.current, r.snaps, r.now)
 	if r.dryRun {
 		return errors.Join(r.listLeftovers(ctx, spent), spentErr)

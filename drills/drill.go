@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/unnamed"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -180,6 +183,12 @@ func Run(ctx context.Context, o Options) (Report, error) {
 func (d *drill) chooseBackup(ctx context.Context) error {
 	return d.runStep("source", func() ([]string, error) {
 		f, at := state.Load(ctx, d.Repository, d.Now()), d.At
+		f.Create = func(int64) (*os.File, error) {
+			if err := owner.MkdirAll(d.Dir); err != nil {
+				return nil, err
+			}
+			return unnamed.Temp(d.Dir)
+		}
 		if at == "" && !d.LostAt.IsZero() { // later backups did not exist yet
 			at = d.LostAt.Format(time.RFC3339)
 			f.Snaps = slices.DeleteFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.Time.After(d.LostAt) })

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	refusals := r.refuseAbandoned(g)
 	fork, backup := c.compareWithLatest(ctx, db.Whole)
 	refusals = append(refusals, g.src.refuseDoubtful(db.Whole, fork)...)
+	refusals = append(refusals, c.refuseShrunk(db.State)...)
 	known, err := c.findKnown(ctx, db.Whole)
 	found := &effect.Finding{Against: known.name, Forked: fork == effect.ProvenFork || known.forked != ""}
 	if installed := (dbfile.State{File: file, Revision: db.State.Revision}); err == nil && known.State != installed {
@@ -45,6 +47,7 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 		found.Unknown = err.Error()
 	}
 	found.Later = c.findLater(ctx, max(db.State.Revision, known.Revision), known.report)
+	found.Later = cmp.Or(c.findLaterChanges(max(db.State.Revision, known.Revision)), found.Later)
 	var doubts []string
 	switch fork {
 	case effect.ProvenFork:
@@ -137,7 +140,7 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 		disks, _ = mostAgreedFirst(disks)
 	}
 	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
-		if m := c.src.from.Manifest; m == nil || disks[0].isAheadOf(*m) || !c.history.descendsFrom(*m, disks[0]) {
+		if m := c.src.from.Manifest; m == nil || disks[0].mayExceed(c.src) || !c.history.descendsFrom(*m, disks[0]) {
 			best := *c.groundwork
 			best.src = c.survivorSource(c.history, disks[0], disks)
 			known, err := c.open(ctx, best.src)
@@ -349,11 +352,12 @@ func (h *storedHistory) laterHistory(src Source) string {
 	current, _ := catalog.Current(h.lines)
 	var last catalog.Snapshot
 	for _, s := range h.snaps {
-		if s.Line != line && s.Revision > 1 && isNewer(s, last) && slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
-			wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
-				src.Kind == state.KindStore && !s.Time.Before(src.Time)
-			return l.Line == s.Line && (wentBack || l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
-		}) {
+		if s.Line != line && h.captured.Reach(s).Revision > 1 && isNewer(s, last) &&
+			slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
+				wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
+					src.Kind == state.KindStore && !s.Time.Before(src.Time)
+				return l.Line == s.Line && (wentBack || l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
+			}) {
 			last = s
 		}
 	}
@@ -370,7 +374,10 @@ func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
 			last = b
 		}
 	}
-	if s.Time = last.Time; last.ID != "" {
+	if reach := h.captured.Reach(last); reach.Revision > last.Revision && reach.Revision <= revision {
+		s.Time = reach.Time
+		s.Note = state.JoinNotes(s.Note, "it has all captured changes, from whose end the RPO counts")
+	} else if s.Time = last.Time; last.ID != "" {
 		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", from whose time the RPO counts")
 	}
 }
@@ -389,11 +396,11 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 	if l, _ := catalog.Current(g.history.lines); l.Accepted && l.Line != g.src.Line && r.From == "" {
 		return []agents.Refusal{{
 			What: fmt.Sprintf("backup %s is from before line %s, which was accepted and has no good backup", g.src.ID, l.Line),
-			Risk: "the history that was given up returns", Flag: "--at " + g.src.ID,
+			Risk: "the history that was given up returns", Flag: "--at " + g.src.ref(),
 		}}
 	}
 	last := findLastRestore(g)
-	if !last.Started.After(g.src.Time) || g.src.Revision >= last.TargetRevision {
+	if !last.Started.After(g.src.from.Backup.Time) || g.src.Revision >= last.TargetRevision {
 		return nil
 	}
 	was, other := last.Source, r.commandLine("rollback", last.Run)+" or "
@@ -414,7 +421,7 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 		What: fmt.Sprintf("backup %s with revision %d is from before restore %s, which installed revision %d of %s %s",
 			g.src.ID, g.src.Revision, last.Run, was.Revision, was.Kind, was.ID),
 		Risk: "that restore is undone",
-		Flag: other + "--at " + g.src.ID,
+		Flag: other + "--at " + g.src.ref(),
 	}}
 }
 

@@ -70,7 +70,7 @@ func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation
 		return nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes
-	var counted changes
+	var counted lostChanges
 	err = c.Changes(ctx, endpoint, of.Prepared.Revision+1, last, counted.add)
 	if cause := context.Cause(ctx); cause != nil {
 		return nil, cause
@@ -96,13 +96,13 @@ const (
 	listedDirs  = 5    // that are listed for a person
 )
 
-// changes counts changed keys by directory. Events must be added in their order.
-type changes struct {
+// lostChanges counts changed keys by directory. Events must be added in their order.
+type lostChanges struct {
 	revisions, last int64
 	dirs            map[string]*Changed
 }
 
-func (c *changes) add(e *mvccpb.Event) {
+func (c *lostChanges) add(e *mvccpb.Event) {
 	if e.Kv.ModRevision != c.last {
 		c.revisions, c.last = c.revisions+1, e.Kv.ModRevision
 	}
@@ -118,7 +118,7 @@ func (c *changes) add(e *mvccpb.Event) {
 	c.merge(one)
 }
 
-func (c *changes) merge(one Changed) {
+func (c *lostChanges) merge(one Changed) {
 	if c.dirs == nil {
 		c.dirs = map[string]*Changed{}
 	}
@@ -135,7 +135,7 @@ func (c *changes) merge(one Changed) {
 }
 
 // largest returns the directories with the most changes, and the sum of all others.
-func (c *changes) largest() []Changed {
+func (c *lostChanges) largest() []Changed {
 	var all []Changed
 	for _, dir := range slices.Sorted(maps.Keys(c.dirs)) {
 		if dir != "" {
@@ -143,7 +143,7 @@ func (c *changes) largest() []Changed {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Changed) int { return cmp.Compare(b.count(), a.count()) })
-	var rest changes
+	var rest lostChanges
 	for _, one := range all[min(listedDirs, len(all)):] {
 		one.Prefix = ""
 		rest.merge(one)

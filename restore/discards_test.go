@@ -9,7 +9,7 @@ import (
 
 // Most of the changes are named, all are counted, and many directories take no more room than some.
 func TestChanges(t *testing.T) {
-	var c changes
+	var c lostChanges
 	event := func(key string, revision, lease int64) {
 		c.add(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: revision, Lease: lease}})
 	}
@@ -34,7 +34,7 @@ func TestChanges(t *testing.T) {
 		most[1].Prefix != "/many/0/" || most[listedDirs].Prefix != "" {
 		t.Errorf("%d changes of 10005:\n%s", sum, listed)
 	}
-	var few changes
+	var few lostChanges
 	few.add(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("/service/members/a"), Lease: 7}})
 	if got := few.largest()[0].String(); got != `"/service/members/" (1 written under leases)` {
 		t.Error(got)

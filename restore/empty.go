@@ -70,6 +70,9 @@ func (s Source) describe() string {
 	if s.Kind == FromEmpty {
 		return "nothing: the new etcd is empty"
 	}
+	if s.Captured > 0 {
+		s.ID += " with " + catalog.Count(s.Captured, "captured revision")
+	}
 	if s.Past || s.Time.IsZero() { // Note has the time, if it is known
 		return fmt.Sprintf("%s %s, revision %d, from %s", s.Kind, s.ID, s.Revision, s.Where)
 	}
@@ -128,7 +131,7 @@ func (r *restoration) findReadableBackup(ctx context.Context, history *storedHis
 				What: fmt.Sprintf("backup %s of %s can be read", snap.ID, stamp(snap.Time)),
 				Risk: "a new, empty etcd has nothing of what the backup has, and Patroni starts just as safely from " +
 					"the backup",
-				Flag: r.commandLine("restore", "--at "+snap.ID),
+				Flag: r.commandLine("restore", "--at "+history.captured.Ref(snap)),
 			}}, nil
 		}
 		if !repository.IsUnreadable(err) {

@@ -79,7 +79,8 @@ func (c comparison) isOutrun(s survivor, index uint64, revision int64, source db
 	confirms := func(o survivor) bool {
 		return o.passed == "" && o.Name != s.Name && o.Name != origin && o.revision > revision
 	}
-	return len(c.o.healthy) == 0 && s.log.ClusterID != "" && s.log.ClusterID == c.src.from.ClusterID &&
+	return len(c.o.healthy) == 0 && c.src.Captured == 0 && // captured changes have no raft index
+		s.log.ClusterID != "" && s.log.ClusterID == c.src.from.ClusterID &&
 		!slices.ContainsFunc(all, confirms) &&
 		revision+int64(source.ConsistentIndex-min(source.ConsistentIndex, index)) < source.Revision
 }
@@ -147,9 +148,10 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 		return effect.NoFork, ""
 	}
 	switch byHash := whole.CompareHistory(*m); {
-	case byHash == dbfile.Contradicts, whole.MissedAuthEnable(*m),
+	case byHash == dbfile.Contradicts, whole.MissedAuthEnable(*m), latest.from.IsContradicted(ctx, c.own.File, whole),
 		c.src.Term > 0 && c.src.Term < m.RaftTerm && whole.HasEarlierAccess(*m): // it has missed a leader
 		fork = effect.ProvenFork
+	case latest.Revision > whole.Revision: // the captured changes go further
 	case (byHash == dbfile.Unknown || m.AuthHash != whole.AuthHash) && m.Data.Bytes <= cluster.SmallDatabase:
 		if stored, err := c.open(ctx, latest); err == nil {
 			if fork, err = effect.FindFork(ctx, stored.State, c.own, whole.CompactRevision, c.keeps(c.answers)); err != nil {

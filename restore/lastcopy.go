@@ -92,6 +92,11 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		info, err := os.Stat(src.ID)
 		return err == nil && !info.ModTime().After(x.plan.Started)
 	case state.KindStore:
+		if src.Captured > 0 {
+			if _, err := x.reloadBackup(ctx, src, ""); err != nil {
+				return false
+			}
+		}
 		snaps, _ := x.backupRepository().Snapshots(ctx) // no answer is unknown
 		return slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
 			return s.ID == src.ID && !s.Failed() && !x.isDamagedBackup(ctx, s)

@@ -221,7 +221,7 @@ func (x *execution) report(failure error) Report {
 	r := Report{Run: p.Run, Kind: p.Kind, Resumed: x.resumed, Elsewhere: p.Elsewhere, TargetRevision: p.TargetRevision,
 		Bump: p.Bump, Effect: p.Effect,
 		Source: ReportSource{Kind: p.Source.Kind, ID: p.Source.ID, Revision: p.Source.Revision, Past: p.Source.Past,
-			Time: p.Source.Time, Note: p.Source.Note},
+			Captured: p.Source.Captured, Time: p.Source.Time, Note: p.Source.Note},
 		Ghosts: []ReportGhost{}, Edits: p.Edits, Waiting: x.waiting, Members: x.members, Proof: x.proof,
 		Agents:  x.verdicts,
 		Backup:  x.backup,

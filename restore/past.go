@@ -33,7 +33,7 @@ func (r *restoration) newFinder(history *storedHistory, store string) *state.Fin
 		backups = drill.FetchesFrom()
 	}
 	return &state.Finder{Backups: backups, Lines: history.lines, Snaps: history.backupsIn(store), Unlisted: history.err,
-		Now: r.asked}
+		Now: r.asked, Store: store, Create: r.createTemp}
 }
 
 // resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that
@@ -63,11 +63,14 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	if err != nil {
 		return nil, err
 	}
-	if !p.Exact() {
+	if !p.Exact() && r.At != "" {
 		r.Progress.Say("the state is the last known one before %s: %s", r.At, p)
 	}
 	if p.Kind == state.KindStore {
 		src = storedSource(p.Source)
+		if src.broken = p.Break; p.Chain != nil {
+			src.Time = history.lastSeenAt(p)
+		}
 		src.Candidates = listCandidates(history.lines, f.Snaps, p.Backup)
 		if src.addNote(noteUnencrypted(f.Snaps, p.Backup)); p.Backup.Failed() {
 			src.Note = state.JoinNotes("its last verification failed", src.Note)
@@ -91,7 +94,7 @@ func (q oneStage) Start(_ string, total int64) { q.Progress.Start(q.name, total)
 func (q oneStage) Advance(_ string, n int64)   { q.Progress.Advance(q.name, n) }
 
 func (q oneStage) Done(stage, detail string) {
-	if stage == state.StageCheck {
+	if stage != state.StageFetch {
 		q.Progress.Done(q.name, detail)
 	}
 }
@@ -153,7 +156,7 @@ func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databa
 	case FromEmpty:
 		src = emptySource(s)
 	case "store":
-		src, err = r.reloadBackup(ctx, s.ID, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
+		src, err = r.reloadBackup(ctx, s, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
 	case state.KindCluster:
 		if r.Elsewhere != nil { // the run has not stopped that cluster
 			src, err = runningSource(ctx, r.Elsewhere.Connect)
@@ -172,12 +175,15 @@ func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databa
 	return src, err
 }
 
-func (r *restoration) reloadBackup(ctx context.Context, id, store string) (*databaseSource, error) {
+func (r *restoration) reloadBackup(ctx context.Context, s Source, store string) (*databaseSource, error) {
 	history, err := r.loadStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: id})
+	if s.Captured > 0 {
+		s.ID += fmt.Sprint("@", s.Revision)
+	}
+	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ID})
 	if err != nil {
 		return nil, err
 	}

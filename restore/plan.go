@@ -123,6 +123,8 @@ type Source struct {
 	Term  uint64    `json:"term,omitempty"`  // with survivor and before: of the last entry in its raft log
 	Index uint64    `json:"index,omitempty"` // the same
 	Note  string    `json:"note,omitempty"`  // how it was chosen, and how far off it is
+	// Captured is the number of captured revisions that continue the backup. Time is then that of the last one.
+	Captured int64 `json:"captured,omitempty"`
 	// Keys are those that the agents supply. They replace keys of the source, or are all that an empty cluster has.
 	Keys map[string][]byte `json:"keys,omitempty"`
 	// KeysInDoubt means that the old cluster may have had newer values of Keys than the plan saw.

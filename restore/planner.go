@@ -160,7 +160,7 @@ func (r *restoration) planOn(ctx context.Context, plan *Plan, choose chooser) (*
 	}
 	p, db, err := r.openInSpool(ctx, plan.Run, g.src)
 	if err != nil {
-		return nil, errors.Join(r.adviseEarlier(g, err), obstacles(plan.Checks, g.open))
+		return nil, errors.Join(r.adviseEarlier(ctx, g, err), obstacles(plan.Checks, g.open))
 	}
 	plan.addFileFacts(g.src, db)
 	refusals, err := r.compareWithKnown(ctx, plan, g, p.path, db)
@@ -257,6 +257,9 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 		if src.Past && src.Kind != "store" {
 			p.Format = pointFormat
 		}
+		if src.Captured > 0 {
+			p.Format = capturedFormat
+		}
 	}
 	p.LastServed = refineLastServed(history.lastServed(source), o, now)
 	p.Highest, p.HighestFrom = history.highestRevision()
@@ -300,7 +303,7 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 		return err
 	}
 	if len(plan.endedLeases(report.Index, d)) > 0 {
-		plan.Format = pointFormat
+		plan.Format = max(plan.Format, pointFormat)
 	}
 	if err := r.editDatabase(ctx, plan, p, report, d); err != nil {
 		return err

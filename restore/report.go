@@ -71,7 +71,8 @@ type ReportSource struct {
 	Kind     string    `json:"kind"`
 	ID       string    `json:"id"`
 	Revision int64     `json:"revision"`
-	Past     bool      `json:"past,omitempty"` // as in [Source]
+	Past     bool      `json:"past,omitempty"`     // as in [Source]
+	Captured int64     `json:"captured,omitempty"` // the same
 	Time     time.Time `json:"time"`
 	Note     string    `json:"note,omitempty"`
 }

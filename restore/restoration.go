@@ -74,7 +74,7 @@ func (r *restoration) adopt(plan Plan) error {
 
 // fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
 func (r *restoration) fit(plan Plan) (without []string, err error) {
-	if plan.Format > pointFormat {
+	if plan.Format > capturedFormat {
 		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
 			plan.Run, plan.Format)
 	}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -20,11 +22,12 @@ import (
 type databaseSource struct {
 	Source
 	from          *state.Source
-	serverVersion string   // of the servers it was taken from, empty if unknown
-	members       []string // voting members of the cluster it was taken from, if known
-	undone        []string // with a rollback: members of the cluster that it undoes
-	undoneAuth    string   // with a rollback: the hash of the users and roles that this cluster began with
-	keptRevision  int64    // with a rollback: what the old data dirs had at least when they were kept
+	serverVersion string      // of the servers it was taken from, empty if unknown
+	members       []string    // voting members of the cluster it was taken from, if known
+	undone        []string    // with a rollback: members of the cluster that it undoes
+	undoneAuth    string      // with a rollback: the hash of the users and roles that this cluster began with
+	keptRevision  int64       // with a rollback: what the old data dirs had at least when they were kept
+	broken        state.Break // of its captured changes
 	// rival is the newest backup, if a survivor is preferred to it.
 	rival *databaseSource
 	// latest is the newest backup, if a person has named a survivor or a file.
@@ -90,6 +93,7 @@ func (r *restoration) chooseStored(ctx context.Context, history *storedHistory, 
 	src, err := r.resolve(ctx, history, o, store, nil)
 	if err == nil && (r.At == "" || r.At == "latest" && !r.Sandbox) {
 		err = r.refuseChoice(ctx, history, history.backupsIn(store), src.from.Backup, *src.from.Manifest)
+		err = cmp.Or(err, r.refuseBroken(src))
 	}
 	if err != nil {
 		return nil, err
@@ -115,7 +119,7 @@ func (h *storedHistory) backupsIn(store string) []catalog.Snapshot {
 func storedSource(from *state.Source) *databaseSource {
 	snap, m := from.Backup, from.Manifest
 	src := &databaseSource{from: from, Source: Source{Kind: "store", ID: snap.ID, Where: strings.Join(snap.Stores, ", "),
-		Line: snap.Line, Revision: snap.Revision, Time: snap.Time}}
+		Line: snap.Line, Revision: from.Last, Captured: from.Last - snap.Revision, Time: snap.Time}}
 	if m.Source == catalog.SourceImport {
 		src.Time, src.Note = time.Time{}, "it was stored at "+stamp(snap.Time)+olderData
 	}
@@ -172,7 +176,7 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 				chosen.ID, stamp(chosen.Time), chosen.Revision, chosen.Line, s.ID, stamp(s.Time), s.Revision, s.Line),
 			Risk: "the one that is not restored is lost, apart from its backups; they may also be two clusters " +
 				"under one name",
-			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
+			Flag: fmt.Sprintf("--at %s or --at %s", history.captured.Ref(chosen), history.captured.Ref(s)),
 		})
 	}
 	for _, s := range r.findRivals(ctx, history, m) {
@@ -185,10 +189,10 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 				second.ID, stamp(second.Time), first.ID, stamp(first.Time)),
 			Risk: fmt.Sprintf("if the cluster was started empty or on old disks between them, each lacks data of the "+
 				"other; see: requorum diff %s %s %s", r.Cluster, first.ID, second.ID),
-			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, s.ID),
+			Flag: fmt.Sprintf("--at %s or --at %s", history.captured.Ref(chosen), history.captured.Ref(s)),
 		})
 	}
-	return agents.JoinRefusals(append(refusals, r.refuseUnusual(ctx, earlier, chosen, m)...))
+	return agents.JoinRefusals(append(refusals, r.refuseUnusual(ctx, history, earlier, chosen, m)...))
 }
 
 // findRivals returns the backups that may be of another history than m, although no line shows that.
@@ -245,9 +249,10 @@ func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // storedHistory is everything that the stores contain about the cluster.
 type storedHistory struct {
-	snaps []catalog.Snapshot
-	lines []catalog.Line
-	runs  []catalog.Run
+	snaps    []catalog.Snapshot
+	lines    []catalog.Line
+	runs     []catalog.Run
+	captured changes.Listing // at least after the last backups of the recent lines
 	// before is the history of the new cluster's own name, with Elsewhere
 	before *storedHistory
 	err    error // of stores that did not answer
@@ -281,6 +286,7 @@ func (r *restoration) loadRepository(ctx context.Context, repo Repository) (*sto
 		return nil, err
 	}
 	h.err = errors.Join(errs[:]...)
+	h.listCaptured(ctx, repo)
 	return h, nil
 }
 
@@ -304,6 +310,9 @@ func (h *storedHistory) highestRevision() (rev int64, from string) {
 	}
 	for _, s := range h.snaps {
 		take(s.Revision, "backup %s", s.ID)
+	}
+	for _, s := range h.captured.Streams {
+		take(s.End().Last, "the captured changes")
 	}
 	for _, l := range h.lines {
 		take(l.FirstRevision, "line %s", l.Line)

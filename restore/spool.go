@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/unnamed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -125,6 +126,14 @@ func (r *restoration) createProbe(int64) (*os.File, error) {
 		return nil, fmt.Errorf("make a file in the spool: %w", err)
 	}
 	return f, os.Remove(f.Name())
+}
+
+// createTemp returns a file without a name in the spool.
+func (r *restoration) createTemp(int64) (*os.File, error) {
+	if err := owner.MkdirAll(r.SpoolDir); err != nil {
+		return nil, fmt.Errorf("make the spool directory: %w", err)
+	}
+	return unnamed.Temp(r.SpoolDir)
 }
 
 // A probe has the databases in which the point of a restore was searched.

@@ -106,7 +106,7 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 		What: fmt.Sprintf("%s; the newest backup that was found is %s of %s, in store %s",
 			strings.Join(doubts, "; "), src.ID, stamp(src.Time), src.Where),
 		Risk: "what was written since is lost if there is a newer one; see first whether the store is mounted",
-		Flag: "--at " + src.ID,
+		Flag: "--at " + src.ref(),
 	}}
 }
 

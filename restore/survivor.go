@@ -139,7 +139,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	ahead := all // of the backup, or perhaps so
 	if stored != nil {
 		ahead = slices.DeleteFunc(slices.Clone(all), func(s survivor) bool {
-			return !s.isAheadOf(*stored.from.Manifest) || s.passed != "" && all[0].passed == ""
+			return !s.mayExceed(stored) || s.passed != "" && all[0].passed == ""
 		})
 	}
 	if len(ahead) > 0 {
@@ -157,6 +157,9 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	}
 	if stored != nil && len(all) > 0 && all[0].revision >= stored.Revision { // the backup may be of the wrong member
 		refused = errors.Join(refused, refuseDisagreement(all))
+	}
+	if stored != nil {
+		refused = cmp.Or(refused, r.refuseBroken(stored))
 	}
 	if storedErr != nil || refused != nil {
 		return nil, errors.Join(storedErr, refused)
@@ -209,11 +212,11 @@ func (r *restoration) backupFlag(ctx context.Context, history *storedHistory, o 
 	}
 	if r.refuseForeign(ctx, history, o, latest, identity.Stored(*latest.from.Manifest).Members) != nil {
 		if own := r.newestOwnManifest(ctx, history, o, time.Time{}); own != nil {
-			return "--at " + own.ID
+			return "--at " + history.captured.Ref(own.Snapshot())
 		}
 	}
-	if refused != nil {
-		return "--at " + latest.ID
+	if refused != nil || latest.broken.Behind {
+		return "--at " + latest.ref()
 	}
 	return "--from store"
 }
@@ -496,20 +499,23 @@ func (s *databaseSource) refuseDoubtful(r dbfile.Report, fork effect.Fork) (refu
 	if s.rival == nil {
 		return nil
 	}
-	b := s.rival.from.Manifest
+	b, backup := s.rival.from.Manifest, "--from store"
+	if s.rival.Captured > 0 { // its changes have the deletion too
+		backup = "--at " + b.ID
+	}
 	if hasFewKeys(r.Keys, r.Index.Leased(), *b) {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s of %s, held %d", s.ID, r.Keys, b.ID,
 				stamp(b.Time), b.Keys),
 			Risk: "keys may have been deleted by mistake; the backup lacks what was written since",
-			Flag: survivorFlag(s.ID) + " or --from store",
+			Flag: survivorFlag(s.ID) + " or " + backup,
 		})
 	}
-	if r.Revision < b.Revision {
+	if r.Revision < s.rival.Revision {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("the data of %s goes to revision %d, the newest backup, %s of %s, to %d", s.ID,
 				r.Revision, b.ID,
-				stamp(b.Time), b.Revision),
+				stamp(s.rival.Time), s.rival.Revision),
 			Risk: "what was written between is lost",
 			Flag: "--from store or " + survivorFlag(s.ID),
 		})

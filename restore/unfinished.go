@@ -52,7 +52,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 // what to do instead. The error is a [Refusal] if a person has to decide.
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
-	if plan.Format > pointFormat || plan.Abandoned {
+	if plan.Format > capturedFormat || plan.Abandoned {
 		return nil, nil
 	}
 	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
@@ -185,8 +185,11 @@ func (r *restoration) reloadPoint(ctx context.Context, u *outdatedRun) (*databas
 	return r.reloadSource(ctx, &u.plan)
 }
 
-// namesSource reports whether --at is the ID of the backup that the plan restores as a whole.
+// namesSource reports whether --at names the whole backup that the plan restores, with its captured changes.
 func (r *restoration) namesSource(plan Plan) bool {
+	if s := plan.Source; s.Captured > 0 {
+		return r.At == fmt.Sprint(s.ID, "@", s.Revision)
+	}
 	return r.At != "" && r.At == plan.Source.ID && !plan.Source.Past
 }
 

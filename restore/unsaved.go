@@ -187,7 +187,7 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *stat
 
 // describeChangedKeys returns where a database has changes above a revision, as the end of a sentence, or "".
 func describeChangedKeys(db *state.Database, after int64) string {
-	var found changes
+	var found lostChanges
 	if err := dbfile.ReadChanges(db.Name(), after, found.add); err != nil {
 		return "" // only a hint
 	}

@@ -74,14 +74,14 @@ func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Snaps
 // refuseUnusual refuses to choose a backup silently if it looks like the result of a mistake: most keys of earlier
 // backups are missing, or it comes from a part of the cluster. It offers the last backup before the mistake.
 func (r *restoration) refuseUnusual(
-	ctx context.Context, earlier []catalog.Snapshot, chosen catalog.Snapshot, m catalog.Manifest,
+	ctx context.Context, h *storedHistory, earlier []catalog.Snapshot, chosen catalog.Snapshot, m catalog.Manifest,
 ) (refusals []agents.Refusal) {
 	days := r.recentBackups(ctx, earlier, chosen)
 	ask := func(before catalog.Snapshot, risk, format string, args ...any) {
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf(format, args...),
 			Risk: risk + "; the earlier backup lacks what was written since",
-			Flag: fmt.Sprintf("--at %s or --at %s", chosen.ID, before.ID),
+			Flag: fmt.Sprintf("--at %s or --at %s", h.captured.Ref(chosen), before.ID),
 		})
 	}
 	full := func(o catalog.Manifest) bool { return hasFewKeys(m.Keys, m.LeasedKeys, o) }
@@ -116,7 +116,7 @@ func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
 }
 
 // adviseEarlier adds the command for the backup before the source, if err means that the source is damaged.
-func (r *restoration) adviseEarlier(g *groundwork, err error) error {
+func (r *restoration) adviseEarlier(ctx context.Context, g *groundwork, err error) error {
 	var earlier catalog.Snapshot
 	for _, s := range g.history.snaps {
 		if s.Line == g.src.Line && !s.Failed() && isNewer(g.src.from.Backup, s) && isNewer(s, earlier) {
@@ -126,6 +126,11 @@ func (r *restoration) adviseEarlier(g *groundwork, err error) error {
 	if !errors.Is(err, repository.ErrVerify) || earlier.ID == "" {
 		return err
 	}
+	ref := earlier.ID
+	reach := r.newFinder(g.history, "").Captured(ctx, earlier.Revision).Reach(earlier).Revision
+	if reach = min(reach, g.src.Revision); reach > earlier.Revision {
+		ref += fmt.Sprint("@", reach)
+	}
 	return fmt.Errorf("%w; the backup before it is of %s: %s", err, stamp(earlier.Time),
-		r.commandLine("restore", "--at "+earlier.ID, "--plan"))
+		r.commandLine("restore", "--at "+ref, "--plan"))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,12 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
 				catalog.Size(s.StoredBytes), strings.Join(s.Stores, ", "))
 		}
+	}
+	objects, changesErr := copies.Changes(ctx, repo, to, t.cluster.ChangesFor(), dryRun)
+	if err = cmp.Or(err, changesErr); objects > 0 && dryRun {
+		t.printNote("would copy %s with captured changes", catalog.Count(objects, "object"))
+	} else if objects > 0 {
+		t.printNote("copied %s with captured changes", catalog.Count(objects, "object"))
 	}
 	switch {
 	case a.json():

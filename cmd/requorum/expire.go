@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/expiry"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -117,6 +118,14 @@ func (t *target) showExpiry(report expiry.Report) error {
 	for _, s := range report.Swept {
 		t.printNote("%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
 	}
+	for _, c := range report.Changes {
+		done := fmt.Sprintf("%d deleted, %d joined", c.Deleted, c.Joined)
+		if report.DryRun {
+			done = fmt.Sprintf("%d would be deleted", c.Old)
+		}
+		t.printNote("captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
+			state.JoinNotes(done, c.Note))
+	}
 	for _, r := range report.Records {
 		t.printNote("%s", describeRecords(r, report.DryRun))
 	}
@@ -159,7 +168,7 @@ func describeRecords(r expiry.Records, dryRun bool) string {
 func (t *target) expireOptions(repo *repository.Repository) backup.ExpireOptions {
 	o := backup.ExpireOptions{
 		Repository: repo, ClusterID: t.configured().RunningID, OtherCluster: t.otherCluster(repo), Cautious: true,
-		Version: version, Host: hostname(), User: username(),
+		ChangesFor: t.cluster.ChangesFor(), Version: version, Host: hostname(), User: username(),
 	}
 	if t.cluster.Retention != nil {
 		o.DeleteAfter = time.Duration(t.cluster.Retention.DeleteAfter)

@@ -110,9 +110,17 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	if err != nil {
 		return err
 	}
-	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: cmp.Or(f.undo, f.at), Writes: true})
+	at := cmp.Or(f.undo, f.at) // by default without the captured changes, which have the mistake too
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: at, Whole: at == "", Writes: true})
 	if err != nil {
 		return err
+	}
+	if at == "" {
+		t.printNote("%s", point)
+		if ref := finder.Captured(ctx, point.Revision).Ref(point.Backup); ref != point.ID {
+			t.printNote("warning: later values were captured, and need --at; to find their revision: requorum log %s "+
+				"--since %s", t.cluster.Name, point.ID)
+		}
 	}
 	defer finder.Close()
 	r := f.Request

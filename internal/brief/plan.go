@@ -68,6 +68,8 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		return "nothing: the new etcd is empty"
 	case s.Past:
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
+	case s.Captured > 0:
+		what, facts = what+" and its changes up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	case s.Kind == "store" && !s.Time.IsZero():
 		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	}
@@ -112,6 +114,8 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	case s.Kind == restore.FromEmpty:
 		w.line("  All keys are lost, except the settings of Patroni.")
 	case p.Elsewhere != "", isCompared && e != nil && e.Unknown == "":
+	case s.Captured > 0:
+		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
 	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
 		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
 	default:

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,12 +19,37 @@ const changesTimeout = 20 * time.Second
 // [Client.Probe]. The member must have reached the revision to. The error is [ErrCompacted] if the member no longer has
 // all of these revisions. Before an error, each can already have been called for some changes.
 func (c *Client) Changes(ctx context.Context, endpoint string, from, to int64, each func(*mvccpb.Event)) error {
-	e, err := c.endpoint(endpoint)
-	if err != nil || from > to {
-		return err
+	if from > to {
+		return nil
 	}
 	op := fmt.Sprintf("changes of revisions %d to %d", from, to)
-	return c.call(ctx, e, op, changesTimeout, func(ctx context.Context) error {
+	return c.watch(ctx, endpoint, op, changesTimeout, from, func(answer *pb.WatchResponse) bool {
+		for _, event := range answer.Events {
+			if event.Kv.ModRevision <= to && !strings.HasPrefix(string(event.Kv.Key), probePrefix) {
+				each(event)
+			}
+		}
+		return answer.Fragment || answer.Events[len(answer.Events)-1].Kv.ModRevision < to
+	})
+}
+
+// Watch passes all changes from a revision on to each, until that returns false. Every answer has events, and a
+// fragment can end inside a revision. Watch reads no faster than each, and never reconnects, because the same address
+// can have another history then. The next requests of the client go to the same member first.
+func (c *Client) Watch(ctx context.Context, endpoint string, from int64, each func(*pb.WatchResponse) bool) error {
+	c.mu.Lock()
+	c.first = max(0, slices.Index(c.Endpoints(), endpoint))
+	c.mu.Unlock()
+	return c.watch(ctx, endpoint, "changes", 0, from, each)
+}
+
+func (c *Client) watch(ctx context.Context, endpoint, op string, limit time.Duration, from int64,
+	each func(*pb.WatchResponse) bool) error {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, e, op, limit, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx) // ends the stream
 		defer cancel()
 		watch, err := pb.NewWatchClient(e.conn).Watch(ctx)
@@ -46,15 +72,35 @@ func (c *Client) Changes(ctx context.Context, endpoint string, from, to int64, e
 				return rpctypes.ErrPermissionDenied
 			case answer.Canceled:
 				return fmt.Errorf("etcd ended the watch: %s", answer.CancelReason)
-			}
-			for _, event := range answer.Events {
-				if event.Kv.ModRevision <= to && !strings.HasPrefix(string(event.Kv.Key), probePrefix) {
-					each(event)
-				}
-			}
-			if n := len(answer.Events); n > 0 && !answer.Fragment && answer.Events[n-1].Kv.ModRevision >= to {
+			case len(answer.Events) > 0 && !each(answer):
 				return nil
 			}
 		}
 	})
+}
+
+// Revision returns the revision of the cluster, once a member has reached it. If past is not 0, the member is asked
+// alone, and the error is [ErrCompacted] unless it still has this state.
+func (c *Client) Revision(ctx context.Context, endpoint string, past int64) (revision int64, err error) {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return 0, err
+	}
+	err = c.call(ctx, e, "revision", c.options.DialTimeout, func(ctx context.Context) error {
+		answer, err := pb.NewKVClient(e.conn).Range(ctx,
+			&pb.RangeRequest{Key: []byte("health"), CountOnly: true, Revision: past, Serializable: past > 0})
+		revision = answer.GetHeader().GetRevision()
+		return err
+	})
+	return revision, err
+}
+
+// HasLoggedIn reports whether a member has given a token for the password, so that it has authentication enabled.
+func (c *Client) HasLoggedIn(ctx context.Context, endpoint string) bool {
+	e, err := c.endpoint(endpoint)
+	if err != nil {
+		return false
+	}
+	token, _ := e.token.GetRequestMetadata(ctx) // it never fails
+	return token != nil
 }

@@ -159,8 +159,16 @@ func (k *checker) schedules(key string, cl *Cluster) {
 	}
 	k.Positive(key+".schedules.deadline", s.Deadline)
 	k.atLeastOne(key+".schedules.verify_count", s.VerifyCount)
-	k.checkObjective(key, "rpo", o.RPO, "snapshot", s.Snapshot, "a backup counts from the moment it began and exists "+
-		"only when it is done, so leave room for that")
+	switch interval := time.Duration(cl.Capture); {
+	case interval == 0:
+		k.checkObjective(key, "rpo", o.RPO, "snapshot", s.Snapshot, "a backup counts from the moment it began and exists "+
+			"only when it is done, so leave room for that")
+	case interval < time.Second || interval > time.Hour:
+		k.Add(key+".capture", "the interval must be between 1s and 1h", "write 5s, or 0s to switch it off")
+	case o.RPO > 0 && o.RPO < 3*cl.Capture:
+		k.Add(key+".objectives.rpo", fmt.Sprintf("changes are stored every %s, and the objective is %s", cl.Capture, o.RPO),
+			"allow at least three intervals")
+	}
 	k.checkObjective(key, "drill_age", o.DrillAge, "drill", s.Drill,
 		"run drills more often or allow a longer drill_age")
 	if len(cl.Recipients) == 0 && !k.Wrong(key+".recipients") || k.Written(key+".identity_file") {
@@ -200,7 +208,10 @@ func (k *checker) retention(key string, r Retention) {
 	if k.Written(key+".minimum") && r.Minimum < 1 && !k.Wrong(key+".minimum") {
 		k.Add(key+".minimum", "retention must keep at least one backup", "write 1 or more; the default is 3")
 	}
-	if r.Last+r.Hourly+r.Daily+r.Weekly+r.Monthly+r.Yearly == 0 && r.Within == 0 && !k.hasFaultyRules(key) {
+	k.Positive(key+".changes", r.Changes)
+	isForChanges := k.Written(key+".changes") && !k.Written(key+".minimum") // all backups stay then
+	if r.Last+r.Hourly+r.Daily+r.Weekly+r.Monthly+r.Yearly == 0 && r.Within == 0 && !isForChanges &&
+		!k.hasFaultyRules(key) {
 		k.Add(key, "no rule keeps anything beyond the minimum",
 			"write at least one of last, within, hourly, daily, weekly, monthly and yearly, or remove retention "+
 				"to keep all")

@@ -59,6 +59,7 @@ type Cluster struct {
 	IdentityFile  File        `yaml:"identity_file"`
 	Schedules     Schedules   `yaml:"schedules"`
 	Snapshot      Snapshot    `yaml:"snapshot"`
+	Capture       Duration    `yaml:"capture"`
 	Retention     *Retention  `yaml:"retention"`
 	SweepAfter    Duration    `yaml:"sweep_after" default:"7d"`
 	Objectives    Objectives  `yaml:"objectives"`
@@ -102,6 +103,7 @@ type Retention struct {
 	Minimum     int      `yaml:"minimum" default:"3"`
 	OldLines    Duration `yaml:"old_lines" default:"90d"`
 	DeleteAfter Duration `yaml:"delete_after" default:"3d"`
+	Changes     Duration `yaml:"changes" default:"7d"`
 }
 
 // Objectives are what the cluster's owner asks for. A zero one is not asked for.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/health"
 	"github.com/requorum/requorum/internal/identity"
@@ -24,6 +25,14 @@ func (c *Cluster) Policy() (p catalog.Policy, ok bool) {
 	return catalog.Policy{Last: r.Last, Within: time.Duration(r.Within), Hourly: r.Hourly, Daily: r.Daily,
 		Weekly:  r.Weekly,
 		Monthly: r.Monthly, Yearly: r.Yearly, Minimum: r.Minimum, OldLines: time.Duration(r.OldLines)}, true
+}
+
+// ChangesFor returns how long captured changes are kept.
+func (c *Cluster) ChangesFor() time.Duration {
+	if c.Retention == nil {
+		return changes.Forever
+	}
+	return time.Duration(c.Retention.Changes)
 }
 
 // HealthThresholds returns the configured thresholds.

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -58,4 +60,30 @@ func Protect(ctx context.Context, repo *repository.Repository, store string) err
 		err = errors.Join(err, repo.PutMark(ctx, m, "copied from another store", store))
 	}
 	return err
+}
+
+// Changes copies the captured changes of the last time to a store, with the backups that they need. It returns the
+// number of objects with changes.
+func Changes(ctx context.Context, repo *repository.Repository, store string, keep time.Duration, dryRun bool) (
+	int, error,
+) {
+	r := changes.Retention{Listing: repo.Changes().List(ctx, nil, 0), Keep: keep, Now: time.Now()}
+	if len(r.Streams) == 0 || r.Err != nil {
+		return 0, r.Err
+	}
+	snaps, err := repo.Snapshots(ctx)
+	if err == nil {
+		r.Lines, err = repo.Lines(ctx)
+	}
+	r.Backups = slices.DeleteFunc(snaps, catalog.Snapshot.Failed)
+	needed := r.Needed()
+	for _, s := range r.Backups {
+		if err == nil && !dryRun && needed[s.ID] && !slices.Contains(s.Stores, store) {
+			err = repo.Copy(ctx, s, store, func(int64) {})
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	return r.Copy(ctx, store, dryRun)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/changes"
 )
 
 // Report is the JSON contract of expire.
@@ -16,6 +17,8 @@ type Report struct {
 	Swept   []SweptFile `json:"swept"`
 	Records []Records   `json:"records"`
 	Unusual []string    `json:"unusual,omitempty"` // what looks like a mistake
+
+	Changes []changes.Expired `json:"changes,omitempty"`
 }
 
 // Backup is the verdict about one backup in one store.
@@ -55,7 +58,7 @@ type Records struct {
 
 // NewReport returns the report about a call of [backup.Expire].
 func NewReport(result backup.Expiry, dryRun bool) Report {
-	report := Report{dryRun, []Backup{}, []SweptFile{}, byKind(result.Records), result.Unusual}
+	report := Report{dryRun, []Backup{}, []SweptFile{}, byKind(result.Records), result.Unusual, result.Changes}
 	for _, v := range result.Verdicts {
 		s := v.Snapshot
 		report.Backups = append(report.Backups, Backup{v.Store, s.ID, s.Line, s.Revision, s.Time, v.Keep, v.Reasons,

@@ -29,6 +29,7 @@ const (
 	Corrupt       = "corrupt"         // a CORRUPT alarm
 	Diverged      = "diverged"        // members with the same raft entries have other data
 	WentBack      = "went_back"       // the cluster lacks what its latest backup has
+	Capture       = "capture"         // changes are not stored
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/census"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -25,6 +26,7 @@ type Continuity struct {
 	Recorded bool
 
 	Backup   catalog.Snapshot // the latest one, or the last one before the cluster went back
+	Reached  int64            // the revision of Backup, or of the last change that was captured after it
 	Returned bool             // the cluster had gone back, and has the data of Backup again
 	// WentBack describes for a person that the cluster lacks what Backup has. It is empty if the cluster continues
 	// Backup, or if a person has accepted Line.
@@ -33,6 +35,9 @@ type Continuity struct {
 
 // RestoreFlags returns the flags with which a restore of the cluster with this name undoes that it went back.
 func (h Continuity) RestoreFlags(name string) string {
+	if h.Reached > h.Backup.Revision {
+		return fmt.Sprintf("--at %s@%d --replace-healthy %s", h.Backup.ID, h.Reached, name)
+	}
 	return "--at " + h.Backup.ID + " --replace-healthy " + name
 }
 
@@ -95,7 +100,8 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 	lines []catalog.Line, snaps []catalog.Snapshot, latest catalog.Snapshot, now time.Time, fall catalog.Seen) Continuity {
 	// A member without a leader may be what is left of the cluster that was replaced.
 	statuses = slices.DeleteFunc(slices.Clone(statuses), func(s cluster.MemberStatus) bool { return s.Leader == 0 })
-	serving := c.Serving(ctx, statuses) // after the listing, so that no backup is newer than the answers
+	captured := changes.Of(stored).In(latest.Stores...).List(ctx, lines, latest.Revision)
+	serving := c.Serving(ctx, statuses) // after the listings, so that no backup is newer than the answers
 	if len(serving) == 0 {
 		return Continuity{Unknown: true}
 	}
@@ -133,7 +139,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 			break
 		}
 	}
-	h.Backup = latest
+	h.Backup, h.Reached = latest, captured.Reach(latest).Revision
 	if h.Line.Line != latest.Line && (h.Line.Accepted || h.Line.Elsewhere) || !r.replaces(ctx, lines, latest, m) {
 		return Continuity{}
 	}
@@ -151,14 +157,16 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 	}
 	lacks := ""
 	switch {
-	case r.Revision < latest.Revision:
+	case r.Revision < h.Reached:
 		lacks = fmt.Sprintf("it is at revision %d", r.Revision)
 		leave(fmt.Sprintf("revision %d is below that of backup %s", r.Revision, latest.ID))
 	case (h.New || continues || unconfirmed) && lostUsers(ctx, c, serving, m):
 		lacks = "it lacks changes of users or roles"
 		leave("changes of users or roles in backup " + latest.ID + " are missing")
-	case unconfirmed || h.Recorded && h.Line.FirstRevision < latest.Revision:
+	case unconfirmed || h.Recorded && h.Line.FirstRevision < h.Reached:
 		switch same := r.compare(ctx, m); {
+		case same == cluster.Equal && h.Reached > latest.Revision:
+			lacks = "it may lack captured changes (if you have put its own disk back, keep what runs now)"
 		case same == cluster.Equal && lostBackup(ctx, stored, lines, snaps) != "":
 			lacks = "it may lack the data of a later backup that is in no store"
 		case same == cluster.Equal && latest.ID == newest.ID && m.AuthRevision <= 1 && !m.AuthEnabled: // no hash has users
@@ -171,7 +179,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 			lacks = fmt.Sprintf("it was at revision %d, and whether its data is back since cannot be compared (if you have "+
 				"put its own disk back, keep what runs now)", h.Line.FirstRevision)
 		}
-	case continues && fall.ClusterID == seen.ClusterID && fall.Revision < latest.Revision && fall.Time.After(latest.Time):
+	case continues && fall.ClusterID == seen.ClusterID && fall.Revision < h.Reached && fall.Time.After(latest.Time):
 		lacks, seen.Revision, seen.Time = fmt.Sprintf("it was at revision %d", fall.Revision), fall.Revision, fall.Time
 		leave(fmt.Sprintf("revision %d is below that of backup %s", fall.Revision, latest.ID))
 	case (h.New || continues || h.Recorded) && r.hasJumped(m):
@@ -197,7 +205,10 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 		how = "was started empty, or on an old copy of its disk"
 	}
 	h.WentBack = fmt.Sprintf("the cluster %s: %s, and backup %s of %s has revision %d", how, lacks, latest.ID,
-		latest.Time.Format(time.RFC3339), latest.Revision)
+		latest.Time.Format(time.RFC3339), h.Reached)
+	if h.Reached > latest.Revision {
+		h.WentBack += " with its captured changes"
+	}
 	return h
 }
 

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -52,8 +53,9 @@ type Cluster struct {
 // clusterWork makes the work of the service for one cluster.
 type clusterWork struct {
 	Cluster
-	program Options
-	events  *events
+	program  Options
+	events   *events
+	wentBack *atomic.Bool // capture has recorded that, and the watcher does not know it yet
 }
 
 // clusters returns the clusters of a configuration for the service. They share the open stores.
@@ -71,7 +73,7 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]service.Cl
 		opened, err := s.Open(ctx, cfg, cl, stores)
 		var c service.Cluster
 		if err == nil {
-			c, err = clusterWork{opened, s.Options, s.events}.serviceCluster(cfg)
+			c, err = clusterWork{opened, s.Options, s.events, new(atomic.Bool)}.serviceCluster(cfg)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cluster %s: %w", cl.Name, err)
@@ -92,7 +94,12 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (service.Cluster, error)
 	if err != nil {
 		return service.Cluster{}, err
 	}
+	var capturer service.Capturer
+	if cl.Capture > 0 {
+		capturer = c.capture
+	}
 	return service.Cluster{
+		Capture: capturer,
 		Drilled: c.LastDrill,
 		RPO:     time.Duration(cl.Objectives.RPO),
 		Name:    cl.Name, Settings: settings, Repository: repo, Jobs: jobs,

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/copies"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/service"
@@ -48,6 +49,8 @@ func (c clusterWork) jobs() (map[service.Kind]service.Job, error) {
 			job.After = service.Snapshot
 		}
 		jobs[service.Expire] = job
+	} else if c.Config.Capture > 0 {
+		jobs[service.Expire] = service.Job{After: service.Snapshot, Work: c.joinChanges}
 	}
 	if len(c.Config.Stores) > 1 {
 		job := service.Job{After: service.Snapshot, Work: c.copy}
@@ -102,6 +105,15 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (service.Report, error) {
 	policy, _ := c.Config.Policy()
 	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
+	for _, store := range c.Repository.Stores() {
+		if err == nil {
+			var objects int
+			objects, err = copies.Changes(ctx, c.Repository, store, c.Config.ChangesFor(), false)
+			if copied += objects; errors.Is(err, storage.ErrDenied) { // capture has taken a backup for the gap
+				err = nil
+			}
+		}
+	}
 	if copied > 0 {
 		log.Info("copies that stores lacked are made", "copies", copied)
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -56,6 +57,7 @@ type watcher struct {
 	history    identity.Continuity
 	last       catalog.Seen // of a cluster with a healthy member
 	fall       catalog.Seen // a lower revision than before, until it is compared with the backups
+	wentBack   *atomic.Bool // see clusterWork
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
 	repo     *repository.Repository
@@ -80,6 +82,7 @@ func (c clusterWork) watch() (service.Watcher, func(), error) {
 	thresholds.Reboot = rebootTime
 	var w service.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
+		wentBack: c.wentBack,
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -166,7 +169,7 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 		}
 		w.last = seen
 	}
-	if due || !w.fall.Time.IsZero() || !w.historyDue.IsZero() && !o.Time.Before(w.historyDue) {
+	if w.wentBack.Swap(false) || due || !w.fall.Time.IsZero() || !w.historyDue.IsZero() && !o.Time.Before(w.historyDue) {
 		w.compareHistory(ctx, o)
 	}
 }

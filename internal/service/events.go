@@ -112,6 +112,8 @@ type State struct {
 	Held    bool               // a restore is under way
 	Next    map[Kind]time.Time // the next due run of each scheduled kind, jitter included; empty for a follower
 	Stored  *Stored            // nil until the stores were listed
+	// Captured is the last moment at which the capture of this replica knew everything to be stored, or zero.
+	Captured time.Time
 }
 
 // Stored is a summary of a cluster's backups from listings. For a store that does not answer, it has the last listing.

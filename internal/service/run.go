@@ -214,24 +214,32 @@ var (
 // Demand begins a backup on this replica, even if another one leads, and returns immediately. The result is in the
 // events, records and alerts.
 func (s *Service) Demand(cluster string) error {
+	_, err := s.demand(cluster)
+	return err
+}
+
+// demand is Demand, and returns a channel that is closed when the backup has ended.
+func (s *Service) demand(cluster string) (<-chan struct{}, error) {
 	u, err := s.unit(cluster)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c, _ := u.configuration()
 	job := c.Jobs[Snapshot]
 	if job.Work == nil {
-		return fmt.Errorf("cluster %s: no backups are configured", cluster)
+		return nil, fmt.Errorf("cluster %s: no backups are configured", cluster)
 	}
 	release, ok := s.gate.TryHold(Key(cluster, Snapshot))
 	if !ok {
-		return fmt.Errorf("a backup of %s: %w", cluster, ErrBusy)
+		return nil, fmt.Errorf("a backup of %s: %w", cluster, ErrBusy)
 	}
 	if !s.beginRun() {
 		release()
-		return ErrStopping
+		return nil, ErrStopping
 	}
+	ended := make(chan struct{})
 	s.group.Go(func() {
+		defer close(ended)
 		defer s.endRun()
 		defer release()
 		s.mu.Lock()
@@ -251,5 +259,5 @@ func (s *Service) Demand(cluster string) error {
 		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now()}
 		u.ended(run, s.execute(ctx, c, run, job.Work), 0)
 	})
-	return nil
+	return ended, nil
 }

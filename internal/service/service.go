@@ -60,6 +60,8 @@ type Cluster struct {
 	Interval time.Duration // between observations
 	Patience time.Duration // the timeout of one observation; longer than Interval if members hang
 
+	Capture Capturer // can be nil
+
 	// Judge returns the problems of the backups. It can be nil.
 	Judge func(now time.Time, s Stored) []problem.Problem
 

@@ -19,6 +19,8 @@ type unit struct {
 	listNow chan struct{} // asks for the stores to be listed
 	drills  sync.Map      // events for the page, by the IDs of drills
 
+	capturing sync.Mutex // the capture of a new configuration continues where the last one has ended
+
 	mu      sync.Mutex
 	cluster Cluster
 	changed chan struct{} // closed when cluster changes
@@ -237,6 +239,7 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c Cluste
 	var group sync.WaitGroup
 	group.Go(func() { u.watch(ctx, stop, c, term) })
 	group.Go(func() { u.watchBackups(ctx, stop, c, term) })
+	group.Go(func() { u.capture(ctx, stop, c, term) })
 	scheduler := schedules.Scheduler{Gate: u.s.gate, Log: u.s.o.Log, Now: u.s.o.Now}
 	scheduler.Run(ctx, stop, jobs)
 	group.Wait()

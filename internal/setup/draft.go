@@ -68,6 +68,7 @@ func (d Draft) Text() string {
 	line("    schedules: # in UTC, for requorum serve")
 	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
 		"this machine")
+	line("    capture: 5s # requorum serve stores every change within this time")
 	line("    retention: {hourly: 48, daily: 14, weekly: 8}")
 	d.writeMembers(line)
 	if len(d.found.patroni) > 0 {

@@ -62,7 +62,7 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		Flag: fmt.Sprintf("instead of --before, --at %s for revision %d", p.Ref(), p.Revision),
 	}
 	if c.in.Kind == KindStore && p.Revision < c.in.Last {
-		refusal.Flag += fmt.Sprintf(", or --at %s if the mistake came after this backup", c.in.ID)
+		refusal.Flag += fmt.Sprintf(", or --at %s if the mistake came after this backup", c.in.Whole().Ref())
 	}
 	return Point{}, refusal
 }
@@ -108,15 +108,36 @@ func (f *Finder) findChange(ctx context.Context, r Request) (c change, err error
 		return c, nil
 	}
 	oldest := sources[len(sources)-1]
+	if r.From == nil && (len(sources) == 1 || sources[0].compacted <= oldest.Last) {
+		if c.in, c.before, err = f.findDeletion(ctx, r.Before, oldest.compacted); err != nil || c.in != nil {
+			c.text = fmt.Sprintf("%s was deleted at revision %d", key, c.before+1)
+			return c, err
+		}
+	}
 	return c, fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, JoinNotes(fmt.Sprintf("there is no key %s in %s, nor "+
 		"a change of it since revision %d", key, oldest, max(1, oldest.compacted)), c.doubt,
 		"requorum log with --since searches earlier backups, for a revision to name with --at"))
 }
 
+// findDeletion searches the unbroken captured changes up to a revision for the deletion of a key. It returns them and
+// the revision before it, or nil.
+func (f *Finder) findDeletion(ctx context.Context, key string, last int64) (*Source, int64, error) {
+	parts, err := f.preferCaptured(ctx, []Part{{First: 1, Last: last}})
+	for _, p := range slices.Backward(parts) {
+		if p.IsGap() {
+			break
+		}
+		if v, err := f.LastChangeOf(ctx, p.Source.Whole(), dbfile.OneKey(key)); err != nil || v.Deleted {
+			return p.Source, v.ModRevision - 1, err
+		}
+	}
+	return nil, 0, err
+}
+
 // newestSources returns the live source if it has more than the newest backup, and this backup. doubt is why later
 // changes are unknown, or empty.
 func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt string, err error) {
-	stored, err := f.choose(ctx, f.Lines, f.Snaps, Ref{Name: latest})
+	stored, err := f.named(ctx, Ref{Name: latest})
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		stored.Source = &Source{}
 	} else if err != nil {
@@ -137,11 +158,11 @@ func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt st
 	case liveErr != nil && err != nil:
 		return nil, "", fmt.Errorf("%w; %v", err, liveErr) //nolint:errorlint // the exit code is that of err
 	case liveErr != nil:
-		return []*Source{stored.Source}, unknownSince(stored.Backup, liveErr), nil
+		return []*Source{stored.Source}, JoinNotes(stored.Break.Why, unknownSince(stored.Source, liveErr)), nil
 	case err != nil || stored.Line != live.Line:
 		return []*Source{live}, "", nil
-	case live.Last == stored.Revision:
-		return []*Source{stored.Source}, "", nil
+	case live.Last <= stored.Revision:
+		return []*Source{stored.Source}, stored.Break.Why, nil
 	}
 	return []*Source{live, stored.Source}, "", nil
 }

@@ -5,5 +5,6 @@
 //   - [Open] turns a point into a checked [Database].
 //
 // An etcd database contains every revision since its last compaction, so one [Source] answers for many points. Stored
-// backups come first. The running cluster, or a member's disk, is read only for what happened after the newest backup.
+// backups come first, and then the changes that were captured after them. The running cluster, or a member's disk, is
+// read only for what happened later.
 package state

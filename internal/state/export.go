@@ -31,7 +31,7 @@ func Export(ctx context.Context, p Point, path string, progress Progress) error 
 	if err != nil {
 		return err
 	}
-	if p.Past {
+	if p.Past || p.Chain != nil {
 		err = writePast(ctx, p, path, file.File, progress)
 	} else {
 		err = writeWhole(ctx, p, file.File, progress)

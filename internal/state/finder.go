@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -30,11 +31,12 @@ type Finder struct {
 	Snaps    []catalog.Snapshot
 	Unlisted error     // why there may be more lines and backups
 	Now      time.Time // when the person asked
+	Store    string    // if set, only its captured changes count
 
 	// Live returns the source that has what happened after the newest backup: the running cluster, or a member's disk.
 	// If it is nil, no database is needed to resolve a request without Before and From.
 	Live func(ctx context.Context) (*Source, error)
-	// Create returns an empty file without a name for a database. Progress is needed with it.
+	// Create returns an empty file without a name for a database or for captured changes. Open also needs Progress.
 	Create   func(size int64) (*os.File, error)
 	Progress Progress
 	// Say, if set, reports to a person what was found on the way.
@@ -46,6 +48,9 @@ type Finder struct {
 	liveErr error
 	open    []*Source
 	temp    []*os.File
+
+	captured      changes.Listing // see [Finder.Captured]
+	capturedAfter int64
 }
 
 // Load returns a Finder for the backups that the stores list. A store that does not answer leaves the others usable.
@@ -188,6 +193,7 @@ func (f *Finder) findLive(ctx context.Context) (*Source, error) {
 	if f.Live == nil {
 		return nil, errors.New("only backups are read")
 	}
+	listed := f.captured // from before the cluster is asked
 	s, err := f.Live(ctx)
 	if err != nil {
 		return nil, err
@@ -196,6 +202,9 @@ func (f *Finder) findLive(ctx context.Context) (*Source, error) {
 	reached := line.FirstRevision
 	if t := f.timeline(line.Line); len(t) > 0 {
 		reached = newest(t)
+		if s.Kind == KindCluster { // a disk can lag
+			reached = listed.Reach(t[len(t)-1]).Revision
+		}
 		if stored, err := f.backup(ctx, t[len(t)-1]); err == nil { // without a manifest, only numbers are compared
 			s.Follows = stored.Manifest
 		}
@@ -219,8 +228,14 @@ func (f *Finder) findLive(ctx context.Context) (*Source, error) {
 // if their hashes cannot be compared.
 func (f *Finder) liveAfter(ctx context.Context, stored *Source) (*Source, error) {
 	live, err := f.liveFrom(ctx, stored.Last+1)
-	if err != nil || stored.ID == "" || live.Line != stored.Line || live.Last == stored.Last {
+	if err != nil || stored.ID == "" || live.Line != stored.Line || live.Last <= stored.Last {
 		return live, err
+	}
+	if stored.IsContradicted(ctx, live.opened.File, live.Report()) {
+		return nil, fmt.Errorf("%s has %w: it differs from the captured revision %d", live, errOtherHistory, stored.Last)
+	}
+	if stored.Chain != nil && live.compacted < stored.Last {
+		return live, nil
 	}
 	if live.Report().CompareHistory(*stored.Manifest) == dbfile.Continues {
 		return live, nil
@@ -251,7 +266,12 @@ func (f *Finder) liveAfter(ctx context.Context, stored *Source) (*Source, error)
 }
 
 // unknownSince returns where an answer ends, because the live source cannot be read.
-func unknownSince(snap catalog.Snapshot, why error) string {
+func unknownSince(s *Source, why error) string {
+	if s.Chain != nil {
+		return fmt.Sprintf("changes since the captured revision %d of %s are unknown: %v", s.Last,
+			s.Whole().Time.Format(time.RFC3339), why)
+	}
+	snap := s.Backup
 	return fmt.Sprintf("changes since backup %s of %s, revision %d, are unknown: %v", snap.ID,
 		snap.Time.Format(time.RFC3339), snap.Revision, why)
 }

@@ -44,6 +44,11 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 	for _, l := range f.Lines {
 		t := f.timeline(l.Line)
 		i := t.FirstWith(revision)
+		if i > 0 && l.Line != line && revision-t[i-1].Revision < tooMany &&
+			f.Captured(ctx, t[i-1].Revision).Reach(t[i-1]).Revision >= revision {
+			flags = append(flags, fmt.Sprintf("--at %s@%d for line %s", t[i-1].ID, revision, l.Line))
+			continue
+		}
 		if i == len(t) && line != "" && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
 			flags = append(flags, fmt.Sprintf("--at ID@%d with the ID of a new backup for line %s", revision, l.Line))
 		}
@@ -119,6 +124,9 @@ func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at ti
 					"before backup %s", t[0].ID), p.Note)
 			}
 			continue
+		}
+		if later, err = f.refineMoment(ctx, later, at); err != nil {
+			return p, err
 		}
 		what := fmt.Sprintf("revision %d of backup %s is nearer to this moment, and of another history, line %s",
 			later.Revision, later.ID, later.Line)

@@ -9,14 +9,16 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
 // The stages of Open.
 const (
-	StageFetch = "fetch"
-	StageCheck = "check"
+	StageFetch   = "fetch"
+	StageCheck   = "check"
+	StageChanges = "apply changes"
 )
 
 // Progress receives the stages of Open. A stage that fails is not done.
@@ -61,6 +63,9 @@ func (*MismatchError) Unwrap() error { return repository.ErrVerify }
 // compares a backup with its manifest. A damaged database is a *dbfile.CheckError. The caller closes dst.
 func Open(ctx context.Context, p Point, dst *os.File, o OpenOptions) (*Database, error) {
 	db := &Database{File: dst}
+	if p.Chain != nil && p.opened == nil {
+		return db, db.openChanges(ctx, p, o)
+	}
 	o.Progress.Start(StageFetch, p.Size)
 	sum, err := p.fetch(ctx, db, o)
 	if err != nil {
@@ -77,7 +82,7 @@ func Open(ctx context.Context, p Point, dst *os.File, o OpenOptions) (*Database,
 	if err != nil {
 		return nil, fmt.Errorf("check %s %s: %w", p.Kind, p.ID, err)
 	}
-	if p.Manifest != nil {
+	if p.Manifest != nil && p.Chain == nil {
 		for _, c := range db.Whole.CompareManifest(*p.Manifest) {
 			if !c.OK() {
 				return nil, &MismatchError{Backup: p.ID, Report: db.Whole, First: c}
@@ -86,6 +91,26 @@ func Open(ctx context.Context, p Point, dst *os.File, o OpenOptions) (*Database,
 	}
 	o.Progress.Done(StageCheck, fmt.Sprintf("revision %d, %s", db.State.Revision, catalog.Count(db.State.Keys, "key")))
 	return db, nil
+}
+
+// openChanges opens the backup of a point, if it has one, applies the captured changes, and checks the result.
+func (db *Database) openChanges(ctx context.Context, p Point, o OpenOptions) error {
+	if p.Manifest != nil {
+		base := Stored(p.backups, p.Backup, *p.Manifest).Whole()
+		if _, err := Open(ctx, base, db.File, OpenOptions{Progress: o.Progress}); err != nil {
+			return err
+		}
+	}
+	o.Progress.Start(StageChanges, 0)
+	err := p.apply(ctx, db.File)
+	if err == nil {
+		err = db.check(ctx, p, OpenOptions{Progress: progress.Discard{}, Select: o.Select})
+	}
+	if err != nil {
+		return fmt.Errorf("apply the captured changes: %w", err)
+	}
+	o.Progress.Done(StageChanges, fmt.Sprintf("%s, %s", p.Chain.Span, catalog.Count(db.State.Keys, "key")))
+	return nil
 }
 
 // fetch writes the database of the source. sum is nil unless the bytes were hashed for their trailer on the way.
@@ -114,7 +139,7 @@ func (s *Source) fetch(ctx context.Context, db *Database, o OpenOptions) (sum *d
 func (db *Database) check(ctx context.Context, p Point, o OpenOptions) error {
 	stored := p.Manifest != nil // a backup was compared with its sha256 as it came
 	whole := dbfile.CheckOptions{Select: o.Select, Unhashed: stored, Follows: p.Follows,
-		TrailerRequired: stored && p.Manifest.Source != catalog.SourceImport || p.Kind == KindCluster}
+		TrailerRequired: stored && p.Chain == nil && p.Manifest.Source != catalog.SourceImport || p.Kind == KindCluster}
 	size, err := whole.Size(db.File)
 	if err != nil {
 		return err

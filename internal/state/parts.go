@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -28,6 +30,9 @@ func (p Part) IsGap() bool { return p.Source == nil }
 
 // Written returns the times between which a revision of the part was written. They are zero if unknown.
 func (p Part) Written(revision int64) (after, before time.Time) {
+	if p.Source.Kind == KindChanges {
+		return p.Source.received(revision)
+	}
 	before = p.now
 	if m := p.Source.Manifest; m != nil {
 		after, before = m.Moments.Written(revision)
@@ -77,7 +82,7 @@ func (f *Finder) Parts(ctx context.Context, first, last int64) (parts []Part, er
 		parts = append(parts, Part{First: first, Last: last})
 	}
 	slices.Reverse(parts)
-	return parts, nil
+	return f.preferCaptured(ctx, parts)
 }
 
 // liveParts returns the parts after the newest backup of t, the newest first. If the live source cannot be read, it
@@ -87,15 +92,26 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 	if err != nil {
 		return nil, err
 	}
+	listed := f.Captured(ctx, stored.Last)
+	if end := min(listed.End(stored.Line, f.Snaps).Last, cmp.Or(last, changes.Newest)); first <= end {
+		parts = []Part{{First: first, Last: end}} // a gap, until the captured changes fill it
+	}
+	if last > 0 && last <= listed.Reach(stored.Backup).Revision {
+		return parts, nil
+	}
+	reached, err := f.extend(ctx, stored.Whole(), changes.Newest)
+	if stored = reached.Source; err != nil {
+		return nil, err
+	}
 	var live *Source
 	if err = errors.New("it is not of the current history"); f.isCurrent(f.lastOfHistory(stored.Line)) {
 		live, err = f.liveAfter(ctx, stored)
 	}
 	if err != nil {
-		f.say("%s", unknownSince(t[len(t)-1], err))
-		return nil, context.Cause(ctx)
+		f.say("%s", unknownSince(stored, err))
+		return parts, context.Cause(ctx)
 	}
-	if last == 0 || last > live.Last {
+	if parts = nil; last == 0 || last > live.Last {
 		last = live.Last
 	}
 	start := max(first, live.compacted+1)
@@ -116,7 +132,7 @@ func (f *Finder) liveParts(ctx context.Context, t catalog.Timeline, first, last 
 // HasEarlier reports whether other backups can have changes from before a result of [Finder.Parts].
 func (f *Finder) HasEarlier(parts []Part) bool {
 	first := int64(math.MaxInt64)
-	if i := slices.IndexFunc(parts, func(p Part) bool { return p.Source != nil && p.Source.Kind == KindStore }); i >= 0 {
+	if i := slices.IndexFunc(parts, func(p Part) bool { return p.Source != nil && p.Source.Member == nil }); i >= 0 {
 		first = parts[i].First
 	}
 	timelines := f.timelines()
@@ -156,9 +172,11 @@ func (f *Finder) partsOf(ctx context.Context, t catalog.Timeline, first, last in
 // FirstChange returns the first revision that can have been written after what text names. For a revision, it is this
 // revision.
 func (f *Finder) FirstChange(ctx context.Context, text string) (int64, error) {
-	return f.bound(text, 1, func(at time.Time) int64 {
+	return f.bound(ctx, text, 1, func(at time.Time) int64 {
 		for _, t := range f.timelines() {
 			before, _ := f.around(ctx, t, at)
+			captured, _, _ := f.capturedAt(ctx, t[0].Line, at) // without it, the bound is only less exact
+			before = max(before, captured)
 			if i := t.FirstAfter(at.Add(-time.Second)); i > 0 { // the time of a backup is rounded down
 				before = max(before, t[i-1].Revision)
 			}
@@ -173,9 +191,12 @@ func (f *Finder) FirstChange(ctx context.Context, text string) (int64, error) {
 // LastChange returns the last revision that can have been written before what text names, or 0 if that is a moment
 // after the newest backup.
 func (f *Finder) LastChange(ctx context.Context, text string) (int64, error) {
-	return f.bound(text, 0, func(at time.Time) (last int64) {
+	return f.bound(ctx, text, 0, func(at time.Time) (last int64) {
 		for _, t := range f.timelines() {
-			until := f.highestAt(ctx, t, at)
+			until, exact, _ := f.capturedAt(ctx, t[0].Line, at) // without it, the bound is only less exact
+			if !exact {
+				until = f.highestAt(ctx, t, at)
+			}
 			if last = cmp.Or(until, last); until == 0 || t[0].Time.Before(at) {
 				break
 			}
@@ -209,7 +230,9 @@ func (f *Finder) around(ctx context.Context, t catalog.Timeline, at time.Time) (
 	return earlier.Revision, later.Revision
 }
 
-func (f *Finder) bound(text string, afterBackup int64, ofMoment func(time.Time) int64) (int64, error) {
+func (f *Finder) bound(ctx context.Context, text string, afterBackup int64, ofMoment func(time.Time) int64) (
+	int64, error,
+) {
 	ref, err := f.parse(text)
 	switch {
 	case err != nil, ref.Revision > 0:
@@ -220,6 +243,9 @@ func (f *Finder) bound(text string, afterBackup int64, ofMoment func(time.Time) 
 		return 0, badRef("revision 0: the first one is 1")
 	}
 	snap, _, err := catalog.Find(f.Lines, f.Snaps, ref.Name, f.Now)
+	if err == nil && afterBackup == 0 && !strings.HasPrefix(snap.ID, ref.Name) {
+		return f.Captured(ctx, snap.Revision).Reach(snap).Revision, nil
+	}
 	return snap.Revision + afterBackup, err
 }
 

@@ -23,13 +23,18 @@ type Point struct {
 	// Earlier is the last backup before a past revision, or nil.
 	Earlier *catalog.Snapshot
 	Note    string // how the point was chosen, for a person; can be empty
+	Break   Break  // zero unless the captured changes end early
 
 	anySource bool // only a revision was asked for
 }
 
 // Whole returns the newest state of the source.
 func (s *Source) Whole() Point {
-	return Point{Source: s, Revision: s.Last, Until: s.Last, Time: s.Backup.Time}
+	p := Point{Source: s, Revision: s.Last, Until: s.Last, Time: s.Backup.Time}
+	if s.Chain != nil && s.Chain.Time().After(p.Time) {
+		p.Time = s.Chain.Time()
+	}
+	return p
 }
 
 // At returns the state of the source at a revision. Only a backup cannot grow until it is read again.
@@ -48,7 +53,7 @@ func (p Point) Ref() string {
 	switch {
 	case p.Kind != KindStore:
 		return fmt.Sprint(p.Revision)
-	case p.Past:
+	case p.Past, p.Chain != nil:
 		return fmt.Sprintf("%s@%d", p.ID, p.Revision)
 	}
 	return p.ID

@@ -9,16 +9,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A Request is what a person asked for. The zero value is the newest backup.
+// A Request is what a person asked for. The zero value is the newest stored state.
 type Request struct {
 	At     string  // see [ParseRef]
 	Before string  // a key: the state before its last change
 	From   *Source // the only source that counts, or nil
 
-	Stored bool // the point must be in a backup
+	Stored bool // the point must be in a backup or its captured changes
 	Whole  bool // the point must be a backup as it was taken
 	// Damaged, with Whole, includes backups that failed their verification. The manifest is not read, because the caller
 	// reports on it, so the point cannot be opened.
@@ -52,6 +53,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 		p, err = f.whole(ctx, r, ref)
 	case !ref.Moment.IsZero():
 		if p, err = f.atMoment(ctx, ref.Moment); err == nil {
+			p, err = f.refineMoment(ctx, p, ref.Moment)
+		}
+		if err == nil {
 			p, err = f.nameLaterHistory(ctx, r, p, ref.Moment)
 		}
 	case ref.Name == "":
@@ -91,9 +95,12 @@ func (f *Finder) choose(ctx context.Context, lines []catalog.Line, snaps []catal
 	return p, nil
 }
 
-// inLine returns the state of one line at a revision, or the last backup of this line before it.
+// inLine returns the state of one line at a revision, or the last stored state of this line before it.
 func (f *Finder) inLine(ctx context.Context, line string, revision int64) (Point, error) {
 	p, err := f.choose(ctx, []catalog.Line{{Line: line}}, f.Snaps, Ref{Revision: revision})
+	if err == nil {
+		p, err = f.approach(ctx, p, revision)
+	}
 	if current, _ := catalog.Current(f.Lines); line != current.Line {
 		p.Note = JoinNotes(p.Note, fmt.Sprintf("it is of line %s, before the current line", line))
 	}
@@ -125,11 +132,21 @@ func (f *Finder) whole(ctx context.Context, r Request, ref Ref) (Point, error) {
 	return p, f.refuseRemote(ctx, ref.Revision, snap.Revision)
 }
 
-// named returns the backup with an ID, or a revision in its history.
+// named returns the backup with an ID, a revision in its history or its captured changes, or the newest state of a
+// line.
 func (f *Finder) named(ctx context.Context, ref Ref) (Point, error) {
 	p, err := f.choose(ctx, f.Lines, f.Snaps, ref)
-	if err != nil || ref.Revision == 0 {
+	switch {
+	case err == nil && !strings.HasPrefix(p.ID, ref.Name):
+		return f.extend(ctx, p, changes.Newest)
+	case err != nil || ref.Revision == 0:
 		return p, err
+	}
+	switch p, err = f.extend(ctx, p, ref.Revision); {
+	case err != nil, p.Chain != nil && p.Revision == ref.Revision:
+		return p, err
+	case p.Break.Why != "":
+		return p, fmt.Errorf("%w: %s; give --at %s", catalog.ErrNothingToRestore, p.Break.Why, p.Ref())
 	}
 	return f.within(ctx, p.Source, Ref{Revision: ref.Revision})
 }
@@ -198,10 +215,15 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 	line := f.lineOf(revision)
 	p, err := f.inLine(ctx, line, revision)
 	if t := f.timeline(line); line == current.Line && !r.Stored && (len(t) == 0 || revision > newest(t)) {
-		live, liveErr := f.liveFrom(ctx, revision)
+		needed := revision
+		if err == nil && p.Exact() { // the live source can only show that there is another history
+			needed = changes.Newest
+		}
+		live, liveErr := f.liveFrom(ctx, needed)
 		switch {
-		case liveErr != nil && len(t) > 0:
-			p.Note = JoinNotes(p.Note, unknownSince(t[len(t)-1], liveErr))
+		case needed != revision:
+		case liveErr != nil && err == nil:
+			p.Note = JoinNotes(p.Note, unknownSince(p.Source, liveErr))
 		case liveErr != nil:
 		case live.contains(revision):
 			return f.within(ctx, live, Ref{Revision: revision})
@@ -213,7 +235,9 @@ func (f *Finder) atRevision(ctx context.Context, r Request, revision int64) (Poi
 		}
 	}
 	if errors.Is(err, catalog.ErrNothingToRestore) { // a cluster that was rebuilt by hand counts from 1 again
-		p, err = f.choose(ctx, f.Lines, f.Snaps, Ref{Revision: revision})
+		if p, err = f.choose(ctx, f.Lines, f.Snaps, Ref{Revision: revision}); err == nil {
+			p, err = f.approach(ctx, p, revision)
+		}
 		p.Until = 0
 	}
 	if err != nil || !p.Exact() {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
@@ -16,9 +17,10 @@ import (
 
 // The kinds of sources that this package builds. Plans of restores store these names. A restore adds members' disks.
 const (
-	KindStore   = "store"   // a backup
+	KindStore   = "store"   // a backup, perhaps with the captured changes after it
 	KindFile    = "file"    // a snapshot in a local file
 	KindCluster = "cluster" // the running cluster
+	KindChanges = "changes" // captured changes without a backup, which are a history and no state
 )
 
 // A Source is a place from which an etcd database can be read.
@@ -32,6 +34,7 @@ type Source struct {
 
 	Backup   catalog.Snapshot      // with KindStore
 	Manifest *catalog.Manifest     // with KindStore: what the database must contain
+	Chain    *changes.Chain        // the captured changes up to Last, which Manifest does not describe; or nil
 	Member   *cluster.MemberStatus // with KindCluster
 	Split    string                // with KindCluster: a note if the members have different data, or ""
 	Follows  *catalog.Manifest     // a backup for [dbfile.Report.CompareHistory], or nil
@@ -40,8 +43,9 @@ type Source struct {
 	Write func(ctx context.Context, dst *os.File, progress func(int64)) error
 
 	backups   Fetcher
-	compacted int64     // known for a backup, and for a source that is open
-	opened    *Database // see [Finder.Open]
+	compacted int64             // known for a backup, and for a source that is open
+	opened    *Database         // see [Finder.Open]
+	receipts  []changes.Receipt // of an open Chain: the first of each second
 }
 
 // A Fetcher writes the database of a backup to a file, as [repository.Repository.Fetch] does.
@@ -141,14 +145,20 @@ func (s *Source) RefusePartial() error {
 
 // contains reports whether the source is known to contain the state at a revision.
 func (s *Source) contains(revision int64) bool {
-	return revision >= max(1, s.compacted) && revision <= s.Last
+	return revision >= max(1, s.compacted) && revision <= s.Last && s.Kind != KindChanges
 }
 
 // String describes the source for a person.
 func (s *Source) String() string {
 	switch s.Kind {
 	case KindStore:
-		return fmt.Sprintf("backup %s of %s", s.ID, s.Backup.Time.Format(time.RFC3339))
+		text := fmt.Sprintf("backup %s of %s", s.ID, s.Backup.Time.Format(time.RFC3339))
+		if s.Chain != nil {
+			text += " with its captured changes"
+		}
+		return text
+	case KindChanges:
+		return "the captured changes"
 	case KindCluster:
 		return "the running cluster"
 	}

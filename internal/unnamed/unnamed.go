@@ -70,3 +70,12 @@ func SyncDir(dir string) error {
 	}
 	return errors.Join(d.Sync(), d.Close())
 }
+
+// Temp returns an empty file in a directory that never gets a name.
+func Temp(dir string) (*os.File, error) {
+	f, err := Create(filepath.Join(dir, "requorum"))
+	if err == nil && f.temporary {
+		err = os.Remove(f.Name())
+	}
+	return f.File, err
+}

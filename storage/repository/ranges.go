@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -15,9 +16,9 @@ type oldestCache = atomic.Pointer[map[string]catalog.Moment]
 // maxUnreadable is the number of unreadable manifests after which Ranges reads no more of them.
 const maxUnreadable = 3
 
-// Ranges returns which revisions the backups in snaps contain; see [catalog.FindRanges]. It reads at most maxReads
-// manifests, the newest first, and remembers them for the next call. The result is valid even with an error: what was
-// not read is [catalog.RangeUnknown].
+// Ranges returns which revisions the backups in snaps and the captured changes contain; see [catalog.FindRanges]. It
+// reads at most maxReads manifests, the newest first, and remembers them for the next call. The result is valid even
+// with an error: what was not read is [catalog.RangeUnknown].
 func (r *Repository) Ranges(ctx context.Context, snaps []catalog.Snapshot, maxReads int) (catalog.Ranges, error) {
 	lines, lineErr := r.Lines(ctx)
 	var cached map[string]catalog.Moment
@@ -43,10 +44,12 @@ func (r *Repository) Ranges(ctx context.Context, snaps []catalog.Snapshot, maxRe
 		return oldest, true
 	})
 	r.oldest.Store(&needed)
+	captured := r.Changes().List(ctx, lines, 0)
+	ranges = captured.AddTo(ranges, snaps)
 	for i := range ranges {
 		ranges[i].Cluster = r.cluster
 	}
-	return ranges, errors.Join(append(unreadable, lineErr)...)
+	return ranges, errors.Join(append(unreadable, cmp.Or(lineErr, captured.Err))...)
 }
 
 // AllRanges lists the backups and does the same as [Repository.Ranges], without a limit. If a store cannot be listed,

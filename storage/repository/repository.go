@@ -18,6 +18,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -136,6 +137,15 @@ func (r *Repository) Stores() []string {
 		names = append(names, s.Name)
 	}
 	return names
+}
+
+// Changes returns the place of the captured changes, for requorum's own packages.
+func (r *Repository) Changes() *changes.Archive {
+	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities}
+	for _, s := range r.stores {
+		a.Stores = append(a.Stores, changes.Store{Name: s.Name, Store: s.Store})
+	}
+	return a
 }
 
 // StoreError is the error of one store. Other stores may have succeeded.

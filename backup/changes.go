@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/internal/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// keepForChanges keeps the backups that captured changes need, and returns the retention of the changes in each store.
+func (r *expireRun) keepForChanges(ctx context.Context, lines []catalog.Line) (all []changes.Retention, err error) {
+	for _, store := range r.Repository.Stores() {
+		isBad := func(s catalog.Snapshot) bool { return s.Failed() || r.unreadable[s.Prefix] }
+		retention := changes.Retention{Listing: r.Repository.Changes().In(store).List(ctx, lines, 0), Now: r.now,
+			Backups: slices.DeleteFunc(copiesIn(store, r.snaps), isBad), Keep: cmp.Or(r.ChangesFor, changes.Forever)}
+		if retention.Err != nil {
+			return nil, fmt.Errorf("nothing is expired, because not all is known: %w", retention.Err)
+		}
+		needed := retention.Needed()
+		for i := range r.out.Verdicts {
+			if v := &r.out.Verdicts[i]; v.Store == store && needed[v.Snapshot.ID] && !v.Keep {
+				v.Keep, v.Reasons = true, []string{"captured changes need it"}
+			}
+		}
+		if len(retention.Streams) > 0 {
+			all = append(all, retention)
+		}
+	}
+	return all, nil
+}
+
+// expireChanges deletes the captured changes that are not needed, and joins the others.
+func (r *expireRun) expireChanges(ctx context.Context, all []changes.Retention) {
+	for _, retention := range all {
+		if err := refuseHeld(ctx, r.Repository); err != nil && !r.dryRun {
+			r.fail(err)
+			return
+		}
+		result, err := retention.Apply(ctx, r.dryRun)
+		r.out.Changes = append(r.out.Changes, result)
+		r.fail(err)
+	}
+}

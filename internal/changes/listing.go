@@ -1,0 +1,145 @@
+package changes
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Newest is higher than every revision.
+const Newest = math.MaxInt64
+
+// A Listing is what the names of the objects show. The zero value is empty.
+type Listing struct {
+	Archive *Archive
+	Streams []*Stream // the oldest first
+	Lines   []catalog.Line
+	Err     error // why there can be more
+}
+
+// Named returns the stream with a name, or an empty one.
+func (l Listing) Named(name string) *Stream {
+	if i := slices.IndexFunc(l.Streams, func(s *Stream) bool { return s.Name == name }); i >= 0 {
+		return l.Streams[i]
+	}
+	return ParseStream(name)
+}
+
+// IsOfCluster reports whether a stream and a backup have one cluster id, or may have.
+func (l Listing) IsOfCluster(s *Stream, b catalog.Snapshot) bool {
+	return slices.ContainsFunc(l.Lines, func(line catalog.Line) bool {
+		return line.Line == b.Line && (line.ClusterID == s.ClusterID || line.Source == "") // it may not be readable
+	})
+}
+
+// MayInclude reports whether a backup is a state of a stream that has not ended.
+func (l Listing) MayInclude(s *Stream, b catalog.Snapshot) bool {
+	return !b.Time.Before(s.Began) && b.Encrypted == s.Encrypted && l.IsOfCluster(s, b)
+}
+
+// Includes reports whether a backup is a state of a stream: it was taken from the same cluster while the stream
+// lasted. [Chain.Rows] confirms that by their contents.
+func (l Listing) Includes(s *Stream, b catalog.Snapshot) bool {
+	return l.MayInclude(s, b) && !b.Time.After(s.End().Time)
+}
+
+// End returns the label of the newest object, or a zero value.
+func (s *Stream) End() (end Label) {
+	for i := range s.Objects {
+		if s.Objects[i].Last > end.Last {
+			end = s.Objects[i].Label
+		}
+	}
+	return end
+}
+
+// Spans returns the runs of consecutive revisions in the objects that have not failed.
+func (s *Stream) Spans() (spans []Span) {
+	for _, o := range s.Objects {
+		switch n := len(spans); {
+		case o.Failed:
+		case n > 0 && o.First <= spans[n-1].Last+1:
+			spans[n-1].Last = max(spans[n-1].Last, o.Last)
+		default:
+			spans = append(spans, o.Span)
+		}
+	}
+	return spans
+}
+
+// Reach returns the last revision that follows a state without a gap, and the last time before which nothing is
+// missing.
+func (s *Stream) Reach(from catalog.Moment) catalog.Moment {
+	for _, o := range s.Objects {
+		if !o.Failed && o.continues(from.Revision) {
+			if from.Revision = o.Last; !o.Late && o.Time.After(from.Time) {
+				from.Time = o.Time
+			}
+		}
+	}
+	return from
+}
+
+// After returns the streams that include a backup and have later revisions, those that reach furthest first.
+func (l Listing) After(b catalog.Snapshot) []*Stream {
+	streams := slices.DeleteFunc(slices.Clone(l.Streams), func(s *Stream) bool {
+		return !l.Includes(s, b) || s.End().Last <= b.Revision
+	})
+	from := catalog.Moment{Revision: b.Revision}
+	slices.SortStableFunc(streams, func(x, y *Stream) int {
+		return cmp.Compare(y.Reach(from).Revision, x.Reach(from).Revision)
+	})
+	return streams
+}
+
+// Reach is [Stream.Reach] for a backup and the best stream.
+func (l Listing) Reach(b catalog.Snapshot) catalog.Moment {
+	from := catalog.Moment{Time: b.Time, Revision: b.Revision}
+	if streams := l.After(b); len(streams) > 0 {
+		return streams[0].Reach(from)
+	}
+	return from
+}
+
+// Ref returns how a person names a backup together with the changes after it.
+func (l Listing) Ref(b catalog.Snapshot) string {
+	if reach := l.Reach(b).Revision; reach > b.Revision {
+		return fmt.Sprintf("%s@%d", b.ID, reach)
+	}
+	return b.ID
+}
+
+// OfLine returns the streams of a line: those that include one of its backups, or that began while it was the last line
+// of their cluster and include no backup.
+func (l Listing) OfLine(line string, backups []catalog.Snapshot) []*Stream {
+	return slices.DeleteFunc(slices.Clone(l.Streams), func(s *Stream) bool {
+		own, end := "", s.End().Time
+		for _, other := range l.Lines {
+			if other.ClusterID == s.ClusterID && (own == "" || !other.Time.After(s.Began.Add(time.Second))) {
+				own = other.Line
+			}
+		}
+		for _, b := range backups {
+			if l.MayInclude(s, b) && !b.Time.After(end) {
+				if own = b.Line; own == line {
+					break
+				}
+			}
+		}
+		return own != line || len(s.Objects) == 0
+	})
+}
+
+// End returns the label of the newest object in the streams of a line, or a zero value.
+func (l Listing) End(line string, backups []catalog.Snapshot) (end Label) {
+	for _, s := range l.OfLine(line, backups) {
+		if own := s.End(); own.Last > end.Last {
+			end = own
+		}
+	}
+	return end
+}
