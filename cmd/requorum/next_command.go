@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
@@ -24,7 +25,10 @@ func (a *app) nextCommands(err error) (label string, commands []string) {
 	if wrapped, ok := errors.AsType[agents.Refusal](err); ok && len(refusals) == 0 {
 		refusals, rest = []agents.Refusal{wrapped}, nil
 	}
+	locked, _ := errors.AsType[*restore.LockedError](err)
 	switch {
+	case a.flags != nil && locked != nil && locked.Dead && a.flags.Lookup("take-over") != nil:
+		return "To continue in its place", []string{a.repeat([]string{printed.Command("--take-over", locked.Lock.Run)})}
 	case a.flags == nil, errors.As(err, new(*restore.Stopped)), errors.Is(err, context.Canceled):
 		return "", nil
 	case errors.As(err, new(unconfirmedError)):

@@ -71,6 +71,9 @@ func (c *call) answer(choose func(offers []string) string) []string {
 		}
 		args = append(args, added...)
 	}
+	if _, next, ok := strings.Cut(c.Stderr, "To continue in its place:"); ok {
+		args = split(next)[1:]
+	}
 	if c.done() || slices.Equal(args, c.args) {
 		return nil
 	}
