@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// newCapturedSite returns a site with ten keys, their backup, and the serve that captures what follows.
+func newCapturedSite(t *testing.T, members int) (s *site, base string, serve *command.Command) {
+	t.Helper()
+	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: members},
+		cluster: "    capture: 1s\n    retention: {last: 1, minimum: 1, delete_after: 0s}"})
+	s.put(1, 10)
+	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d'}\nspool_dir:", etcdtest.FreePort(t)))
+	serve = s.start("serve")
+	serve.WaitStderr(t, "capture has needed a backup")
+	return s, s.list()[0].ID, serve
+}
+
+// objectWith waits for the object whose last revision this is, and returns its path.
+func (s *site) objectWith(revision int64) string {
+	s.t.Helper()
+	var found []string
+	until(s.t, fmt.Sprintf("revision %d is stored", revision), func() bool {
+		found, _ = filepath.Glob(fmt.Sprintf("%s/dcs/changes/*/%019d-*", s.storeDir(), revision))
+		return len(found) > 0
+	})
+	return found[0]
+}
+
+// All commands reach revisions that etcd has compacted between two backups, also after expire.
+func TestCapturedPast(t *testing.T) {
+	t.Parallel()
+	s, base, serve := newCapturedSite(t, 1)
+	client := s.Client(t)
+	good := etcdtest.Put(t, client, "/app/new", "precious")
+	s.objectWith(good)
+	moment, want := time.Now().Format(time.RFC3339Nano), s.rows()
+	s.objectWith(etcdtest.Delete(t, client, "/app/new"))
+	last := s.put(11, 12)
+	s.objectWith(last)
+	serve.Kill(t)
+	etcdtest.Compact(t, client, last)
+	s.backup()
+	s.run("expire", "dcs").Exits(t, command.ExitOK, "captured changes need it", "0 deleted")
+	s.run("list", "dcs").Exits(t, command.ExitOK, fmt.Sprint("every revision from 1 to ", last))
+	s.run("get", "dcs", "/app/new", "--at", moment).Exits(t, command.ExitOK, "precious")
+	s.run("diff", "dcs", fmt.Sprint(good), "latest").Exits(t, command.ExitOK, "2 added, 0 changed, 1 deleted")
+	r := s.run("log", "dcs", "--since", base, "--values").Exits(t, command.ExitOK, "precious", "the captured changes")
+	if strings.Contains(r.Stderr, "from backup") {
+		t.Errorf("log reads a snapshot:\n%s", r)
+	}
+	s.run("restore", "dcs", "--before", "/app/new", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, s.rows())
+	s.run("restore-keys", "dcs", "--key", "/app/11", "--at", fmt.Sprint(last-1), "--yes").Exits(t, command.ExitOK)
+	if got := s.rows(); len(got) != len(want)+1 {
+		t.Errorf("after restore-keys: %v", got)
+	}
+}
+
+// The changes end at a gap. A restore asks only if something can be read behind it.
+func TestCapturedRestore(t *testing.T) {
+	t.Parallel()
+	s, base, serve := newCapturedSite(t, 1)
+	client := s.Client(t)
+	etcdtest.Lease(t, client, 10*time.Second, "/locks/ghost")
+	first := s.put(11, 11)
+	s.objectWith(first)
+	middle := s.objectWith(s.put(12, 12))
+	want := unleased(s.rows())
+	deletion := etcdtest.Delete(t, client, "/app/", clientv3.WithPrefix())
+	last := s.objectWith(deletion)
+	serve.Kill(t)
+	s.lose()
+	plan := func(flags ...string) command.Result {
+		return s.run(append([]string{"restore", "dcs", "--plan"}, flags...)...)
+	}
+	plan().Exits(t, command.ExitRefused, "remain after the captured changes")
+	plan("--at", base).Exits(t, command.ExitOK, "what was captured up to revision")
+	tool(t, "mv", middle, middle+".away")
+	plan().Exits(t, command.ExitRefused, fmt.Sprintf("--at %s@%d", base, first))
+	s.run("list", "dcs", "--ranges").Exits(t, command.ExitOK, "gap")
+	tool(t, "mv", middle+".away", middle)
+	if err := os.Truncate(last, 150); err != nil {
+		t.Fatal(err)
+	}
+	plan().Exits(t, command.ExitOK, "the last good revision is")
+	s.killed("stage", "restore", "dcs", "--yes")
+	if !s.hasPlanFormat(5) {
+		t.Error("an earlier version would resume the run without the changes")
+	}
+	tool(t, "sh", "-c", "rm -r "+s.spool+" "+s.Members[0].DataDir+".new-*")
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// An old disk still has all of the backup. Only the captured changes show that the cluster went back.
+func TestCapturedHistoryIsKnown(t *testing.T) {
+	t.Parallel()
+	for name, writes := range map[string]int{"below": 0, "beyond": 9} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, _, serve := newCapturedSite(t, 1)
+			dir := s.Members[0].DataDir
+			s.Stop(t)
+			tool(t, "cp", "-a", dir, dir+".old")
+			s.Start(t)
+			s.objectWith(s.put(11, 15))
+			want := s.rows()
+			serve.Kill(t)
+			s.lose()
+			tool(t, "mv", dir+".old", dir)
+			s.Start(t)
+			if s.putEach("/other/", writes); writes > 0 {
+				s.Stop(t)
+				s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "has other data at revision")
+				s.Start(t)
+				s.start("serve").WaitStderr(t, "capture has needed a backup")
+			}
+			advice, _ := s.critical("went_back")
+			s.paste(advice, "restore", "--yes")
+			etcdtest.MustEqual(t, want, s.rows())
+		})
+	}
+}
+
+// The only disk that is left is older than the captured changes. That is an ordinary restore.
+func TestCapturedChangesOutrankADisk(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 3)
+	s.put(11, 12)
+	lagging := s.Followers(t)[0]
+	lagging.Stop(t)
+	s.objectWith(s.put(13, 30))
+	want := s.rows()
+	serve.Kill(t)
+	s.Kill(t)
+	for _, m := range s.Members {
+		if m != lagging {
+			m.Wipe(t)
+		}
+	}
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// Another site restores the changes with --as, and a released version restores the backup without them.
+func TestCapturedChangesElsewhere(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	before := s.rows()
+	s.objectWith(s.put(11, 12))
+	want := s.rows()
+	serve.Kill(t)
+	s.lose()
+	s.cluster = ""
+	s.configure()
+
+	other := s.newCopy()
+	other.lose()
+	other.replace("  dcs:\n", fmt.Sprintf("  dcs: {endpoints: [%q], stores: [main], identity_file: age.key, "+
+		"recipients: [%s]}\n  second:\n", s.endpoints[0], s.key.Recipient()))
+	other.run("restore", "dcs", "--as", "second", "--yes").Exits(t, command.ExitOK)
+	etcdtest.MustEqual(t, want, other.rows())
+
+	s.program = command.AtCommit(t, "06bab32")
+	s.run("expire", "dcs").Exits(t, command.ExitOK)
+	s.restore()
+	etcdtest.MustEqual(t, before, s.rows())
+}
