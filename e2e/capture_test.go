@@ -94,11 +94,13 @@ func TestCapturedRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan().Exits(t, command.ExitOK, "the last good revision is")
-	s.killed("stage", "restore", "dcs", "--yes")
+	halted, point := s.haltAfter("stage", "restore", "dcs", "--yes")
+	halted.Kill(t)
+	point.Release()
 	if !s.hasPlanFormat(5) {
 		t.Error("an earlier version would resume the run without the changes")
 	}
-	tool(t, "sh", "-c", "rm -r "+s.spool+" "+s.Members[0].DataDir+".new-*")
+	tool(t, "sh", "-c", "rm -r "+s.spool+" "+s.Members[0].DataDir+".staged-*")
 	s.restore()
 	etcdtest.MustEqual(t, want, s.rows())
 }

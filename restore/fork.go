@@ -65,6 +65,11 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 // isSuspect reports whether a disk shows a sign of another history than the source and the best disk. An earlier state
 // of the source's history was not written to later. A vote can be, a moment after the others.
 func (c comparison) isSuspect(s, best survivor) bool {
+	last := findLastRestore(c.groundwork).Source
+	if s.Name == best.Name && c.src.Kind == state.KindStore && s.log.ClusterID != c.src.from.ClusterID &&
+		last.Kind != "" && s.revision > last.Revision {
+		return true // it has returned, with more than the last restore has installed
+	}
 	return s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
 		s.hasOtherLog(best)
 }

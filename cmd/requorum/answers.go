@@ -127,8 +127,12 @@ func (c call) repeat(more []string, dropped ...string) string {
 		name, _, _ := strings.Cut(user, ":")
 		dropped, more = append(dropped, "user"), append(more, printed.Command("--user", name))
 	}
+	from, _ := flags.GetString("from")
 	for _, flag := range more {
 		dropped = append(dropped, replacedFlags[strings.Fields(flag)[0]]...)
+		if strings.HasPrefix(flag, "--at b") && !strings.HasPrefix(from, "store") { // only a store has backups
+			dropped = append(dropped, "from")
+		}
 	}
 	kept := []string{os.Args[0]}
 	for ; len(args) > 0 && args[0] != "--"; args = args[1:] {

@@ -15,6 +15,7 @@ func TestAnswerCommands(t *testing.T) {
 	for _, tc := range []struct{ call, answers, want string }{
 		{"restore c -y", "--fenced a --fenced b|--other-cluster", "restore c -y --fenced a --fenced b --other-cluster"},
 		{"restore c --rev=7", "--at b1 for line l1, or --at b2 for line l2", "restore c --at b1|restore c --at b2"},
+		{"restore c --from file:x", "--at b1", "restore c --at b1"},
 		{"restore c --before k", "instead of --before, --at b1@4 for revision 4", "restore c --at b1@4"},
 		{"restore c", "--at b1 or --from store|--at b3", "restore c --at b1|restore c --from store"},
 		{"restore c", "--drop-leased 'a or b'", "restore c --drop-leased 'a or b'"},
