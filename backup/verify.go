@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/state"
@@ -81,6 +82,9 @@ var ErrGone = errors.New("it was deleted meanwhile")
 // (seal.ErrCannotDecrypt), the disk is full or ctx ends, the state of the copy is unknown: it gets no mark, and the
 // error contains the reason. Copies that are deleted meanwhile do not count. If all are deleted, the error is
 // [ErrGone], and the run leaves no record.
+//
+// If the backup is good, Verify also checks the captured changes that lead to it, and those after the newest backup.
+// Their damage is an [ErrVerify] too, but marks only them.
 func Verify(ctx context.Context, snap catalog.Snapshot, o VerifyOptions) (Verification, error) {
 	r := &verifyRun{VerifyOptions: o, snap: snap, result: Verification{ID: snap.ID, Scope: o.Scope, Checks: []Check{}}}
 	r.Progress, r.Log, r.Now = progressOrNone(o.Progress), logOrDiscard(o.Log), clockOrNow(o.Now)
@@ -95,6 +99,9 @@ func Verify(ctx context.Context, snap catalog.Snapshot, o VerifyOptions) (Verifi
 		Host: o.Host, User: o.User, Version: o.Version, Started: r.Now().UTC(),
 	}
 	err := r.verifyCopies(ctx)
+	if err == nil {
+		err = r.verifyChanges(ctx)
+	}
 	r.result.OK = err == nil
 	if errors.Is(err, ErrGone) {
 		return r.result, err
@@ -134,7 +141,7 @@ func (r *verifyRun) verifyCopies(ctx context.Context) error {
 	for _, store := range r.snap.Stores {
 		part, checks := r.snap.In(store), len(r.result.Checks)
 		err := r.verifyCopy(ctx, store, part)
-		isBad := isDamage(err)
+		isBad := state.IsDamage(err)
 		if isBad && r.isDeleted(ctx, part) {
 			r.Log.Info("a copy was deleted during its verification", "backup", r.snap.ID, "store", store)
 			r.result.Checks = r.result.Checks[:checks]
@@ -168,17 +175,40 @@ func (r *verifyRun) verifyCopies(ctx context.Context) error {
 	return nil
 }
 
+// verifyChanges proves the captured changes around the backup, if there are any.
+func (r *verifyRun) verifyChanges(ctx context.Context) error {
+	if len(r.Repository.Changes().In(r.snap.Stores...).List(ctx, nil, changes.Newest).Streams) == 0 {
+		return nil
+	}
+	const name = "captured changes"
+	f := state.Load(ctx, r.Repository, r.Now())
+	if r.Scope != ScopeStored {
+		f.Create = r.Spool.Create
+	}
+	r.Progress.Start(name, 0)
+	proof := f.Prove(ctx, r.snap)
+	r.Progress.Done(name, "")
+	for _, found := range proof.Evidence {
+		_ = r.addCheck(name, found, nil)
+	}
+	if proof.Unmarked != nil {
+		r.warn(proof.Unmarked)
+	}
+	switch err := errors.Join(proof.Damage, proof.Unknown); {
+	case proof.Damage != nil:
+		return fmt.Errorf("%w: backup %s is intact, but captured changes are not: %w; so that a restore does not need "+
+			"them: requorum backup %s", ErrVerify, r.snap.ID, r.addCheck(name, "", err), r.Repository.Cluster())
+	case err != nil:
+		return fmt.Errorf("verify the captured changes of %s: %w", r.snap.ID, r.addCheck(name, "", err))
+	}
+	return context.Cause(ctx)
+}
+
 // isDeleted reports whether a copy that seems damaged was deleted since it was listed. A deletion removes the manifest
 // first.
 func (r *verifyRun) isDeleted(ctx context.Context, part catalog.Snapshot) bool {
 	_, err := r.Repository.Manifest(ctx, part)
 	return errors.Is(err, fs.ErrNotExist)
-}
-
-// isDamage reports whether err means that a copy is damaged. Other errors mean that its state is unknown.
-func isDamage(err error) bool {
-	damaged, ok := errors.AsType[*dbfile.CheckError](err)
-	return errors.Is(err, ErrVerify) || ok && damaged.Stage != dbfile.StageOpen
 }
 
 func (r *verifyRun) verifyCopy(ctx context.Context, store string, part catalog.Snapshot) error {

@@ -32,7 +32,10 @@ func newVerifyCommand(a *app) *cobra.Command {
 		Long: `Downloads a backup (default the newest) from every store that has it, and checks its checksum, its database
 and its HashKV. The result is stored beside the backup. A damaged backup does not count for the retention,
 and a restore does not choose it. Without the private key, only the checksum of the encrypted file is
-checked.`,
+checked.
+
+With capture, the backup before it plus the captured changes must have the same HashKV, and the changes after
+the newest backup must apply. Damaged changes are marked; the backup stays good.`,
 		Args: maxArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.verify(cmd.Context(), from, args, f) },
 	}
@@ -40,7 +43,7 @@ checked.`,
 	from.addIdentity(cmd)
 	from.addSpool(cmd)
 	cmd.Flags().StringVar(&f.at, "at", "",
-		"with --deep: a past `REVISION`, which etcd must serve, too, from the backup that contains it")
+		"with --deep: a past `REVISION`, which etcd must serve, too, from a backup or its captured changes")
 	cmd.Flags().BoolVar(&f.all, "all", false, "every backup, the newest first")
 	cmd.Flags().BoolVar(&f.deep, "deep", false, "also start etcd on the restored file and compare what it serves")
 	return cmd
@@ -85,6 +88,7 @@ func (a *app) verify(ctx context.Context, from sourceFlags, args []string, f ver
 type toVerify struct {
 	backups []catalog.Snapshot // the oldest first
 	past    int64              // the revision that --at names, or 0
+	point   state.Point        // of past
 	earlier bool               // past is only the last known state before that of --at
 	listErr error              // why further backups or copies may exist
 }
@@ -110,6 +114,7 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 	}
 	finder.Close()
 	one := point.Backup
+	c.point = point
 	c.backups, c.past, c.earlier = []catalog.Snapshot{one}, point.Revision, !point.Exact()
 	if len(one.Stores) < len(repo.Stores()) { // the others do not have it, or do not answer
 		c.listErr = finder.Unlisted
@@ -121,7 +126,7 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, chosen toVerify,
 	f verifyFlags) ([]backup.Verification, error) {
 	o := backup.VerifyOptions{Repository: repo, Spool: t.spool(), Version: version, Host: hostname(), User: username(),
-		Log: t.log(), Deep: t.deepCheck(chosen.past)}
+		Log: t.log(), Deep: t.deepCheck(chosen)}
 	var errs []error
 	if chosen.listErr != nil {
 		errs = append(errs, fmt.Errorf("%w: %w", backup.ErrPartial, chosen.listErr))
@@ -133,6 +138,10 @@ func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, ch
 		}
 		o.Scope, o.Progress = t.verifyScope(snap, f.deep), t.reporter
 		result, err := backup.Verify(ctx, snap, o)
+		if err == nil && chosen.past > snap.Revision { // apart from Verify, because a failure must not mark the backup
+			err = t.serveCaptured(ctx, chosen.point)
+			result.OK = err == nil
+		}
 		t.reporter.Close()
 		if f.all && errors.Is(err, backup.ErrGone) {
 			t.printNote("%v", err)
@@ -160,16 +169,29 @@ func (t *target) verifyScope(snap catalog.Snapshot, deep bool) backup.Scope {
 }
 
 // deepCheck returns the function that starts an etcd on the database of a backup, and returns the hash that it serves.
-// If past is not 0, etcd must also serve this past revision.
-func (t *target) deepCheck(past int64) func(context.Context, *os.File, catalog.Manifest) (catalog.HashKV, error) {
+// If --at names a past revision of the backup, etcd must also serve this revision.
+func (t *target) deepCheck(c toVerify) func(context.Context, *os.File, catalog.Manifest) (catalog.HashKV, error) {
 	return func(ctx context.Context, db *os.File, m catalog.Manifest) (catalog.HashKV, error) {
-		if past != 0 && past != m.Revision {
-			if err := t.servePast(ctx, db, past); err != nil {
+		if c.past != 0 && c.past < m.Revision {
+			if err := t.servePast(ctx, db, c.past); err != nil {
 				return catalog.HashKV{}, err
 			}
 		}
 		return t.serveBackup(ctx, db, m)
 	}
+}
+
+// serveCaptured is servePast for a backup with captured changes.
+func (t *target) serveCaptured(ctx context.Context, p state.Point) error {
+	file, err := t.spool().Create(p.Size)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if _, err := state.Open(ctx, p, file, state.OpenOptions{Progress: barsOnly{t.reporter}}); err != nil {
+		return err
+	}
+	return t.servePast(ctx, file, p.Revision)
 }
 
 // servePast compares what an etcd on the database serves at a past revision with what the database contains.
