@@ -249,6 +249,7 @@ linters:
           files: ["${base-path}/drills/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/disk$
@@ -267,6 +268,7 @@ linters:
           files: ["${base-path}/drills/etcd/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/progress$
             - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/drills$
@@ -598,6 +600,7 @@ linters:
           files: ["${base-path}/internal/check/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/agents$
             - github.com/requorum/requorum/drills$
@@ -625,6 +628,7 @@ linters:
           files: ["${base-path}/internal/serve/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/capture$
             - github.com/requorum/requorum/internal/copies$
             - github.com/requorum/requorum/agents$

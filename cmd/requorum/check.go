@@ -80,7 +80,7 @@ func (a *app) check(ctx context.Context, args []string, wait time.Duration) erro
 func (t *target) checkTarget() check.Target {
 	c := check.Target{Name: t.cluster.Name, Thresholds: t.cluster.HealthThresholds(),
 		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
-		Configuration: t.configured(), Repository: t.repository}
+		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture)}
 	if t.configFile != "" {
 		c.Command = t.command()
 	}
@@ -101,6 +101,9 @@ func (a *app) showCheck(c *check.Result) {
 	}
 	if c.LastBackup != nil {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
+	}
+	if c.Capture != nil {
+		last += fmt.Sprintf(", all stored %s ago", catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	printed.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,

@@ -26,9 +26,14 @@ groups:
           description: All of them wait for another one to do it.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-replica-works-for-a-cluster
 
+      # With capture, the age at the scrape counts, because the objective can be shorter than the scrape interval.
       - alert: RequorumNoProvenBackup
         expr: |
-          (time() - max by (cluster) (requorum_backup_last_timestamp_seconds)) > on (cluster) max by (cluster) (requorum_objective_seconds{objective="rpo"})
+          (
+            min by (cluster) (timestamp(requorum_capture_stored_timestamp_seconds)
+              - requorum_capture_stored_timestamp_seconds)
+            or (time() - max by (cluster) (requorum_backup_last_timestamp_seconds))
+          ) > on (cluster) max by (cluster) (requorum_objective_seconds{objective="rpo"})
           or on (cluster)
           (max by (cluster) (requorum_objective_seconds{objective="rpo"}) unless on (cluster) max by (cluster) (requorum_backup_last_timestamp_seconds))
         for: 5m
@@ -37,6 +42,14 @@ groups:
           summary: "{{ $labels.cluster }}: no proven backup within the objective"
           description: A restore now would lose more than the RPO allows.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective
+
+      - alert: RequorumChangesNotStored
+        expr: max by (cluster, name) (requorum_problem{name=~"capture|capture_gap"})
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: changes are not stored ({{ $labels.name }})"
+          description: Capture is behind, or has left a gap.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#changes-are-not-stored
 
       - alert: RequorumBackupFailing
         expr: max by (cluster) (requorum_problem{name="snapshot_failed"})

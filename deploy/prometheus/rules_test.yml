@@ -125,6 +125,32 @@ tests:
         alertname: RequorumNoProvenBackup
         exp_alerts: []
 
+  - name: captured changes count, until they stop
+    interval: 2m
+    input_series:
+      - {series: 'requorum_backup_last_timestamp_seconds{cluster="dcs"}', values: '0x30'}
+      - {series: 'requorum_capture_stored_timestamp_seconds{cluster="dcs"}', values: '0+120x10 1200x19'}
+      - {series: 'requorum_objective_seconds{cluster="dcs",objective="rpo"}', values: '15x30'}
+      - {series: 'requorum_problem{cluster="dcs",name="capture"}', values: '_x11 1x19'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: RequorumNoProvenBackup, exp_alerts: []}
+      - eval_time: 30m
+        alertname: RequorumNoProvenBackup
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: critical}
+            exp_annotations:
+              summary: 'dcs: no proven backup within the objective'
+              description: 'A restore now would lose more than the RPO allows.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective'
+      - eval_time: 30m
+        alertname: RequorumChangesNotStored
+        exp_alerts:
+          - exp_labels: {cluster: dcs, name: capture, severity: warning}
+            exp_annotations:
+              summary: 'dcs: changes are not stored (capture)'
+              description: 'Capture is behind, or has left a gap.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#changes-are-not-stored'
+
   - name: there never was a backup
     interval: 1m
     input_series:

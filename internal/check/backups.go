@@ -48,8 +48,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			}
 		}
 	}
+	var h identity.Continuity
 	if c.Serving == health.ServingYes {
-		h := t.history(ctx, repo, c.statuses)
+		h = t.history(ctx, repo, c.statuses)
 		c.found = WentBack(c.Cluster, h, c.found)
 		if h.New && h.WentBack == "" && h.Line.Parent == "" && len(s.Holds) == 0 { // its cluster id is new
 			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
@@ -68,6 +69,10 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	now := time.Now()
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+		if t.Capture > 0 {
+			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.statuses), c)
+			c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
+		}
 		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
 			c.add(health.NewFinding(problem.Warning, health.Stores, wrong, "requorum config check"))
 		}

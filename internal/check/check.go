@@ -22,6 +22,7 @@ type Target struct {
 
 	Thresholds  health.Thresholds
 	Objectives  health.Objectives
+	Capture     time.Duration     // the interval; 0 without capture
 	MemberNames map[string]string // of the configured members, by their client URLs
 
 	// Configuration has the configured members, and connects to endpoints.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
@@ -20,6 +21,7 @@ type Result struct {
 	Members    []Member         `json:"members"`
 	Agents     []agents.Verdict `json:"agents"`
 	LastBackup *Backup          `json:"last_backup"`
+	Capture    *Capture         `json:"capture,omitempty"`
 	Problems   []Entry          `json:"problems"`
 
 	// Unread reports that not every store could be listed, and that the others have no backup.
@@ -46,6 +48,12 @@ type Member struct {
 type Backup struct {
 	ID         string  `json:"id"`
 	AgeSeconds float64 `json:"age_seconds"`
+}
+
+// Capture is the last moment at which everything was known to be stored.
+type Capture struct {
+	StoredUntil time.Time `json:"stored_until"`
+	AgeSeconds  float64   `json:"age_seconds"`
 }
 
 // An Entry is a problem as check prints it.

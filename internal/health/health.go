@@ -30,6 +30,7 @@ const (
 	Diverged      = "diverged"        // members with the same raft entries have other data
 	WentBack      = "went_back"       // the cluster lacks what its latest backup has
 	Capture       = "capture"         // changes are not stored
+	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
@@ -51,7 +52,7 @@ const (
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
 	Leaders, Rebuilt, Diverged, WentBack,
-	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents,
+	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
 }
 
 // A Finding is a problem with what it is about. Its Name is one of Names.

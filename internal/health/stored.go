@@ -21,6 +21,14 @@ type Stored struct {
 	VerdictsErr  error     // why some can be missing
 	LastDrill    time.Time // or zero
 	LastDrillErr error     // why it is unknown
+	Changes      Changes   // zero without capture
+}
+
+// Changes is what is known of the captured changes.
+type Changes struct {
+	Stored time.Time // the last moment at which everything was known to be stored
+	Began  time.Time // when the oldest stream began, or zero
+	Ranges catalog.Ranges
 }
 
 // A Verdict is what a restore or a rollback did not prove.
@@ -73,6 +81,7 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	}
 	j.badBackups()
 	j.age()
+	j.gaps()
 	j.verification()
 	j.drills()
 	j.restores()
@@ -129,13 +138,31 @@ func (j *storedJudgement) age() {
 	case ok && newest.Time.Sub(j.now) > 5*time.Minute:
 		j.add(problem.Warning, RPO, "", fmt.Sprintf("the age of the backups is unknown, because %s shows %s, which is in "+
 			"the future", newest.ID, moment(newest.Time)), "correct the clock of this machine, or of the one that took it")
-	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO:
+	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO &&
+		j.now.Sub(j.Changes.Stored) > j.objectives.RPO:
 		severity, which := problem.Critical, "the newest backup"
 		if !j.known() { // a store that did not answer may have a newer one
 			severity, which = problem.Unknown, "the newest backup that could be listed,"
 		}
+		if j.Changes.Stored.After(newest.Time) {
+			newest.ID, newest.Time = newest.ID+" with its captured changes", j.Changes.Stored
+		}
 		j.add(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
 			newest.ID, moment(newest.Time), short(j.objectives.RPO)), "requorum backup "+j.name)
+	}
+}
+
+// gapTime is how long a gap is a problem. Nothing can close it.
+const gapTime = time.Hour
+
+// gaps finds recent revisions that cannot be restored, although capture had begun before them.
+func (j *storedJudgement) gaps() {
+	began := j.Changes.Began
+	for _, r := range j.Changes.Ranges {
+		if r.State == catalog.RangeGap && !began.IsZero() && !r.From.Before(began) && j.now.Sub(r.Until) < gapTime {
+			j.add(problem.Warning, CaptureGap, "", fmt.Sprintf("the captured changes have a gap: revisions %d to %d, "+
+				"after %s, cannot be restored", r.First, r.Last, moment(r.From)), "requorum list "+j.name+" --ranges")
+		}
 	}
 }
 

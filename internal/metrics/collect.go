@@ -70,6 +70,7 @@ func boolValue(b bool) float64 {
 func (e emitter) backups(name string, c *clusterState) {
 	if s := c.stored; s != nil {
 		e.timestamp(e.lastTime, s.Last, name)
+		e.timestamp(e.captured, s.Captured, name)
 		if !s.Last.IsZero() {
 			e.gauge(e.lastStored, float64(s.LastBytes), name)
 		}

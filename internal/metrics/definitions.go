@@ -21,7 +21,7 @@ type definitions struct {
 	build, clusters, reloadOK, reloadAt, notifications *prometheus.Desc
 
 	lastTime, lastStored, lastDatabase, lastKeys, storedBackups, failedBackups, stage, reachable *prometheus.Desc
-	verified, drilled, drillRPO, drillRTO, objective                                             *prometheus.Desc
+	captured, verified, drilled, drillRPO, drillRTO, objective                                   *prometheus.Desc
 
 	runs, failures, success, duration, active, failing, next, retention *prometheus.Desc
 
@@ -91,6 +91,8 @@ func (d *definitions) defineBackups() {
 		"Backups whose newest verdict is failed, in any store.", "cluster")
 	d.reachable = d.gauge("requorum_store_reachable",
 		"Whether the backups in a store could be listed the last time.", "cluster", "store")
+	d.captured = d.gauge("requorum_capture_stored_timestamp_seconds",
+		"The last moment at which everything was known to be stored. Absent without capture.", "cluster")
 	d.verified = d.gauge("requorum_verification_last_timestamp_seconds",
 		"When a backup was last verified with success. Absent if none was.", "cluster")
 	d.drilled = d.gauge("requorum_drill_last_timestamp_seconds",

@@ -179,6 +179,7 @@ func (m *Metrics) BackedUp(cluster string, b Backup) {
 type Stored struct {
 	Last         time.Time // time of the newest proven backup, or zero
 	LastBytes    int64     // its size in one store
+	Captured     time.Time // with capture: the last moment at which everything was known to be stored
 	LastVerified time.Time // zero if no backup was verified
 	Failed       int       // number of backups that failed their last verification
 	Backups      map[string]int

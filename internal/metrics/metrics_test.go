@@ -56,7 +56,8 @@ func filledMetrics(t *testing.T) *Metrics {
 	m.RunEnded("dcs", "verify", Run{Outcome: "failed", Reason: "verification", Started: at, Ended: at.Add(time.Second)})
 	m.BackedUp("dcs", Backup{Bytes: 100, Keys: 7, Seconds: map[string]float64{"stream": 1.5}})
 	m.Listed("dcs", Stored{
-		Last: at, LastBytes: 50, LastVerified: at, Failed: 1,
+		Captured: time.Unix(1_800_000_000, 0),
+		Last:     at, LastBytes: 50, LastVerified: at, Failed: 1,
 		Backups: map[string]int{"main": 3}, Reachable: map[string]bool{"main": true, "offsite": false},
 	})
 	m.Expired("dcs", map[string]Retention{"main": {Kept: 3, Deleted: 2}})

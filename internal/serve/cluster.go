@@ -116,6 +116,10 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (service.Cluster, error)
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}
+			found.Changes = health.Changes{Stored: s.Captured, Began: s.CaptureBegan, Ranges: s.Ranges}
+			if now.Sub(s.Starting) < 2*time.Duration(cl.Capture)+capturePatience { // the cluster may have been idle
+				found.Changes.Stored = now
+			}
 			all := serviceProblems(found.Judge(cl.Name, now, c.Check.Objectives))
 			// The service itself reports the stores that do not answer, once for all clusters.
 			if len(repository.StoreErrors(errors.Join(s.Err, s.HoldsErr))) > 0 {

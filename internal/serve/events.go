@@ -146,6 +146,7 @@ func (e *events) StateChanged(s service.State) {
 	}
 	found := health.Stored{Snapshots: s.Stored.Backups}
 	m := metrics.Stored{LastVerified: found.LastVerified(), Backups: map[string]int{}, Reachable: map[string]bool{}}
+	m.Captured = s.StoredUntil()
 	if newest, ok := found.Newest(); ok {
 		m.Last, m.LastBytes = newest.Time, newest.StoredBytes
 	}

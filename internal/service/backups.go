@@ -34,6 +34,9 @@ const backupSource = "stored"
 // watchBackups lists the stores regularly. It judges the backups after each listing, and each minute, also while a
 // store hangs.
 func (u *unit) watchBackups(ctx context.Context, stop <-chan struct{}, c Cluster, term int) {
+	if c.Capture != nil && c.Judge != nil {
+		c.Judge = u.judgeWithCapture(c)
+	}
 	listed := make(chan struct{}, 1)
 	var listing sync.WaitGroup
 	defer listing.Wait()
@@ -211,6 +214,9 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	stored.readAgents(list, c.Repository, u.current().Stored)
 	if c.Drilled != nil {
 		stored.Drill, stored.DrillErr = c.Drilled(list)
+	}
+	if c.Capture != nil {
+		stored.readChanges(list, c.Repository)
 	}
 	stored.readRanges(list, c.Repository)
 	select {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // A Capturer stores the changes of a cluster until ctx ends. backup takes a backup and waits for it, or returns false
@@ -53,4 +54,41 @@ func (u *unit) backupNow(ctx context.Context) bool {
 		}
 	}
 	return err == nil
+}
+
+// readChanges finds how far the captured changes continue the newest backup.
+func (s *Stored) readChanges(ctx context.Context, repo *repository.Repository) {
+	newest := s.newestGood()
+	if newest == nil {
+		return
+	}
+	lines, _ := repo.Lines(ctx) // the same stores fail as for the backups
+	listed := repo.Changes().In(newest.Stores...).List(ctx, lines, newest.Revision)
+	if s.Captured = listed.Reach(*newest).Time; len(listed.Streams) > 0 {
+		s.CaptureBegan = listed.Streams[0].Began
+	}
+}
+
+// StoredUntil returns the last moment at which everything was known to be stored, by the listing or by the capture of
+// this replica. It is zero without capture, and without a backup.
+func (s State) StoredUntil() time.Time {
+	switch {
+	case s.Stored == nil || s.Stored.Captured.IsZero():
+		return time.Time{}
+	case s.Captured.After(s.Stored.Captured):
+		return s.Captured.UTC()
+	}
+	return s.Stored.Captured
+}
+
+// judgeWithCapture returns a [Cluster.Judge] that also knows what capture has stored since the listing.
+func (u *unit) judgeWithCapture(c Cluster) func(time.Time, Stored) []problem.Problem {
+	began := u.s.o.Now()
+	return func(now time.Time, s Stored) []problem.Problem {
+		state := u.current()
+		if s.Captured = state.StoredUntil(); state.Captured.IsZero() {
+			s.Starting = began
+		}
+		return c.Judge(now, s)
+	}
 }

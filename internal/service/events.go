@@ -136,6 +136,11 @@ type Stored struct {
 	Agents  []AgentState   // in the newest backup; nil: unknown, or no agent is configured
 	newest  string         // the backup of Agents
 
+	// With capture: the last moment at which everything was known to be stored, and when the oldest stream began.
+	Captured, CaptureBegan time.Time
+	// Starting is set for [Cluster.Judge]: since when this replica waits for its first [State.Captured], or zero.
+	Starting time.Time
+
 	failures []catalog.Run // of the last days in the stores that answered, without their errors
 
 	Drill    *LastDrill // the newest that proved a restore, or nil

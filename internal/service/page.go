@@ -267,6 +267,9 @@ func (c card) Restorable() string {
 	if r.State != catalog.RangeExact {
 		return "unknown"
 	}
+	if c.StoredUntil != nil && c.StoredUntil.After(r.Until) {
+		r.Until = *c.StoredUntil
+	}
 	text := when(r.Until)
 	if from := when(r.From); from != text {
 		text = from + " to " + text

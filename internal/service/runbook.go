@@ -11,6 +11,8 @@ const runbookURL = "https://github.com/requorum/requorum/blob/main/docs/alerts.m
 // runbookSections are the sections of the runbook by the names of problems.
 var runbookSections = map[string]string{
 	"rpo":               "no-proven-backup-within-the-objective",
+	"capture":           "changes-are-not-stored",
+	"capture_gap":       "changes-are-not-stored",
 	"run_missed":        "a-run-was-missed",
 	"suspicious_backup": "a-backup-shrank-or-is-foreign",
 	"bad_backup":        "a-backup-failed-its-verification",

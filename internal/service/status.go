@@ -24,6 +24,8 @@ type ClusterState struct {
 	Backups *int       `json:"backups"`
 	Newest  string     `json:"newest,omitempty"`
 	Time    *time.Time `json:"newest_time,omitempty"`
+	// StoredUntil is, with capture, the last moment at which everything was known to be stored.
+	StoredUntil *time.Time `json:"stored_until,omitempty"`
 
 	Revision int64      `json:"newest_revision,omitempty"`
 	Verified *time.Time `json:"newest_verified_at,omitempty"`
@@ -78,6 +80,9 @@ func (s *Service) states() []ClusterState {
 		u.mu.Unlock()
 		if now.Stored != nil {
 			c.stored(*now.Stored)
+		}
+		if until := now.StoredUntil(); !until.IsZero() {
+			c.StoredUntil, c.RPO = &until, 0 // an hour without a backup misses no objective
 		}
 		c.Agents = withStored(live, c.Agents)
 		all = append(all, c)
