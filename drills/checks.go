@@ -24,7 +24,9 @@ func (d *drill) checkCluster(ctx context.Context) error {
 	}
 	var untouched Untouched
 	err = d.runStep("untouched", func() (evidence []string, err error) {
-		if untouched, err = d.Untouched(ctx, d.box.dir, d.snap, d.manifest); err != nil {
+		snap := d.snap
+		snap.Revision += d.report.Source.Captured
+		if untouched, err = d.Untouched(ctx, d.box.dir, snap, d.manifest); err != nil {
 			return nil, err
 		}
 		want := d.manifest.HashKV
@@ -43,8 +45,8 @@ func (d *drill) checkCluster(ctx context.Context) error {
 			}
 		}
 		return []string{fmt.Sprintf(
-			"an etcd on the backup as it is stored serves hash %08x at revision %d: the manifest's",
-			got.Hash, got.Revision)}, nil
+			"an etcd on the backup as it is stored%s serves hash %08x at revision %d: the manifest's",
+			d.report.Source.describeChanges(), got.Hash, got.Revision)}, nil
 	})
 	if untouched != nil {
 		defer func() { _ = untouched.Close() }() // errors do not matter, because the sandbox is removed

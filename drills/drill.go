@@ -78,7 +78,7 @@ type Options struct {
 	Common
 	At    string   // the backup, in the format of a restore; "" means the newest of the current line
 	Names []string // of the members; empty means the members in the backup
-	// LostAt is when the cluster was lost, in the scenario of the drill. The drill restores the newest backup before
+	// LostAt is when the cluster was lost, in the scenario of the drill. The drill restores the newest state before
 	// that. Zero means the start of the drill.
 	LostAt time.Time
 	// QuotaBytes is the quota of the members' databases. 0 means that it is unknown, and then the members have no
@@ -98,10 +98,14 @@ type Options struct {
 	Serve func(Place) Server
 	// Open returns a client of the restored cluster.
 	Open func(endpoints []string) (Etcd, error)
-	// Untouched starts an etcd on the unchanged backup, with its files in dir.
+	// Untouched starts an etcd on the unchanged backup, with its files in dir. If snap.Revision is higher than
+	// m.Revision, the etcd also has the captured changes up to this revision.
 	Untouched func(ctx context.Context, dir string, snap catalog.Snapshot, m catalog.Manifest) (Untouched, error)
 	// Compare compares the backup with the running cluster, without writing. It can be nil.
 	Compare func(ctx context.Context, m catalog.Manifest) (Comparison, error)
+	// StoredUntil returns the newest stored revision, and the last time at which the running cluster was known to have no
+	// later one. The RPO counts from then. It is nil for a cluster without capture.
+	StoredUntil func(ctx context.Context) catalog.Moment
 }
 
 // complete sets the defaults.
@@ -137,6 +141,9 @@ type drill struct {
 	box      *sandbox
 	probes   []*probe
 	plan     restore.Plan
+
+	hasChanges bool  // the stores have captured changes
+	broken     error // why the chosen point lacks some of them, or nil
 }
 
 // Plan returns the report that a drill would begin with: the chosen backup and the settings. It reads the stores, but
@@ -169,6 +176,9 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if err == nil {
 		err = d.runInSandbox(ctx)
 	}
+	if d.hasChanges && (err == nil || isAboutChanges(err)) { // the proof marks what did not apply
+		err = cmp.Or(err, d.runStep(proofStep, func() ([]string, error) { return d.proveChanges(ctx) }))
+	}
 	if context.Cause(ctx) != nil {
 		return d.report, context.Cause(ctx)
 	}
@@ -176,26 +186,44 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		err = d.runStep("objective", func() ([]string, error) { return checkObjectives(&d.report, d.Asked) })
 	}
 	d.report.Steps = d.steps
+	if isAboutChanges(err) {
+		d.snap = catalog.Snapshot{} // so that it is not marked
+	}
 	return d.Common.finish(ctx, &d.report, d.snap, err)
+}
+
+// loadStores lists the backups.
+func (d *drill) loadStores(ctx context.Context) *state.Finder {
+	f := state.Load(ctx, d.Repository, d.Now())
+	f.Create = func(int64) (*os.File, error) {
+		if err := owner.MkdirAll(d.Dir); err != nil {
+			return nil, err
+		}
+		return unnamed.Temp(d.Dir)
+	}
+	return f
 }
 
 // chooseBackup chooses what is restored, and begins the report with it.
 func (d *drill) chooseBackup(ctx context.Context) error {
 	return d.runStep("source", func() ([]string, error) {
-		f, at := state.Load(ctx, d.Repository, d.Now()), d.At
-		f.Create = func(int64) (*os.File, error) {
-			if err := owner.MkdirAll(d.Dir); err != nil {
-				return nil, err
-			}
-			return unnamed.Temp(d.Dir)
+		var stored catalog.Moment
+		if d.StoredUntil != nil && d.At == "" {
+			stored = d.StoredUntil(ctx)
 		}
+		f, at := d.loadStores(ctx), d.At
+		d.hasChanges = f.HasChanges(ctx)
 		if at == "" && !d.LostAt.IsZero() { // later backups did not exist yet
-			at = d.LostAt.Format(time.RFC3339)
+			at = d.LostAt.Format(time.RFC3339Nano)
 			f.Snaps = slices.DeleteFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.Time.After(d.LostAt) })
 		}
-		point, err := f.Resolve(ctx, state.Request{At: at, Stored: true, Whole: d.At == ""})
+		point, err := f.Resolve(ctx, state.Request{At: at, Stored: true, Whole: d.At == "" && !d.hasChanges})
 		if err != nil {
 			return nil, err
+		}
+		if line, _ := catalog.Current(f.Lines); point.Line == line.Line && point.Revision >= stored.Revision &&
+			stored.Time.After(point.Time) {
+			point.Time = stored.Time
 		}
 		d.setSource(point)
 		d.setLoss(ctx, point)
@@ -221,6 +249,7 @@ func (d *drill) setSource(point state.Point) {
 	s := newSource(m)
 	s.ID, s.Line, s.Revision, s.Time, s.Stores = snap.ID, snap.Line, point.Revision, snap.Time, snap.Stores
 	s.Verified, s.Asked, s.Note = snap.VerifiedAt, d.At, point.Note
+	s.Captured, d.broken = max(0, point.Revision-snap.Revision), breakOf(point)
 	d.report.Source, d.report.Backup = s, &m.HashKV
 }
 
@@ -235,6 +264,10 @@ func (d *drill) setLoss(ctx context.Context, point state.Point) {
 		d.report.ReactionSeconds = d.report.Started.Sub(lost).Seconds()
 	}
 	d.report.RPOSeconds = max(0, lost.Sub(restored).Seconds())
+	if d.StoredUntil != nil && d.At == "" || point.Chain != nil { // the time between backups is not what can be lost
+		d.report.RPOBasis = "from the last moment at which everything was known to be stored to " + formatTime(lost)
+		return
+	}
 	gap := d.longestGap(ctx)
 	if gap > 0 {
 		gap = max(gap, d.report.RPOSeconds)
@@ -398,7 +431,7 @@ func (d *drill) tryRestore(ctx context.Context, answered bool) (restore.Report, 
 	return r.Run(ctx)
 }
 
-// isPast reports whether the drill restores a past revision from the history of the backup.
+// isPast reports whether the drill restores another revision than that of the backup: a past or a captured one.
 func (d *drill) isPast() bool { return d.report.Source.Revision != d.manifest.Revision }
 
 // checkQuota returns an error if members cannot write to a database of this size.

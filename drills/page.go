@@ -86,8 +86,8 @@ func (v view) Summary() string {
 	if v.Kind == Live {
 		where = "on the real members"
 	}
-	s := fmt.Sprintf("Backup %s of %s (revision %s, %s keys, %s)", v.Source.ID, formatTime(v.Source.Time),
-		formatNumber(v.Source.Revision), formatNumber(v.Source.Keys), formatSize(v.Source.Bytes))
+	s := fmt.Sprintf("Backup %s of %s%s (revision %s, %s keys, %s)", v.Source.ID, formatTime(v.Source.Time),
+		v.Source.describeChanges(), formatNumber(v.Source.Revision), formatNumber(v.Source.Keys), formatSize(v.Source.Bytes))
 	if v.RTOSeconds == 0 {
 		return s + " was to be rebuilt " + where + "; the restore was not proven."
 	}

@@ -102,6 +102,7 @@ type Source struct {
 	Verified  time.Time `json:"verified_at,omitzero"`
 	Asked     string    `json:"asked,omitempty"` // value of --at
 	Note      string    `json:"note,omitempty"`
+	Captured  int64     `json:"captured_revisions,omitempty"` // that were applied to the backup, up to Revision
 }
 
 // Member is a restored member.
@@ -234,8 +235,9 @@ func newSource(m catalog.Manifest) Source {
 }
 
 func (s Source) describe() string {
-	return fmt.Sprintf("backup %s of %s, revision %d, %s, %s, in %s", s.ID, s.Time.Format(time.RFC3339), s.Revision,
-		catalog.Count(s.Keys, "key"), catalog.Size(s.Bytes), strings.Join(s.Stores, ", "))
+	return fmt.Sprintf("backup %s of %s, revision %d, %s, %s, in %s%s", s.ID, s.Time.Format(time.RFC3339),
+		s.Revision-s.Captured, catalog.Count(s.Keys, "key"), catalog.Size(s.Bytes), strings.Join(s.Stores, ", "),
+		s.describeChanges())
 }
 
 // setProof copies what the restore proved about the member.

@@ -37,6 +37,8 @@ var stepTexts = map[string]struct{ does, expected string }{
 	"leases": {"compare leases", "the leases that were kept, and no other"},
 	"compare": {"compare with the running cluster, reading only",
 		"a cluster whose content at the backup's revision has the backup's hash"},
+	proofStep: {"check the captured changes, and compare them with the backups",
+		"intact changes that lead from one backup to the next, and to the newest captured revision"},
 	"objective": {"compare with what is asked for", "no error"},
 	"teardown":  {"take the sandbox down", "nothing left behind"},
 }

@@ -39,6 +39,9 @@ untouched backup, compares RPO and RTO with the objectives, and removes the sand
 cluster, and asks it only for the ids of its members; --compare reads its keys, too. The report is stored beside the
 backups, as JSON and as an HTML page. It is signed if drill_signing_key_file is configured.
 
+With capture, the drill also applies the captured changes and checks them as verify does. For the RPO, it asks the
+running cluster whether it has more.
+
 With --live, the drill runs on the real members of a staging cluster that has "live_drills: allowed": it takes a
 backup, stops etcd, restores the cluster from that backup, and waits for the real agents. What clients write between
 the backup and the stop is lost. The old data dirs are kept, and "requorum rollback" returns to them.`,
@@ -47,7 +50,7 @@ the backup and the stop is lost. The old data dirs are kept, and "requorum rollb
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "",
-		"`WHAT` to restore: an id, exactly this revision, or a time such as \"2h ago\" (default the newest backup)")
+		"`WHAT` to restore: an id, exactly this revision, or a time such as \"2h ago\" (default the newest state)")
 	flags.StringVar(&f.lostAt, "lost-at", "",
 		"`TIME` of the loss in the scenario, such as 15:10: RPO ends and the reaction time begins there (default now)")
 	flags.BoolVar(&f.compare, "compare", false, "also compare with the running cluster, without writing to it")

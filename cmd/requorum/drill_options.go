@@ -89,6 +89,9 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 	if o.Agents, err = t.drillAgents(); err != nil {
 		return o, err
 	}
+	if t.cluster.Capture > 0 {
+		o.StoredUntil = t.checkTarget().StoredUntil
+	}
 	if f.compare {
 		if len(conn.Endpoints) == 0 {
 			return o, usage("--compare reads from the running cluster, and cluster %s has no endpoints in the "+

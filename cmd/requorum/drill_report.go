@@ -69,6 +69,9 @@ func (w drillWriter) summary() {
 	if s := w.Source; s.ID != "" {
 		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, brief.Moment(s.Time, now()), brief.Keys(s.Keys))
 	}
+	if n := w.Source.Captured; n > 0 {
+		source += " and " + catalog.Count(n, "captured revision")
+	}
 	w.line("Drill of %s%s", w.Cluster, source)
 	where := "in a sandbox"
 	if w.Kind == drills.Live {

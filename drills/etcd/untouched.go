@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/member"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/unnamed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -30,7 +32,16 @@ func (s *sandbox) serveUntouched(
 		return nil, err
 	}
 	defer f.Close()
-	_, err = state.Open(ctx, state.Stored(repo, snap, m).Whole(), f, state.OpenOptions{Progress: progress.Discard{}})
+	point := state.Stored(repo, snap, m).Whole()
+	if snap.Revision > m.Revision {
+		finder := state.Load(ctx, repo, time.Now())
+		finder.Create = func(int64) (*os.File, error) { return unnamed.Temp(dir) }
+		at := fmt.Sprintf("%s@%d", snap.ID, snap.Revision)
+		if point, err = finder.Resolve(ctx, state.Request{At: at, Stored: true}); err != nil {
+			return nil, err
+		}
+	}
+	_, err = state.Open(ctx, point, f, state.OpenOptions{Progress: progress.Discard{}})
 	if err != nil {
 		return nil, err
 	}
