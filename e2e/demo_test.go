@@ -27,7 +27,11 @@ func TestDemo(t *testing.T) {
 			Revision int64
 		}
 		Restore struct {
-			OK         bool
+			OK     bool
+			Source struct {
+				ID       string
+				Captured int64
+			}
 			Members    []any
 			RTOSeconds float64 `json:"rto_seconds"`
 		}
@@ -43,6 +47,9 @@ func TestDemo(t *testing.T) {
 		len(result.Agents) == 0 {
 		t.Errorf("the last line says %+v", result)
 	}
+	if from := result.Restore.Source; from.ID != result.Backup.ID || from.Captured == 0 {
+		t.Errorf("the restore took %+v, and not backup %s with captured changes", from, result.Backup.ID)
+	}
 	for _, a := range result.Agents {
 		if !a.OK {
 			t.Errorf("an agent is %s", a.Verdict)
@@ -50,7 +57,7 @@ func TestDemo(t *testing.T) {
 	}
 	hasFields(t, "demo", []byte(last), "ok", "backup", "restore", "agents")
 	for _, told := range []string{"Disaster", "no old leased key", "restore demo --yes", "restore-keys demo",
-		"deleted keys are back"} {
+		"ok: the key from after the backup is back", "deleted keys are back"} {
 		if !strings.Contains(r.Stderr, told) {
 			t.Errorf("the demo does not explain %q:\n%s", told, r.Stderr)
 		}

@@ -6,15 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
+	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/capture"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/demo"
 	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 func newDemoCommand(a *app) *cobra.Command {
@@ -24,10 +30,11 @@ func newDemoCommand(a *app) *cobra.Command {
 		Use:   "demo",
 		Short: "Show a backup, a disaster and a restore on this machine, in a minute",
 		Long: `Starts three embedded etcd members, a handful of agents that elect a leader, and an application. The
-scheduler takes a proven backup. Then the leader changes, and all three members and their data are
-destroyed. The restore rebuilds the cluster, and the demo checks its promises: no outdated locks, every
-agent back, the last leader still leads, and all writes in the backup are there. Then a few keys are deleted
-by mistake, found in the backups, and put back. Nothing needs to be installed, and nothing is left behind.`,
+scheduler takes a proven backup. Then the leader changes, a key is written, and seconds later all three members
+and their data are destroyed. The restore rebuilds the cluster from the backup and the captured changes, and
+the demo checks its promises: no outdated locks, every agent back, the last leader still leads, and this key
+and all earlier writes are there. Then a few keys are deleted by mistake, found in the backups, and put back.
+Nothing needs to be installed, and nothing is left behind.`,
 		Args: a.exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.demo(cmd.Context(), store, keep) },
 	}
@@ -91,7 +98,7 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 }
 
 // demoProduct returns what the commands do with the configuration of the demo.
-func (a *app) demoProduct(configFile string) (p demo.Product, err error) {
+func (a *app) demoProduct(ctx context.Context, configFile string) (p demo.Product, err error) {
 	cfg, err := config.Load(configFile, os.LookupEnv)
 	if err != nil {
 		return p, err
@@ -120,6 +127,24 @@ func (a *app) demoProduct(configFile string) (p demo.Product, err error) {
 			return backup.Result{}, err
 		}
 		return t.take(ctx, repo, takeFlags{prove: true, held: true}, t.reporter)
+	}
+	captured, err := t.repository(ctx)
+	if err != nil {
+		return p, err
+	}
+	p.Capture = func(ctx context.Context, needsBackup func(), stored func(time.Time)) {
+		capture.Run(ctx, capture.Options{
+			Interval: time.Duration(t.cluster.Capture), Connect: t.dial, Repository: captured,
+			Create: t.spool().Create, NoteFile: filepath.Join(t.spool().Dir, "capture-demo.json"),
+			Backup: func(context.Context) bool {
+				needsBackup()
+				return false // the demo's scheduler takes it
+			},
+			// The capture ends before the restore.
+			WentBack: func(context.Context, *cluster.Client, catalog.Seen) error { return nil },
+			Report:   func(s capture.Status) { stored(s.Stored) },
+			Log:      slog.New(slog.DiscardHandler),
+		})
 	}
 	p.Restore = func(ctx context.Context) (restore.Report, error) {
 		t.narrate()

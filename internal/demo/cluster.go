@@ -33,6 +33,7 @@ clusters:
     recipients: [{{.Recipient}}]
     identity_file: age.key
     schedules: {snapshot: "{{.Schedule}}"}
+    capture: 1s
     objectives: {rpo: 1m, rto: 1m}
     members:
 {{- range .Members}}

@@ -30,7 +30,7 @@ import (
 type Options struct {
 	Dir   string // an empty directory for all files; the caller removes it
 	Store string // a store as the configuration has it; empty for a directory in Dir
-	Open  func(configFile string) (Product, error)
+	Open  func(ctx context.Context, configFile string) (Product, error)
 	Out   io.Writer // for the story
 	Log   *slog.Logger
 }
@@ -40,6 +40,9 @@ type Product struct {
 	Healthy func(context.Context) error // returns an error if a member is not healthy
 	Backup  func(context.Context) (backup.Result, error)
 	Restore func(context.Context) (restore.Report, error)
+	// Capture stores all changes until ctx ends. It calls needsBackup while it watches without a backup, and stored
+	// with the last moment at which everything was stored.
+	Capture func(ctx context.Context, needsBackup func(), stored func(time.Time))
 	// Log prints all changes of the keys with a prefix.
 	Log func(ctx context.Context, prefix string) error
 	// RestoreKeys puts the missing keys with a prefix back, as they were at a revision.
@@ -79,10 +82,13 @@ type demo struct {
 	client  *clientv3.Client
 	team    *team
 	app     *application
+	capture *capturer
 	started time.Time
 	result  Result
 
-	watch clientv3.WatchChan // opened before the disaster
+	watch    clientv3.WatchChan // opened before the disaster
+	late     catalog.Moment     // of the write of lateKey
+	disaster time.Time
 }
 
 // Run runs the demo, and stops all servers before it returns. The error means that the demo did not reach its end;
@@ -97,7 +103,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	var configFile string
 	var err error
 	if d.site, configFile, err = newSite(o.Dir, o.Store, expect); err == nil {
-		d.product, err = o.Open(configFile)
+		d.product, err = o.Open(ctx, configFile)
 	}
 	if err != nil {
 		return d.result, err
@@ -138,6 +144,8 @@ func (d *demo) run(ctx context.Context) error {
 		return err
 	}
 	defer d.client.Close()
+	d.capture = startCapture(ctx, d.product)
+	defer d.capture.stop()
 	d.team = newTeam(ctx, d.client)
 	defer d.team.stop()
 	if err := d.startAgents(ctx); err != nil {
@@ -160,8 +168,8 @@ func (d *demo) run(ctx context.Context) error {
 		return err
 	}
 
-	for _, step := range []func(context.Context) error{d.backUp, d.changeLeader, d.loseCluster, d.restore,
-		d.undoMistake} {
+	for _, step := range []func(context.Context) error{d.awaitWatch, d.backUp, d.changeLeader, d.writeLateKey,
+		d.loseCluster, d.restore, d.undoMistake} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -270,12 +278,15 @@ func (d *demo) changeLeader(ctx context.Context) error {
 
 func (d *demo) loseCluster(ctx context.Context) error {
 	d.watch = d.client.Watch(ctx, scope, clientv3.WithPrefix())
+	d.capture.stop()
+	d.disaster = time.Now()
 	d.step("Disaster: all three members are killed with -9, and their data dirs are removed.")
 	if err := d.site.destroy(); err != nil {
 		return err
 	}
-	kept, lost := d.app.upTo(d.result.Backup.Revision)
-	d.print("         %d orders are in the backup. %d came after it and are lost with the disks.", len(kept), lost)
+	kept, later := d.app.upTo(d.result.Backup.Revision)
+	d.print("         %d orders are in the backup. %d came after it, and would be lost without capture.",
+		len(kept), later)
 	d.print("         A plain restore would bring back %s's leader key for a whole TTL. %[1]s would "+
 		"find its own",
 		names[0])
@@ -311,7 +322,7 @@ func (d *demo) summarize() {
 	}
 	r, keys := d.result.Restore, d.result.Keys
 	d.print("\n%s", verdict)
-	d.print("  RPO %.1f s, RTO %.1f s, %d old leased keys removed, agents: %s, %d of %d orders of the backup intact, "+
+	d.print("  RPO %.1f s, RTO %.1f s, %d old leased keys removed, agents: %s, %d of %d stored orders intact, "+
 		"%.0f s in all",
 		r.RPOSeconds, r.RTOSeconds, keys["ghosts"], strings.Join(back, ", "), keys["held"]-keys["lost"], keys["held"],
 		d.result.Seconds)

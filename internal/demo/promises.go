@@ -34,12 +34,15 @@ func (d *demo) checkPromises(ctx context.Context, report restore.Report, leader 
 	}
 	d.check("the last leader leads, not the backup's", now == leader && now != names[0],
 		"%s leads; the backup has %s", now, names[0])
-	kept, _ := d.app.upTo(d.result.Backup.Revision)
+	if err := d.checkLateKey(ctx); err != nil {
+		return err
+	}
+	kept, _ := d.app.upTo(max(d.late.Revision, report.Source.Revision))
 	lost, err := d.countLost(ctx, kept)
 	if err != nil {
 		return err
 	}
-	d.check("all writes in the backup are there", lost == 0 && len(kept) > 0, "%d compared, %d differ", len(kept), lost)
+	d.check("all stored writes are there", lost == 0 && len(kept) > 0, "%d compared, %d differ", len(kept), lost)
 	d.check("a watcher from before the disaster is notified", d.isCompacted(ctx), `its next event is "compacted"`)
 	before := d.app.count()
 	err = d.until(ctx, "new orders", func(context.Context) (bool, error) { return d.app.count() > before, nil })
