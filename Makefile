@@ -82,7 +82,7 @@ ROUNDS    := 1000
 SEED      := $(shell date +%s)
 MBPS      := 125
 HISTORIES := 40
-BENCH     := Tools
+BENCH     := Tools|Capture
 # For lab and stories: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, the commit
 # whose program runs instead of this tree's, and whether a failing story is shrunk.
 SEEDS     :=
@@ -160,7 +160,7 @@ bench: bench-fast ## bench-fast and bench-disk, then random histories against re
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
 	REQUORUM_HISTORIES=$(HISTORIES) $(GO) test $(TESTFLAGS) -run 'AgreeWithServer$$' -timeout 60m ./internal/dbfile
 
-bench-fast: packages servers ## a table of speed against etcd's own tools (BENCH=. measures more)
+bench-fast: packages servers ## speed against etcd's own tools, and the cost of capture (BENCH=. measures more)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m ./e2e/bench
 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)

@@ -2,8 +2,9 @@
 // binary. Every number is a ratio to its baseline in the same run, taken in alternating pairs. Results are in
 // docs/measured.md.
 //
-//	make bench                                        # BenchmarkTools on this disk and a slow one, and random histories
+//	make bench                                        # Tools and Capture on this disk and a slow one; random histories
 //	make bench-fast BENCH=.                           # all benchmarks, on this disk
 //	make bench-fast BENCH=Tools/750MB-of-256B/restore # one row
+//	make bench-fast BENCH=Capture                     # the targets of capture
 //	REQUORUM_BENCH_QUICK=1 make bench-fast            # small sizes, two pairs
 package bench

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -56,6 +57,7 @@ type comparison struct {
 	oursIs, baseIs string // what each side is
 	unit           string
 	target         float64 // the most that ours may be, in times of base
+	verdict        string  // replaces target, if that is no highest ratio
 	before, after  string  // load of the machine
 	remarks        []string
 }
@@ -107,6 +109,7 @@ func (c *comparison) remark(format string, args ...any) {
 func (c *comparison) report(b *testing.B) {
 	b.Helper()
 	verdict := fmt.Sprintf("target %s: %s", number(c.target), met(c.ratio() <= c.target))
+	verdict = cmp.Or(c.verdict, verdict)
 	if c.of != (contents{}) {
 		say("\n%s: %v", c.what, c.of)
 	} else {

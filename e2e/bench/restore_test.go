@@ -167,6 +167,7 @@ func (r restoreSite) runRestore(b *testing.B, flags ...string) execution {
 // restored is the output of requorum restore.
 type restored struct {
 	OK     bool
+	Source struct{ Revision, Captured int64 }
 	Stages []struct {
 		Name    string
 		Seconds float64
