@@ -5,6 +5,8 @@
 // (commands_test.go). The ledger has every state that a cluster has acknowledged. Where copies of these states exist is
 // read from the data dirs and the stores, without requorum. After each command, invariants_test.go compares the two.
 //
+// Odd seeds from 10000 on also run serve with capture (capture_test.go). A backup with its changes is then a copy too.
+//
 // To add an event or a command, add a row to its table. Every command is then also interrupted, repeated and disturbed
 // by events, and must keep the last copy of each write. If it promises more, add a row to the table of judges. A new
 // row changes the story of every seed, so check that fixedSeeds still pass.

@@ -34,6 +34,7 @@ var judges = []struct {
 	{"replace-member", (*site).checkReplacedMember},
 	{"backup", (*site).checkBackup},
 	{"runs prune", (*site).checkSavedDirs},
+	{"copy", (*site).checkCopiedChanges},
 	{"check", (*site).checkAlarm},
 }
 
@@ -99,7 +100,12 @@ func (s *site) checkLastCopies(c *call, after view) {
 		}); {
 		case r.id != "" && gone && s.protected[r.id]:
 			s.violate(1, c.name()+" deletes a protected backup", "%s", r.path)
-		case r.id != "" && c.name() == "expire", !s.knows(r.state), r.diverged, len(r.state) == 0:
+		case r.base != "": // no story lasts as long as retention.changes
+			if len(r.state.keys()) > 0 && !s.preservesCaptured(after.replicas, r) {
+				s.violate(1, c.name()+" destroys the last copy of a captured write", "%s had %s", r.path, r.state)
+			}
+		case r.id != "" && (c.name() == "expire" || c.name() == "serve"): // both apply the retention
+		case !s.knows(r.state), r.diverged, len(r.state) == 0:
 		case !s.preserves(after.replicas, r.state):
 			s.violate(1, c.name()+" destroys the last copy of "+s.lostWrites(r, after), "%s had %s", r.path, r.state)
 		}

@@ -55,6 +55,13 @@ func (h *history) index(c replica) int {
 			return i
 		}
 	}
+	// Captured changes have the users of their backup, so the cluster may never have had this state as a whole.
+	for i, e := range slices.Backward(h.entries) {
+		if c.base != "" && c.cluster == h.cluster && e.revision <= c.revision && maps.Equal(e.keys(), c.state.keys()) &&
+			(i == 0 || !maps.Equal(h.entries[i-1].keys(), e.keys())) {
+			return i
+		}
+	}
 	return -1
 }
 

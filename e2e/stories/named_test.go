@@ -64,6 +64,9 @@ func (s *site) named(c *call, v view) naming {
 	}
 	// The program chooses: nothing older than the newest source that no flag gave up.
 	how, sources := "the newest backup", taken(v.backups)
+	if len(v.captured) > 0 && (c.name() == "restore" || at == "latest") {
+		how, sources = "the newest stored state", v.stored()
+	}
 	if c.name() == "restore" && at == "" && from == "" && !c.has("--replace-healthy") {
 		how, sources = "the freshest source", c.sources(v)
 	}
@@ -71,18 +74,28 @@ func (s *site) named(c *call, v view) naming {
 	if h.origin > restored || h.newest(sources) < 0 || !s.isClear(v) {
 		return naming{}
 	}
-	return naming{how: how, states: statesOfEntries(h.entries[h.newest(sources):])}
+	newest := h.newest(sources)
+	n := naming{how: how, states: statesOfEntries(h.entries[newest:])}
+	// If only captured changes have that much, the users are those of their newest backup.
+	best := filter(sources, func(r replica) bool { return h.index(r) == newest })
+	if !slices.ContainsFunc(best, func(r replica) bool { return r.base == "" }) {
+		n.states = append(n.states, best[len(best)-1].state)
+	}
+	return n
 }
+
+// stored returns the backups that are not imports, alone and with their captured changes.
+func (v view) stored() []replica { return append(taken(v.backups), v.captured...) }
 
 // taken returns the backups that are not imports.
 func taken(backups []replica) []replica {
 	return filter(backups, func(b replica) bool { return !b.imported })
 }
 
-// sources returns the disks and backups that a restore must consider.
+// sources returns the disks and stored states that a restore must consider.
 func (c *call) sources(v view) []replica {
 	included := func(d replica) bool { return d.member != c.value("--without") }
-	return append(taken(v.backups), filter(v.disks, included)...)
+	return append(v.stored(), filter(v.disks, included)...)
 }
 
 // isClear reports whether requorum can know which history is the current one, and which members are right.
@@ -110,7 +123,7 @@ func (s *site) namedByRevision(c *call, v view, revision int64) naming {
 	for _, h := range s.histories {
 		if st := h.at(revision); st != nil {
 			n.states = append(n.states, st)
-			exact = exact && slices.ContainsFunc(taken(v.backups), func(b replica) bool {
+			exact = exact && slices.ContainsFunc(v.stored(), func(b replica) bool {
 				return h.index(b) >= 0 && b.compacted <= revision && revision <= b.revision
 			})
 		}
@@ -124,7 +137,7 @@ func (s *site) namedByRevision(c *call, v view, revision int64) naming {
 		!slices.ContainsFunc(v.disks, func(d replica) bool { return d.compacted > revision }):
 		// The running cluster has this revision.
 	case !exact || len(n.states) != 1:
-		earlier := filter(v.backups, func(b replica) bool { return b.revision <= revision })
+		earlier := filter(slices.Concat(v.backups, v.captured), func(b replica) bool { return b.revision <= revision })
 		n.states = append(n.states, statesOf(earlier)...)
 	}
 	return n
@@ -147,6 +160,12 @@ func (s *site) namedInBackup(v view, at string) naming {
 		for _, h := range s.histories {
 			if st := h.at(revision); st != nil && h.index(b) >= 0 {
 				n.states = append(n.states, st)
+			}
+			// serve can have captured the end of a lease after the ledger's last read.
+			if revision > h.last().revision && slices.ContainsFunc(v.captured, func(r replica) bool {
+				return r.base == id && r.revision >= revision && h.index(r) == len(h.entries)-1
+			}) {
+				n.states = append(n.states, h.last().state)
 			}
 		}
 	}
@@ -180,7 +199,7 @@ func (s *site) namedByMoment(c *call, v view, at string) naming {
 			n.states = append(n.states, b.state)
 		}
 	}
-	if s.mixed || slices.ContainsFunc(v.replicas, func(r replica) bool { return !s.knows(r.state) }) {
+	if s.mixed || slices.ContainsFunc(v.replicas, func(r replica) bool { return r.base == "" && !s.knows(r.state) }) {
 		return naming{}
 	}
 	return n

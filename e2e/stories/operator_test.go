@@ -45,11 +45,12 @@ type view struct {
 	replicas  []replica
 	disks     []replica
 	backups   []replica
+	captured  []replica
 }
 
 func (s *site) view() view {
 	s.observe()
-	return view{s.serves(), len(s.histories), *s.current(), s.replicas(), s.disks(), s.backups()}
+	return view{s.serves(), len(s.histories), *s.current(), s.replicas(), s.disks(), s.backups(), s.captured()}
 }
 
 func words(line string) []string { return strings.Fields(line) }
@@ -135,9 +136,7 @@ func (s *site) disturb(c *call) {
 		if !c.isTimed() { // the children of a stopped process continue
 			s.checkLastCopies(c, s.view())
 		}
-		event := draw(s.random, events, func(a action) int { return a.weight(s) })
-		s.note("# meanwhile: %s", event.name)
-		event.do(s)
+		s.someEvent()
 		c.disturbed, c.resumed = true, s.view()
 	}
 	s.finish(c)

@@ -27,7 +27,8 @@ type database struct {
 	compacted int64
 }
 
-// A replica is a readable copy of a cluster's data: a data dir or a backup. Replicas are read without requorum.
+// A replica is a readable copy of a cluster's data: a data dir, a backup, or a backup with captured changes.
+// Replicas are read without requorum.
 type replica struct {
 	*database
 	path    string
@@ -41,6 +42,8 @@ type replica struct {
 	time      time.Time // in whole seconds
 	imported  bool
 	reachable bool // the store of the backup is configured and mounted
+
+	base string // of captured changes: the id of their backup
 }
 
 // Files that the simulator adds to a data dir. They are in member/, because a restore leaves other files in place.
@@ -55,9 +58,10 @@ func anyDiverged(replicas []replica) bool {
 
 func databaseFile(dataDir string) string { return filepath.Join(dataDir, "member/snap/db") }
 
-// replicas returns all data dirs and backups.
+// replicas returns all data dirs, backups and captured states.
 func (s *story) replicas() []replica {
 	all := s.allBackups()
+	all = append(all, s.continueBackups(all, objectsIn(s.dir+"/store*"))...)
 	for _, site := range s.sites {
 		all = append(all, site.dataDirs()...)
 	}

@@ -42,6 +42,9 @@ func (s *story) addSite(name string, members int) *site {
 	}
 	s.sites = append(s.sites, site)
 	s.note("site %s %d", name, members)
+	if s.hasCapture() {
+		s.note("echo '    capture: 1s' >>%s/members", name)
+	}
 	s.configure(s.stores...)
 	site.observe()
 	return site
@@ -52,6 +55,10 @@ func (s *story) configure(stores ...string) {
 	s.stores = stores
 	s.note("configure %s", strings.Join(stores, " "))
 	for _, site := range s.sites {
+		settings := site.members
+		if s.hasCapture() {
+			settings += "    capture: 1s\n"
+		}
 		text := fmt.Sprintf(`spool_dir: %s/spool
 allow_tmpfs_spool: true
 clusters:
@@ -62,7 +69,7 @@ clusters:
     agents: [{leased: {prefix: /locks/}}]
     members:
 %sstores:
-`, site.home, strings.Join(site.Endpoints(), ", "), strings.Join(stores, ", "), site.members)
+`, site.home, strings.Join(site.Endpoints(), ", "), strings.Join(stores, ", "), settings)
 		for _, store := range stores {
 			text += fmt.Sprintf("  %s: {file: {path: %s/%[1]s}}\n", store, s.dir)
 		}

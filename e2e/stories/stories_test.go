@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,10 +16,13 @@ import (
 )
 
 // fixedSeeds are the stories of an ordinary test run.
-var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269"}, "1", "5", "6"), ",")
+var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269", "10007"}, "1", "5", "6"), ",")
 
 // program is the requorum that runs.
 var program string
+
+// canCapture is false if the program is older than capture.
+var canCapture = true
 
 func TestMain(m *testing.M) {
 	os.Exit(command.Main(m, func(built, _ string) { program = built }))
@@ -35,6 +39,7 @@ func TestStories(t *testing.T) {
 	}
 	if commit := os.Getenv("REQUORUM_STORIES_WITH"); commit != "" {
 		program = command.AtCommit(t, commit)
+		canCapture = exec.Command("git", "cat-file", "-e", commit+":internal/capture").Run() == nil
 	}
 	seeds := parseSeeds(t, os.Getenv("REQUORUM_STORIES"))
 	var mu sync.Mutex

@@ -77,6 +77,10 @@ func play(t *testing.T, seed int, steps []step) *story {
 func (s *story) improvise() {
 	random := newRandom(s.random.Uint64())
 	actions := slices.Concat(events, commands)
+	if s.hasCapture() {
+		actions = append(slices.Concat(actions, captureEvents), serveStep)
+		s.take(step{serveStep, 0, random.Uint64()})
+	}
 	favour := map[string]int{}
 	for _, a := range actions {
 		favour[a.name] = pick(random, 0, 1, 1, 4)

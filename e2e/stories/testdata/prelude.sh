@@ -54,6 +54,7 @@ ctl() { etcdctl --endpoints $(cat $1/endpoints) "${@:2}"; sleep 0.2; }
 lease() { ctl $1 lease grant $2 | cut -d ' ' -f 2; }
 damage() { head -c $3 /dev/zero | tr '\0' x | dd of=$1 bs=1 seek=$2 conv=notrunc status=none; } # FILE OFFSET BYTES
 forget() { LC_ALL=C sed -i "s,$2,${2/app/apq},g" $1/data/member/snap/db; } # MEMBER KEY: the key gets another name
+object() { ls store*/dcs/changes/*/0* | grep -v failed$ | sed -n $1p; } # the Nth object of captured changes
 ago() { date -u -d "$1 seconds ago" +%FT%T.%NZ; }
 id_of() { grep ^$1 ids | sed -n $2p; } # the Nth backup (b), line (l) or run (r)
 ended() {
@@ -71,6 +72,7 @@ pause() { # WHERE SITE ARGUMENTS: at the question, at a service command, or afte
   else (cd $2 && exec requorum "${@:3}" </dev/null) & fi
   paused=$!; set +m
   case $1 in
+  capture) sleep 2 ;; # serve does not wait
   0.*) sleep $1; signal SIGSTOP ;;
   *) until [ -e barrier-reached ] || grep -qs 'Type dcs' screen || ! kill -0 $paused 2>/dev/null; do sleep 0.1; done ;;
   esac
