@@ -137,7 +137,7 @@ func (f *Finder) findDeletion(ctx context.Context, key string, last int64) (*Sou
 // newestSources returns the live source if it has more than the newest backup, and this backup. doubt is why later
 // changes are unknown, or empty.
 func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt string, err error) {
-	stored, err := f.named(ctx, Ref{Name: latest})
+	stored, err := f.named(ctx, Request{}, Ref{Name: latest})
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		stored.Source = &Source{}
 	} else if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -61,7 +62,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	case ref.Name == "":
 		p, err = f.atRevision(ctx, r, ref.Revision)
 	default:
-		p, err = f.named(ctx, ref)
+		p, err = f.named(ctx, r, ref)
 	}
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		err = errors.Join(err, f.Unlisted)
@@ -134,7 +135,7 @@ func (f *Finder) whole(ctx context.Context, r Request, ref Ref) (Point, error) {
 
 // named returns the backup with an ID, a revision in its history or its captured changes, or the newest state of a
 // line.
-func (f *Finder) named(ctx context.Context, ref Ref) (Point, error) {
+func (f *Finder) named(ctx context.Context, r Request, ref Ref) (Point, error) {
 	p, err := f.choose(ctx, f.Lines, f.Snaps, ref)
 	switch {
 	case err == nil && !strings.HasPrefix(p.ID, ref.Name):
@@ -145,6 +146,9 @@ func (f *Finder) named(ctx context.Context, ref Ref) (Point, error) {
 	switch p, err = f.extend(ctx, p, ref.Revision); {
 	case err != nil, p.Chain != nil && p.Revision == ref.Revision:
 		return p, err
+	case p.Break.Why != "" && (r.Replaces || r.Writes):
+		return p, agents.Refusal{What: p.Break.Why, Risk: "an earlier state lacks what was written after it",
+			Flag: "--at " + p.Ref()}
 	case p.Break.Why != "":
 		return p, fmt.Errorf("%w: %s; give --at %s", catalog.ErrNothingToRestore, p.Break.Why, p.Ref())
 	}
