@@ -14,7 +14,8 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// A store that is away has at most maxBatches of about batchSize bytes in the spool. It has a gap after them.
+// A store that is away has at most maxBatches in the spool, and the bytes of as many full ones besides the newest. It
+// has a gap after them.
 const (
 	batchSize  = 8 << 20
 	maxBatches = 32
@@ -53,7 +54,7 @@ func (u *uploader) add(s *changes.Stream, l changes.Label, segment io.Reader) (e
 	switch {
 	case n > 1 && u.waiting[n-1].takes(s, l):
 		b = u.waiting[n-1]
-	case n == maxBatches:
+	case n == maxBatches, n > 1 && totalSize(u.waiting) >= maxBatches*batchSize:
 		_ = u.waiting[n-1].file.Close() // its contents are given up
 		u.waiting = u.waiting[:n-1]
 		fallthrough
@@ -74,6 +75,14 @@ func (u *uploader) add(s *changes.Stream, l changes.Label, segment io.Reader) (e
 	l.First = b.First
 	b.Label, b.size = l, b.size+written
 	return nil
+}
+
+// totalSize returns the bytes of batches. One segment can be much larger than batchSize.
+func totalSize(batches []*batch) (size int64) {
+	for _, b := range batches {
+		size += b.size
+	}
+	return size
 }
 
 func (b *batch) takes(s *changes.Stream, next changes.Label) bool {
