@@ -87,14 +87,16 @@ func briefly[T any](ctx context.Context, list func(context.Context) (T, error)) 
 	return list(ctx)
 }
 
-// findBase returns the newest backup that is a state of the stream and has the present users.
+// findBase returns the newest backup that is a state of the stream and has the present users. An import does not
+// count, because no restore chooses it.
 func (c *capture) findBase(ctx context.Context, s *changes.Stream, start int64, users access) (
 	catalog.Snapshot, error,
 ) {
 	backups, err := briefly(ctx, c.Repository.Snapshots)
 	lines, _ := briefly(ctx, c.Repository.Lines) // the same stores fail
+	catalog.Mark(backups, lines)
 	for _, b := range slices.Backward(backups) {
-		if b.Failed() || b.Revision < start || b.Time.After(time.Now()) ||
+		if b.Failed() || b.Imported || b.Revision < start || b.Time.After(time.Now()) ||
 			!(changes.Listing{Lines: lines}).MayInclude(s, b) {
 			continue
 		}
