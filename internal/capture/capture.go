@@ -64,6 +64,8 @@ type capture struct {
 	writer changes.Writer
 	last   int64  // the last revision that the uploaders have got, or the start
 	tag    string // of last; empty if unknown
+	// unanswered are the leases of the stream whose TTL is asked for again at the end of each segment.
+	unanswered []int64
 
 	mu       sync.Mutex
 	stream   *changes.Stream  // nil until a session has confirmed one
@@ -111,7 +113,7 @@ func (c *capture) runSessions(ctx context.Context) {
 			c.Log.Warn("the capture of changes is interrupted", "error", err)
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
-			c.stream, c.note.Stream = nil, ""
+			c.stream, c.note.Stream, c.unanswered = nil, "", nil
 		}
 		c.mu.Unlock()
 		_ = clock.Sleep(ctx, retryTime) // the loop ends with ctx

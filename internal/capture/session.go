@@ -29,6 +29,8 @@ const (
 	settleTime   = 50 * time.Millisecond  // for which the questions about new revisions are collected
 	askTime      = time.Second            // for these questions
 	leasesAtOnce = 16
+
+	maxUnanswered = 20_000 // further leases without a TTL get the shortest one
 )
 
 var errWentBack = errors.New("the cluster lacks revisions that were captured")
@@ -289,18 +291,22 @@ func (s *session) settle(ctx context.Context) error {
 			return err
 		}
 	}
-	ttls := make([]int64, len(s.unasked))
+	ttls, errs := make([]int64, len(s.unasked)), make([]error, len(s.unasked))
 	var group errgroup.Group
 	group.SetLimit(leasesAtOnce)
 	for i, id := range s.unasked {
-		group.Go(func() (err error) {
-			_, ttls[i], err = s.client.TimeToLive(ctx, id)
-			return err
+		group.Go(func() error {
+			_, ttls[i], errs[i] = s.client.TimeToLive(ctx, id)
+			return nil
 		})
 	}
-	_ = group.Wait() // an unknown TTL is 0, like that of a lease that has ended
+	_ = group.Wait() // each has its own error
 	for i, id := range s.unasked {
-		s.writer.Lease(id, ttls[i])
+		if errs[i] == nil {
+			s.writer.Lease(id, ttls[i])
+		} else if len(s.unanswered) < maxUnanswered {
+			s.unanswered = append(s.unanswered, id)
+		}
 	}
 	s.unconfirmed, s.unasked = 0, nil
 	return nil
@@ -311,6 +317,7 @@ func (s *session) cut(ctx context.Context) error {
 	if s.open.Last == 0 {
 		return nil
 	}
+	s.unasked, s.unanswered = append(s.unasked, s.unanswered...), nil
 	if err := s.settle(ctx); err != nil {
 		return err
 	}
