@@ -174,7 +174,7 @@ func (p *propRound) compare(newest int64) {
 	etcdtest.MustEqual(t, unleased(p.states[newest]), p.rows())
 }
 
-// propServe starts serve on a free port, and shows its log if the test fails.
+// propServe starts serve on a free port, and logs its output at the end of the test.
 func (s *site) propServe() *command.Command {
 	s.t.Helper()
 	config := string(read(s.t, filepath.Join(s.dir, "requorum.yaml"))) + "serve: {listen: '127.0.0.1:0'}\n"
@@ -254,5 +254,6 @@ func propRows(t *testing.T, file string) []etcdtest.Row {
 				CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version}
 		}
 	}
+	delete(rows, "") // the row with which a restore raises the revision
 	return slices.SortedFunc(maps.Values(rows), func(a, b etcdtest.Row) int { return strings.Compare(a.Key, b.Key) })
 }

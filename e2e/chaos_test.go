@@ -113,7 +113,9 @@ func (c *chaos) save() {
 // round kills one command, recovers from it as a user would, and returns what it did.
 func (c *chaos) round() string {
 	c.write()
-	switch c.random.IntN(12) {
+	switch c.random.IntN(14) {
+	case 12, 13:
+		return c.killCapture()
 	case 0, 1, 2, 3, 4:
 		return c.killBackup()
 	case 5:
@@ -153,6 +155,10 @@ func (c *chaos) killKeys() string {
 	c.interrupt(args...)
 	c.watch(c.site, args...).Exits(c.t, command.ExitOK)
 	etcdtest.MustEqual(c.t, onlyValues(source.rows), onlyValues(c.rows()))
+	// If only its checking process was killed, the command has kept its copy of the keys in the spool.
+	if err := os.RemoveAll(filepath.Join(c.spool, "saved")); err != nil {
+		c.t.Fatal(err)
+	}
 	return "restore-keys, repeated"
 }
 
@@ -224,6 +230,62 @@ func (c *chaos) killRestore(newest []etcdtest.Row, lost bool) string {
 	}
 	c.expect(before)
 	return "rolled back"
+}
+
+// killCapture kills serve while it captures, expire while it joins the objects, and a restore that needs them.
+func (c *chaos) killCapture() string {
+	const settings = propCapture + "    retention: {last: 1000}\n"
+	c.replace("    members:", settings+"    members:")
+	serve := c.propServe()
+	for range 3 {
+		c.propAwaitCaptured(c.write)
+		c.write()
+		time.Sleep(time.Duration(c.random.IntN(1200)) * time.Millisecond) // any moment of an interval
+		serve.Kill(c.t)
+		c.write()
+		serve = c.propServe()
+	}
+	newest := c.propAwaitCaptured(c.write)
+	serve.Kill(c.t)
+	want := c.rows()
+	c.lose()
+	join := c.killJoin()
+	etcdtest.MustEqual(c.t, want, unleased(propRows(c.t, c.propExport(newest))))
+	c.run("expire", "dcs").Exits(c.t, command.ExitOK)
+	c.replace(settings, "") // a restore needs neither the settings nor the spool of serve
+	if err := os.RemoveAll(c.spool); err != nil {
+		c.t.Fatal(err)
+	}
+	c.interrupt("restore", "dcs", "--yes")
+	c.neverEmpty()
+	// If the run had ended, the cluster is healthy and is not restored again.
+	if r := c.watch(c.site, "restore", "dcs", "--yes"); r.Code != command.ExitOK && r.Code != command.ExitRefused {
+		c.t.Errorf("the repeated restore ended with %s", r)
+	}
+	c.expect(want)
+	return "serve, expire " + join + ", and restore with captured changes"
+}
+
+// killJoin kills expire as soon as it has stored a joined object, and returns what the kill has hit. A random moment
+// would nearly always miss the join.
+func (c *chaos) killJoin() string {
+	objects := func() []string {
+		found, _ := filepath.Glob(c.storeDir() + "/dcs/changes/*/0*") // the pattern is valid
+		return found
+	}
+	before := objects()
+	expire := c.start("expire", "dcs")
+	for slices.Equal(before, objects()) {
+		select {
+		case <-expire.Ended():
+			return "not killed"
+		default:
+		}
+	}
+	if expire.Kill(c.t); len(objects()) >= len(before) {
+		return "during a join"
+	}
+	return "after a join"
 }
 
 // write changes some keys, so that every state of the cluster is different.
