@@ -37,6 +37,7 @@ func TestCaptureProperty(t *testing.T) {
 				p := &propRound{site: newSite(t, siteOptions{etcd: etcdtest.Options{Version: version}, s3: true,
 					cluster: propCapture}), random: rand.New(rand.NewPCG(uint64(seed), 0))}
 				p.client, p.states = p.Client(t), make([][]etcdtest.Row, 2)
+				p.fill(200, 10) // these keys stay, because restore asks after the deletion of a large share
 				p.compare(p.disturb())
 			})
 		}
@@ -69,10 +70,8 @@ func (p *propRound) disturb() int64 {
 		func() { store.Set(etcdtest.Fault{Delay: 50 * time.Millisecond}) },
 		func() {
 			serve.WaitStderr(t, "changes are captured")
-			log := serve.Stderr.String()
-			watched := slices.MaxFunc(p.Members, func(a, b *etcdtest.Member) int {
-				return strings.LastIndex(log, "member="+a.Name+" after") - strings.LastIndex(log, "member="+b.Name+" after")
-			})
+			named := func(name string) int { return strings.LastIndex(serve.Stderr.String(), name+" after=") }
+			watched := slices.MaxFunc(p.Members, func(a, b *etcdtest.Member) int { return named(a.Name) - named(b.Name) })
 			watched.Kill(t)
 			p.write()
 			p.Start(t)
