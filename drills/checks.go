@@ -69,7 +69,7 @@ func (d *drill) checkCluster(ctx context.Context) error {
 	if d.Compare == nil {
 		return nil
 	}
-	return d.runStep("compare", func() ([]string, error) { return d.compareRunning(ctx) })
+	return d.runStep("compare", func() ([]string, error) { return d.compareRunning(ctx, untouched) })
 }
 
 func (d *drill) checkFailover(ctx context.Context) (evidence []string, err error) {
@@ -193,8 +193,15 @@ func (d *drill) checkLeases(ctx context.Context, restored Contents) ([]string, e
 		d.report.Content.Leases, len(kept), d.manifest.Leases)}, nil
 }
 
-func (d *drill) compareRunning(ctx context.Context) ([]string, error) {
-	c, err := d.Compare(ctx, d.manifest)
+func (d *drill) compareRunning(ctx context.Context, stored Untouched) (_ []string, err error) {
+	m := d.manifest
+	if d.report.Source.Captured > 0 {
+		m.Revision = d.report.Source.Revision
+		if m.HashKV, err = stored.Hash(ctx, m.Revision); err != nil {
+			return nil, err
+		}
+	}
+	c, err := d.Compare(ctx, m)
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,11 @@ func TestCapturedHistoryIsKnown(t *testing.T) {
 				s.Stop(t)
 				s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "has other data at revision")
 				s.Start(t)
+				s.critical("went_back")
+				s.run("drill", "dcs", "--compare").Exits(t, 13)
+				s.replace("identity_file: age.key", "") // serve needs none
 				s.start("serve").WaitStderr(t, "capture has needed a backup")
+				s.configure()
 			}
 			advice, _ := s.critical("went_back")
 			s.paste(advice, "restore", "--yes")
@@ -178,4 +182,17 @@ func TestCapturedChangesElsewhere(t *testing.T) {
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
 	s.restore()
 	etcdtest.MustEqual(t, before, s.rows())
+}
+
+// A store returns with later changes while the restore waits for its answer.
+func TestCapturedDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	last := s.objectWith(s.put(11, 11))
+	serve.Kill(t)
+	s.lose()
+	tool(t, "mv", last, last+".away")
+	answer := s.ask("restore dcs")
+	tool(t, "mv", last+".away", last)
+	answer().Exits(t, command.ExitRefused, "captured changes")
 }

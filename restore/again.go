@@ -228,6 +228,11 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 			return "backup " + b.ID, b.Revision, nil
 		}
 	}
+	for _, s := range history.captured.Streams {
+		if end := s.End(); end.Last > known && !x.plan.listed[fmt.Sprint(s.Name, end.Last)] {
+			return "the captured changes", end.Last, nil
+		}
+	}
 	for _, e := range repository.StoreErrors(history.err) {
 		x.addDoubt("store " + e.Store + " does not answer, and may have newer backups")
 	}

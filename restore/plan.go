@@ -56,7 +56,7 @@ type Plan struct {
 	Effect *effect.Finding `json:"effect,omitempty"`
 	// Disks are the members' disks as the plan of a restore saw them. Plans of earlier versions have nil.
 	Disks map[string]RaftLog `json:"disks,omitzero"`
-	// listed are the ids of the backups that the plan saw. A resumed run has none.
+	// listed are the ids of the backups that the plan saw, and the ends of the streams. A resumed run has none.
 	listed map[string]bool
 
 	LastServed Moment                     `json:"last_served"` // for the RPO

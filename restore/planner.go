@@ -267,6 +267,9 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 	for _, s := range history.snaps {
 		p.listed[s.ID] = true
 	}
+	for _, s := range history.captured.Streams {
+		p.listed[fmt.Sprint(s.Name, s.End().Last)] = true
+	}
 	if history.err != nil {
 		p.Notes = append(p.Notes, "not every store answered: "+history.err.Error())
 	}

@@ -67,7 +67,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		if u.why = r.findObstacle(plan, states); u.why == "" {
 			u.why = r.findDamage(ctx, plan, states)
 		}
-		if u.why == "" {
+		if u.why == "" && plan.Kind != PlanReplace {
 			return nil, nil
 		}
 	}
@@ -80,7 +80,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	quorum := quorumOf(now.configuredVoters(o))
 	u.serves = quorum == QuorumYes
 	switch {
-	case u.opened:
+	case u.why != "":
 		return u, nil
 	case plan.Kind == PlanReplace && (quorum == QuorumNo || len(o.healthy) == 0): // as in checkResumable
 		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
@@ -282,6 +282,9 @@ func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[
 		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
 	}
 	c.backup = plan.backedUpSince(history.lastServed(plan.Source.ID))
+	if end := history.captured.End(plan.Source.Line, history.snaps); end.Last > plan.Highest {
+		c.backup = fmt.Sprint("the captured revision ", end.Last)
+	}
 	return c, nil
 }
 

@@ -79,7 +79,8 @@ func TestRefuseUnusual(t *testing.T) {
 				earlier = append(earlier, catalog.Snapshot{ID: id, Time: now.Add(-time.Duration(h) * time.Hour)})
 			}
 			r := newRestoration(&Options{Repository: repo})
-			refused := r.refuseUnusual(t.Context(), earlier, catalog.Snapshot{ID: "h0", Time: now}, tc.manifest(0))
+			refused := r.refuseUnusual(t.Context(), &storedHistory{},
+				earlier, catalog.Snapshot{ID: "h0", Time: now}, tc.manifest(0))
 			switch {
 			case len(refused) == 0 && tc.offer != "":
 				t.Errorf("not asked about")

@@ -138,7 +138,8 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 			t.printNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
 				"out", part.First, part.Last, part.NextLine)
 		default:
-			t.printNote("warning: revisions %d to %d are in no backup: they were compacted before the next one",
+			t.printNote("warning: revisions %d to %d are in no backup: they were compacted before the next one, or "+
+				"their captured changes are lost",
 				part.First, part.Last)
 		}
 	}

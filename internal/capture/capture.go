@@ -66,6 +66,7 @@ type capture struct {
 	tag    string // of last; empty if unknown
 	// unanswered are the leases of the stream whose TTL is asked for again at the end of each segment.
 	unanswered []int64
+	compared   time.Time // when the members last had the same data
 
 	mu       sync.Mutex
 	stream   *changes.Stream  // nil until a session has confirmed one
@@ -85,7 +86,7 @@ func Run(ctx context.Context, o Options) {
 	uploading, stopUploads := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopUploads()
 	for _, store := range c.archive.Stores {
-		u := &uploader{store: store, create: o.Create, stored: c.noteStored, wake: make(chan struct{}, 1)}
+		u := &uploader{store: store, create: o.Create, stored: c.noteStored, log: o.Log, wake: make(chan struct{}, 1)}
 		c.uploaders = append(c.uploaders, u)
 		all.Go(func() { u.run(uploading) })
 	}
@@ -107,6 +108,7 @@ func Run(ctx context.Context, o Options) {
 // runSessions watches one member after the other.
 func (c *capture) runSessions(ctx context.Context) {
 	for attempt := 0; ctx.Err() == nil; attempt++ {
+		began := time.Now()
 		err := c.runSession(ctx, attempt)
 		c.mu.Lock()
 		if ctx.Err() == nil && (c.watchErr == nil || errors.Is(err, errBroken)) {
@@ -116,7 +118,9 @@ func (c *capture) runSessions(ctx context.Context) {
 			c.stream, c.note.Stream, c.unanswered = nil, "", nil
 		}
 		c.mu.Unlock()
-		_ = clock.Sleep(ctx, retryTime) // the loop ends with ctx
+		if errors.Is(err, errBroken) || time.Since(began) < retryTime {
+			_ = clock.Sleep(ctx, retryTime) // the loop ends with ctx
+		}
 	}
 }
 
@@ -138,22 +142,11 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 	}
 	defer client.Close()
 	began := time.Now()
-	all, err := client.Status(ctx)
+	member, err := c.chooseMember(ctx, client, attempt)
 	if err != nil {
 		return err
 	}
-	if mixed := cluster.MixedClusters(all); mixed != "" {
-		return errors.New(mixed)
-	}
-	usable, rejected := cluster.Choose(all)
-	if len(usable) == 0 {
-		return &cluster.Unusable{Rejected: rejected}
-	}
-	difference := client.CompareData(ctx, all)
-	if usable = difference.Agreeing(usable); difference.What != "" {
-		attempt = 0
-	}
-	s := &session{capture: c, client: client, member: usable[attempt%len(usable)], began: began}
+	s := &session{capture: c, client: client, member: member, began: began}
 	if err = s.run(ctx); !errors.Is(err, errWentBack) {
 		return err
 	}
@@ -162,6 +155,31 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 		return fmt.Errorf("%w: %w", err, recordErr)
 	}
 	return fmt.Errorf("%w: %w", err, errBroken)
+}
+
+// chooseMember returns a member that agrees with the others. It waits for slow ones only if no other can be used.
+func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, attempt int) (m cluster.MemberStatus,
+	err error) {
+	quick, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
+	all, err := client.Status(quick)
+	usable, rejected := cluster.Choose(all)
+	if len(usable) == 0 && err != nil {
+		all, _ = client.Status(ctx) // each member has its own error
+		usable, rejected = cluster.Choose(all)
+	}
+	if len(usable) == 0 {
+		return m, &cluster.Unusable{Rejected: rejected}
+	}
+	compare := client.CompareRevisions
+	if time.Since(c.compared) > reviewTime { // hashes stall the members
+		compare, c.compared = client.CompareData, time.Now()
+	}
+	if d := compare(ctx, all); d.What != "" {
+		c.compared = time.Time{}
+		return d.Agreeing(usable)[0], nil
+	}
+	return usable[attempt%len(usable)], nil
 }
 
 // noteWatching records that a session continues a stream.

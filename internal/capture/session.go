@@ -25,6 +25,7 @@ const (
 	maxBehind = 20_000
 
 	probeTime    = 500 * time.Millisecond // between two questions for the cluster's revision
+	switchTime   = 2 * time.Second        // without an answer, after which another member is watched
 	silentProbes = 20                     // after which a watch that is behind, and sends nothing, is ended
 	settleTime   = 50 * time.Millisecond  // for which the questions about new revisions are collected
 	askTime      = time.Second            // for these questions
@@ -150,14 +151,20 @@ func (s *session) accept() {
 
 // askRegularly sends probes. A member that is cut off or lags sends no events, but fails here.
 func (s *session) askRegularly(ctx context.Context, to chan<- probe) (err error) {
+	patience := switchTime
+	if len(s.client.Endpoints()) == 1 {
+		patience = time.Minute
+	}
 	for p := (probe{}); err == nil; err = clock.Sleep(ctx, probeTime) {
 		p.Time = time.Now()
-		if p.Revision, err = s.client.Revision(ctx, s.member.Endpoint, 0); err != nil {
-			return err
-		}
-		if p.Time.Sub(p.access.seen) >= s.Interval {
-			p.access = access{s.client.AuthRevision(ctx, s.member.Endpoint), s.client.HasLoggedIn(ctx, s.member.Endpoint),
+		asking, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s does not answer", s.member.Label()))
+		p.Revision, err = s.client.Revision(asking, s.member.Endpoint, 0)
+		if err == nil && p.Time.Sub(p.access.seen) >= s.Interval {
+			p.access = access{s.client.AuthRevision(asking, s.member.Endpoint), s.client.HasLoggedIn(ctx, s.member.Endpoint),
 				time.Now()}
+		}
+		if cancel(); err != nil {
+			return err
 		}
 		send(ctx, to, p)
 	}

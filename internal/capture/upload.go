@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type uploader struct {
 	store  changes.Store
 	create func(int64) (*os.File, error)
 	stored func(store, stream string, l changes.Label)
+	log    *slog.Logger
 	wake   chan struct{} // closed after the last segment
 
 	mu      sync.Mutex
@@ -95,13 +97,17 @@ func (u *uploader) run(ctx context.Context) {
 		for b := u.first(); b != nil; b = u.first() {
 			err := u.send(ctx, b)
 			u.mu.Lock()
-			if u.err = err; err == nil || ctx.Err() != nil {
+			isLast := ctx.Err() != nil
+			if u.err = err; err == nil || isLast {
 				u.waiting = u.waiting[1:]
 				_ = b.file.Close() // its contents are no longer needed
 			}
 			u.mu.Unlock()
 			if err == nil {
 				u.stored(u.store.Name, b.stream.Name, b.Label)
+			} else if isLast {
+				u.log.Error("captured changes are not stored; the next start reads them again, if etcd still has them",
+					"store", u.store.Name, "first", b.First, "last", b.Last, "error", err)
 			} else {
 				_ = clock.Sleep(ctx, retryTime) // the next attempt ends with ctx
 			}

@@ -242,6 +242,8 @@ func TestCopy(t *testing.T) {
 	f := newFixture(t, time.Second)
 	f.fill("a", 2, 6)
 	f.put("b", 3, 4, f.segment(3, 4, ""))
+	f.put("b", 5, 5, nil)
+	f.must(f.Mark(t.Context(), f.stream, Object{Label: f.label(5, 5), Store: "b"}, true))
 	for _, want := range []int{3, 0} {
 		if n, err := (Retention{Listing: f.list(), Keep: Forever}).Copy(t.Context(), "b", false); n != want || err != nil {
 			t.Errorf("%d copies instead of %d: %v", n, want, err)
@@ -278,8 +280,7 @@ func TestRetention(t *testing.T) {
 		}
 	}
 	f.put("a", 4*week, 4*week, nil)
-	last, other := backups[len(backups)-1], f.backup(100*week)
-	other.Line = "l2"
+	last, other := backups[len(backups)-1], f.backup(100*week) // it may be of another history
 	backups = append(backups, other)
 	if expire(other.Time); f.list().Reach(last).Revision != 4*week {
 		t.Error("the end of a history is deleted before its last backup")

@@ -8,9 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -19,8 +16,7 @@ const (
 	// Forever is how long changes are kept without a retention.
 	Forever = 100 * 365 * day
 
-	day        = 24 * time.Hour
-	joinedSize = 8 << 20 // objects are joined up to so many bytes
+	day = 24 * time.Hour
 )
 
 // A Retention decides about the changes in one store.
@@ -76,7 +72,7 @@ func (r Retention) Needed() map[string]bool {
 }
 
 // split returns the objects of a stream that are no longer needed, and the others. Changes after the last backup of a
-// line are its only newest state, and stay as long as this backup.
+// line or a stream may be the end of a history, and stay as long as this backup.
 func (r Retention) split(s *Stream) (old, kept []Object) {
 	needed, last := int64(Newest), map[string]catalog.Snapshot{}
 	for _, span := range s.Spans() {
@@ -90,6 +86,15 @@ func (r Retention) split(s *Stream) (old, kept []Object) {
 	for line, b := range last {
 		if slices.Contains(r.OfLine(line, r.Backups), s) {
 			needed = min(needed, b.Revision)
+		}
+	}
+	end := s.End()
+	for _, b := range slices.Backward(r.Backups) {
+		if r.MayInclude(s, b) && !b.Time.After(end.Time) {
+			if s.Reach(catalog.Moment{Revision: b.Revision}).Revision == end.Last {
+				needed = min(needed, b.Revision)
+			}
+			break
 		}
 	}
 	cutoff := r.cutoff()
@@ -145,99 +150,4 @@ func (r Retention) Apply(ctx context.Context, dryRun bool) (e Expired, err error
 		}
 	}
 	return e, err
-}
-
-// groups returns the runs of small objects of one hour. The newest object is in none, so that a listing which misses
-// objects during a join shows a gap, and not an earlier end.
-func groups(objects []Object, end int64) (all [][]Object) {
-	var last Label
-	var size int64
-	for _, o := range objects {
-		if o.Failed || o.Last == end {
-			continue
-		}
-		if o.Last > last.Last { // otherwise it is left from a join that was interrupted
-			if o.First > last.Last+1 || size+o.Size > joinedSize ||
-				!o.Time.Truncate(time.Hour).Equal(last.Time.Truncate(time.Hour)) {
-				all, size = append(all, nil), 0
-			}
-			last, size = o.Label, size+o.Size
-		}
-		all[len(all)-1] = append(all[len(all)-1], o)
-	}
-	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) < 2 })
-}
-
-// join replaces consecutive objects of one store by one, after it has read that one back.
-func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
-	part, store := *s, a.store(group[0].Store)
-	part.Objects = group
-	if locked.Is(ctx, store.Store, s.Key(part.End())) {
-		return storage.ErrLocked
-	}
-	// Without the right to delete, each run would add a copy. This mark does not exist.
-	if err := store.Delete(ctx, s.Key(part.End())+failedSuffix); err != nil {
-		return err
-	}
-	joined, err := a.transfer(ctx, &part, Span{group[0].First, part.End().Last}, store)
-	if err == nil {
-		err = a.Check(ctx, s, joined)
-	}
-	if err != nil {
-		return err
-	}
-	return a.remove(ctx, s, slices.DeleteFunc(slices.Clone(group), func(o Object) bool { return o.Label == joined.Label }))
-}
-
-// transfer stores the segments with a span as one object.
-func (a *Archive) transfer(ctx context.Context, s *Stream, span Span, to Store) (o Object, err error) {
-	c := a.Fetch(ctx, s, span, &memoryFile{})
-	if c.Broken != nil {
-		return o, c.Broken
-	}
-	o = Object{Label: c.segments[len(c.segments)-1].Label, Store: to.Name, Size: c.size}
-	o.First = c.segments[0].First
-	if _, err = to.Put(ctx, s.Key(o.Label), c.reader()); errors.Is(err, storage.ErrExists) {
-		err = a.Check(ctx, s, o)
-	}
-	return o, err
-}
-
-func (a *Archive) remove(ctx context.Context, s *Stream, objects []Object) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
-	for _, o := range objects {
-		group.Go(func() error {
-			if err := a.store(o.Store).Delete(ctx, s.Key(o.Label)); err != nil {
-				return err
-			}
-			return a.Mark(ctx, s, o, false)
-		})
-	}
-	return group.Wait()
-}
-
-// Copy copies to a store what only others have and keep, and returns the number of objects.
-func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied int, err error) {
-	for _, s := range r.Streams {
-		own := Stream{Objects: slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Store != store })}
-		has, done := own.Spans(), int64(0)
-		_, kept := r.split(s)
-		for _, o := range kept {
-			covers := func(span Span) bool { return span.First <= o.First && o.Last <= span.Last }
-			if o.Store == store || o.Failed || o.Last <= done || slices.ContainsFunc(has, covers) {
-				continue
-			}
-			var failure error
-			if !dryRun {
-				_, failure = r.Archive.transfer(ctx, s, o.Span, r.Archive.store(store))
-			}
-			if err = errors.Join(err, failure); failure == nil {
-				copied, done = copied+1, o.Last
-			} else if !errors.Is(failure, ErrDamaged) {
-				return copied, err
-			}
-		}
-	}
-	return copied, err
 }

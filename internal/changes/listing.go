@@ -47,13 +47,20 @@ func (l Listing) Includes(s *Stream, b catalog.Snapshot) bool {
 	return l.MayInclude(s, b) && !b.Time.After(s.End().Time)
 }
 
-// End returns the label of the newest object, or a zero value.
+// End returns the label of the newest object, or a zero value. Its time is the latest of all, because a clock can be
+// set back.
 func (s *Stream) End() (end Label) {
+	var latest time.Time
 	for i := range s.Objects {
-		if s.Objects[i].Last > end.Last {
-			end = s.Objects[i].Label
+		l := &s.Objects[i].Label
+		if l.Last > end.Last {
+			end = *l
+		}
+		if l.Time.After(latest) {
+			latest = l.Time
 		}
 	}
+	end.Time = latest
 	return end
 }
 

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // ErrForeign means that changes do not continue the revision before them.
@@ -185,4 +186,22 @@ func (c *Chain) FirstAfter(ctx context.Context, moment time.Time) (first Receipt
 		err = nil
 	}
 	return first, err
+}
+
+// LastRows returns the last rows that continue a backup, the oldest first. It returns none if they cannot be read.
+func (l Listing) LastRows(ctx context.Context, b catalog.Snapshot) (rows [][]byte) {
+	const most = 8
+	last := l.Reach(b).Revision
+	if last == b.Revision {
+		return nil
+	}
+	c := l.Archive.Fetch(ctx, l.After(b)[0], Span{max(b.Revision, last-most) + 1, last}, &memoryFile{})
+	_, err := c.Rows(ctx, "", func(r Row) error {
+		rows = append(rows[max(0, len(rows)+1-most):], slices.Clone(r.Data))
+		return nil
+	})
+	if err != nil || c.Last < last {
+		return nil
+	}
+	return rows
 }

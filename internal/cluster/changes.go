@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
 )
 
 // changesTimeout limits Changes. In this time, a healthy member sends the changes of several hours.
@@ -103,4 +105,39 @@ func (c *Client) HasLoggedIn(ctx context.Context, endpoint string) bool {
 	}
 	token, _ := e.token.GetRequestMetadata(ctx) // it never fails
 	return token != nil
+}
+
+// CompareRows compares a member with the last rows of a history up to a revision, which the member has reached. After a
+// compaction, only the keys count that it has not changed since.
+func (c *Client) CompareRows(ctx context.Context, endpoint string, revision int64, rows [][]byte) Comparison {
+	e, err := c.endpoint(endpoint)
+	result, seen := Incomparable, map[string]bool{}
+	for _, row := range slices.Backward(rows) {
+		var want mvccpb.KeyValue // that of a deletion has only the key
+		if err != nil || proto.Unmarshal(row, &want) != nil || seen[string(want.Key)] {
+			continue
+		}
+		seen[string(want.Key)] = true
+		var answer *pb.RangeResponse
+		request := &pb.RangeRequest{Key: want.Key, Revision: revision, Serializable: true}
+		read := func(ctx context.Context) (err error) {
+			answer, err = pb.NewKVClient(e.conn).Range(ctx, request)
+			return err
+		}
+		if err = c.call(ctx, e, "read", c.options.DialTimeout, read); errors.Is(err, ErrCompacted) {
+			request.Revision = 0
+			err = c.call(ctx, e, "read", c.options.DialTimeout, read)
+		}
+		switch found := answer.GetKvs(); {
+		case err != nil:
+			return Incomparable
+		case len(found) == 0 && (request.Revision == 0 && answer.Header.Revision > revision || want.ModRevision == 0),
+			len(found) > 0 && found[0].ModRevision > revision:
+		case len(found) == 0 || !proto.Equal(found[0], &want):
+			return Different
+		default:
+			result = Equal
+		}
+	}
+	return result
 }

@@ -155,13 +155,14 @@ func (j *storedJudgement) age() {
 // gapTime is how long a gap is a problem. Nothing can close it.
 const gapTime = time.Hour
 
-// gaps finds recent revisions that cannot be restored, although capture had begun before them.
+// gaps finds the last revisions that cannot be restored, although capture had begun before them.
 func (j *storedJudgement) gaps() {
 	began := j.Changes.Began
-	for _, r := range j.Changes.Ranges {
+	for _, r := range slices.Backward(j.Changes.Ranges) {
 		if r.State == catalog.RangeGap && !began.IsZero() && !r.From.Before(began) && j.now.Sub(r.Until) < gapTime {
 			j.add(problem.Warning, CaptureGap, "", fmt.Sprintf("the captured changes have a gap: revisions %d to %d, "+
 				"after %s, cannot be restored", r.First, r.Last, moment(r.From)), "requorum list "+j.name+" --ranges")
+			return
 		}
 	}
 }

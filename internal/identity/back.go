@@ -155,6 +155,9 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 			h.Line.Since = since
 		}
 	}
+	compareCaptured := func() cluster.Comparison {
+		return c.CompareRows(ctx, r.Endpoint, h.Reached, captured.LastRows(ctx, latest))
+	}
 	lacks := ""
 	switch {
 	case r.Revision < h.Reached:
@@ -165,7 +168,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 		leave("changes of users or roles in backup " + latest.ID + " are missing")
 	case unconfirmed || h.Recorded && h.Line.FirstRevision < h.Reached:
 		switch same := r.compare(ctx, m); {
-		case same == cluster.Equal && h.Reached > latest.Revision:
+		case same == cluster.Equal && h.Reached > latest.Revision && compareCaptured() != cluster.Equal:
 			lacks = "it may lack captured changes (if you have put its own disk back, keep what runs now)"
 		case same == cluster.Equal && lostBackup(ctx, stored, lines, snaps) != "":
 			lacks = "it may lack the data of a later backup that is in no store"
@@ -191,14 +194,14 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 		lacks = fmt.Sprintf("it was restored by hand, and has %d of %d keys", keys, m.Keys)
 	case h.New && r.replacesEmpty(m) && r.compare(ctx, m) != cluster.Equal:
 		lacks = "it has another cluster id, and was not restored from a snapshot"
-	case mostDiffer(ctx, c, serving, m):
+	case mostDiffer(ctx, c, serving, m), m.ClusterID == seen.ClusterID && compareCaptured() == cluster.Different:
 		lacks = fmt.Sprintf("it has reached revision %d with other data", r.Revision)
 		leave(differsFrom(latest.ID))
 	default:
 		return h
 	}
 	if h.New {
-		h.Line.Empty = BeganEmpty(r.MemberStatus)
+		h.Line.Empty = BeganEmpty(r.MemberStatus) || h.Reached > latest.Revision // capture takes a backup at once
 	}
 	how := "went back"
 	if h.Line.Empty {
