@@ -429,6 +429,7 @@ linters:
             - go.etcd.io/etcd/client
             - go.etcd.io/etcd/api
             - google.golang.org/grpc
+            - google.golang.org/protobuf
             - go.uber.org/zap
             - github.com/requorum/requorum/internal/clock$
         health:

@@ -34,11 +34,18 @@ func (r *expireRun) keepForChanges(ctx context.Context, lines []catalog.Line) (a
 
 // expireChanges deletes the captured changes that are not needed, and joins the others.
 func (r *expireRun) expireChanges(ctx context.Context, all []changes.Retention) {
+	gone := map[string]bool{}
+	for _, v := range r.out.Verdicts {
+		gone[v.Store+v.Snapshot.ID] = v.Deleted || r.dryRun && !v.Keep && v.DeleteAt.IsZero()
+	}
 	for _, retention := range all {
 		if err := refuseHeld(ctx, r.Repository); err != nil && !r.dryRun {
 			r.fail(err)
 			return
 		}
+		retention.Backups = slices.DeleteFunc(retention.Backups, func(s catalog.Snapshot) bool {
+			return gone[s.Stores[0]+s.ID]
+		})
 		result, err := retention.Apply(ctx, r.dryRun)
 		r.out.Changes = append(r.out.Changes, result)
 		r.fail(err)

@@ -163,14 +163,15 @@ func (r *expireRun) run(ctx context.Context) error {
 	for i := range r.out.Verdicts {
 		r.out.Verdicts[i].schedule(r.marks, r.now, r.DeleteAfter)
 	}
-	r.expireChanges(ctx, captured)
 	spent, spentErr := spentRecords(ctx, r.Repository, r.current, r.snaps, r.now)
 	if r.dryRun {
+		r.expireChanges(ctx, captured)
 		return errors.Join(r.listLeftovers(ctx, spent), spentErr)
 	}
 	if err := r.applyVerdicts(ctx); err != nil {
 		return err
 	}
+	r.expireChanges(ctx, captured)
 	r.sweep(ctx)
 	r.fail(spentErr)
 	if err := r.removeRecords(ctx, spent); err != nil {

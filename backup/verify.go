@@ -196,8 +196,8 @@ func (r *verifyRun) verifyChanges(ctx context.Context) error {
 	}
 	switch err := errors.Join(proof.Damage, proof.Unknown); {
 	case proof.Damage != nil:
-		return fmt.Errorf("%w: backup %s is intact, but captured changes are not: %w; so that a restore does not need "+
-			"them: requorum backup %s", ErrVerify, r.snap.ID, r.addCheck(name, "", err), r.Repository.Cluster())
+		return fmt.Errorf("%w: backup %s is intact, but captured changes are not: %w; if no backup was taken "+
+			"after them: requorum backup %s", ErrVerify, r.snap.ID, r.addCheck(name, "", err), r.Repository.Cluster())
 	case err != nil:
 		return fmt.Errorf("verify the captured changes of %s: %w", r.snap.ID, r.addCheck(name, "", err))
 	}

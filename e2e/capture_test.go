@@ -20,7 +20,8 @@ func newCapturedSite(t *testing.T, members int) (s *site, base string, serve *co
 	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: members},
 		cluster: "    capture: 1s\n    retention: {last: 1, minimum: 1, delete_after: 0s}"})
 	s.put(1, 10)
-	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d'}\nspool_dir:", etcdtest.FreePort(t)))
+	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d', watch: 1s}\nspool_dir:",
+		etcdtest.FreePort(t)))
 	serve = s.start("serve")
 	serve.WaitStderr(t, "capture has needed a backup")
 	return s, s.list()[0].ID, serve
@@ -195,4 +196,22 @@ func TestCapturedDuringTheQuestion(t *testing.T) {
 	answer := s.ask("restore dcs")
 	tool(t, "mv", last+".away", last)
 	answer().Exits(t, command.ExitRefused, "captured changes")
+}
+
+// etcd is started empty, and then its own disk returns. What follows must be part of the latest state.
+func TestCapturedAfterADiskReturns(t *testing.T) {
+	t.Parallel()
+	s, _, _ := newCapturedSite(t, 1)
+	dir := s.Members[0].DataDir
+	s.Stop(t)
+	tool(t, "mv", dir, dir+".own")
+	s.Start(t)
+	until(t, "the empty cluster has a backup", func() bool { return len(s.list()) > 1 })
+	s.lose()
+	tool(t, "mv", dir+".own", dir)
+	s.Start(t)
+	etcdtest.Put(t, s.Client(t), "/app/new", "precious")
+	until(t, "the latest state has the key", func() bool {
+		return strings.Contains(s.run("get", "dcs", "/app/new").Stdout, "precious")
+	})
 }

@@ -173,7 +173,8 @@ func (r *restoration) refuseChoice(ctx context.Context, history *storedHistory, 
 		refusals = append(refusals, agents.Refusal{
 			What: fmt.Sprintf("two histories have recent backups: %s of %s (revision %d, line %s, the current one) "+
 				"and %s of %s (revision %d, line %s)",
-				chosen.ID, stamp(chosen.Time), chosen.Revision, chosen.Line, s.ID, stamp(s.Time), s.Revision, s.Line),
+				chosen.ID, stamp(chosen.Time), history.captured.Reach(chosen).Revision, chosen.Line,
+				s.ID, stamp(s.Time), history.captured.Reach(s).Revision, s.Line),
 			Risk: "the one that is not restored is lost, apart from its backups; they may also be two clusters " +
 				"under one name",
 			Flag: fmt.Sprintf("--at %s or --at %s", history.captured.Ref(chosen), history.captured.Ref(s)),

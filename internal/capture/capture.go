@@ -186,6 +186,7 @@ func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, atte
 func (c *capture) noteWatching(s *changes.Stream) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	signal(c.review)
 	if c.watchErr = nil; c.stream == nil {
 		c.stream, c.start, c.reached, c.stored = s, c.note.Start, catalog.Moment{Revision: c.last}, map[string]int64{}
 		for _, store := range c.archive.Stores {

@@ -37,12 +37,14 @@ func (c *capture) guard(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.review:
+			wait = 0
 		case <-time.After(wait):
 		}
 		helps, lacks := c.reviewStores(ctx)
+		quiet := min(2*wait+time.Second, reviewTime) // a new line is recorded some time after the event
 		switch wait = min(pause, 10*time.Second); {
 		case lacks == nil:
-			wait = reviewTime
+			wait = quiet
 		case helps && time.Since(taken) >= pause && ctx.Err() == nil:
 			isRepeated := time.Since(taken) < pause+reviewTime/2
 			if !c.Backup(ctx) {
@@ -95,6 +97,12 @@ func (c *capture) findBase(ctx context.Context, s *changes.Stream, start int64, 
 	backups, err := briefly(ctx, c.Repository.Snapshots)
 	lines, _ := briefly(ctx, c.Repository.Lines) // the same stores fail
 	catalog.Mark(backups, lines)
+	for i, l := range slices.Backward(lines) { // the next backup continues the cluster's last line
+		if l.ClusterID == s.ClusterID && l.Source != catalog.LineImport {
+			lines = lines[i:]
+			break
+		}
+	}
 	for _, b := range slices.Backward(backups) {
 		if b.Failed() || b.Imported || b.Revision < start || b.Time.After(time.Now()) ||
 			!(changes.Listing{Lines: lines}).MayInclude(s, b) {

@@ -112,7 +112,7 @@ func (st Store) streams(ctx context.Context, after int64) (streams []*Stream, er
 			case label.Last <= after:
 				needless++
 			case !isMark:
-				s.Objects = append(s.Objects, Object{Label: label, Store: st.Name, Size: o.Size})
+				s.Objects = append(s.Objects, Object{Label: label, Store: st.Name, Size: o.Size, Failed: o.Size == 0})
 			case len(s.Objects) > 0 && s.Objects[len(s.Objects)-1].Label == label:
 				s.Objects[len(s.Objects)-1].Failed = true
 			}

@@ -173,6 +173,7 @@ func TestRanges(t *testing.T) {
 	f := newFixture(t, time.Second)
 	f.fill("a", 2, 9)
 	f.fill("a", 11, 15)
+	f.put("a", 16, 16, nil)
 	f.fill("a", 17, 18)
 	backups := []catalog.Snapshot{f.backup(5), f.backup(12)}
 	ranges := catalog.FindRanges(lines, backups, func(b catalog.Snapshot) (catalog.Moment, bool) {
@@ -212,7 +213,7 @@ func TestListingSkipsWhatABackupHas(t *testing.T) {
 	store := &counting{Store: f.Stores[0].Store}
 	f.Stores[0].Store = store
 	for revision := int64(2); revision <= 3000; revision++ {
-		f.put("a", revision, revision, nil)
+		f.put("a", revision, revision, []byte("x"))
 	}
 	if got := f.List(t.Context(), lines, 2990).Ref(f.backup(2990)); got != "b2990@3000" || store.listed > 1000 {
 		t.Errorf("%s after %d objects", got, store.listed)
@@ -242,7 +243,7 @@ func TestCopy(t *testing.T) {
 	f := newFixture(t, time.Second)
 	f.fill("a", 2, 6)
 	f.put("b", 3, 4, f.segment(3, 4, ""))
-	f.put("b", 5, 5, nil)
+	f.put("b", 5, 5, []byte("x"))
 	f.must(f.Mark(t.Context(), f.stream, Object{Label: f.label(5, 5), Store: "b"}, true))
 	for _, want := range []int{3, 0} {
 		if n, err := (Retention{Listing: f.list(), Keep: Forever}).Copy(t.Context(), "b", false); n != want || err != nil {
@@ -268,7 +269,7 @@ func TestRetention(t *testing.T) {
 		backups = slices.DeleteFunc(backups, func(b catalog.Snapshot) bool { return !needed[b.ID] && b.ID != newest })
 	}
 	for revision := int64(2); revision < 4*week; revision++ {
-		if f.put("a", revision, revision, nil); random.IntN(3) > 0 {
+		if f.put("a", revision, revision, []byte("x")); random.IntN(3) > 0 {
 			continue
 		}
 		backups = append(backups, f.backup(revision))
@@ -279,7 +280,7 @@ func TestRetention(t *testing.T) {
 			t.Fatalf("at %d: %d backups from %s on, and %v", revision, len(backups), backups[0].ID, l.Streams[0].Spans())
 		}
 	}
-	f.put("a", 4*week, 4*week, nil)
+	f.put("a", 4*week, 4*week, []byte("x"))
 	last, other := backups[len(backups)-1], f.backup(100*week) // it may be of another history
 	backups = append(backups, other)
 	if expire(other.Time); f.list().Reach(last).Revision != 4*week {

@@ -75,7 +75,7 @@ type Object struct {
 	Label
 	Store  string
 	Size   int64
-	Failed bool // in its last verification
+	Failed bool // it is empty, or has failed its last verification
 }
 
 // A Stream has revisions of one history, perhaps with gaps.

@@ -109,6 +109,8 @@ func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, a
 	case end > c.Revision:
 		warn("requorum backup "+t.Name, "changes were captured up to revision %d, but the last good revision is %d",
 			end, c.Revision)
+	case at.line != "" && at.line != c.newest.Line:
+		warn("requorum backup "+t.Name, "line %s has no backup that changes can follow", at.line)
 	case c.behind:
 		warn("start requorum serve, or read its log", "changes since revision %d of %s are not being stored",
 			c.Revision, c.Time.UTC().Format(time.RFC3339))
