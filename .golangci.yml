@@ -249,6 +249,7 @@ linters:
           files: ["${base-path}/drills/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/owner$
             - github.com/requorum/requorum/internal/unnamed$

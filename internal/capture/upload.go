@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,6 +53,7 @@ func (u *uploader) add(s *changes.Stream, l changes.Label, segment io.Reader) (e
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	defer signal(u.wake)
+	defer func() { u.err = cmp.Or(err, u.err) }()
 	b, n := &batch{Label: l, stream: s}, len(u.waiting)
 	switch {
 	case n > 1 && u.waiting[n-1].takes(s, l):
