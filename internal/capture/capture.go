@@ -66,6 +66,7 @@ type capture struct {
 	tag    string // of last; empty if unknown
 	// unanswered are the leases of the stream whose TTL is asked for again at the end of each segment.
 	unanswered []int64
+	huge       int64     // a revision that is too large to be read, or 0
 	compared   time.Time // when the members last had the same data
 
 	mu       sync.Mutex

@@ -132,6 +132,15 @@ func TestTrapsWhileWatching(t *testing.T) {
 		},
 		"fragments split a revision":          fragmented(11),
 		"the stream breaks inside a revision": fragmented(5),
+		"responses have a limit": func(f *fixture) {
+			long := strings.Repeat("k", 100<<10)
+			f.locked(func() { f.commit(put(long, 0), put(long+"2", 0), put("m", 0)) })
+			f.expect(1)
+			f.locked(func() { f.commit(deletion(strings.Repeat("k", 33<<20))) })
+			f.expect(2)
+			f.write(1)
+			f.expect(2)
+		},
 		"a partitioned member stays silent": func(f *fixture) {
 			f.locked(func() { f.members[0].isCutOff = true; f.commitMany(1) })
 			f.expect(1)
@@ -147,9 +156,9 @@ func TestTrapsWhileWatching(t *testing.T) {
 				f.t.Errorf("%d watches, want one on the member with a vote", len(f.watches))
 			}
 		},
-		"previous values cost reads, and filters hide sub-revisions": func(f *fixture) {
+		"previous values and fragments load etcd, and filters hide sub-revisions": func(f *fixture) {
 			f.stop()
-			if w := f.watches[0]; w.PrevKv || len(w.Filters) > 0 || !w.Fragment {
+			if w := f.watches[0]; w.PrevKv || len(w.Filters) > 0 || w.Fragment {
 				f.t.Errorf("the watch is %v", w)
 			}
 		},

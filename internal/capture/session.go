@@ -85,6 +85,9 @@ func (s *session) run(ctx context.Context) error {
 	err := s.receive(reading, answers, probes)
 	if stop(err); errors.Is(err, cluster.ErrCompacted) {
 		err = fmt.Errorf("revision %d is compacted: %w", s.complete+1, errBroken)
+	} else if errors.Is(err, cluster.ErrTooLarge) {
+		s.huge = s.complete + 1
+		err = fmt.Errorf("the changes from revision %d on are too large for one answer: %w", s.huge, errBroken)
 	}
 	return cmp.Or(s.cut(context.WithoutCancel(ctx)), err)
 }
@@ -117,7 +120,7 @@ func (s *session) findStart(ctx context.Context) (err error) {
 		return errFarBehind
 	}
 	switch err = s.confirm(ctx, s.last); {
-	case s.last == 1, s.isNew && errors.Is(err, errBroken): // there are no rows to read again
+	case s.last == 1, s.isNew && (errors.Is(err, errBroken) || s.last == s.huge): // its rows cannot be read again
 		s.complete, s.unconfirmed = s.last, s.last+1
 		s.accept()
 		return nil

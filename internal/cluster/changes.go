@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +12,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 )
 
 // changesTimeout limits Changes. In this time, a healthy member sends the changes of several hours.
 const changesTimeout = 20 * time.Second
+
+// maxAnswer bounds the memory of Watch.
+const maxAnswer = 32 << 20
 
 // Changes calls each for every change of a key in the revisions from from to to, in order, except for changes by
 // [Client.Probe]. The member must have reached the revision to. The error is [ErrCompacted] if the member no longer has
@@ -38,15 +43,17 @@ func (c *Client) Changes(ctx context.Context, endpoint string, from, to int64, e
 // Watch passes all changes from a revision on to each, until that returns false. Every answer has events, and a
 // fragment can end inside a revision. Watch reads no faster than each, and never reconnects, because the same address
 // can have another history then. The next requests of the client go to the same member first.
+//
+// If a revision, or up to 1,000 of a backlog, have more than maxAnswer bytes, the error is [ErrTooLarge].
 func (c *Client) Watch(ctx context.Context, endpoint string, from int64, each func(*pb.WatchResponse) bool) error {
 	c.mu.Lock()
 	c.first = max(0, slices.Index(c.Endpoints(), endpoint))
 	c.mu.Unlock()
-	return c.watch(ctx, endpoint, "changes", 0, from, each)
+	return c.watch(ctx, endpoint, "changes", 0, from, each, grpc.MaxCallRecvMsgSize(maxAnswer))
 }
 
 func (c *Client) watch(ctx context.Context, endpoint, op string, limit time.Duration, from int64,
-	each func(*pb.WatchResponse) bool) error {
+	each func(*pb.WatchResponse) bool, options ...grpc.CallOption) error {
 	e, err := c.endpoint(endpoint)
 	if err != nil {
 		return err
@@ -54,30 +61,32 @@ func (c *Client) watch(ctx context.Context, endpoint, op string, limit time.Dura
 	return c.call(ctx, e, op, limit, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx) // ends the stream
 		defer cancel()
-		watch, err := pb.NewWatchClient(e.conn).Watch(ctx)
+		watch, err := pb.NewWatchClient(e.conn).Watch(ctx, append(options, withChunkCodec())...)
 		if err != nil {
 			return err
 		}
-		create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, Fragment: true}
+		create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from}
 		request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 		if err := watch.Send(request); err != nil {
 			return err
 		}
-		for {
-			answer, err := watch.Recv()
-			switch {
-			case err != nil:
-				return err
-			case answer.CompactRevision > 0:
-				return rpctypes.ErrCompacted
-			case answer.Canceled && strings.Contains(answer.CancelReason, "permission denied"):
-				return rpctypes.ErrPermissionDenied
-			case answer.Canceled:
-				return fmt.Errorf("etcd ended the watch: %s", answer.CancelReason)
-			case len(answer.Events) > 0 && !each(answer):
-				return nil
-			}
+		more := true
+		for err == nil && more {
+			failure := watch.RecvMsg(pieces(func(answer *pb.WatchResponse) {
+				switch {
+				case answer.CompactRevision > 0:
+					err = rpctypes.ErrCompacted
+				case answer.Canceled && strings.Contains(answer.CancelReason, "permission denied"):
+					err = rpctypes.ErrPermissionDenied
+				case answer.Canceled:
+					err = fmt.Errorf("etcd ended the watch: %s", answer.CancelReason)
+				case len(answer.Events) > 0 && more:
+					more = each(answer)
+				}
+			}))
+			err = cmp.Or(err, failure)
 		}
+		return err
 	})
 }
 

@@ -101,21 +101,25 @@ func (c *chunk) decodeField(tag uint64, r *mem.Reader) (err error) {
 	return err
 }
 
-// chunkCodec decodes responses into chunks. It encodes requests as usual.
+// chunkCodec decodes responses into chunks or pieces. It encodes requests as usual.
 type chunkCodec struct{ encoding.CodecV2 }
 
 func (chunkCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	c, ok := v.(*chunk)
+	c, ok := v.(interface{ decode(mem.BufferSlice) error })
 	if !ok {
-		return fmt.Errorf("cannot decode a snapshot response into a %T", v)
+		return fmt.Errorf("cannot decode a response into a %T", v)
 	}
 	return c.decode(data)
+}
+
+func withChunkCodec() grpc.CallOption {
+	return grpc.ForceCodecV2(chunkCodec{encoding.GetCodecV2(proto.Name)})
 }
 
 // openSnapshot requests a snapshot. Call RecvMsg with a chunk to read the next part.
 func openSnapshot(ctx context.Context, conn *grpc.ClientConn) (grpc.ClientStream, error) {
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.Maintenance_Snapshot_FullMethodName,
-		grpc.ForceCodecV2(chunkCodec{encoding.GetCodecV2(proto.Name)}))
+		withChunkCodec())
 	if err != nil {
 		return nil, err
 	}
