@@ -388,6 +388,9 @@ func (r *restoration) recoverCopy(ctx context.Context, s survivor, dst *os.File,
 		return "", err
 	}
 	streamed := s.status != nil // only then does it end with a checksum
+	if !streamed && s.log.DBHash != "" && s.log.Problem == "" && s.log.Index <= s.log.DBIndex {
+		return "", nil // nothing is applied, its host has checked it, and the caller checks the copy
+	}
 	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: streamed, Unhashed: !streamed})
 	if err != nil {
 		return "", fmt.Errorf("check the database of %s: %w", s.Name, err)

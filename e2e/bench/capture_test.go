@@ -247,5 +247,6 @@ func compareDeletions(b *testing.B, s settings) *comparison {
 	c := &comparison{what: "peak memory of serve while it captures one deletion", unit: "MiB",
 		oursIs: fmt.Sprintf("of %d keys", many), baseIs: fmt.Sprintf("of %d keys", few)}
 	c.compare((s.pairs+2)/3, func() float64 { return measure(many) }, func() float64 { return measure(few) })
+	c.verdict = "beyond 32 MiB in one revision, capture takes a backup instead"
 	return c
 }
