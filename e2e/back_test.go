@@ -751,19 +751,3 @@ func TestEmptyRestartWithWritesInItsLog(t *testing.T) {
 	s.Kill(t)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "another history")
 }
-
-// A disk was away during a restore, and has more than that has installed.
-func TestDiskReturnsAfterARestore(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
-	s.putEach("/data/", 3)
-	s.backup()
-	s.putEach("/later/", 2)
-	dir, away := s.Members[0].DataDir, filepath.Join(s.dir, "away")
-	s.Stop(t)
-	tool(t, "mv", dir, away)
-	s.restore()
-	s.lose()
-	tool(t, "mv", away, dir)
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--from survivor:etcd1")
-}

@@ -61,7 +61,7 @@ func TestLowerRevisionsAreNamed(t *testing.T) {
 	s.restore()
 	s.Stop(t)
 	moveOver(t, dir, dir+".away")
-	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "has another cluster id, and was not compared")
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitRefused, "--from survivor:etcd1")
 
 	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.put(1, 9)

@@ -42,8 +42,13 @@ func (h *storedHistory) lastSeenAt(p state.Point) time.Time {
 	return p.Time
 }
 
-// ref returns how a person names a stored source.
-func (s *databaseSource) ref() string { return s.from.Whole().Ref() }
+// ref returns how a person names a whole backup with its captured changes.
+func (s Source) ref() string {
+	if s.Captured > 0 {
+		return fmt.Sprint(s.ID, "@", s.Revision)
+	}
+	return s.ID
+}
 
 // mayExceed reports whether the survivor can have changes that a backup and its captured changes lack. If both have the
 // same revision, the disk has the later users and leases.

@@ -180,10 +180,7 @@ func (r *restoration) reloadBackup(ctx context.Context, s Source, store string) 
 	if err != nil {
 		return nil, err
 	}
-	if s.Captured > 0 {
-		s.ID += fmt.Sprint("@", s.Revision)
-	}
-	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ID})
+	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ref()})
 	if err != nil {
 		return nil, err
 	}

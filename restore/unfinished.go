@@ -187,10 +187,7 @@ func (r *restoration) reloadPoint(ctx context.Context, u *outdatedRun) (*databas
 
 // namesSource reports whether --at names the whole backup that the plan restores, with its captured changes.
 func (r *restoration) namesSource(plan Plan) bool {
-	if s := plan.Source; s.Captured > 0 {
-		return r.At == fmt.Sprint(s.ID, "@", s.Revision)
-	}
-	return r.At != "" && r.At == plan.Source.ID && !plan.Source.Past
+	return r.At != "" && r.At == plan.Source.ref() && !plan.Source.Past
 }
 
 // opened reports whether clients may have used the run's new cluster. No member starts before all are exchanged: once

@@ -308,3 +308,14 @@ func FuzzSegment(f *testing.F) {
 		_ = d.decode(2, Span{2, 2}) // most inputs are damaged
 	})
 }
+
+func TestJoinMarksDamage(t *testing.T) {
+	f := newFixture(t, time.Second)
+	f.Stores = f.Stores[:1]
+	f.put("a", 2, 2, []byte("x"))
+	f.fill("a", 3, 4)
+	_, err := Retention{Listing: f.list(), Keep: Forever}.Apply(t.Context(), false)
+	if spans := f.list().Streams[0].Spans(); !errors.Is(err, ErrDamaged) || !slices.Equal(spans, []Span{{3, 4}}) {
+		t.Errorf("%v are listed as good: %v", spans, err)
+	}
+}

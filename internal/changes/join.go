@@ -61,6 +61,11 @@ func (a *Archive) transfer(ctx context.Context, s *Stream, span Span, to Store) 
 	good := *s
 	good.Objects = slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Failed })
 	c := a.Fetch(ctx, &good, span, &memoryFile{})
+	for source, d := range c.read {
+		if errors.Is(d.err, ErrDamaged) {
+			_ = a.Mark(ctx, s, source, true) // without the right, verify marks it
+		}
+	}
 	if c.Broken != nil {
 		return o, c.Broken
 	}

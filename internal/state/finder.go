@@ -119,6 +119,11 @@ func (f *Finder) backup(ctx context.Context, snap catalog.Snapshot) (*Source, er
 		snap = f.listed(snap)
 		m, err := f.Backups.Manifest(ctx, snap)
 		if errors.Is(err, repository.ErrVerify) {
+			if t := f.timeline(snap.Line); len(t) > 1 && t[len(t)-1].ID == snap.ID {
+				if earlier := t[len(t)-2]; f.Captured(ctx, earlier.Revision).Ref(earlier) != earlier.ID {
+					return nil, fmt.Errorf("%w; the backup before it, with its changes, is --at %s", err, f.captured.Ref(earlier))
+				}
+			}
 			return nil, fmt.Errorf("%w; choose another backup with --at: requorum list shows them", err)
 		} else if err != nil {
 			return nil, fmt.Errorf("read the manifest of backup %s: %w", snap.ID, err)
