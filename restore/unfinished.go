@@ -67,7 +67,10 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		if u.why = r.findObstacle(plan, states); u.why == "" {
 			u.why = r.findDamage(ctx, plan, states)
 		}
-		if u.why == "" && plan.Kind != PlanReplace {
+		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
+			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
+		})
+		if u.why == "" && !mayLackQuorum {
 			return nil, nil
 		}
 	}

@@ -2,6 +2,7 @@ package stories
 
 import (
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -194,7 +195,8 @@ func (s *site) checkReportedLoss(c *call, _ view) {
 	if found := removedKeys.FindStringSubmatch(c.Stdout); found != nil && !c.disturbed && newest == len(h.entries)-1 {
 		reported, _ := strconv.Atoi(found[1])
 		removed := filter(slices.Collect(maps.Keys(known.keys())), func(key string) bool { return got[key] == "" })
-		if reported != len(removed) {
+		isPart := strings.Contains(c.Stdout, "and loses what was captured") // stored states are compared by their names
+		if reported != len(removed) && !isPart {
 			s.violate(2, "restore reports a wrong number of removed keys", "it removed %v", removed)
 		}
 	}
@@ -223,6 +225,12 @@ func (s *site) checkPlainRestore(c *call, _ view) {
 	if len(c.args) > 3 || s.unusual || c.before.serves || c.disturbed || newest < 0 || c.Code == command.ExitOK ||
 		c.Code == -1 || c.signalled {
 		return
+	}
+	for _, path := range glob(s.dir + "/store*/dcs/changes/*/*") { // changes behind a gap need a question
+		last, _ := strconv.ParseInt(strings.Split(filepath.Base(path), "-")[0], 10, 64)
+		if last > h.entries[newest].revision && strings.Contains(c.Stderr, "behind the gap") {
+			return
+		}
 	}
 	remaining := len(h.entries[newest].keys())
 	if !slices.ContainsFunc(s.entries(), func(e entry) bool { return len(e.keys()) >= 2*remaining }) {
