@@ -33,7 +33,7 @@ const (
 type Finding struct {
 	Kind   Kind
 	What   string // both clusters, for a person
-	Backup string // the id of a backup of the cluster that belongs here, if that is where it is known from
+	Backup string // names a backup of the cluster that belongs here, if that is where it is known from
 }
 
 // Compare returns what does not fit together. It returns nothing if all of it can belong to one cluster, or if too

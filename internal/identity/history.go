@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -32,6 +33,10 @@ func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Find
 	if f == nil || h.beganHere(ctx, e, line) {
 		return nil
 	}
+	if i := slices.IndexFunc(h.Snaps, func(s catalog.Snapshot) bool { return s.ID == f.Backup }); i >= 0 {
+		own := h.Snaps[i]
+		f.Backup = changes.Of(h.Backups).In(own.Stores...).List(ctx, h.Lines, own.Revision).Ref(own)
+	}
 	return f
 }
 
@@ -49,15 +54,15 @@ func (f Finding) Refusal(name string) agents.Refusal {
 }
 
 // clustersOfLines returns the clusters of the newest backups of all lines except one. Lines that began at other
-// addresses, and their successors, count only if they are confirmed and have the configured addresses. Otherwise the
-// lines of another cluster would vouch for each other.
+// addresses, and their successors, count only if they have the configured addresses. Otherwise the lines of another
+// cluster would vouch for each other.
 func (h History) clustersOfLines(ctx context.Context, e Evidence, but string) (found []Cluster) {
 	elsewhere := map[string]bool{}
 	for _, l := range h.Lines { // in the order in which they were opened
 		elsewhere[l.Line] = l.Elsewhere || elsewhere[l.Parent]
 	}
 	for _, l := range slices.Backward(h.Lines) {
-		if l.Line == but || l.Source == catalog.LineImport || l.Unconfirmed() {
+		if l.Line == but || l.Source == catalog.LineImport || l.Unconfirmed() && !l.Elsewhere {
 			continue
 		}
 		of := func(s catalog.Snapshot) bool { return s.Line == l.Line }
