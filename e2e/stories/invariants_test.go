@@ -232,6 +232,13 @@ func (s *site) checkPlainRestore(c *call, _ view) {
 			return
 		}
 	}
+	for i, b := range c.before.backups { // the loss counts even if keys were added after its backup
+		if slices.ContainsFunc(c.before.backups[:i], func(o replica) bool {
+			return len(o.state.keys()) > 2*len(b.state.keys()) && strings.Contains(c.Stderr, b.id) && o.id != b.id
+		}) {
+			return
+		}
+	}
 	remaining := len(h.entries[newest].keys())
 	if !slices.ContainsFunc(s.entries(), func(e entry) bool { return len(e.keys()) >= 2*remaining }) {
 		s.violate(5, "restore --yes ends with exit "+strconv.Itoa(c.Code)+" after a plain loss", "")
