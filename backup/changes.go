@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // keepForChanges keeps the backups that captured changes need, and returns the retention of the changes in each store.
@@ -17,7 +18,8 @@ func (r *expireRun) keepForChanges(ctx context.Context, lines []catalog.Line) (a
 		retention := changes.Retention{Listing: r.Repository.Changes().In(store).List(ctx, lines, 0), Now: r.now,
 			Backups: slices.DeleteFunc(copiesIn(store, r.snaps), isBad), Keep: cmp.Or(r.ChangesFor, changes.Forever)}
 		if retention.Err != nil {
-			return nil, fmt.Errorf("nothing is expired, because not all is known: %w", retention.Err)
+			return nil, fmt.Errorf("nothing is expired, because not all is known: %w",
+				&repository.StoreError{Store: store, Err: retention.Err})
 		}
 		needed := retention.Needed()
 		for i := range r.out.Verdicts {
