@@ -133,6 +133,31 @@ func TestLostAgainAfterTheStart(t *testing.T) {
 	}
 }
 
+// A member that a later restore left out still has the journal of an unfinished run. That blocks nothing once the
+// member has lost the run's data.
+func TestLeftOutAndLost(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 2})
+	b.fill(50)
+	b.backup()
+	want := unleased(b.rows())
+	if out, killed, err := b.process("restore", "done:start"); !killed {
+		t.Fatalf("%v: %s", err, out)
+	}
+	b.WaitHealthy(t)
+	b.Kill(t)
+	b.Wipe(t)
+	without := func(o *restore.Options) { o.Without, o.Fenced = []string{"etcd2"}, []string{"etcd2"} }
+	if _, err := b.restorer(nil, without).Run(t.Context()); !errors.Is(err, restore.ErrPartly) {
+		t.Fatalf("restore without etcd2: %v", err)
+	}
+	b.Kill(t)
+	b.Wipe(t)
+	b.run()
+	etcdtest.MustEqual(t, want, unleased(b.rows()))
+	b.settled(t)
+}
+
 // A member can be replaced although the run that built its cluster is unfinished. This ends the run.
 func TestReplacedAfterTheStart(t *testing.T) {
 	t.Parallel()

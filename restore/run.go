@@ -117,13 +117,13 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 	if plan.Kind != PlanRestore || plan.Abandoned {
 		return Report{}, r.unfinishedError(last)
 	}
+	if err := r.refuseLeftBehind(ctx, last); err != nil { // first, because the next error advises to continue
+		return Report{}, err
+	}
 	if other := r.findDifference(plan); other != "" {
 		return Report{}, fmt.Errorf("%s, but %w", other, r.unfinishedError(last))
 	}
 	if err := r.adopt(plan); err != nil {
-		return Report{}, err
-	}
-	if err := r.refuseLeftBehind(ctx, last); err != nil {
 		return Report{}, err
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: true}

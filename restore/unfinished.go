@@ -60,7 +60,10 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		return nil, err
 	}
 	if by, err := r.findLeftBehind(ctx, plan, states); err != nil || by != "" {
-		return nil, err
+		if err != nil || slices.ContainsFunc(last.Members, func(n string) bool { return states[n].Place != PlaceUnknown }) {
+			return nil, err
+		}
+		return &outdatedRun{plan: plan, opened: true, why: "the members that it left behind have other data by now"}, nil
 	}
 	u := &outdatedRun{plan: plan, opened: plan.opened(states)}
 	if u.opened {
