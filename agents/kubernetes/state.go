@@ -18,6 +18,9 @@ const recently = 5 * time.Minute
 // heartbeats is the namespace of the leases that nodes renew.
 const heartbeats = "kube-node-lease/"
 
+// controllers are the leases of the programs without which a control plane does nothing.
+var controllers = []string{"kube-system/kube-controller-manager", "kube-system/kube-scheduler"}
+
 // state is the part of a control plane that is stored in a key space.
 type state struct {
 	servers map[string]*mvccpb.KeyValue // registered API servers by their address
@@ -137,6 +140,7 @@ type leaseFact struct {
 
 type nodeFacts struct {
 	Count  int      `json:"count"`
+	Names  []string `json:"names,omitempty"`
 	Silent []string `json:"silent,omitempty"` // the first of those that were not being renewed
 }
 
@@ -156,6 +160,7 @@ func (s state) facts() facts {
 			f.Unread[l.err.Error()]++
 		case l.node():
 			f.Nodes.Count++
+			f.Nodes.Names = append(f.Nodes.Names, strings.TrimPrefix(l.name, heartbeats))
 			if !active && len(f.Nodes.Silent) < listedLeases {
 				f.Nodes.Silent = append(f.Nodes.Silent, strings.TrimPrefix(l.name, heartbeats))
 			}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/requorum/requorum/internal/kube"
 )
 
 // An API server stores an object as k8s.io/apimachinery's runtime.Unknown
@@ -85,21 +85,21 @@ func leaseOfProtobuf(value []byte) (spec, error) {
 	if err != nil {
 		return spec{}, err
 	}
-	kind, err := fields(envelope[1].bytes)
+	kind, err := fields(envelope.Field(1).Bytes)
 	if err != nil {
 		return spec{}, err
 	}
-	if err := isLease(string(kind[1].bytes), string(kind[2].bytes)); err != nil {
+	if err := isLease(string(kind.Field(1).Bytes), string(kind.Field(2).Bytes)); err != nil {
 		return spec{}, err
 	}
-	if encoding := envelope[3].bytes; len(encoding) > 0 {
+	if encoding := envelope.Field(3).Bytes; len(encoding) > 0 {
 		return spec{}, fmt.Errorf("%w: content encoding %q", errForm, encoding)
 	}
-	object, err := fields(envelope[2].bytes)
+	object, err := fields(envelope.Field(2).Bytes)
 	if err != nil {
 		return spec{}, err
 	}
-	return specOfProtobuf(object[2].bytes)
+	return specOfProtobuf(object.Field(2).Bytes)
 }
 
 // specOfProtobuf reads a LeaseSpec: holderIdentity = 1, leaseDurationSeconds = 2,
@@ -109,15 +109,15 @@ func specOfProtobuf(value []byte) (spec, error) {
 	if err != nil {
 		return spec{}, err
 	}
-	s := spec{Holder: string(f[1].bytes), Seconds: int64(int32(f[2].number))}
-	if f[4].bytes == nil {
+	s := spec{Holder: string(f.Field(1).Bytes), Seconds: int64(int32(f.Field(2).Number))}
+	if f.Field(4).Bytes == nil {
 		return s, nil
 	}
-	t, err := fields(f[4].bytes)
+	t, err := fields(f.Field(4).Bytes)
 	if err != nil {
 		return spec{}, err
 	}
-	s.Renewed, err = timeOf(int64(t[1].number), int64(int32(t[2].number)))
+	s.Renewed, err = timeOf(int64(t.Field(1).Number), int64(int32(t.Field(2).Number)))
 	if err != nil {
 		return spec{}, err
 	}
@@ -133,35 +133,10 @@ func timeOf(seconds, nanos int64) (time.Time, error) {
 	return time.Unix(seconds, nanos).UTC(), nil
 }
 
-// field is one field of a message: a number, or bytes (never nil when it is there).
-type field struct {
-	number uint64
-	bytes  []byte
-}
-
-// fields returns the fields of a message. If a field is repeated, the last value counts. A missing field is zero.
-func fields(message []byte) (map[protowire.Number]field, error) {
-	all := map[protowire.Number]field{}
-	for len(message) > 0 {
-		id, kind, n := protowire.ConsumeTag(message)
-		if n < 0 {
-			return nil, fmt.Errorf("%w: %w", errForm, protowire.ParseError(n))
-		}
-		message = message[n:]
-		var f field
-		switch kind {
-		case protowire.VarintType:
-			f.number, n = protowire.ConsumeVarint(message)
-		case protowire.BytesType:
-			f.bytes, n = protowire.ConsumeBytes(message)
-		default:
-			n = protowire.ConsumeFieldValue(id, kind, message)
-		}
-		if n < 0 {
-			return nil, fmt.Errorf("%w: field %d: %w", errForm, id, protowire.ParseError(n))
-		}
-		message = message[n:]
-		all[id] = f
+func fields(message []byte) (kube.Message, error) {
+	m, err := kube.ParseMessage(message)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errForm, err)
 	}
-	return all, nil
+	return m, nil
 }

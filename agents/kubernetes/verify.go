@@ -33,7 +33,8 @@ const (
 //   - NOT BACK: something is missing at the deadline of ctx. The checks name it.
 //
 // Without a restore (a Revision of 0), the first read of the cluster gives the expected API servers and holders, and at
-// the deadline, a lease that is not due yet counts as renewed.
+// the deadline, a lease that is not due yet counts as renewed. An API server is always expected then, and so are the
+// controller manager and the scheduler if they have a lease.
 func (a *Agent) Verify(ctx context.Context, base agents.Baseline, done agents.Restored) (agents.Verdict, error) {
 	p := &proof{Agent: a, done: done, began: time.Now(), first: map[string]float64{}}
 	switch {
@@ -109,6 +110,12 @@ func (p *proof) readState(deadline context.Context) {
 		e := s.expected()
 		p.want = &e
 	}
+	for _, name := range controllers { // however long they have been silent
+		if _, known := p.want.Leases[name]; !known && p.done.Revision == 0 && s.leases[name].key != "" {
+			l := s.leases[name]
+			p.want.Leases[name] = knownLease{Mod: l.mod, Holder: l.Holder, Renewed: l.Renewed}
+		}
+	}
 	p.now, p.trouble = &s, nil
 }
 
@@ -159,9 +166,15 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 // checkServers checks that as many API servers are registered as before, and names the missing ones.
 func (p *proof) checkServers() []agents.Check {
 	want := len(p.want.Servers)
-	if want == 0 {
+	// API servers with --endpoint-reconciler-type=none never register, and renew only their identity.
+	hasIdentity := slices.ContainsFunc(p.now.sorted(), func(l lease) bool {
+		was, expected := p.want.Leases[l.name]
+		return l.identity() && expected && p.isWritten(was, l)
+	})
+	if want == 0 && (p.done.Revision > 0 || len(p.now.leases) == 0 || hasIdentity) {
 		return nil
 	}
+	want = max(1, want)
 	var back, not []string
 	for _, address := range slices.Sorted(maps.Keys(p.now.servers)) {
 		k := p.now.servers[address]

@@ -5,7 +5,17 @@ package kube
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
 )
+
+// DefaultPrefix is the default of an API server's --etcd-prefix.
+const DefaultPrefix = "/registry/"
+
+// KnownPrefixes returns the prefixes of Kubernetes and of OpenShift.
+func KnownPrefixes() []string { return []string{DefaultPrefix, "/kubernetes.io/", "/openshift.io/"} }
 
 // The beginnings of stored values. JSON has none.
 const (
@@ -14,8 +24,93 @@ const (
 	cborPrefix      = "\xd9\xd9\xf7"
 )
 
+// The numbers of fields in the generated.proto files of k8s.io/apimachinery and k8s.io/api, which never change.
+const (
+	envelopeObject  = 2
+	objectMetadata  = 1
+	objectStatus    = 3
+	metaDeletion    = 9
+	metaLabels      = 11
+	metaAnnotations = 12
+	statusPodIP     = 6
+)
+
 // isPlainObject reports whether a value has one of the forms of an object that is not encrypted.
 func isPlainObject(value []byte) bool {
 	return bytes.HasPrefix(value, []byte(protobufPrefix)) || bytes.HasPrefix(value, []byte(cborPrefix)) ||
 		bytes.HasPrefix(value, []byte("{")) && json.Valid(value)
+}
+
+// HasOwnForm reports whether a value has a form that only an API server writes.
+func HasOwnForm(value []byte) bool {
+	return bytes.HasPrefix(value, []byte(protobufPrefix)) || bytes.HasPrefix(value, []byte(encryptedPrefix))
+}
+
+// Metadata is a part of the metadata of an object. Its maps are never nil.
+type Metadata struct {
+	Labels, Annotations map[string]string
+	Terminating         bool // its deletion has begun
+}
+
+// ReadMetadata returns the metadata of a stored object in protobuf or JSON.
+func ReadMetadata(value []byte) (m Metadata, err error) {
+	m = Metadata{Labels: map[string]string{}, Annotations: map[string]string{}}
+	if name, encrypted := KeyOf(value); encrypted {
+		return m, fmt.Errorf("it is encrypted with %s", name)
+	}
+	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
+		meta, err := ParseMessage(envelope, envelopeObject, objectMetadata)
+		m.Terminating = len(meta.Field(metaDeletion).Bytes) > 0
+		return m, errors.Join(err, meta.readMap(metaLabels, m.Labels), meta.readMap(metaAnnotations, m.Annotations))
+	}
+	var object struct {
+		Metadata *struct {
+			Labels, Annotations map[string]string
+			DeletionTimestamp   string
+		}
+	}
+	if json.Unmarshal(value, &object) != nil || object.Metadata == nil {
+		return m, errors.New("it is no object in protobuf or JSON")
+	}
+	maps.Copy(m.Labels, object.Metadata.Labels)
+	maps.Copy(m.Annotations, object.Metadata.Annotations)
+	m.Terminating = object.Metadata.DeletionTimestamp != ""
+	return m, nil
+}
+
+// PodIP returns the address of a stored pod, or "".
+func PodIP(value []byte) string {
+	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
+		status, _ := ParseMessage(envelope, envelopeObject, objectStatus) // empty on error
+		return string(status.Field(statusPodIP).Bytes)
+	}
+	var pod struct{ Status struct{ PodIP string } }
+	_ = json.Unmarshal(value, &pod) // empty on error
+	return pod.Status.PodIP
+}
+
+// Annotate returns a stored object with these annotations in the place of its own. Everything else stays. The same
+// arguments give the same bytes.
+func Annotate(value []byte, annotations map[string]string) ([]byte, error) {
+	if _, err := ReadMetadata(value); err != nil {
+		return nil, err
+	}
+	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
+		var entries [][]byte
+		for _, name := range slices.Sorted(maps.Keys(annotations)) {
+			entries = append(entries, appendBytes(appendBytes(nil, 1, []byte(name)), 2, []byte(annotations[name])))
+		}
+		envelope, err := replaceField(envelope, entries, envelopeObject, objectMetadata, metaAnnotations)
+		return append([]byte(protobufPrefix), envelope...), err
+	}
+	var object map[string]any
+	d := json.NewDecoder(bytes.NewReader(value))
+	d.UseNumber()
+	err := d.Decode(&object)
+	meta, ok := object["metadata"].(map[string]any)
+	if !ok {
+		return nil, errors.Join(errors.New("it has no metadata"), err)
+	}
+	meta["annotations"] = annotations
+	return json.Marshal(object)
 }

@@ -30,6 +30,7 @@ type leaderState struct {
 	lost     time.Time // when it was first observed without a leader or held; zero: it is fine, or unknown
 	held     bool
 	reported bool
+	problem  string
 }
 
 func newLeaderWatcher(w service.Watcher, release func(context.Context) string) *leaderWatcher {
@@ -54,7 +55,7 @@ func (l *leaderWatcher) Observe(ctx context.Context) (service.Observation, error
 		case s == nil:
 			l.states[a.Name] = &leaderState{lost: l.now(), held: a.Held}
 		default:
-			s.held, s.reported = a.Held, l.now().Sub(s.lost) >= leaderlessAfter
+			s.held, s.problem, s.reported = a.Held, a.Problem, l.now().Sub(s.lost) >= leaderlessAfter
 		}
 	}
 	if p, found := l.problem(ctx); found {
@@ -73,14 +74,16 @@ func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found b
 	for _, name := range slices.Sorted(maps.Keys(l.states)) {
 		if s := l.states[name]; s.reported && s.held {
 			held = append(held, name)
+		} else if s.reported && strings.HasPrefix(name, "kubernetes ") {
+			what = append(what, name+": "+s.problem)
 		} else if s.reported {
 			lost = append(lost, name)
 		}
 	}
-	p = problem.Problem{Name: health.Agents, Severity: problem.Critical}
+	p = problem.Problem{Name: health.Agents, Severity: problem.Critical,
+		Advice: "the logs of the nodes have the reason why none of them leads"}
 	if len(lost) > 0 {
 		what = append(what, strings.Join(lost, ", ")+": no leader, so the database accepts no writes")
-		p.Advice = "the logs of the nodes have the reason why none of them leads"
 	}
 	if len(held) > 0 {
 		what = append(what, strings.Join(held, ", ")+": held by a restore that has not ended, so no node is promoted")
