@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -19,10 +20,41 @@ import (
 // released them. A program that supports only earlier formats cannot do that. With this format, it refuses the run.
 const heldFormat = pastFormat + 1
 
+// An agentFinder finds agents that need no configuration.
+type agentFinder interface {
+	agents.Selector
+	// Find returns the agents in a database, and warnings about programs without an agent.
+	Find(ctx context.Context, db *state.Database) ([]agents.Configured, []string, error)
+	// Planned returns those of them that a plan has asked, also if Find was not called.
+	Planned(gate map[string]agents.Baseline) []agents.Configured
+}
+
+// selection returns the keys without a lease that the agents read.
+func (r *restoration) selection() dbfile.Select {
+	s := dbfile.Select(agents.Selection(r.Agents))
+	if r.Finder != nil {
+		s.Prefixes = append(s.Prefixes, r.Finder.Select().Prefixes...)
+	}
+	return s
+}
+
+// agentsOf returns the configured agents, and those that a plan has found.
+func (r *restoration) agentsOf(plan *Plan) []agents.Configured {
+	if r.Finder == nil {
+		return r.Agents
+	}
+	return slices.Concat(r.Agents, r.Finder.Planned(plan.Gate))
+}
+
 // planAgents asks the agents for their state, and for the keys that they know better than the source does.
-func (r *restoration) planAgents(ctx context.Context, plan *Plan, index *dbfile.Index) (err error) {
-	if plan.Gate, err = agents.Gate(ctx, r.Agents, index.Keys, nil); err != nil {
+func (r *restoration) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
+	index := p.index
+	if plan.Gate, err = agents.Gate(ctx, slices.Concat(r.Agents, p.found), index.Keys, nil); err != nil {
 		return err
+	}
+	for _, warning := range p.warnings {
+		plan.Checks = append(plan.Checks, Check{Name: "PostgreSQL", Status: CheckWarning, Detail: warning})
+		r.warnIfUnseen(warning)
 	}
 	for name, b := range plan.Gate {
 		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
@@ -85,7 +117,7 @@ func (r *restoration) warnIfUnseen(text string) {
 
 // heldAgents returns the agents that were asked, and whose programs supply keys.
 func (r *restoration) heldAgents(plan *Plan) []agents.Configured {
-	return slices.DeleteFunc(slices.Clone(r.Agents), func(c agents.Configured) bool {
+	return slices.DeleteFunc(slices.Clone(r.agentsOf(plan)), func(c agents.Configured) bool {
 		_, seeds := c.Agent.(agents.Seeder)
 		return !seeds || len(plan.Gate[c.Name].Data) == 0
 	})
@@ -159,7 +191,7 @@ func (x *execution) gate(ctx context.Context) error {
 			(x.resumed || x.waiting.Person+x.plan.seconds() > brief)
 		x.plan.Gate[name] = b
 	}
-	answers, err := agents.Gate(ctx, x.Agents, nil, x.plan.Gate)
+	answers, err := agents.Gate(ctx, x.agentsOf(x.plan), nil, x.plan.Gate)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,9 @@ func (r *restoration) compareWithKnown(ctx context.Context, plan *Plan, g *groun
 	refusals = append(refusals, c.refuseShrunk(db.State)...)
 	known, err := c.findKnown(ctx, db.Whole)
 	found := &effect.Finding{Against: known.name, Forked: fork == effect.ProvenFork || known.forked != ""}
-	if installed := (dbfile.State{File: file, Revision: db.State.Revision}); err == nil && known.State != installed {
+	installed := dbfile.State{File: file, Revision: db.State.Revision}
+	c.noteLaterNodes(ctx, plan, installed, known.State)
+	if err == nil && known.State != installed {
 		found.Effect, err = effect.Of(ctx, installed, known.State, r.keeps(r.answers))
 	}
 	if cause := context.Cause(ctx); cause != nil {

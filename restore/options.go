@@ -41,6 +41,9 @@ type Options struct {
 	AgentDeadline  time.Duration  // for their verdicts, from etcd healthy; default 2 minutes
 	HealthDeadline time.Duration  // for all members to be healthy, from the start; default 2 minutes
 
+	// Finder, if set, finds further agents in the data.
+	Finder agentFinder
+
 	Owner      Owner      // needed: this process, as the owner of locks
 	Repository Repository // needed
 	// Connect makes a client of the named endpoints, with the cluster's TLS and credentials. Needed.

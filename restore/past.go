@@ -187,18 +187,6 @@ func (r *restoration) reloadBackup(ctx context.Context, s Source, store string) 
 	return storedSource(p.Source), nil
 }
 
-// pastKeys are the keys of a past state. If the lease of a key has ended since, its owner has ended. The lease counts
-// as a short one then, so the key is removed like that of any other registration.
-type pastKeys struct{ *dbfile.Index }
-
-// Lease implements [agents.Reader].
-func (k pastKeys) Lease(id int64) (ttl int64, ok bool) {
-	if ttl, ok = k.Index.Lease(id); !ok {
-		ttl = 1
-	}
-	return ttl, true
-}
-
 // noteEndedLeases adds a note if keys of a past state had leases that have ended since.
 func (p *Plan) noteEndedLeases(index *dbfile.Index) {
 	ended := 0
@@ -229,7 +217,7 @@ func (p *Plan) endedLeases(index *dbfile.Index, d agents.Decision) []int64 {
 // readerOf returns the keys of the plan's source for the agents.
 func (p *Plan) readerOf(index *dbfile.Index) agents.Reader {
 	if p.Source.Past {
-		return pastKeys{index}
+		return dbfile.PastKeys{Index: index}
 	}
 	return index
 }

@@ -289,7 +289,7 @@ func (r *restoration) checkVersion(plan *Plan, o *observation, src *databaseSour
 func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
 	report dbfile.Report) (err error) {
 	// The agents are asked only now, because the backup may contain their addresses.
-	if err := r.planAgents(ctx, plan, report.Index); err != nil {
+	if err := r.planAgents(ctx, plan, p); err != nil {
 		return err
 	}
 	refusals := slices.Clone(g.open)

@@ -26,6 +26,10 @@ type preparedFile struct {
 	index      *dbfile.Index // nil if it was found there from an earlier attempt
 	lock       *os.File      // held while this process works on the run
 	prediction *prediction   // nil before the database is what every member starts on
+
+	// found and warnings are from Options.Finder.
+	found    []agents.Configured
+	warnings []string
 }
 
 // close cancels the prediction and unlocks the run's files in the spool.
@@ -90,7 +94,7 @@ func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decisi
 	opt := r.agentOptions()
 	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
 	opt.OpenPaused = opt.OpenPaused || plan.Source.Kind == FromEmpty // it has no members, and they are waited for
-	d, err := agents.Ghosts(plan.readerOf(index), r.Agents, opt)
+	d, err := agents.Ghosts(plan.readerOf(index), r.agentsOf(plan), opt)
 	if err != nil {
 		return d, err
 	}

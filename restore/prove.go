@@ -322,7 +322,7 @@ func rank(s cluster.MemberStatus) int {
 // and the remaining steps are done.
 func (x *execution) askAgents(ctx context.Context) (string, error) {
 	x.verdicts = nil
-	if len(x.Agents) == 0 {
+	if len(x.agentsOf(x.plan)) == 0 {
 		return "none configured", nil
 	}
 	c, err := x.Connect(clientURLs(x.targets()))
@@ -351,13 +351,13 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		ok, _, err := c.Swap(ctx, swaps...)
 		return ok, err
 	}
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.Agents) > fewAgents+1}
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.agentsOf(x.plan)) > fewAgents+1}
 	if done.Tell = watch.report; x.narrator() != nil {
 		done.Tell = x.narrator().Waiting
 	}
 	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(ctx, x.Agents, x.plan.Gate, done); err != nil {
+	if x.verdicts, err = agents.Verify(ctx, x.agentsOf(x.plan), x.plan.Gate, done); err != nil {
 		return "", err
 	}
 	back, unfinished := 0, ""

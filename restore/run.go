@@ -424,7 +424,7 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 	x.prepared = p
 	report := db.State
 	if x.plan.Gate == nil {
-		if err := x.planAgents(ctx, x.plan, report.Index); err != nil {
+		if err := x.planAgents(ctx, x.plan, p); err != nil {
 			return err
 		}
 	}

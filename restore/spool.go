@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/claim"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
@@ -100,14 +99,20 @@ func (r *restoration) openInSpool(ctx context.Context, run string, src *database
 			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
 	}
 	db, err := state.Open(ctx, state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
-		state.OpenOptions{Progress: r.Progress, Select: dbfile.Select(agents.Selection(r.Agents))})
+		state.OpenOptions{Progress: r.Progress, Select: r.selection()})
 	if err != nil {
 		return fail(err)
+	}
+	p := &preparedFile{path: f.Name(), index: db.State.Index, lock: lock}
+	if r.Finder != nil {
+		if p.found, p.warnings, err = r.Finder.Find(ctx, db); err != nil {
+			return fail(err)
+		}
 	}
 	if err := f.Close(); err != nil {
 		return fail(fmt.Errorf("close the database in the spool: %w", err))
 	}
-	return &preparedFile{path: f.Name(), index: db.State.Index, lock: lock}, db, nil
+	return p, db, nil
 }
 
 // createProbe returns a file without a name, for a database in which a point is searched. The lock keeps a sweep from

@@ -14,7 +14,7 @@ func (x *execution) writable() (after time.Duration, known bool) {
 		return 0, false
 	}
 	kinds := map[string]string{}
-	for _, a := range x.Agents {
+	for _, a := range x.agentsOf(x.plan) {
 		kinds[a.Name] = a.Kind
 	}
 	withPrimary := map[string]bool{}

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"iter"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,8 @@ type Options struct {
 	// Dial connects to host:port of a REST API where this machine may not reach it by itself; that may take a login
 	// elsewhere. nil means from this machine.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Transport, if set, sends the requests instead. TLS and Dial are not used then.
+	Transport http.RoundTripper
 }
 
 // Scope is the agent for one configured scope.

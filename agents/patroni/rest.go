@@ -77,7 +77,7 @@ func newClient(opt Options) *client {
 		c.patience += loginTimeout
 	}
 	c.http = &http.Client{
-		Transport: &http.Transport{
+		Transport: cmp.Or[http.RoundTripper](opt.Transport, &http.Transport{
 			TLSClientConfig: opt.TLS,
 			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 				ctx, cancel := context.WithTimeout(ctx, connect)
@@ -87,7 +87,7 @@ func newClient(opt Options) *client {
 			TLSHandshakeTimeout:   askTimeout,
 			ResponseHeaderTimeout: askTimeout,
 			IdleConnTimeout:       30 * time.Second,
-		},
+		}),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c

@@ -68,6 +68,9 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 		SpoolDir: string(t.cfg.SpoolDir), Command: t.command(), Etcdctl: etcdctl(t.cluster.Access), Version: version,
 		Progress: t.reporter, Log: t.log(),
 	}
+	if f.elsewhere == nil { // the pods in the data of a copy belong to the original
+		o.Finder = t.podFinder()
+	}
 	if !f.yes && !f.plan {
 		o.Askable = t.askable
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/podscope"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -188,6 +189,11 @@ func (t *target) configured() identity.Configuration { return t.cluster.Identity
 // agents returns the agents of the cluster, and their deadlines by their names.
 func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error) {
 	return t.cluster.NewAgents(t.cluster.AgentDialer(t.sshTunnel()))
+}
+
+// podFinder returns the finder of PostgreSQL in pods.
+func (t *target) podFinder() *podscope.Finder {
+	return &podscope.Finder{Prefixes: t.cluster.KubernetesPrefixes(), Dial: t.cluster.PodDialer(t.sshTunnel())}
 }
 
 // allAgents is like agents, without the deadlines.

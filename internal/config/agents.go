@@ -1,12 +1,15 @@
 package config
 
 import (
+	"path"
+	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/kubernetes"
 	"github.com/requorum/requorum/agents/leased"
 	"github.com/requorum/requorum/agents/patroni"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/setting"
 )
 
@@ -70,6 +73,24 @@ func (a Agent) Name() string {
 		return s.Name()
 	}
 	return ""
+}
+
+// KubernetesPrefixes returns the prefixes of the configured API servers, and then the usual ones.
+func (c *Cluster) KubernetesPrefixes() (prefixes []string) {
+	add := func(prefix string) {
+		if prefix = path.Join("/", prefix) + "/"; !slices.Contains(prefixes, prefix) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	for _, a := range c.Agents {
+		if a.Kubernetes != nil {
+			add(a.Name())
+		}
+	}
+	for _, prefix := range kube.KnownPrefixes() {
+		add(prefix)
+	}
+	return prefixes
 }
 
 func (k *checker) agents(key string, cl *Cluster) {

@@ -55,3 +55,18 @@ func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
 		return through.Dial(ctx, addr, hosts...)
 	}
 }
+
+// PodDialer returns the dialer for pods of Kubernetes, which usually only its nodes can reach. It is nil if this
+// machine has a member.
+func (c *Cluster) PodDialer(through *ssh.Tunnel) Dialer {
+	var hosts []string
+	for _, m := range c.Members {
+		if m.Host.Local() {
+			return nil
+		}
+		hosts = append(hosts, string(m.Host))
+	}
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		return through.DialInside(ctx, addr, hosts...)
+	}
+}

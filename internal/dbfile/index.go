@@ -106,3 +106,15 @@ func (x *Index) get(key string) (kv *mvccpb.KeyValue, known bool) {
 func (x *Index) search(key string) int {
 	return sort.Search(len(x.keys), func(i int) bool { return string(x.keys[i].Key) >= key })
 }
+
+// PastKeys are the keys of a past state. If the lease of a key has ended since, its owner has ended. The lease counts
+// as a short one then, so the key is removed like that of any other registration.
+type PastKeys struct{ *Index }
+
+// Lease is [Index.Lease], with a TTL of one second for a lease that has ended.
+func (k PastKeys) Lease(id int64) (ttl int64, ok bool) {
+	if ttl, ok = k.Index.Lease(id); !ok {
+		ttl = 1
+	}
+	return ttl, true
+}

@@ -65,6 +65,15 @@ var errDirect = errors.New("the machine is reached directly")
 // are behind jump hosts or a ProxyCommand. The first connection counts. The error is ECONNREFUSED if a machine reports
 // that nothing listens there.
 func (t *Tunnel) Dial(ctx context.Context, addr string, urls ...string) (net.Conn, error) {
+	return t.dial(ctx, addr, urls, func(s settings) bool { return s.indirect() })
+}
+
+// DialInside is like Dial, for an address in a network of the machines themselves. It tries all of them.
+func (t *Tunnel) DialInside(ctx context.Context, addr string, urls ...string) (net.Conn, error) {
+	return t.dial(ctx, addr, urls, func(settings) bool { return true })
+}
+
+func (t *Tunnel) dial(ctx context.Context, addr string, urls []string, helps func(settings) bool) (net.Conn, error) {
 	routes := []route{{"", func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 	}}}
@@ -72,7 +81,7 @@ func (t *Tunnel) Dial(ctx context.Context, addr string, urls ...string) (net.Con
 		// The settings are evaluated when they are needed: a direct connection must not depend on SSH.
 		routes = append(routes, route{url, func(ctx context.Context) (net.Conn, error) {
 			s, err := t.options.settings(ctx, url)
-			if err == nil && !s.indirect() {
+			if err == nil && !helps(s) {
 				err = errDirect
 			}
 			if err != nil {
