@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -19,14 +21,11 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 	if err != nil {
 		return Point{}, err
 	}
-	var p Point
+	if err := f.skipTermination(ctx, r, &c); err != nil {
+		return Point{}, err
+	}
 	line := f.ancestor(c.in.Line, c.before)
-	if r.From == nil {
-		p, err = f.inLine(ctx, line, c.before)
-	}
-	if r.From != nil || (err != nil || !p.Exact()) && !r.Stored && c.in.contains(c.before) {
-		p, err = f.within(ctx, c.in, Ref{Revision: c.before})
-	}
+	p, err := f.locate(ctx, r, c)
 	if r.From == nil && errors.Is(err, catalog.ErrNothingToRestore) && f.restoredAbove(line, c.before) {
 		return p, agents.Refusal{ // a rollback, or a restore of a file, does not record from which line its keys are
 			What: fmt.Sprintf("%s, before the restore or rollback that opened line %s; no backup is known to have the "+
@@ -65,6 +64,59 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		refusal.Flag += fmt.Sprintf(", or --at %s if the mistake came after this backup", c.in.Whole().Ref())
 	}
 	return Point{}, refusal
+}
+
+// locate returns the state before a change, or the last known one before that.
+func (f *Finder) locate(ctx context.Context, r Request, c change) (p Point, err error) {
+	if r.From == nil {
+		p, err = f.inLine(ctx, f.ancestor(c.in.Line, c.before), c.before)
+	}
+	if r.From != nil || (err != nil || !p.Exact()) && !r.Stored && c.in.contains(c.before) {
+		p, err = f.within(ctx, c.in, Ref{Revision: c.before})
+	}
+	return p, err
+}
+
+// skipTermination moves a change back to where the deletion of a Kubernetes object began. Such an object is marked
+// first, and removed when all that belongs to it is gone. In any state between, Kubernetes would continue that.
+func (f *Finder) skipTermination(ctx context.Context, r Request, c *change) error {
+	isObject := slices.ContainsFunc(kube.KnownPrefixes(), func(p string) bool { return strings.HasPrefix(r.Before, p) }) ||
+		strings.Contains(r.Before, "/namespaces/")
+	for { // c.before falls in each round
+		p := c.in.At(c.before)
+		if !c.in.contains(c.before) {
+			if !isObject { // do not open another source for every key
+				return nil
+			}
+			var err error
+			if p, err = f.locate(ctx, r, *c); err != nil {
+				return nil //nolint:nilerr // the caller meets it again
+			}
+		}
+		v, value, err := f.readKey(ctx, p, r.Before)
+		if _, encrypted := kube.KeyOf(value); encrypted && strings.Contains(r.Before, "/namespaces/") {
+			c.doubt = JoinNotes(c.doubt, "it is encrypted, and its deletion can have begun earlier")
+		}
+		if meta, _ := kube.ReadMetadata(value); err != nil || !meta.Terminating {
+			return err
+		}
+		isObject, c.before = true, min(c.before, v.ModRevision)-1
+		c.text = fmt.Sprintf("the deletion of %s began at revision %d", ShowKey(r.Before), v.ModRevision)
+	}
+}
+
+// readKey returns a key at a point, or zero values if it does not exist.
+func (f *Finder) readKey(ctx context.Context, p Point, key string) (v dbfile.Version, value []byte, err error) {
+	file, err := f.Open(ctx, p.Source)
+	if err != nil {
+		return v, nil, err
+	}
+	for v, err = range dbfile.ReadState(ctx, file, p.Revision, dbfile.HistoryOptions{Keys: dbfile.OneKey(key)}) {
+		if err == nil {
+			value, err = v.ReadValue(file)
+		}
+	}
+	return v, value, err
 }
 
 // A change is the last known change of a key.
