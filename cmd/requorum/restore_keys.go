@@ -125,7 +125,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	defer finder.Close()
 	r := f.Request
 	r.Cluster, r.Point, r.Ranges = t.cluster.Name, point, putback.Ranges(f.prefixes, f.keys)
-	r.Undo, r.Quota = f.undo != "", int64(t.cluster.Thresholds.Quota)
+	r.Undo, r.Quota, r.Kubernetes = f.undo != "", int64(t.cluster.Thresholds.Quota), t.cluster.KubernetesPrefixes()
 	for _, agent := range t.cluster.Agents {
 		if agent.Kind() == "patroni" {
 			r.Scopes = append(r.Scopes, agent.Name()+"/")

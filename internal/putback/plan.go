@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/history"
+	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
@@ -32,9 +33,10 @@ type Request struct {
 	Ranges           []dbfile.KeyRange // may overlap
 	Overwrite, Exact bool              // see [Rules]
 	// Undo resets the keys of a partial database that still are as restore-keys wrote them.
-	Undo   bool
-	Scopes []string // the directories of the configured Patroni scopes, each with its last slash
-	Quota  int64    // in bytes, of members that do not report theirs; 0 if unknown
+	Undo       bool
+	Scopes     []string // the directories of the configured Patroni scopes, each with its last slash
+	Kubernetes []string // the prefixes of API servers
+	Quota      int64    // in bytes, of members that do not report theirs; 0 if unknown
 
 	OtherCluster, IgnoreQuota bool // the answers to refusals
 }
@@ -124,7 +126,7 @@ func Plan(ctx context.Context, f *state.Finder, client *cluster.Client, r Reques
 	for _, d := range differences {
 		s := rules.Decide(d)
 		if s.Skip == "" {
-			if err := refuseKubernetes(d); err != nil {
+			if err := refuseKubernetes(d, r.Kubernetes); err != nil {
 				return nil, false, err
 			}
 		}
@@ -172,8 +174,10 @@ func compare(ctx context.Context, f *state.Finder, client *cluster.Client, r Req
 	return differences, nil
 }
 
-// refuseKubernetes returns a refusal if a key has an object of Kubernetes.
-func refuseKubernetes(d history.Difference) error {
+// refuseKubernetes returns a refusal if a key has an object of an API server. Other programs store the same JSON, so
+// that counts only below one of the prefixes.
+func refuseKubernetes(d history.Difference, prefixes []string) error {
+	isBelow := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(d.Key(), prefix) })
 	for _, k := range []*history.Key{d.Before, d.After} {
 		if k == nil {
 			continue
@@ -182,7 +186,7 @@ func refuseKubernetes(d history.Difference) error {
 		if err != nil {
 			return err
 		}
-		if kubernetes.IsObject(value) {
+		if isBelow && kubernetes.IsObject(value) || kube.HasOwnForm(value) {
 			return agents.Refusal{
 				What: state.ShowKey(k.Key) + " is an object of Kubernetes",
 				Risk: "the write would bypass validation, admission and the audit log of the API server",
