@@ -7,7 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/prepared"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 type exportFlags struct {
@@ -15,6 +17,9 @@ type exportFlags struct {
 	at     string
 	before string // a key
 	to     string // a file
+
+	prepared bool
+	answers  restoreFlags // about the keys of agents
 }
 
 func newExportCommand(a *app) *cobra.Command {
@@ -24,7 +29,7 @@ func newExportCommand(a *app) *cobra.Command {
 		Short: "Write a backup to a snapshot file for etcdutl",
 		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist.
 It contains all secrets of the cluster. A restore with etcdutl also brings back outdated locks and leader
-keys: see docs/format.md.
+keys: --prepared leaves them out, and raises the revision as Kubernetes needs it.
 
 With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster
 contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no
@@ -54,6 +59,8 @@ deleted.`,
 	addAt(cmd, &f.at)
 	cmd.Flags().StringVar(&f.before, "before", "", "the state before the last change of `KEY`")
 	cmd.Flags().StringVarP(&f.to, "file", "f", "", "`FILE` to write")
+	cmd.Flags().BoolVar(&f.prepared, "prepared", false, "remove outdated leased keys and raise the revision")
+	f.answers.addKeyAnswers(cmd.Flags())
 	return cmd
 }
 
@@ -63,6 +70,9 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	}
 	if f.to == "-" {
 		return usage("-f -: a snapshot is checked as a whole before there is a file, and etcdutl wants one: name it")
+	}
+	if !f.prepared && len(f.answers.keepLeased)+len(f.answers.dropLeased)+len(f.answers.acceptUnverified) > 0 {
+		return usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
 	}
 	t, err := a.targetOr(&f.from, name)
 	if err != nil {
@@ -74,19 +84,42 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	}
 	defer finder.Close()
 	from := cmp.Or(point.Backup.ID, point.Source.String())
-	err = state.Export(ctx, point, f.to, a.reporter)
+	result, remarks := map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to,
+		"exact": point.Exact()}, ""
+	if f.prepared {
+		var done prepared.Result
+		done, err = t.exportPrepared(ctx, f, finder, point)
+		result["prepared"], remarks = done, fmt.Sprintf(", raised to revision %d, without %s", done.Revision,
+			catalog.Count(done.Removed, "leased key"))
+	} else {
+		err = state.Export(ctx, point, f.to, a.reporter)
+	}
 	a.reporter.Close()
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from, err)
 	}
 	if a.json() {
-		return a.printJSON(map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to,
-			"exact": point.Exact()})
+		return a.printJSON(result)
 	}
-	earlier := ""
 	if !point.Exact() {
-		earlier = ": it is the last known state BEFORE the one that was asked for"
+		remarks += ": it is the last known state BEFORE the one that was asked for"
 	}
-	fmt.Fprintf(a.out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, earlier)
+	fmt.Fprintf(a.out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, remarks)
 	return nil
+}
+
+func (t *target) exportPrepared(ctx context.Context, f exportFlags, finder *state.Finder, p state.Point) (
+	done prepared.Result, err error) {
+	o := prepared.Options{Pods: t.podFinder()}
+	if o.Agents, err = t.allAgents(); err != nil {
+		return done, err
+	}
+	if o.AgentOptions, err = t.restoredAgents(&f.answers); err != nil {
+		return done, err
+	}
+	done, err = prepared.Export(ctx, finder, p, f.to, o)
+	for _, warning := range done.Warnings {
+		t.printNote("warning: %s", warning)
+	}
+	return done, err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/restore"
 )
@@ -55,12 +56,7 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
 	flags.BoolVar(&f.openPaused, "open-paused", false,
 		"pause Patroni scopes that are not configured, until patronictl resume")
-	flags.StringArrayVar(&f.keepLeased, "keep-leased", nil,
-		"restore the leased keys below `PREFIX`; may be repeated")
-	flags.StringArrayVar(&f.dropLeased, "drop-leased", nil,
-		"leave out the leased keys below `PREFIX`, such as locks; may be repeated")
-	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
-		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
+	f.addKeyAnswers(flags)
 	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,
 		"how long to wait for the agents (default the longest deadline of the configured ones)")
 }
@@ -129,4 +125,14 @@ func (t *target) refuseUnknownMember(arg, name string) error {
 		return usage("%s: cluster %s has no such member; it has %s", arg, t.cluster.Name, strings.Join(names, ", "))
 	}
 	return nil
+}
+
+// addKeyAnswers adds the flags that answer refusals about the keys of agents.
+func (f *restoreFlags) addKeyAnswers(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.keepLeased, "keep-leased", nil,
+		"restore the leased keys below `PREFIX`; may be repeated")
+	flags.StringArrayVar(&f.dropLeased, "drop-leased", nil,
+		"leave out the leased keys below `PREFIX`, such as locks; may be repeated")
+	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
+		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
 }

@@ -20,6 +20,16 @@ import (
 // Export writes a point to path, as a checked etcd snapshot. The file appears when it is complete and synced, with mode
 // 0600. If path exists, the error is fs.ErrExist. For a past revision, the disk needs space for two databases.
 func Export(ctx context.Context, p Point, path string, progress Progress) error {
+	return Publish(p, path, func(file *os.File) error {
+		if p.Past || p.Chain != nil {
+			return writePast(ctx, p, path, file, progress)
+		}
+		return writeWhole(ctx, p, file, progress)
+	})
+}
+
+// Publish is like [Export], with a function that writes and syncs the file.
+func Publish(p Point, path string, write func(*os.File) error) error {
 	if p.Partial() {
 		return p.RefusePartial()
 	}
@@ -31,12 +41,7 @@ func Export(ctx context.Context, p Point, path string, progress Progress) error 
 	if err != nil {
 		return err
 	}
-	if p.Past || p.Chain != nil {
-		err = writePast(ctx, p, path, file.File, progress)
-	} else {
-		err = writeWhole(ctx, p, file.File, progress)
-	}
-	if err == nil {
+	if err = write(file.File); err == nil {
 		err = file.Publish(path)
 	}
 	if errors.Is(err, fs.ErrExist) {
