@@ -24,25 +24,41 @@ type madeStream struct {
 	writer   changes.Writer
 	revision int64
 	digest   string
+	now      func() time.Time
 }
 
 // beginStream takes a backup, and returns a stream that continues it.
 func (to backupStore) beginStream(b *testing.B, servers *etcdtest.Cluster) (*madeStream, taken) {
 	b.Helper()
-	archive := changes.Archive{Recipients: []age.Recipient{to.identity.Recipient()}}
-	stream := archive.NewStream(fmt.Sprintf("%016x", servers.Members[0].Status(b).Header.ClusterId), time.Now())
+	stream := to.newStream(b, servers, time.Now)
 	backup := to.backup(b, servers.Endpoints()[0]).run(b).taken(b)
+	stream.revision = backup.Revision
+	return stream, backup
+}
+
+// newStream returns a stream that begins now. The caller sets its revision.
+func (to backupStore) newStream(b *testing.B, servers *etcdtest.Cluster, now func() time.Time) *madeStream {
+	b.Helper()
+	archive := changes.Archive{Recipients: []age.Recipient{to.identity.Recipient()}}
+	stream := archive.NewStream(fmt.Sprintf("%016x", servers.Members[0].Status(b).Header.ClusterId), now())
 	file, err := os.Create(filepath.Join(workDir(b), "segment"))
 	must(b, err)
 	b.Cleanup(func() { must(b, file.Close()) })
-	return &madeStream{Stream: stream, writer: changes.Writer{File: file, Recipients: archive.Recipients},
-		revision: backup.Revision}, backup
+	return &madeStream{Stream: stream, writer: changes.Writer{File: file, Recipients: archive.Recipients}, now: now}
+}
+
+// write stores an object of dcs without waiting for the disk.
+func (to backupStore) write(b *testing.B, key string, object []byte) {
+	b.Helper()
+	path := filepath.Join(to.dir, "dcs", key)
+	must(b, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(b, os.WriteFile(path, object, 0o600))
 }
 
 // next returns an object with n revisions of one put each. number chooses the key for a revision.
 func (m *madeStream) next(b *testing.B, n int64, number func(revision int64) int64) (key string, object []byte) {
 	b.Helper()
-	label := changes.Label{Span: changes.Span{First: m.revision + 1, Last: m.revision + n}, Time: time.Now(),
+	label := changes.Label{Span: changes.Span{First: m.revision + 1, Last: m.revision + n}, Time: m.now(),
 		Tag: "0123456789abcdef"}
 	m.writer.Begin(m.digest)
 	for i := range n {
@@ -73,9 +89,7 @@ func compareApplying(b *testing.B, s settings) *comparison {
 	stream, backup := to.beginStream(b, servers)
 	for range objects {
 		key, object := stream.next(b, each, func(revision int64) int64 { return revision })
-		path := filepath.Join(to.dir, "dcs", key)
-		must(b, os.MkdirAll(filepath.Dir(path), 0o700))
-		must(b, os.WriteFile(path, object, 0o600))
+		to.write(b, key, object)
 	}
 	c := &comparison{what: fmt.Sprintf("apply %d revisions of one put", objects*each), unit: "revisions/s",
 		oursIs: "requorum export", baseIs: "replay through a client"}
