@@ -45,9 +45,19 @@ func (h *storedHistory) lastSeenAt(p state.Point) time.Time {
 // ref returns how a person names a whole backup with its captured changes.
 func (s Source) ref() string {
 	if s.Captured > 0 {
-		return fmt.Sprint(s.ID, "@", s.Revision)
+		return changes.RefAt(s.ID, s.Revision)
 	}
 	return s.ID
+}
+
+// refInstead returns how a person names a backup with its captured changes, as a replacement for src. In the line of
+// src they end at its revision, because later ones can be the mistake that the restore undoes.
+func (r *restoration) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
+	reach := r.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
+	if b.Line == src.Line {
+		reach = min(reach, src.Revision)
+	}
+	return changes.RefUpTo(b, reach)
 }
 
 // mayExceed reports whether the survivor can have changes that a backup and its captured changes lack. If both have the

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/internal/state"
@@ -414,7 +415,7 @@ func (r *restoration) refuseAbandoned(g *groundwork) []agents.Refusal {
 	case was.Kind == "store" && was.Revision != g.src.Revision:
 		other = ""
 		if slices.ContainsFunc(g.history.snaps, func(s catalog.Snapshot) bool { return s.ID == was.ID && !s.Failed() }) {
-			other = fmt.Sprintf("--at %s@%d or ", was.ID, was.Revision)
+			other = fmt.Sprintf("--at %s or ", changes.RefAt(was.ID, was.Revision))
 		}
 	case was.Kind != "survivor" || was.Revision <= g.src.Revision || !isKept:
 		return nil

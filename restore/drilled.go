@@ -32,9 +32,8 @@ func (r *restoration) checkDrill(ctx context.Context, history *storedHistory, sr
 	check.Detail = fmt.Sprintf("the latest drill of backup %s, %s at %s, failed: %s; ", chosen.ID, chosen.Drilled.ID,
 		stamp(chosen.Drilled.Time), why)
 	if better := newestRestored(history.snaps, chosen); better != nil {
-		check.Detail += fmt.Sprintf("the newest backup that a drill restored is %s of %s, revision %d: "+
-			"--at %s", better.ID,
-			stamp(better.Time), better.Revision, better.ID)
+		check.Detail += fmt.Sprintf("the newest backup that a drill restored is %s of %s, revision %d: --at %s",
+			better.ID, stamp(better.Time), better.Revision, r.refInstead(ctx, history, *better, src.Source))
 	} else {
 		check.Detail += "no other backup was restored in a drill"
 	}

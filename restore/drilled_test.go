@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/effect"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 // explaining is a repository that knows why drills failed.
@@ -90,6 +93,34 @@ func TestDrillCheck(t *testing.T) {
 	if checks := r.checkDrill(t.Context(), &storedHistory{snaps: []catalog.Snapshot{failed}},
 		&databaseSource{Source: Source{Kind: "file", ID: "failed"}}); len(checks) > 0 {
 		t.Errorf("of a file: %+v", checks)
+	}
+}
+
+// The advice after a failed drill gives up no captured change, and adds no change after the chosen state.
+func TestDrillAdviceHasCapturedChanges(t *testing.T) {
+	at, store := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC), memory.New(time.Now)
+	repo, err := repository.New(repository.Options{Cluster: "dcs",
+		Stores: []repository.Named{{Name: "a", Store: store}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := repo.Changes().NewStream("0123456789abcdef", at).Key(changes.Label{Span: changes.Span{First: 101, Last: 300},
+		Time: at.Add(time.Hour), Tag: "0123456789abcdef"})
+	if _, err := store.Put(t.Context(), "dcs/"+key, strings.NewReader("x")); err != nil {
+		t.Fatal(err)
+	}
+	drill := catalog.Drill{ID: "d", Time: at}
+	h := &storedHistory{lines: []catalog.Line{{Line: "l1"}}, snaps: []catalog.Snapshot{
+		{ID: "passed", Line: "l1", Time: at, Revision: 100, Drilled: catalog.Rehearsal{Drill: drill}},
+		{ID: "failed", Line: "l1", Time: at, Revision: 200, Drilled: catalog.Rehearsal{Drill: drill, Failed: true}},
+	}}
+	h.listCaptured(t.Context(), repo)
+	for revision, want := range map[int64]string{100: "passed", 250: "passed@250", 400: "passed@300"} {
+		checks := newRestoration(&Options{Repository: repo}).checkDrill(t.Context(), h,
+			&databaseSource{Source: Source{Kind: "store", ID: "failed", Line: "l1", Revision: revision}})
+		if len(checks) != 1 || !strings.HasSuffix(checks[0].Detail, "--at "+want) {
+			t.Errorf("instead of revision %d: %+v, want --at %s", revision, checks, want)
+		}
 	}
 }
 

@@ -126,11 +126,6 @@ func (r *restoration) adviseEarlier(ctx context.Context, g *groundwork, err erro
 	if !errors.Is(err, repository.ErrVerify) || earlier.ID == "" {
 		return err
 	}
-	ref := earlier.ID
-	reach := r.newFinder(g.history, "").Captured(ctx, earlier.Revision).Reach(earlier).Revision
-	if reach = min(reach, g.src.Revision); reach > earlier.Revision {
-		ref += fmt.Sprint("@", reach)
-	}
 	return fmt.Errorf("%w; the backup before it is of %s: %s", err, stamp(earlier.Time),
-		r.commandLine("restore", "--at "+ref, "--plan"))
+		r.commandLine("restore", "--at "+r.refInstead(ctx, g.history, earlier, g.src.Source), "--plan"))
 }

@@ -2,12 +2,12 @@ package etcd
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/member"
 	"github.com/requorum/requorum/internal/progress"
@@ -36,7 +36,7 @@ func (s *sandbox) serveUntouched(
 	if snap.Revision > m.Revision {
 		finder := state.Load(ctx, repo, time.Now())
 		finder.Create = func(int64) (*os.File, error) { return unnamed.Temp(dir) }
-		at := fmt.Sprintf("%s@%d", snap.ID, snap.Revision)
+		at := changes.RefAt(snap.ID, snap.Revision)
 		if point, err = finder.Resolve(ctx, state.Request{At: at, Stored: true}); err != nil {
 			return nil, err
 		}

@@ -113,12 +113,18 @@ func (l Listing) Reach(b catalog.Snapshot) catalog.Moment {
 }
 
 // Ref returns how a person names a backup together with the changes after it.
-func (l Listing) Ref(b catalog.Snapshot) string {
-	if reach := l.Reach(b).Revision; reach > b.Revision {
-		return fmt.Sprintf("%s@%d", b.ID, reach)
+func (l Listing) Ref(b catalog.Snapshot) string { return RefUpTo(b, l.Reach(b).Revision) }
+
+// RefUpTo returns how a person names a backup together with the changes up to a revision, if there are any.
+func RefUpTo(b catalog.Snapshot, revision int64) string {
+	if revision > b.Revision {
+		return RefAt(b.ID, revision)
 	}
 	return b.ID
 }
+
+// RefAt returns how a person names one revision in the history of the backup with an id.
+func RefAt(id string, revision int64) string { return fmt.Sprintf("%s@%d", id, revision) }
 
 // OfLine returns the streams of a line: those that include one of its backups, or that began while it was the last line
 // of their cluster and include no backup.

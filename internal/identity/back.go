@@ -35,10 +35,7 @@ type Continuity struct {
 
 // RestoreFlags returns the flags with which a restore of the cluster with this name undoes that it went back.
 func (h Continuity) RestoreFlags(name string) string {
-	if h.Reached > h.Backup.Revision {
-		return fmt.Sprintf("--at %s@%d --replace-healthy %s", h.Backup.ID, h.Reached, name)
-	}
-	return "--at " + h.Backup.ID + " --replace-healthy " + name
+	return "--at " + changes.RefUpTo(h.Backup, h.Reached) + " --replace-healthy " + name
 }
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
@@ -28,7 +29,7 @@ func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision i
 			p.Note)
 		return p, nil
 	}
-	own := fmt.Sprintf("--at %s@%d for line %s", p.ID, p.Revision, p.Line)
+	own := fmt.Sprintf("--at %s for line %s", changes.RefAt(p.ID, p.Revision), p.Line)
 	if p.Kind != KindStore {
 		own = adviseLive(p.Source, revision)
 	}
@@ -46,7 +47,7 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 		i := t.FirstWith(revision)
 		if i > 0 && l.Line != line && revision-t[i-1].Revision < tooMany &&
 			f.Captured(ctx, t[i-1].Revision).Reach(t[i-1]).Revision >= revision {
-			flags = append(flags, fmt.Sprintf("--at %s@%d for line %s", t[i-1].ID, revision, l.Line))
+			flags = append(flags, fmt.Sprintf("--at %s for line %s", changes.RefAt(t[i-1].ID, revision), l.Line))
 			continue
 		}
 		if i == len(t) && line != "" && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
@@ -56,7 +57,7 @@ func (f *Finder) otherHistories(ctx context.Context, line string, revision int64
 			continue
 		}
 		if s, err := f.backup(ctx, t[i]); err != nil || s.contains(revision) {
-			flags = append(flags, fmt.Sprintf("--at %s@%d for line %s", t[i].ID, revision, l.Line))
+			flags = append(flags, fmt.Sprintf("--at %s for line %s", changes.RefAt(t[i].ID, revision), l.Line))
 		} else if i > 0 {
 			flags = append(flags, fmt.Sprintf("--at %s for the last backup before it in line %s", t[i-1].ID, l.Line))
 		}
@@ -86,7 +87,7 @@ func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (f
 	}
 	for _, tip := range tips {
 		if s, err := f.backup(ctx, tip); err == nil && tip.ID != p.ID && tip.Line == p.Line && s.contains(revision) {
-			flags = append(flags, fmt.Sprintf("--at %s@%d, which was not compared with it", tip.ID, revision))
+			flags = append(flags, "--at "+changes.RefAt(tip.ID, revision)+", which was not compared with it")
 		}
 	}
 	return flags

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -54,7 +55,7 @@ func (p Point) Ref() string {
 	case p.Kind != KindStore:
 		return fmt.Sprint(p.Revision)
 	case p.Past, p.Chain != nil:
-		return fmt.Sprintf("%s@%d", p.ID, p.Revision)
+		return changes.RefAt(p.ID, p.Revision)
 	}
 	return p.ID
 }
