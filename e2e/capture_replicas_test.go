@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// Only the elected replica captures. If it is killed under writes, the other one takes over, and no write is lost.
+func TestCapturedByReplicas(t *testing.T) {
+	etcdtest.OnlyThorough(t)
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
+	coordination, client := etcdtest.StartCluster(t, etcdtest.Options{Members: 1}), s.Client(t)
+	s.put(1, 10)
+	s.replace("spool_dir:", fmt.Sprintf("election: {endpoints: [%q], lease: 5s}\nspool_dir:",
+		coordination.Endpoints()[0]))
+	leader := s.start("serve", "--listen", "127.0.0.1:0")
+	leader.WaitStderr(t, "capture has needed a backup")
+	s.replace("spool_dir: ", "spool_dir: "+t.TempDir()+" # ") // as on another machine
+	standby := s.start("serve", "--listen", "127.0.0.1:0")
+
+	writing, stop := context.WithCancel(t.Context())
+	var writer errgroup.Group
+	t.Cleanup(func() { _ = writer.Wait() }) // after a failure
+	writer.Go(func() (err error) {
+		for i := 0; err == nil && clock.Sleep(writing, 10*time.Millisecond) == nil; i++ {
+			_, err = client.Put(t.Context(), fmt.Sprint("/load/", i), "x")
+		}
+		return err
+	})
+	awaitCapture := func(key string) {
+		etcdtest.Put(t, client, key, "precious")
+		until(t, key+" is stored", func() bool {
+			return strings.Contains(s.run("get", "dcs", key, "--at", "latest").Stdout, "precious")
+		})
+	}
+	awaitCapture("/app/first")
+	awaitCapture("/app/second")
+	if log := standby.Stderr.String(); strings.Contains(log, "changes are captured") {
+		t.Errorf("both replicas capture:\n%s", log)
+	}
+	leader.Kill(t)
+	standby.WaitStderr(t, "capture has needed a backup")
+	awaitCapture("/app/third")
+	stop()
+	if err := writer.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	last := s.put(11, 11)
+	s.objectWith(last)
+	want := s.rows()
+	standby.Kill(t)
+	s.lose()
+	s.run("list", "dcs").Exits(t, command.ExitOK, fmt.Sprint("every revision from 1 to ", last))
+	s.restore()
+	etcdtest.MustEqual(t, want, s.rows())
+}
