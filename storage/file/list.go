@@ -63,7 +63,7 @@ func (w *walk) dir(ctx context.Context, head string) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("list %s: %w", w.prefix, context.Cause(ctx))
 	}
-	entries, err := os.ReadDir(w.s.path(head))
+	entries, err := readUnsorted(w.s.path(head))
 	if errors.Is(err, fs.ErrNotExist) {
 		if head == "" {
 			return w.emptyRoot()
@@ -76,8 +76,10 @@ func (w *walk) dir(ctx context.Context, head string) error {
 	// The order of whole keys is not that of the names in a directory: "a-b" comes before "a/c", because "-" comes
 	// before "/". With its slash a directory sorts where its keys do.
 	names := make([]string, 0, len(entries))
+	after, isWithin := strings.CutPrefix(w.after, head)
 	for _, e := range entries {
 		switch {
+		case isWithin && !e.IsDir() && e.Name() <= after: // not worth sorting
 		case storage.CheckKey(e.Name()) != nil: // hidden, or not of requorum
 		case e.IsDir():
 			names = append(names, head+e.Name()+"/")
@@ -112,6 +114,16 @@ func (w *walk) dir(ctx context.Context, head string) error {
 		}
 	}
 	return nil
+}
+
+// readUnsorted is [os.ReadDir] in any order.
+func readUnsorted(path string) ([]fs.DirEntry, error) {
+	dir, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return dir.ReadDir(-1)
 }
 
 // emptyRoot distinguishes a store that is still empty from a path that cannot be right.
