@@ -28,12 +28,14 @@ const BeforeKey = "before:"
 
 // newFinder returns a finder of the backups in a store, or in all stores if store is empty.
 func (r *restoration) newFinder(history *storedHistory, store string) *state.Finder {
-	var backups Backups = r.backupRepository()
-	if drill, ok := backups.(interface{ FetchesFrom() Backups }); ok {
-		backups = drill.FetchesFrom()
+	f := &state.Finder{Backups: r.backupRepository(), Lines: history.lines, Snaps: history.backupsIn(store),
+		Unlisted: history.err, Now: r.asked, Store: store, Create: r.createTemp}
+	if drill, ok := f.Backups.(interface{ FetchesFrom() Backups }); ok {
+		f.Backups = drill.FetchesFrom()
+	} else if store == "" {
+		f.Listed = history.captured
 	}
-	return &state.Finder{Backups: backups, Lines: history.lines, Snaps: history.backupsIn(store), Unlisted: history.err,
-		Now: r.asked, Store: store, Create: r.createTemp}
+	return f
 }
 
 // resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that

@@ -27,6 +27,10 @@ type Archive struct {
 	Stores     []Store
 	Recipients []age.Recipient
 	Identities func() ([]age.Identity, error)
+	// BackupRanges returns the ranges of backups without the changes, for [Listing.AddTo]. It reads at most maxReads
+	// manifests. Only the archive of a repository has it.
+	BackupRanges func(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, maxReads int) (
+		catalog.Ranges, error)
 }
 
 // Of returns the archive of a repository. That of another program's type is empty.
@@ -59,7 +63,7 @@ func (a *Archive) List(ctx context.Context, lines []catalog.Line, after int64) L
 	if l.Err == nil && slices.ContainsFunc(l.Streams, hasGap) { // perhaps objects were joined meanwhile
 		l = a.list(ctx, after)
 	}
-	l.Lines = lines
+	l.Lines, l.after = lines, after
 	return l
 }
 

@@ -19,7 +19,12 @@ type Listing struct {
 	Streams []*Stream // the oldest first
 	Lines   []catalog.Line
 	Err     error // why there can be more
+
+	after int64 // see [Archive.List]
 }
+
+// Covers reports whether the listing has all objects with revisions after a revision, as far as the stores answered.
+func (l Listing) Covers(after int64) bool { return l.Archive != nil && l.after <= after }
 
 // Named returns the stream with a name, or an empty one.
 func (l Listing) Named(name string) *Stream {

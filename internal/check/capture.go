@@ -120,8 +120,8 @@ func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, a
 			warn("requorum copy "+t.Name+" --to "+store, "store %s lacks the captured changes of %s", store, o.Span)
 		}
 	}
-	found := health.Changes{Stored: c.Time}
-	for _, s := range slices.Backward(repo.Changes().List(ctx, nil, 0).Streams) {
+	found, all := health.Changes{Stored: c.Time}, repo.Changes().List(ctx, c.listed.Lines, 0)
+	for _, s := range slices.Backward(all.Streams) {
 		found.Began = s.Began
 		if i := slices.IndexFunc(s.Objects, func(o changes.Object) bool { return o.Failed }); i >= 0 {
 			warn("requorum verify "+t.Name+" --all", "captured changes have failed their verification, first %s in "+
@@ -129,7 +129,8 @@ func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, a
 		}
 	}
 	if c.listed.Err == nil {
-		found.Ranges, _ = repo.Ranges(ctx, c.backups, rangeReads) // what is unknown is no gap
+		ranges, _ := all.Archive.BackupRanges(ctx, all.Lines, c.backups, rangeReads) // what is unknown is no gap
+		found.Ranges = all.AddTo(ranges, c.backups)
 	}
 	return found
 }

@@ -19,7 +19,11 @@ import (
 
 // Captured lists the captured changes, at least those after a revision.
 func (f *Finder) Captured(ctx context.Context, after int64) changes.Listing {
-	if f.captured.Archive == nil || after < f.capturedAfter {
+	switch {
+	case f.captured.Covers(after):
+	case f.Listed.Covers(after) && f.Listed.Err == nil:
+		f.captured = f.Listed
+	default:
 		archive := changes.Of(f.Backups)
 		if f.Store != "" {
 			archive = archive.In(f.Store)
@@ -31,7 +35,7 @@ func (f *Finder) Captured(ctx context.Context, after int64) changes.Listing {
 				})
 			})
 		}
-		f.captured, f.capturedAfter = archive.List(ctx, f.Lines, after), after
+		f.captured = archive.List(ctx, f.Lines, after)
 	}
 	return f.captured
 }

@@ -32,6 +32,8 @@ type Finder struct {
 	Unlisted error     // why there may be more lines and backups
 	Now      time.Time // when the person asked
 	Store    string    // if set, only its captured changes count
+	// Listed, if set, is an earlier result of [Finder.Captured] for the same stores. It is used if it has enough.
+	Listed changes.Listing
 
 	// Live returns the source that has what happened after the newest backup: the running cluster, or a member's disk.
 	// If it is nil, no database is needed to resolve a request without Before and From.
@@ -49,8 +51,7 @@ type Finder struct {
 	open    []*Source
 	temp    []*os.File
 
-	captured      changes.Listing // see [Finder.Captured]
-	capturedAfter int64
+	captured changes.Listing // see [Finder.Captured]
 }
 
 // Load returns a Finder for the backups that the stores list. A store that does not answer leaves the others usable.

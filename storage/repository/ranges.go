@@ -21,6 +21,18 @@ const maxUnreadable = 3
 // with an error: what was not read is [catalog.RangeUnknown].
 func (r *Repository) Ranges(ctx context.Context, snaps []catalog.Snapshot, maxReads int) (catalog.Ranges, error) {
 	lines, lineErr := r.Lines(ctx)
+	ranges, err := r.backupRanges(ctx, lines, snaps, maxReads)
+	captured := r.Changes().List(ctx, lines, 0)
+	ranges = captured.AddTo(ranges, snaps)
+	for i := range ranges {
+		ranges[i].Cluster = r.cluster
+	}
+	return ranges, errors.Join(err, cmp.Or(lineErr, captured.Err))
+}
+
+// backupRanges is [Repository.Ranges] without the captured changes.
+func (r *Repository) backupRanges(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, maxReads int) (
+	catalog.Ranges, error) {
 	var cached map[string]catalog.Moment
 	if last := r.oldest.Load(); last != nil {
 		cached = *last
@@ -44,12 +56,7 @@ func (r *Repository) Ranges(ctx context.Context, snaps []catalog.Snapshot, maxRe
 		return oldest, true
 	})
 	r.oldest.Store(&needed)
-	captured := r.Changes().List(ctx, lines, 0)
-	ranges = captured.AddTo(ranges, snaps)
-	for i := range ranges {
-		ranges[i].Cluster = r.cluster
-	}
-	return ranges, errors.Join(append(unreadable, cmp.Or(lineErr, captured.Err))...)
+	return ranges, errors.Join(unreadable...)
 }
 
 // AllRanges lists the backups and does the same as [Repository.Ranges], without a limit. If a store cannot be listed,

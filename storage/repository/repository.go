@@ -141,7 +141,7 @@ func (r *Repository) Stores() []string {
 
 // Changes returns the place of the captured changes, for requorum's own packages.
 func (r *Repository) Changes() *changes.Archive {
-	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities}
+	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges}
 	for _, s := range r.stores {
 		a.Stores = append(a.Stores, changes.Store{Name: s.Name, Store: s.Store})
 	}
