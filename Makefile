@@ -53,6 +53,13 @@ STORES         := $(CACHE)/stores-1
 RUNTIME_PACKAGES := containerd runc qemu-user-static
 RUNTIMES         := $(CACHE)/runtimes-1
 
+# What lab-kubernetes runs: Kubernetes from conda-forge, and Debian packages that are only unpacked.
+KUBE_VERSION  := 1.34.3
+KUBE          := $(CACHE)/kubeadm-$(KUBE_VERSION)
+NODE_PACKAGES := containerd runc containernetworking-plugins busybox-static tini
+NODE          := $(CACHE)/node-1
+RUN           := .
+
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
 # vet. Without symbols, linking takes half of the time.
 # Tests wait for elections most of the time, so one more runs than there are processors.
@@ -174,8 +181,21 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 	REQUORUM_LAB=danger REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
 	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
 
-lab-kubernetes: packages servers ## real API servers and a scheduler that lose their etcd; builds them first (10 minutes)
-	REQUORUM_LAB=kubernetes $(GO) test -v -count 1 -timeout 60m ./e2e/kubernetes
+lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes (root, Debian, micromamba; RUN=regexp)
+	REQUORUM_LAB=kubernetes REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
+	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
+
+.PHONY: kubernetes
+kubernetes: # fails if this machine cannot run or install lab-kubernetes
+	@e2e/kubernetes/lab.sh possible
+	@$(MAKE) --no-print-directory -s -j 2 $(KUBE) $(NODE)
+
+$(KUBE):
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Kubernetes from conda-forge"; exit 1; }
+	rm -rf $@.part
+	micromamba create -y -q -p $@.part --override-channels -c conda-forge \
+	  $(foreach p,server node client,kubernetes-$(p)=$(KUBE_VERSION))
+	mv $@.part $@
 
 lab-stores: servers $(STORES)/bin/minio ## the store suite and the life of a cluster on MinIO, SeaweedFS and rclone (needs micromamba)
 	REQUORUM_LAB_STORES=$(STORES)/bin $(GO) test -v -count 1 -timeout 60m -run '^TestLabStores' ./e2e
@@ -211,10 +231,12 @@ lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run 
 	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_RUNTIMES=$(RUNTIMES) \
 	  $(GO) test -v $(TESTFLAGS) -timeout 60m -run '^TestRelease' ./e2e/hosts
 
-$(RUNTIMES):
+$(RUNTIMES): UNPACKED := $(RUNTIME_PACKAGES)
+$(NODE): UNPACKED := $(NODE_PACKAGES)
+$(RUNTIMES) $(NODE):
 	rm -rf $@.part && mkdir -p $@.part
 	apt-get update -qq
-	cd $@.part && apt-get download $(RUNTIME_PACKAGES) && for p in *.deb; do dpkg -x "$$p" .; done && rm *.deb
+	cd $@.part && apt-get download $(UNPACKED) && for p in *.deb; do dpkg -x "$$p" .; done && rm *.deb
 	find $@.part -name 'qemu-*-static' -type f ! -name qemu-aarch64-static ! -name qemu-x86_64-static -delete
 	mv $@.part $@
 

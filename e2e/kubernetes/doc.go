@@ -1,6 +1,6 @@
-// Package kubernetes is a lab: etcd, real API servers and a real scheduler on it, two clients that renew a node's Lease
-// as kubelets do. Each test is a disaster; the built requorum does the backup and the restore under the running API
-// servers, and reports which of them are back.
+// Package kubernetes is a lab of real kubeadm clusters: kubelets, containerd, etcd, API servers, controller managers
+// and schedulers, on machines that lab.sh makes of namespaces. There is no kube-proxy, DNS or systemd. Each test is a
+// disaster, which the built requorum repairs as the manual describes.
 //
-// `make lab-kubernetes` runs it. It builds the servers from their modules first, which takes minutes and a gigabyte.
+// `make lab-kubernetes` installs the programs and runs the tests; RUN=regexp selects some.
 package kubernetes

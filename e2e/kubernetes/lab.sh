@@ -1,0 +1,256 @@
+#!/bin/bash
+# Machines for kubeadm, each with a kubelet, containerd and sshd, in private namespaces. No cgroup and no global sysctl
+# is written, and nothing outside of the lab can be reached.
+#
+#   lab.sh possible                     fails with the reason if this machine cannot run a lab
+#   lab.sh up DIR KUBE NODE PROGRAM...  runs the lab until it is killed; it is ready when DIR/up exists
+#   DIR/lab.sh boot NAME                boots cp1 to cp3 (10.77.0.11 to 13) or worker1 to worker3 (10.77.0.21 to 23)
+#   DIR/lab.sh in NAME COMMAND...
+#   DIR/lab.sh off NAME                 cuts the power; the disk is DIR/NAME
+#   DIR/lab.sh down
+#
+# KUBE and NODE are directories that the Makefile installs. PROGRAMs are static programs for all machines and
+# containers, at least etcd. Inside the lab, DIR is /mnt.
+set -eu -o pipefail
+self=$(readlink -f "$0")
+dir=$(dirname "$self")
+isolated=(unshare --net --mount --pid --uts --ipc --kill-child --mount-proc)
+environment=(env -i -C /root HOME=/root KUBECONFIG=/etc/kubernetes/admin.conf AWS_EC2_METADATA_DISABLED=true
+	PATH=/usr/local/bin:/mnt/bin:/mnt/kube/bin:/mnt/node/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin)
+pause=registry.k8s.io/pause:3.10.1
+
+fail() { echo "$*" >&2; exit 1; }
+
+# await repeats a command until it succeeds.
+await() {
+	local end=$((SECONDS + 180))
+	until "$@" >/dev/null 2>&1; do
+		((SECONDS < end)) || fail "waited three minutes for: $*"
+		sleep 0.2
+	done
+}
+
+# number prints the last byte of a machine's address.
+number() { local n=${1/cp/1}; echo "${n/worker/2}"; }
+
+# first prints the first process of the lab or the machine with this directory.
+first() { local p; p=$(<"$1/pid"); xargs <"/proc/$p/task/$p/children"; }
+
+enter() { exec nsenter -t "$(first "$1")" --net --mount --pid --uts --ipc "${@:2}"; }
+
+# end kills a first process, which ends after all others in its namespace.
+end() {
+	local p; p=$(first "$1")
+	kill -KILL "$p"
+	await test ! -e "/proc/$p"
+	rm "$1/pid" "$1/up"
+}
+
+possible() {
+	[ "$(id -u)" = 0 ] || fail "the lab needs root"
+	[ "$(uname -sm)" = "Linux x86_64" ] || fail "the lab needs Linux on x86_64"
+	for p in apt-get ip sshd unshare; do command -v $p >/dev/null || fail "the lab needs $p"; done
+	trial=$(mktemp -d); trap 'rm -rf "$trial"' EXIT
+	mkdir "$trial"/{upper,work}
+	"${isolated[@]}" sh -ec "ip link add br0 type bridge; ip link add cp1 type veth; : </dev/kmsg
+		mount -t overlay overlay -o lowerdir=/etc,upperdir=$trial/upper,workdir=$trial/work /etc" ||
+		fail "the lab needs namespaces, bridges, /dev/kmsg and overlay mounts in the temporary directory"
+}
+
+up() {
+	mkdir -p "$1"/{bin,kube,node,shared}
+	cp "$self" "$1"; cp "${@:4}" "$1/bin"
+	echo $$ >"$1/pid"
+	exec "${isolated[@]}" "$3/usr/bin/tini-static" -- "$1/lab.sh" run_lab "$2" "$3"
+}
+
+run_lab() {
+	mount --bind -o ro "$1" "$dir/kube"; mount --bind -o ro "$2" "$dir/node"; mount --rbind "$dir" /mnt
+	cd /mnt
+	for m in $(awk '$3 ~ /^cgroup/ { print $2 }' /proc/mounts); do mount -o remount,bind,ro "$m"; done
+	ip link set lo up; ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up
+	for key in id hostkey; do ssh-keygen -q -t ed25519 -N '' -f $key; done
+	kube/bin/kubeadm version -o short | sed 's/[-+].*//' >version
+	write_images
+	write_runc
+	touch up
+	exec sleep infinity
+}
+
+# write_images writes all images as one layer with busybox. The large programs are mounted: see write_runc.
+write_images() (
+	mkdir -p image/root/{bin,lib64}; cd image
+	cp ../node/usr/bin/tini-static "$(find ../node -name busybox -path '*/bin/*')" root/bin
+	for p in sh sleep cat; do ln -s busybox root/bin/$p; done
+	ln -s usr/local/bin/requorum root/requorum
+	cp /lib64/ld-linux-x86-64.so.2 root/lib64
+	tar -C root -cf layer.tar .
+	config='{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:%s"]},
+		"config":{"Env":["PATH=/usr/local/bin:/usr/local/sbin:/bin"],"Entrypoint":[%s]}}'
+	sum=$(sha256sum layer.tar | cut -c -64)
+	printf "$config" "$sum" '"tini-static","--","sleep","99999999"' >pause.json
+	printf "$config" "$sum" '"/requorum"' >requorum.json
+	tags=$(printf '"registry.k8s.io/%s",' etcd:3.6.5-0 kube-{apiserver,controller-manager,scheduler}:"$(<../version)")
+	cat >manifest.json <<-END
+		[{"Config":"pause.json","Layers":["layer.tar"],"RepoTags":[$tags"$pause"]},
+		{"Config":"requorum.json","Layers":["layer.tar"],"RepoTags":["docker.io/library/requorum:latest"]}]
+	END
+	tar -cf ../images.tar layer.tar ./*.json
+)
+
+# write_runc writes a runc that mounts the programs into each container. With --rootless, it accepts read-only cgroups.
+write_runc() {
+	cat >bin/runc <<-'END'
+		#!/bin/sh
+		bind() { printf '{"source":"%s","destination":"%s","type":"bind","options":["bind","ro"]},' "$@"; }
+		for arg; do
+		  [ "$last" != --bundle ] ||
+		    sed -i "s|\"mounts\":\[|&$(bind /mnt/bin /usr/local/bin /mnt/kube/bin /usr/local/sbin)|" "$arg/config.json"
+		  last=$arg
+		done
+		exec /mnt/node/usr/sbin/runc --rootless=true "$@"
+	END
+	chmod +x bin/runc
+}
+
+lab_boot() {
+	mkdir -p "/mnt/$1"
+	ip link del "$1" 2>/dev/null || true
+	setsid "${environment[@]}" "${isolated[@]}" tini-static -- /mnt/lab.sh run_machine "$1" \
+		</dev/null >"/mnt/$1/boot.log" 2>&1 &
+	echo $! >"/mnt/$1/pid"
+	await grep -q . "/proc/$!/task/$!/children"
+	# A fixed hardware address keeps the ARP caches of the other machines valid.
+	ip link add "$1" type veth peer name eth0 address "02:00:00:00:00:$(number "$1")" netns $!
+	ip link set "$1" master br0 up
+	await test -e "/mnt/$1/up" -o ! -e /proc/$!
+	[ -e "/mnt/$1/up" ] || fail "$1 did not boot: $(<"/mnt/$1/boot.log")"
+}
+
+lab_in() { enter "/mnt/$1" "${environment[@]}" "${@:2}"; }
+
+lab_off() { end "/mnt/$1"; }
+
+run_machine() {
+	cd "/mnt/$1"
+	hostname "$1"
+	mount_disk
+	connect "$(number "$1")"
+	start_sshd
+	start_containerd "$(number "$1")"
+	[ -e /root/kubeadm.yaml ] || write_kubeadm_config
+	touch up
+	run_kubelet
+}
+
+mount_disk() {
+	mkdir -p var/{lib,log,tmp} root tmp {etc,usr}{,.work}
+	chmod 1777 tmp var/tmp; ln -sfn /run var/run
+	for d in etc usr; do mount -t overlay overlay -o "lowerdir=/$d,upperdir=$PWD/$d,workdir=$PWD/$d.work" /$d; done
+	for d in var root tmp; do mount --bind $d /$d; done
+	mount -t tmpfs -o mode=755 tmpfs /run
+	# The kubelet would set these for the real machine.
+	for s in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1} \
+		kernel/keys/{root_maxkeys=1000000,root_maxbytes=25000000}; do
+		echo "${s#*=}" >"/run/${s##*/}"; mount --bind "/run/${s##*/}" "/proc/sys/${s%=*}"
+	done
+	mount --make-rshared /
+	ln -sf /mnt/bin/requorum /mnt/kube/bin/kube{adm,ctl} /usr/local/bin # for commands through SSH
+	[ -e machine-id ] || tr -d - </proc/sys/kernel/random/uuid >machine-id
+	cp --remove-destination machine-id /etc
+}
+
+connect() {
+	await ip link show eth0
+	ip link set lo up; ip addr add "10.77.0.$1/24" dev eth0; ip link set eth0 up; ip route add default via 10.77.0.1
+	echo 1 >/proc/sys/net/ipv4/ip_forward # of this network namespace
+	rm -f /etc/hosts /etc/resolv.conf; : >/etc/resolv.conf
+	echo 127.0.0.1 localhost >/etc/hosts
+	for other in {cp,worker}{1,2,3}; do
+		n=$(number $other)
+		echo "10.77.0.$n $other" >>/etc/hosts
+		[ "$n" = "$1" ] || ip route add "10.244.$n.0/24" via "10.77.0.$n"
+	done
+}
+
+start_sshd() {
+	mkdir -p /root/.ssh /run/sshd; chmod 700 /root /root/.ssh
+	cp /mnt/id /root/.ssh/id_ed25519; cp /mnt/id.pub /root/.ssh/authorized_keys
+	echo "cp?,worker?,10.77.0.* $(</mnt/hostkey.pub)" >/root/.ssh/known_hosts
+	/usr/sbin/sshd -f /dev/null -h /mnt/hostkey -o UsePAM=yes -o PasswordAuthentication=no -E /var/log/sshd.log
+}
+
+start_containerd() {
+	mkdir -p /etc/cni/net.d /etc/containerd
+	cat >/etc/cni/net.d/10.conflist <<-END
+		{"cniVersion":"0.4.0","name":"pods","plugins":[{"type":"bridge","bridge":"cni0","isGateway":true,
+		"ipam":{"type":"host-local","subnet":"10.244.$1.0/24","routes":[{"dst":"0.0.0.0/0"}]}}]}
+	END
+	cat >/etc/containerd/config.toml <<-END
+		version = 2
+		disabled_plugins = ["io.containerd.internal.v1.opt"]
+		[plugins."io.containerd.grpc.v1.cri"]
+		sandbox_image = "$pause"
+		disable_cgroup = true
+		disable_apparmor = true
+		restrict_oom_score_adj = true
+		cni.bin_dir = "/mnt/node/usr/lib/cni"
+	END
+	containerd >>/var/log/containerd.log 2>&1 &
+	await test -S /run/containerd/containerd.sock
+	ctr -n k8s.io images import /mnt/images.tar
+}
+
+# Leaders get twice the usual time, so that they keep their Leases on a busy machine.
+write_kubeadm_config() {
+	local patient='{name: leader-elect-lease-duration, value: 30s}, {name: leader-elect-renew-deadline, value: 25s}'
+	cat >/root/kubeadm.yaml <<-END
+		apiVersion: kubeadm.k8s.io/v1beta4
+		kind: InitConfiguration
+		nodeRegistration: {imagePullPolicy: Never, taints: [], ignorePreflightErrors: [all]}
+		skipPhases: [addon]
+		timeouts: {kubernetesAPICall: 4m}
+		---
+		apiVersion: kubelet.config.k8s.io/v1beta1
+		kind: KubeletConfiguration
+		cgroupDriver: cgroupfs
+		cgroupsPerQOS: false
+		enforceNodeAllocatable: [none]
+		failSwapOn: false
+		oomScoreAdj: 0
+		resolvConf: ""
+		imageGCHighThresholdPercent: 100
+		evictionHard: {nodefs.available: "0%", imagefs.available: "0%"}
+		featureGates: {KubeletInUserNamespace: true}
+		---
+		apiVersion: kubeadm.k8s.io/v1beta4
+		kind: ClusterConfiguration
+		kubernetesVersion: $(</mnt/version)
+		controlPlaneEndpoint: 10.77.0.11:6443
+		controllerManager: {extraArgs: [$patient]}
+		scheduler: {extraArgs: [$patient]}
+	END
+}
+
+# run_kubelet does what kubeadm's systemd unit does. While /run/no-kubelet exists, it starts no kubelet.
+run_kubelet() {
+	while sleep 1; do
+		[ -e /var/lib/kubelet/config.yaml ] && [ ! -e /run/no-kubelet ] || continue
+		[ ! -e /var/lib/kubelet/kubeadm-flags.env ] || . /var/lib/kubelet/kubeadm-flags.env
+		kubelet --config /var/lib/kubelet/config.yaml --kubeconfig /etc/kubernetes/kubelet.conf \
+			--bootstrap-kubeconfig /etc/kubernetes/bootstrap-kubelet.conf ${KUBELET_KUBEADM_ARGS-} \
+			>>/var/log/kubelet.log 2>&1 &
+		echo $! >/run/kubelet.pid
+		wait $! || true
+	done
+}
+
+case ${1-} in
+boot | in | off) enter "$dir" /mnt/lab.sh "lab_$1" "${@:2}" ;;
+down) end "$dir" ;;
+possible | up) "$@" ;;
+run_lab | run_machine | lab_*) # these mount over directories, so they run only inside the namespaces
+	[ "$(</proc/1/comm)" = tini-static ] || fail "$1 is for the inside of a lab"
+	"$@" ;;
+*) fail "usage: see the beginning of $0" ;;
+esac
