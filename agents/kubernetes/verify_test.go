@@ -282,6 +282,22 @@ func TestVerify(t *testing.T) {
 			says: []string{"not: kube-system/kube-scheduler (last held by cp1_0c8b)"},
 		},
 		{
+			name: "on any day: a controller died long ago", check: true,
+			play: func(l live) {
+				l.everyone("manager")
+				key, value := row("kube-system/kube-controller-manager", "cp1_0c8b", 15, time.Now().UTC())
+				l.Put(key, value, 0)
+				time.Sleep(time.Hour)
+			},
+			verdict: agents.NotBack, waits: deadline, within: deadline,
+			says: []string{"not: kube-system/kube-controller-manager"},
+		},
+		{
+			name: "on any day: no API server is registered", check: true,
+			play:    func(l live) { l.everyone("10.0.0.1", "10.0.0.2", "apiserver"); time.Sleep(time.Minute) },
+			verdict: agents.NotBack, waits: deadline, within: deadline, says: []string{"0 of 1"},
+		},
+		{
 			name: "on any day: nobody renews anything", check: true,
 			play: func(l live) {
 				for _, name := range []string{"kube-system/kube-scheduler", "kube-system/kube-controller-manager"} {

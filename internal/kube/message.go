@@ -24,7 +24,7 @@ func ParseMessage(encoded []byte, path ...protowire.Number) (m Message, err erro
 	for len(encoded) > 0 {
 		id, kind, size := protowire.ConsumeField(encoded)
 		if size < 0 {
-			return nil, fmt.Errorf("protobuf: %w", protowire.ParseError(size))
+			return nil, fmt.Errorf("a field of protobuf: %w", protowire.ParseError(size))
 		}
 		_, _, tag := protowire.ConsumeTag(encoded)
 		f := Field{id: id, encoded: encoded[:size]}
