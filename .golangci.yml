@@ -244,6 +244,7 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - go.etcd.io/etcd/api
             - google.golang.org/protobuf/encoding/protowire
+            - github.com/requorum/requorum/internal/kube$
         drills:
           list-mode: strict
           files: ["${base-path}/drills/*.go", "!$test"]
@@ -326,6 +327,7 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/internal/health$
             - github.com/requorum/requorum/internal/identity$
+            - github.com/requorum/requorum/internal/kube$
         setting:
           list-mode: strict
           files: ["${base-path}/internal/setting/**", "!$test"]
@@ -487,6 +489,7 @@ linters:
             - github.com/requorum/requorum/internal/writeback$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/storage/repository$
+            - github.com/requorum/requorum/internal/kube$
         effect:
           list-mode: strict
           files: ["${base-path}/internal/effect/**", "!$test"]
@@ -523,6 +526,31 @@ linters:
             - github.com/requorum/requorum/internal/history$
             - github.com/requorum/requorum/internal/state$
             - go.etcd.io/etcd/api
+            - github.com/requorum/requorum/internal/kube$
+        podscope:
+          list-mode: strict
+          files: ["${base-path}/internal/podscope/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/google/uuid
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/agents/patroni$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/state$
+            - go.etcd.io/etcd/api
+        prepared:
+          list-mode: strict
+          files: ["${base-path}/internal/prepared/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/podscope$
+            - github.com/requorum/requorum/internal/state$
+            - github.com/requorum/requorum/restore$
         saved:
           list-mode: strict
           files: ["${base-path}/internal/saved/**", "!$test"]
@@ -757,7 +785,7 @@ linters:
         # What holds everywhere but in whole-system tests, in cmd, and in the packages whose subject is the configuration.
         never:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/configcheck/**", "!${base-path}/internal/putback/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/cmd/**", "!${base-path}/internal/config/**", "!${base-path}/internal/configcheck/**", "!${base-path}/internal/podscope/**", "!${base-path}/internal/putback/**", "!${base-path}/internal/receivers/**", "!${base-path}/internal/serve/**", "!${base-path}/internal/setup/**", "!${base-path}/e2e/**", "!${base-path}/agents/agentstest/**", "!$test"]
           deny:
             - {pkg: github.com/requorum/requorum/cmd, desc: nothing imports a command}
             - {pkg: github.com/requorum/requorum/internal/config, desc: take options instead of the configuration}

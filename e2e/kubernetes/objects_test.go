@@ -10,7 +10,7 @@ import (
 func TestDeletedNamespace(t *testing.T) {
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
-	n.requorum(t, "init", "dcs", "--store", shared+"/store").Exits(t, command.ExitOK)
+	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
 	n.sh(t, "kubectl create namespace shop; kubectl -n shop create configmap prices; kubectl delete namespace shop")
 	n.requorum(t, "backup", "dcs").Exits(t, command.ExitOK)
 	worker := l.addWorker(t)
@@ -27,7 +27,7 @@ func TestPreparedSnapshot(t *testing.T) {
 	l := newLab(t, 1, 0)
 	l.deploy(t)
 	n := l.cp[0]
-	n.requorum(t, "init", "dcs", "--store", shared+"/store").Exits(t, command.ExitOK)
+	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
 	n.requorum(t, "backup", "dcs").Exits(t, command.ExitOK)
 	n.kubectl(t, "create", "configmap", "later")
 	n.requorum(t, "export", "dcs", "--prepared", "-f", "prepared.db").Exits(t, command.ExitOK, "without 1 leased key")

@@ -108,7 +108,7 @@ func TestPatroni(t *testing.T) {
 	n := l.cp[0]
 	databases := newDatabases(t, n)
 	l.share(t, command.AtCommit(t, "06bab32"), "released")
-	n.run(t, shared+"/released", "init", "dcs", "--store", shared+"/store").Exits(t, command.ExitOK)
+	n.run(t, shared+"/released", "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
 	for round, program := range []string{"requorum", "requorum", shared + "/released"} {
 		for _, d := range databases {
 			d.awaitReplica(t)
