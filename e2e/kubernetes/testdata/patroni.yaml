@@ -47,3 +47,9 @@ spec:
         - {name: usr, hostPath: {path: /usr}}
         - {name: etc, hostPath: {path: /etc}}
         - {name: pg, hostPath: {path: /var/pg}}
+---
+# Each start of the controller manager deletes Endpoints without a Service.
+apiVersion: v1
+kind: Service
+metadata: {name: SCOPE}
+spec: {ports: [{port: 5432}]}
