@@ -142,6 +142,9 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	if c.src.Kind != "survivor" {
 		disks, _ = mostAgreedFirst(disks)
 	}
+	if len(disks) > 0 && c.o.isUnusable(disks[0]) {
+		return knownState{}, fmt.Errorf("etcd on %s keeps crashing: %s", disks[0].Name, disks[0].log.DBDamage)
+	}
 	if len(disks) > 0 && (c.src.Kind != "survivor" || c.src.ID != disks[0].Name) {
 		if m := c.src.from.Manifest; m == nil || disks[0].mayExceed(c.src) || !c.history.descendsFrom(*m, disks[0]) {
 			best := *c.groundwork

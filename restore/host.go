@@ -252,8 +252,8 @@ type RaftLog struct {
 	Version    string `json:"version,omitempty"`   // of the cluster, such as 3.5.0
 	DBAuth     string `json:"db_auth,omitempty"`   // the hash of users and roles
 	DBAccess   string `json:"db_access,omitempty"` // one without the passwords, which members may salt differently
-	// With InspectRequest.Hash, or if the fields above cannot be read: the HashKV of the database and its compacted
-	// revision, or why the check failed.
+	// With InspectRequest.Hash, if etcd keeps crashing, or if the fields above cannot be read: the HashKV of the
+	// database and its compacted revision, or why the check failed.
 	DBHash      string `json:"db_hash,omitempty"`
 	DBCompacted int64  `json:"db_compacted,omitempty"`
 	DBDamage    string `json:"db_damage,omitempty"`

@@ -270,7 +270,7 @@ func (r *restoration) voterOf(m Placed, o *observation) voter {
 		v.quorum, v.why = QuorumNo, "fenced"
 	case inspected && s.Stopped():
 		v.quorum, v.why = QuorumNo, "stopped"
-	case inspected && max(s.Exits, len(o.pids[m.Name])) >= EndsAgain:
+	case inspected && o.keepsCrashing(m.Name):
 		v.quorum, v.why = QuorumNo, "its etcd keeps crashing"
 	case o.answered(m.ClientURL):
 		v.quorum, v.why, v.electing = QuorumNo, "it runs without a leader", true
@@ -290,6 +290,11 @@ func (r *restoration) voterOf(m Placed, o *observation) voter {
 		v.why = "its host was left out"
 	}
 	return v
+}
+
+// keepsCrashing reports whether the etcd of a member ends each time that its service starts it.
+func (o *observation) keepsCrashing(name string) bool {
+	return max(o.states[name].Exits, len(o.pids[name])) >= EndsAgain
 }
 
 // leaderless reports whether a member that answered knows no leader.

@@ -197,6 +197,8 @@ func (s State) describe() string {
 			s.Ports[0].Owner, s.Ports[0].URL))
 	case s.Exits >= EndsAgain && len(s.Running) == 0:
 		parts = append(parts, fmt.Sprintf("etcd has ended %d times and is started again each time", s.Exits))
+	case len(s.Running) == 0 && len(s.Ports) == 0:
+		parts = append(parts, "its service is active, but no etcd process was found")
 	default:
 		parts = append(parts, "etcd runs")
 	}

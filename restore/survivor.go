@@ -139,7 +139,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	ahead := all // of the backup, or perhaps so
 	if stored != nil {
 		ahead = slices.DeleteFunc(slices.Clone(all), func(s survivor) bool {
-			return !s.mayExceed(stored) || s.passed != "" && all[0].passed == ""
+			return !s.mayExceed(stored) || o.isUnusable(s) || s.passed != "" && all[0].passed == ""
 		})
 	}
 	if len(ahead) > 0 {
@@ -166,12 +166,18 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	}
 	for _, s := range all {
 		c := s.candidate("survivor")
-		c.Why = "not ahead of the backup"
+		if c.Why = "not ahead of the backup"; o.isUnusable(s) {
+			c.Why = "its database is damaged, and its etcd keeps crashing"
+		}
 		stored.Candidates = append(stored.Candidates, c)
 	}
 	stored.addNote(describeUnreadable(unreadable))
 	return stored, nil
 }
+
+// isUnusable reports whether neither requorum nor the member's own etcd can read a database. A failed check alone does
+// not give up a disk, because etcd may still serve its later writes.
+func (o *observation) isUnusable(s survivor) bool { return s.isDamaged() && o.keepsCrashing(s.Name) }
 
 // addNote adds to what a person reads about the source. note may be empty.
 func (s *databaseSource) addNote(note string) { s.Note = state.JoinNotes(s.Note, note) }

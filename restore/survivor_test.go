@@ -452,6 +452,43 @@ func TestSurvivorThatRestartedEmpty(t *testing.T) {
 	}
 }
 
+// crashLoop is a host whose service starts etcd again and again.
+type crashLoop struct{ restore.Host }
+
+func (h crashLoop) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+	s, err := h.Host.Inspect(ctx, req)
+	s.Active, s.Exits = true, restore.EndsAgain
+	return s, err
+}
+
+// A crash loop gives up a disk only if its database is damaged.
+func TestSourceInACrashLoop(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(10)
+	taken := b.backup()
+	b.fill(20)
+	m := b.Members()[0]
+	m.Kill(t)
+	o, err := b.options(func(string) {}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.Members[0].On = crashLoop{o.Members[0].On}
+	r, err := restore.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{m.Name, taken.ID} {
+		if plan, err := r.Plan(t.Context()); err != nil || plan.Source.ID != want {
+			t.Fatalf("the source is %+v, want %s: %v", plan.Source, want, err)
+		}
+		if err := os.WriteFile(filepath.Join(m.DataDir, "member/snap/db"), make([]byte, 1<<16), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // The latest backup is another cluster's, and the only disk is damaged. The refusal offers the source that works.
 func TestRefusalOffersOwnBackup(t *testing.T) {
 	t.Parallel()

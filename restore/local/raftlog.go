@@ -66,7 +66,8 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 			l.Version = ""
 		}
 	}
-	if err != nil || at != nil && req.Hash { // the check tells damage from other errors
+	crashes := s.Exits >= restore.EndsAgain
+	if err != nil || at != nil && (req.Hash || crashes) { // the check tells damage from other errors
 		hashDB(ctx, p.dbPath(unit), l)
 	}
 	var log dbfile.Log

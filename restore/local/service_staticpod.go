@@ -2,15 +2,12 @@ package local
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -40,8 +37,6 @@ const (
 	// podTimeout is how long a pod may take to end: the kubelet checks every 20 s if it gets no notification, and
 	// grants 30 s.
 	podTimeout = 2 * time.Minute
-	// kubeletPatience is how long the kubelet is given to stop a pod before the container runtime is asked.
-	kubeletPatience = time.Minute
 	// resumeTimeout is how long to wait for kube-apiserver before the programs that need it are started.
 	resumeTimeout = time.Minute
 	podPoll       = 200 * time.Millisecond
@@ -56,7 +51,7 @@ func (s staticPod) heldPath(manifest string) string {
 
 // status is active if the manifest is in place and a kubelet runs, which starts the pod sooner or later. Otherwise the
 // pod's process is searched.
-func (s staticPod) status(context.Context) (serviceStatus, error) {
+func (s staticPod) status(ctx context.Context) (serviceStatus, error) {
 	_, err := os.Stat(s.manifest)
 	if isMissing(err) {
 		return serviceStatus{output: s.manifest + " is not in place"}, nil
@@ -68,7 +63,12 @@ func (s staticPod) status(context.Context) (serviceStatus, error) {
 	if err != nil {
 		return serviceStatus{}, fmt.Errorf("%s: %w", s.member.Name, err)
 	}
-	return serviceStatus{active: kubelet, output: s.manifest + " is in place", open: s.manifest + " is in place"}, nil
+	found := serviceStatus{active: kubelet, output: s.manifest + " is in place", open: s.manifest + " is in place"}
+	if exits, log := s.countExits(ctx, podLogs); kubelet && exits > 0 {
+		found.exits = exits
+		found.output += ", and etcd's last log is " + log
+	}
+	return found, nil
 }
 
 func kubeletRuns() (bool, error) {
@@ -94,7 +94,7 @@ func (s staticPod) apply(ctx context.Context, a restore.Action) error {
 	case restore.ActAllow:
 		err = s.allow()
 	case restore.ActStart:
-		err = s.moveBack(s.manifest)
+		err = s.start(ctx, s.manifest)
 	case restore.ActResume:
 		err = s.resume(ctx)
 	}
@@ -245,106 +245,13 @@ func writeLike(path string, data []byte, like fs.FileInfo) error {
 	return commitFile(tmp, err, path)
 }
 
-// stop waits until the pods are gone. Moving the manifests away has stopped them.
+// stop ends the pods. Their manifests can be back since the inhibition: a rollback allows starts, and then completes an
+// interrupted stop.
 func (s staticPod) stop(ctx context.Context) error {
-	if st, err := s.status(ctx); err != nil {
+	if err := s.inhibit(); err != nil {
 		return err
-	} else if st.open != "" {
-		return s.hostError(restore.HostRunning, "find out who does, and run the same command again",
-			"somebody put %s back",
-			s.manifest)
 	}
-	return s.awaitEnd(ctx, kubeletPatience, max(podTimeout, s.member.Service.Timeout))
-}
-
-// awaitEnd waits until the pods have ended. If that takes longer than kubelet, it stops their containers through the
-// container runtime: a kubelet that has reached no API server since its start does not stop a pod whose manifest is
-// gone, because it does not know whether the API server wants the pod.
-func (s staticPod) awaitEnd(ctx context.Context, kubelet, patience time.Duration) error {
-	begun, asked := time.Now(), false
-	for {
-		u, err := s.findProcesses(ctx)
-		if err != nil {
-			return err
-		}
-		clients, err := s.heldProcesses()
-		if err != nil {
-			return err
-		}
-		u.processes = append(u.processes, clients...)
-		if u.stopped() {
-			return nil
-		}
-		waited := time.Since(begun)
-		if waited > patience {
-			return s.hostError(restore.HostRunning, s.stopAdvice(), "%s after its manifest was moved away: %s",
-				patience, u)
-		}
-		if waited > kubelet && !asked {
-			asked = true
-			if _, err := exec.LookPath("crictl"); err == nil {
-				_, _, _ = s.runShell(ctx, "stop", s.crictl()) // if it fails, stopAdvice names it
-				continue
-			}
-		}
-		if err := clock.Sleep(ctx, podPoll); err != nil {
-			return err
-		}
-	}
-}
-
-// stopAdvice returns how to stop the containers by hand. A kubelet that has reached no API server since its start does
-// not stop a pod whose manifest is gone, because the API server may still want the pod.
-func (s staticPod) stopAdvice() string {
-	return fmt.Sprintf("a kubelet that was started while no API server answers does not stop it. Stop it "+
-		"yourself, and run the same "+
-		"command again: %s. If the kubelet is not running: systemctl status kubelet", s.crictl())
-}
-
-// crictl returns the command that stops the containers of the held manifests.
-func (s staticPod) crictl() string {
-	held := []string{s.manifest}
-	if clients, err := s.heldCompanions(); err == nil {
-		held = append(held, clients...)
-	}
-	var names []string
-	namespace := "default"
-	for _, manifest := range held {
-		p, err := readPod(s.heldPath(manifest))
-		if err != nil {
-			continue
-		}
-		namespace = cmp.Or(p.Metadata.Namespace, namespace)
-		for _, c := range p.Spec.Containers {
-			if name := regexp.QuoteMeta(c.Name); !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-	}
-	return fmt.Sprintf("crictl stop $(crictl ps -q --label io.kubernetes.pod.namespace=%s --name '^(%s)$')",
-		namespace, strings.Join(names, "|"))
-}
-
-// heldProcesses returns the processes of the stopped control plane.
-func (s staticPod) heldProcesses() ([]restore.Process, error) {
-	held, err := s.heldCompanions()
-	if err != nil {
-		return nil, err
-	}
-	var pods []pod
-	for _, h := range held {
-		if p, err := readPod(s.heldPath(h)); err == nil {
-			pods = append(pods, p)
-		}
-	}
-	return findPrograms(func(argv []string) string {
-		for _, p := range pods {
-			if p.isFirstContainer(argv) {
-				return "is what " + p.Metadata.Name + "'s manifest starts"
-			}
-		}
-		return ""
-	})
+	return s.awaitEnd(ctx)
 }
 
 // heldCompanions returns the original paths of the control plane's moved manifests, in the order in which they return.
@@ -401,7 +308,7 @@ func (s staticPod) resume(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := s.moveBack(manifest); err != nil {
+		if err := s.start(ctx, manifest); err != nil {
 			return err
 		}
 		if server.program() == companions[0] {

@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -77,6 +78,7 @@ func newPods(t *testing.T) (*rig, string, map[string]string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+	fakeProgram(t, "systemctl", "exit 1")
 	kubelet := &exec.Cmd{Path: "/bin/sleep", Args: []string{"kubelet", "600"}}
 	if err := kubelet.Start(); err != nil {
 		t.Fatal(err)
@@ -250,36 +252,98 @@ func (r *rig) useDatabase() *exec.Cmd {
 	return c
 }
 
-// If the kubelet does not stop the containers, the container runtime does.
-func TestRuntimeStopsContainers(t *testing.T) {
-	r, _, _ := newPods(t)
-	etcd := r.useDatabase()
-	fakeProgram(t, "crictl", fmt.Sprintf(`if [ "$1" = ps ]; then echo c1; elif [ "$*" = "stop c1" ]; then kill %d; fi`,
-		etcd.Process.Pid))
-	r.must(restore.ActLock, restore.ActInhibit)
-	p, err := newMemberDirs(r.member, r.run)
+// runAs starts a process with the name of a component, and writes a manifest for it.
+func runAs(t *testing.T, dir, component string, open ...*os.File) (pid int) {
+	t.Helper()
+	seconds := fmt.Sprint("600.", os.Getpid()) // no other process has this command line
+	c := &exec.Cmd{Path: "/bin/sleep", Args: []string{component, seconds}, ExtraFiles: open}
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = c.Process.Kill()
+		_ = c.Wait() // it was killed
+	})
+	text := fmt.Sprintf("kind: Pod\nspec: {containers: [{command: [%s, '%s']}]}\n", component, seconds)
+	if err := os.WriteFile(filepath.Join(dir, component+".yaml"), []byte(text), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	return c.Process.Pid
+}
+
+// A kubelet that has reached no API server stops no pod. requorum ends etcd and its clients, and no other program.
+func TestPodsEndWithoutKubelet(t *testing.T) {
+	r, dir, _ := newPods(t)
+	db, err := os.Open(filepath.Join(r.member.DataDir, "member", "snap", "db"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := (staticPod{p, r.member.Service.StaticPod}).awaitEnd(t.Context(), 0, time.Minute); err != nil {
-		t.Error(err)
+	defer db.Close()
+	etcd, server, other := runAs(t, dir, "etcd", db), runAs(t, dir, "kube-apiserver"), runAs(t, dir, "etcd")
+	if err := syscall.Kill(server, syscall.SIGSTOP); err != nil { // it hangs
+		t.Fatal(err)
+	}
+	r.must(restore.ActLock, restore.ActInhibit, restore.ActStop)
+	if isAlive(etcd) || isAlive(server) || !isAlive(other) {
+		t.Errorf("alive: etcd %v, the API server %v, another etcd %v", isAlive(etcd), isAlive(server), isAlive(other))
+	}
+	if signal := stopSignal(restore.Process{Command: "tar"}, nil, time.Hour); signal != 0 {
+		t.Errorf("another reader of the data dir gets signal %d", signal)
 	}
 }
 
-// A kubelet that has reached no API server leaves the containers running, so the advice is a command that stops them
-// all.
-func TestAdviceStopsContainers(t *testing.T) {
-	r, _, _ := newPods(t)
+func TestRollbackOfInterruptedPodStop(t *testing.T) {
+	r, dir, files := newPods(t)
+	etcd := r.useDatabase()
 	r.must(restore.ActLock, restore.ActInhibit)
-	p, err := newMemberDirs(r.member, r.run)
-	if err != nil {
+	if err := r.pod().noteStopping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	const want = "crictl stop $(crictl ps -q --label io.kubernetes.pod.namespace=kube-system " +
-		"--name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$')"
-	if got := (staticPod{memberDirs: p, manifest: r.member.Service.StaticPod}).stopAdvice(); !strings.Contains(
-		got, want) {
-		t.Errorf("the advice is %q, without %q", got, want)
+	if err := etcd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	r.must(restore.ActAllow, restore.ActStart, restore.ActResume)
+	expect(t, "rolled back", dir, files)
+}
+
+func (r *rig) pod() staticPod {
+	r.t.Helper()
+	p, err := newMemberDirs(r.member, r.run)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return staticPod{p, r.member.Service.StaticPod}
+}
+
+func TestKubeletIsRestartedOnlyForADelayedPod(t *testing.T) {
+	r, dir, _ := newPods(t)
+	restarted := filepath.Join(t.TempDir(), "restarted")
+	fakeProgram(t, "systemctl", `case "$*" in *"restart kubelet") touch `+restarted+";; esac")
+	runAs(t, dir, "kube-scheduler")
+	for _, name := range []string{"kube-scheduler.yaml", "etcd.yaml"} {
+		if err := r.pod().start(t.Context(), filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(restarted); (err == nil) != (name == "etcd.yaml") {
+			t.Errorf("after the start of %s, the kubelet was restarted: %v", name, err == nil)
+		}
+	}
+}
+
+func TestPodExits(t *testing.T) {
+	r, _, _ := newPods(t)
+	logs := t.TempDir()
+	dir := filepath.Join(logs, "kube-system_etcd-cp1_e948", "etcd")
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/4.log", []byte("panic"), 0o600),
+		os.WriteFile(dir+"/5.log", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if exits, log := r.pod().countExits(t.Context(), logs); exits != 5 || log != dir+"/4.log" {
+		t.Errorf("%d exits by %s, want 5", exits, log)
+	}
+	r.useDatabase()
+	if exits, _ := r.pod().countExits(t.Context(), logs); exits != 0 {
+		t.Errorf("an etcd that runs has %d exits, and so counts as crashing", exits)
 	}
 }
 

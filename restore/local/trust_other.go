@@ -18,3 +18,5 @@ func (process) unit() string { return "" }
 func (process) serves(context.Context, string) bool { return false }
 
 func (account) openAsUser(string) (*os.File, error) { return nil, errOtherUser }
+
+func hasOtherNamespace(int, string) bool { return false }

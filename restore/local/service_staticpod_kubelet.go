@@ -1,0 +1,176 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/restore"
+)
+
+// This file handles a kubelet that does not follow its manifests at once.
+
+const (
+	// kubeletNotice is how long the kubelet gets to notice that a manifest is gone, so that it restarts nothing.
+	kubeletNotice = time.Second
+	// etcdGrace is how long etcd may take to shut down. It is the default of Kubernetes.
+	etcdGrace = 30 * time.Second
+	// startPatience is how long the kubelet may take to start a pod. Its shortest back-off is 10 s.
+	startPatience = 5 * time.Second
+	// podLogs has a file NAMESPACE_POD-NODE_UID/CONTAINER/RESTARTS.log for the last runs of each container.
+	podLogs = "/var/log/pods"
+)
+
+// awaitEnd ends the pods whose manifests are held, and waits for that. The kubelet alone is not enough: it stops no pod
+// until it has reached an API server once, and it waits 30 s for an API server that hangs without its etcd.
+func (s staticPod) awaitEnd(ctx context.Context) error {
+	patience := max(podTimeout, s.member.Service.Timeout)
+	sent := map[int]syscall.Signal{}
+	for begun := time.Now(); ; {
+		u, err := s.findProcesses(ctx)
+		if err != nil {
+			return err
+		}
+		pods, err := s.heldProcesses(u.ports)
+		if err != nil {
+			return err
+		}
+		u.processes = slices.DeleteFunc(u.processes, func(p restore.Process) bool {
+			return slices.ContainsFunc(pods, func(o restore.Process) bool { return o.PID == p.PID })
+		})
+		u.processes = append(u.processes, pods...)
+		waited := time.Since(begun)
+		switch {
+		case u.stopped():
+			return nil
+		case waited > patience:
+			return s.hostError(restore.HostRunning, "end that process, and run the same command again",
+				"%s after its manifest was moved away: %s", patience, u)
+		}
+		for _, p := range u.processes {
+			if signal := stopSignal(p, pods, waited); signal != 0 && signal != sent[p.PID] {
+				sent[p.PID] = signal
+				_ = syscall.Kill(p.PID, signal) // a process that stays is reported above
+			}
+		}
+		if err := clock.Sleep(ctx, podPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// stopSignal returns the signal for a process of the pods or a user of the data dir, or 0. Only etcd has data to save.
+func stopSignal(p restore.Process, pods []restore.Process, waited time.Duration) syscall.Signal {
+	etcd := isEtcd(p.Command)
+	switch {
+	case waited < kubeletNotice, !etcd && !slices.Contains(pods, p), hasOtherNamespace(p.PID, "net"):
+		return 0
+	case etcd && waited < etcdGrace:
+		return syscall.SIGTERM
+	}
+	return syscall.SIGKILL
+}
+
+// heldProcesses returns the processes of the held manifests. An etcd must also have one of the member's ports, because
+// two servers with their settings in the environment have the same command line.
+func (s staticPod) heldProcesses(ports []restore.Port) ([]restore.Process, error) {
+	held, err := s.heldCompanions()
+	if err != nil {
+		return nil, err
+	}
+	var pods []pod
+	for _, h := range append(held, s.manifest) {
+		if p, err := readPod(s.heldPath(h)); err == nil {
+			pods = append(pods, p)
+		}
+	}
+	found, err := findPods(pods...)
+	return slices.DeleteFunc(found, func(p restore.Process) bool {
+		return isEtcd(p.Command) && !slices.ContainsFunc(ports, func(port restore.Port) bool { return port.PID == p.PID })
+	}), err
+}
+
+// findPods returns the first containers of pods in the host's network. A cluster inside containers, such as one of
+// kind, can have the same command lines.
+func findPods(pods ...pod) ([]restore.Process, error) {
+	found, err := findPrograms(func(argv []string) string {
+		for _, p := range pods {
+			if p.isFirstContainer(argv) {
+				return "is what " + p.Metadata.Name + "'s manifest starts"
+			}
+		}
+		return ""
+	})
+	return slices.DeleteFunc(found, func(p restore.Process) bool { return hasOtherNamespace(p.PID, "net") }), err
+}
+
+// start moves a manifest back, and restarts the kubelet if the pod does not start. The kubelet delays a container that
+// has crashed by up to five minutes, also if its manifest was away, and forgets that only by a restart. Running
+// containers are not affected. Without the systemd unit, the pod starts when the delay ends.
+func (s staticPod) start(ctx context.Context, manifest string) error {
+	if err := s.moveBack(manifest); err != nil {
+		return err
+	}
+	p, err := readPod(manifest)
+	if err != nil || !s.controlKubelet(ctx, "is-active") {
+		return err
+	}
+	for begun := time.Now(); time.Since(begun) < startPatience; {
+		if runs, err := s.runs(p); runs || err != nil {
+			return err
+		}
+		if err := clock.Sleep(ctx, podPoll); err != nil {
+			return err
+		}
+	}
+	s.controlKubelet(ctx, "restart")
+	return context.Cause(ctx)
+}
+
+// controlKubelet reports whether a command of systemctl succeeds for the kubelet's unit.
+func (s staticPod) controlKubelet(ctx context.Context, verb string) bool {
+	_, err := s.runProgram(ctx, s.timeout(), "systemctl", "--no-ask-password", verb, "kubelet")
+	return err == nil
+}
+
+// runs reports whether a pod has a process.
+func (s staticPod) runs(p pod) (bool, error) {
+	found, err := findPods(p)
+	if err == nil && len(found) == 0 && p.etcd() != nil { // a shell may have started it
+		found, err = s.processes()
+	}
+	return len(found) > 0, err
+}
+
+// countExits returns how often etcd's container has ended, and its last log below logs. The kubelet counts for the
+// pod's whole life, so the result is 0 while etcd runs, and if that is unknown.
+func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log string) {
+	p, err := readPod(s.manifest)
+	if err != nil || p.etcd() == nil {
+		return 0, ""
+	}
+	dir := filepath.Join(logs, cmp.Or(p.Metadata.Namespace, "default")+"_"+p.Metadata.Name)
+	files, _ := filepath.Glob(filepath.Join(globQuote(dir)+"-*", globQuote(p.etcd().Name), "*.log")) // it is quoted
+	var newest time.Time
+	for _, file := range files {
+		restarts, err := strconv.Atoi(strings.TrimSuffix(filepath.Base(file), ".log"))
+		// An empty log is that of a container that is about to start.
+		if info, serr := os.Stat(file); err == nil && serr == nil && info.Size() > 0 && !info.ModTime().Before(newest) {
+			exits, log, newest = restarts+1, file, info.ModTime()
+		}
+	}
+	if runs, err := s.runs(p); runs || err != nil {
+		return 0, ""
+	}
+	if ports, err := listening(ctx, nil, s.member.PeerURL, s.member.ClientURL); len(ports) > 0 || err != nil {
+		return 0, "" // this user may not see the process
+	}
+	return exits, log
+}
