@@ -28,17 +28,13 @@ func TestFirstHour(t *testing.T) {
 }
 
 // runFirstHour checks that on a fresh Debian, install and one command lead to a proven backup and to a configuration
-// with all members, which run as systemd units and as a static pod. It returns the host, on which the service continues
-// with what root has created.
+// with all members, which run as systemd units. It returns the host, on which the service continues with what root has
+// created.
 func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string)) *debian {
 	s, hosts := newDebians(t, 3)
-	hosts[0].installUnit(t, hosts)
-	hosts[1].installUnit(t, hosts)
-	pod := hosts[2].pods(t, hosts, "new")["etcd.yaml"]
-	// as the units have it
-	pod = strings.Replace(pod, "--logger=zap", "--logger=zap\n    - --initial-cluster-token=old", 1)
-	hosts[2].file(t, manifests+"/etcd.yaml", pod, 0o600)
-	hosts[2].runKubelet(t)
+	for _, h := range hosts {
+		h.installUnit(t, hosts)
+	}
 	client := s.client(t, s.hosts...)
 	s.serves(t, client)
 	etcdtest.MustFill(t, client, etcdtest.FillOptions{Keys: 500})
@@ -66,7 +62,6 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 	for _, want := range []string{
 		"\n    members:\n", "host: ssh://root@" + hosts[1].addr, "host: ssh://root@" + hosts[2].addr,
 		"service: {systemd: etcd}",
-		"service: {static_pod: " + manifests + "/etcd.yaml}",
 	} {
 		if !strings.Contains(configuration, want) {
 			t.Errorf("the configuration lacks %q", want)

@@ -139,6 +139,7 @@ run_machine() {
 	start_sshd
 	start_containerd "$(number "$1")"
 	[ -e /root/kubeadm.yaml ] || write_kubeadm_config
+	write_systemctl
 	touch up
 	run_kubelet
 }
@@ -230,6 +231,20 @@ write_kubeadm_config() {
 		controllerManager: {extraArgs: [$patient]}
 		scheduler: {extraArgs: [$patient]}
 	END
+}
+
+# write_systemctl writes a systemctl that can only report and restart the kubelet of run_kubelet.
+write_systemctl() {
+	cat >/usr/local/bin/systemctl <<-'END'
+		#!/bin/sh
+		case "$*" in
+		*"is-active kubelet") kill -0 "$(cat /run/kubelet.pid)" ;;
+		*"restart kubelet") old=$(cat /run/kubelet.pid); kill "$old"
+		  timeout 60 sh -c "while grep -qx $old /run/kubelet.pid; do sleep 0.1; done" ;;
+		*) echo "this machine has no systemd" >&2; exit 1 ;;
+		esac
+	END
+	chmod +x /usr/local/bin/systemctl
 }
 
 # run_kubelet does what kubeadm's systemd unit does. While /run/no-kubelet exists, it starts no kubelet.
