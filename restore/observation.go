@@ -187,6 +187,9 @@ func (o *observation) addHostAnswer(m Placed, s State) {
 	now := o.states[m.Name]
 	now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports, now.Answer = s.Active, s.StatusOutput, s.Exits,
 		s.Running, s.Ports, s.Answer
+	if now.LastWrite.IsZero() { // its first start may have been since
+		now.Exists, now.LastWrite = s.Exists, s.LastWrite
+	}
 	o.states[m.Name] = now
 	for _, p := range s.Running {
 		if !slices.Contains(o.pids[m.Name], p.PID) {
@@ -282,6 +285,8 @@ func (r *restoration) voterOf(m Placed, o *observation) voter {
 		if err := o.errorAt(m.ClientURL); v.quorum == QuorumUnknown && err != nil {
 			v.why = fmt.Sprintf("%v; on its own host: %s", err, s.Answer.Detail)
 		}
+	case s.Exits > 0 && s.Exists && s.LastWrite.IsZero() && len(s.Running)+len(s.Ports) == 0:
+		v.quorum, v.why = QuorumNo, "its etcd has ended without a raft log"
 	case inspected:
 		v.why, v.electing = "its service is active, but no etcd answers", true
 	case o.errs[m.Name] != nil:

@@ -27,6 +27,18 @@ func ReadMembers(path string) (members []ListedMember, err error) {
 	return members, err
 }
 
+// IsBlank reports whether a database file is what an etcd leaves that found no cluster to join at its first start.
+func IsBlank(path string) (blank bool) {
+	const maxPages = 8
+	err := withPages(path, func(p *pages, buckets map[string]bucket) error {
+		_, hasKeys := buckets[string(schema.Key.Name())]
+		_, hasMembers := buckets[string(schema.Members.Name())]
+		blank = !hasKeys && !hasMembers && p.pages <= maxPages
+		return nil
+	})
+	return blank && err == nil
+}
+
 func (p *pages) readMembers(buckets map[string]bucket) (members []ListedMember, err error) {
 	err = p.eachRow(buckets, schema.Members.Name(), func(k, v []byte) error {
 		var m ListedMember

@@ -44,7 +44,7 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		return nil // no member
 	}
 	info, err := os.Stat(p.dbPath(unit))
-	if isMissing(err) {
+	if isMissing(err) || p.hasNeverJoined(unit, wal) {
 		if s.Before != "" && mayHaveChanges(ctx, wal) {
 			s.Unsavable = "a raft log whose database is missing"
 		}
@@ -101,6 +101,12 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	}
 	s.Log = l
 	return nil
+}
+
+// hasNeverJoined reports whether etcd has left only a blank database, which is no damaged member.
+func (p *memberDirs) hasNeverJoined(unit, wal string) bool {
+	_, err := os.Lstat(wal)
+	return isMissing(err) && p.checkDB(unit) == nil && dbfile.IsBlank(p.dbPath(unit))
 }
 
 // The files of etcd that are read, or have no data of their own: below its directory member, and in that of the log.
