@@ -109,6 +109,9 @@ linters:
           files: ["${base-path}/restore/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/files$
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/kubeadm$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/unnamed$
             - github.com/requorum/requorum/internal/printed$
@@ -137,6 +140,9 @@ linters:
           files: ["${base-path}/restore/*/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/files$
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/kubeadm$
             - github.com/requorum/requorum/internal/etcdflags$
             - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
@@ -250,6 +256,7 @@ linters:
           files: ["${base-path}/drills/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/kubeadm$
             - github.com/requorum/requorum/internal/printed$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/owner$
@@ -308,6 +315,7 @@ linters:
           files: ["${base-path}/internal/config/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/files$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
@@ -551,6 +559,39 @@ linters:
             - github.com/requorum/requorum/internal/podscope$
             - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/restore$
+        files:
+          list-mode: strict
+          files: ["${base-path}/internal/files/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/unnamed$
+            - github.com/requorum/requorum/storage/catalog$
+        kubeadm:
+          list-mode: strict
+          files: ["${base-path}/internal/kubeadm/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/files$
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/storage/catalog$
+            - go.yaml.in/yaml
+        putfiles:
+          list-mode: strict
+          files: ["${base-path}/internal/putfiles/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/files$
+            - github.com/requorum/requorum/internal/kubeadm$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/state$
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/storage/catalog$
         saved:
           list-mode: strict
           files: ["${base-path}/internal/saved/**", "!$test"]
@@ -690,6 +731,8 @@ linters:
           files: ["${base-path}/internal/setup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/kubeadm$
             - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/loopback$
             - github.com/requorum/requorum/internal/setting$

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -46,4 +48,17 @@ func (r *backupRun) readFacts(ctx context.Context, report dbfile.Report) catalog
 		r.warn("%s", w)
 	}
 	return facts
+}
+
+// readFiles returns the files to store, and lists them in the manifest.
+func (r *backupRun) readFiles(ctx context.Context, m *catalog.Manifest) map[string][]byte {
+	if r.Files == nil {
+		return nil
+	}
+	files, failed := r.Files(ctx)
+	m.Files, m.MissingFiles = slices.Sorted(maps.Keys(files)), slices.Sorted(maps.Keys(failed))
+	for _, path := range m.MissingFiles {
+		r.warn("the file %s is not stored: %v", path, failed[path])
+	}
+	return files
 }

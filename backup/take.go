@@ -39,6 +39,9 @@ type TakeOptions struct {
 	Repository *repository.Repository
 	Spool      Spool
 	Agents     Agents
+	// Files returns the contents of the files to store, and why others are missing, both by path. It can be nil. Import
+	// ignores it.
+	Files func(ctx context.Context) (map[string][]byte, map[string]error)
 
 	Prove  bool            // compare with the HashKV of a follower before the backup exists
 	Idle   time.Duration   // the longest time without data from the member; 0 means cluster.DefaultIdle
@@ -211,6 +214,7 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 		}
 	}
 	facts = r.readFacts(ctx, report)
+	facts.Files = r.readFiles(ctx, &manifest)
 	r.compareKeys(previous, manifest.Keys)
 	manifest.Moments = r.joinMoments(source, previous, manifest)
 	return manifest, facts, ctx.Err()

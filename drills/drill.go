@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
@@ -456,6 +457,13 @@ func (d *drill) recordRestore(r restore.Report) {
 		m := Member{Name: p.Name, ClientURL: p.ClientURL, Hash: "unknown"}
 		m.setProof(r)
 		d.report.Members = append(d.report.Members, m)
+	}
+	for _, c := range d.plan.Checks {
+		if c.Name == kubeadm.KeysCheck && c.Status == restore.CheckOK {
+			d.addEvidence("check", c.Detail)
+		} else if c.Name == kubeadm.KeysCheck {
+			d.report.Notes = append(d.report.Notes, c.Detail)
+		}
 	}
 	data, hash := d.manifest.Data, d.manifest.HashKV
 	d.addEvidence("fetch", fmt.Sprintf("%d stored bytes, %d of the database, sha256 %s: as the manifest says",

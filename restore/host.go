@@ -4,6 +4,9 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"github.com/requorum/requorum/internal/files"
+	"github.com/requorum/requorum/internal/kubeadm"
 )
 
 // A Host is a machine with members. Every request is about one member and contains all that the host needs. Requests
@@ -67,6 +70,9 @@ type InspectRequest struct {
 	Entry uint64 `json:"entry,omitempty"`
 	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
 	Ask bool `json:"ask,omitempty"`
+	// File and ControlPlane each ask for nothing but the field of [State] with their name.
+	File         string `json:"file,omitempty"`
+	ControlPlane bool   `json:"control_plane,omitempty"`
 }
 
 // Action is what a host does with one member.
@@ -102,6 +108,8 @@ type ApplyRequest struct {
 	TakeOver string `json:"take_over,omitempty"`
 	// Gone, with ActLock, is the token of an owner whose own machine has proven it gone: its lock counts as dead.
 	Gone string `json:"gone,omitempty"`
+	// File, in the place of an action, is written. That needs no lock.
+	File *files.File `json:"file,omitempty"`
 }
 
 // An Owner is the process that works on a run. Token distinguishes two processes that work on the same run: after a
@@ -223,6 +231,9 @@ type State struct {
 	// Listed are the voting members that the member's database names, with Deep.
 	Listed []ListedMember `json:"listed,omitempty"`
 	Answer *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
+	// These two contain private keys, and are only set on request.
+	File         *files.File   `json:"file,omitempty"`
+	ControlPlane *kubeadm.Host `json:"control_plane,omitempty"`
 }
 
 // A HostAnswer is what a member's etcd answered on its own host.

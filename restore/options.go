@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -75,6 +76,9 @@ type Options struct {
 	Askable func(plan Plan) error
 	// Confirm shows the plan and asks whether to execute it. nil means yes.
 	Confirm func(ctx context.Context, plan Plan) (bool, error)
+
+	// ControlPlane allows hosts whose certificates and keys do not fit a state of Kubernetes.
+	ControlPlane kubeadm.Answers
 
 	// Elsewhere, if set, is another cluster, of which this one becomes a copy.
 	Elsewhere *Elsewhere

@@ -292,7 +292,11 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	if err := r.planAgents(ctx, plan, p); err != nil {
 		return err
 	}
-	refusals := slices.Clone(g.open)
+	unfit, err := r.compareControlPlane(ctx, plan, g, p.path, report)
+	if err != nil {
+		return err
+	}
+	refusals := slices.Concat(g.open, unfit)
 	if !g.src.listsMembers() {
 		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
 	}

@@ -187,7 +187,7 @@ func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (
 // repeatFlags returns the answers as flags, for commands that are printed.
 func (r *restoration) repeatFlags() []string {
 	a := r.answers
-	var flags []string
+	flags := r.ControlPlane.Flags()
 	add := func(flag string, values ...string) {
 		for _, v := range values {
 			flags = append(flags, printed.Command(flag, v))

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/claim"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/progress"
 	"github.com/requorum/requorum/internal/state"
@@ -98,8 +99,10 @@ func (r *restoration) openInSpool(ctx context.Context, run string, src *database
 		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
 			"or choose another spool_dir", r.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
 	}
+	selected := r.selection()
+	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)
 	db, err := state.Open(ctx, state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
-		state.OpenOptions{Progress: r.Progress, Select: r.selection()})
+		state.OpenOptions{Progress: r.Progress, Select: selected})
 	if err != nil {
 		return fail(err)
 	}

@@ -132,8 +132,8 @@ func (t *target) take(ctx context.Context, repo *repository.Repository, f takeFl
 	}
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: t.cluster.Name, Client: client, Configured: t.configured(), Repository: repo, Spool: t.spool(),
-		Agents: facts,
-		Prove:  f.prove, Idle: time.Duration(t.cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.held,
+		Agents: facts, Files: t.collectFiles,
+		Prove: f.prove, Idle: time.Duration(t.cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.held,
 		Moments: f.moments,
 		Run:     f.run, ID: f.id, Command: t.command(),
 		Version: version, Host: hostname(), User: username(), Progress: reporter, Log: t.log(),

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +13,11 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/owner"
 	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/putfiles"
 	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 func newConfigRecoverCommand(a *app) *cobra.Command {
@@ -22,7 +28,8 @@ func newConfigRecoverCommand(a *app) *cobra.Command {
 		Short: "Write the configuration back from the newest backup in a store",
 		Long: `On a fresh machine that has nothing but the bucket's URL, its credentials and the age key:
 reads the newest manifest of CLUSTER and writes the configuration that it keeps. Secrets are not
-in it; the file says which ones to fill in. Commands and templates need --identity-file. If the
+in it; the file says which ones to fill in. Commands and templates need --identity-file, which
+becomes identity_file. With it, a kubeadm cluster without members gets them from the backup. If the
 store at URL is not among its stores, it is added. No other store is asked. Whoever can write to
 the store could have written the file: read it before you use it.`,
 		Args: a.exactArgs("CLUSTER"),
@@ -63,15 +70,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if err != nil {
 		return err
 	}
-	text, missing, err := config.FromManifest(m.Config)
-	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
-	if err == nil && !setup.UsesStores(recovered, t.cfg) {
-		if m.Config, err = t.cfg.AddStores(m.Config, t.cluster.Name); err == nil {
-			a.printNote("warning: the store with this backup was not among its stores, and is added as " +
-				"recovered; look through them before the next backup")
-			text, missing, err = config.FromManifest(m.Config)
-		}
-	}
+	text, missing, err := t.recoverText(ctx, repo, m, to)
 	if err != nil {
 		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
 	}
@@ -96,6 +95,67 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if to != "-" {
 		a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
 		a.printNote("next, when you have read it: %s", printed.Command("requorum", "-c", to, "config", "check"))
+		if len(m.Files) > 0 {
+			a.printNote("or, on new machines: %s", printed.Command("requorum", "-c", to, "restore-files", m.Cluster))
+		}
 	}
 	return nil
+}
+
+// recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
+func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m catalog.Manifest,
+	to string) (text []byte, missing []string, err error) {
+	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
+		if info, err := os.Stat(string(t.cluster.IdentityFile)); err == nil && info.Mode().IsRegular() { // no pipe
+			keys["identity_file"] = strings.ReplaceAll(string(t.cluster.IdentityFile), "$", "$$")
+		}
+		if keys["members"] == nil {
+			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
+				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
+			}
+		}
+	})
+	if err == nil {
+		text, missing, err = config.FromManifest(raw)
+	}
+	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
+	if err != nil || setup.UsesStores(recovered, t.cfg) {
+		return text, missing, err
+	}
+	var dropped []string
+	if raw, err = t.cfg.AddStores(raw, t.cluster.Name); err == nil {
+		raw, dropped, err = config.DropUnplacedStores(raw, os.LookupEnv)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	t.printNote("warning: the store with this backup was not among its stores, and is added as recovered; look " +
+		"through them before the next backup")
+	for _, name := range dropped {
+		t.printNote("warning: store %s is left out, because the variables of its place are not set", printed.Line(name))
+	}
+	return config.FromManifest(raw)
+}
+
+// recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API
+// servers are registered in it.
+func (t *target) recoverMembers(ctx context.Context, repo *repository.Repository, m catalog.Manifest,
+	top, keys map[string]any) error {
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: m.ID, Whole: true})
+	if err != nil {
+		return err
+	}
+	defer finder.Close()
+	facts, err := repo.Facts(ctx, point.Backup, m)
+	isAPIServers := func(l catalog.LeasedPrefix) bool { return strings.Contains(l.Prefix, "/masterleases/") }
+	if err != nil || !slices.ContainsFunc(facts.Leased, isAPIServers) {
+		return err
+	}
+	c, err := putfiles.ReadKubeadm(ctx, finder, point, facts.Files)
+	if c != nil {
+		setup.AddKubeadm(top, keys, c, m)
+		t.printNote("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
+			"tls, without serve and election")
+	}
+	return err
 }

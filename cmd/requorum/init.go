@@ -163,6 +163,9 @@ func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) er
 		a.printNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
 			"can read them.", keyFile)
 	}
+	if warning := d.Warning(); warning != "" {
+		a.printNote("warning: %s", warning)
+	}
 	service := setup.ServiceFor(a.configFile)
 	if service != nil {
 		if err := service.CreateStores(d.Stores); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -22,6 +23,7 @@ type restoreFlags struct {
 	fenced            []string
 	replaceHealthy    string
 	otherCluster      bool
+	controlPlane      kubeadm.Answers
 	discardWrites     bool
 	targetVersion     string
 	patroniSync       string
@@ -57,6 +59,11 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.openPaused, "open-paused", false,
 		"pause Patroni scopes that are not configured, until patronictl resume")
 	f.addKeyAnswers(flags)
+	flags.BoolVar(&f.controlPlane.OtherCA, "other-ca", false, "allow that Kubernetes has another CA on the hosts")
+	flags.BoolVar(&f.controlPlane.OtherServiceAccountKey, "other-service-account-key", false,
+		"allow that Kubernetes rejects the service-account tokens of the backup")
+	flags.BoolVar(&f.controlPlane.MissingKeys, "missing-encryption-keys", false,
+		"allow that Kubernetes cannot decrypt some objects")
 	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,
 		"how long to wait for the agents (default the longest deadline of the configured ones)")
 }

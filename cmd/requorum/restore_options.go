@@ -48,7 +48,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 	o := restore.Options{
 		Cluster: t.cluster.Name, Members: members, Repository: repo, Owner: runOwner(), Elsewhere: f.elsewhere,
 
-		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced,
+		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced, ControlPlane: f.controlPlane,
 		ReplaceHealthy: f.replaceHealthy, OtherCluster: f.otherCluster, DiscardWrites: f.discardWrites,
 		DiscardBackups: f.discardBackups, Resume: f.resume, TakeOver: f.takeOver,
 		TargetVersion: cmp.Or(f.targetVersion, string(t.cluster.TargetVersion)),

@@ -106,6 +106,9 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	line("sha256", "%s raw", m.Data.SHA256)
 	line("", "%s stored", m.Data.StoredSHA256)
 	line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
+	for _, path := range m.Files {
+		line("file", "%s", path)
+	}
 	for _, p := range m.Proofs {
 		if p.OK {
 			line("check", "ok  %s (%s) %s", p.Name, printed.Plain(p.Where), p.Detail)

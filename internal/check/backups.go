@@ -73,6 +73,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.statuses), c)
 			c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
 		}
+		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
+		s.MissingFiles = m.MissingFiles
 		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
 			c.add(health.NewFinding(problem.Warning, health.Stores, wrong, "requorum config check"))
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/files"
 	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/setting"
 )
@@ -107,6 +108,7 @@ func (k *checker) cluster(key string, cl *Cluster) {
 		k.ObjectPath(key+".path", cl.Path)
 	}
 	k.recipients(key+".recipients", cl.Recipients)
+	k.files(key+".files", cl)
 	k.schedules(key, cl)
 	if cl.Retention != nil {
 		k.retention(key+".retention", *cl.Retention)
@@ -127,6 +129,21 @@ func (k *checker) cluster(key string, cl *Cluster) {
 	k.agents(key, cl)
 	k.Private(key+".identity_file", cl.IdentityFile)
 	k.Private(key+".drill_signing_key_file", cl.DrillSigning)
+}
+
+func (k *checker) files(key string, cl *Cluster) {
+	k.Distinct(setting.Texts(cl.Files), setting.Item(key), "the file")
+	for i, path := range cl.Files {
+		if item := setting.Item(key)(i); path == "" && !k.Wrong(item) {
+			k.Add(item, "it is empty", "write the path of a file")
+		}
+	}
+	if len(cl.Files) > files.MaxCount {
+		k.Add(key, fmt.Sprintf("there are more than %d files", files.MaxCount), "list only certificates, keys and settings")
+	}
+	if len(cl.Files) > 0 && len(cl.Recipients) == 0 {
+		k.Warn(key, "they are not stored, because the backups are not encrypted", "add recipients")
+	}
 }
 
 func (k *checker) recipients(key string, list []Recipient) {

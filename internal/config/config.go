@@ -57,6 +57,7 @@ type Cluster struct {
 	Path          string      `yaml:"path" default:"(the cluster's name)"`
 	Recipients    []Recipient `yaml:"recipients"`
 	IdentityFile  File        `yaml:"identity_file"`
+	Files         []HostPath  `yaml:"files"`
 	Schedules     Schedules   `yaml:"schedules"`
 	Snapshot      Snapshot    `yaml:"snapshot"`
 	Capture       Duration    `yaml:"capture"`

@@ -11,8 +11,8 @@ import (
 
 // Elsewhere returns the cluster that a restore of the cluster of builds under another name. If the name is not
 // configured, the result is a copy of that cluster with its own path, the members in file, and their client URLs as
-// endpoints. It has no agents, because those stay with the old cluster. file contains only the key members. lookup is
-// that of [Load].
+// endpoints. It has no agents and files, because those stay with the old cluster. file contains only the key members.
+// lookup is that of [Load].
 func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (string, bool)) (*Cluster, error) {
 	if configured, ok := c.Clusters[name]; ok {
 		switch {
@@ -44,7 +44,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 		return nil, err
 	}
 	to := *of
-	to.Name, to.Path, to.Members, to.Agents, to.Endpoints = name, name, members, nil, nil
+	to.Name, to.Path, to.Members, to.Agents, to.Endpoints, to.Files = name, name, members, nil, nil, nil
 	for _, m := range members {
 		to.Endpoints = append(to.Endpoints, m.ClientURL)
 	}

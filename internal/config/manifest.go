@@ -222,7 +222,7 @@ func FromManifest(raw json.RawMessage) (file []byte, missing []string, err error
 
 // recovery builds the recovered file, and collects which secrets, files and variables it needs.
 type recovery struct {
-	missing, files, variables, commands, addresses []string
+	missing, files, variables, commands, addresses, stored []string
 }
 
 func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
@@ -260,6 +260,8 @@ func (w *recovery) node(v any, t reflect.Type, key string) *yaml.Node {
 		switch item := v + " (" + key + ")"; {
 		case t == reflect.TypeFor[File]():
 			w.files = append(w.files, item)
+		case filesKey.MatchString(key):
+			w.stored = append(w.stored, v)
 		case commandKey.MatchString(key):
 			w.commands = append(w.commands, item)
 		case strings.Contains(v, "://") || addressKey.MatchString(key):
@@ -325,6 +327,7 @@ func (w *recovery) head() string {
 		items []string
 	}{
 		{"Commands that requorum would run:", w.commands},
+		{"Files that backups would read, and restore-files would write, on the hosts:", w.stored},
 		{"Addresses that it would contact:", w.addresses},
 		{"Secrets to fill in (--identity-file recovers commands and templates of encrypted backups):", w.missing},
 		{"Files that must be there (relative ones beside this file):", shortenList(w.files)},

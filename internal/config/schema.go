@@ -134,6 +134,9 @@ func typeName(t reflect.Type) string {
 }
 
 func plural(name string) string {
+	if noun, place, found := strings.Cut(name, " on "); found {
+		return plural(noun) + " on " + place
+	}
 	if strings.HasSuffix(name, "x") {
 		return name + "es"
 	}

@@ -17,6 +17,7 @@ import (
 var (
 	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump|listen)(\[\d+\])?$`)
 	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$`)
+	filesKey    = regexp.MustCompile(`\.files(\[\d+\])?$`)
 	templateKey = regexp.MustCompile(`\.webhook\.template$`)
 	onlyProgram = regexp.MustCompile(`^[\w/.-]+$`)
 )

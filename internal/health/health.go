@@ -31,6 +31,7 @@ const (
 	WentBack      = "went_back"       // the cluster lacks what its latest backup has
 	Capture       = "capture"         // changes are not stored
 	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
+	Files         = "files"           // the newest backup lacks configured files
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
@@ -52,7 +53,7 @@ const (
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
 	Leaders, Rebuilt, Diverged, WentBack,
-	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
+	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
 }
 
 // A Finding is a problem with what it is about. Its Name is one of Names.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -22,6 +23,7 @@ type Stored struct {
 	LastDrill    time.Time // or zero
 	LastDrillErr error     // why it is unknown
 	Changes      Changes   // zero without capture
+	MissingFiles []string  // of the newest backup
 }
 
 // Changes is what is known of the captured changes.
@@ -82,6 +84,10 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	j.badBackups()
 	j.age()
 	j.gaps()
+	if len(s.MissingFiles) > 0 {
+		j.add(problem.Warning, Files, "", "the newest backup lacks "+printed.Line(strings.Join(s.MissingFiles, ", ")),
+			"to see why: requorum show "+name+" latest")
+	}
 	j.verification()
 	j.drills()
 	j.restores()

@@ -116,6 +116,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (service.Cluster, error)
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}
+			found.MissingFiles = s.MissingFiles
 			found.Changes = health.Changes{Stored: s.Captured, Began: s.CaptureBegan, Ranges: s.Ranges}
 			if now.Sub(s.Starting) < 2*time.Duration(cl.Capture)+capturePatience { // the cluster may have been idle
 				found.Changes.Stored = now

@@ -134,7 +134,9 @@ type Stored struct {
 	Ranges  catalog.Ranges // the revisions that Backups contain
 	History *History       // nil: unknown
 	Agents  []AgentState   // in the newest backup; nil: unknown, or no agent is configured
-	newest  string         // the backup of Agents
+	// MissingFiles are the configured files that the newest backup lacks.
+	MissingFiles []string
+	newest       string // the backup of Agents
 
 	// With capture: the last moment at which everything was known to be stored, and when the oldest stream began.
 	Captured, CaptureBegan time.Time

@@ -138,21 +138,25 @@ func (s *Stored) readRanges(ctx context.Context, repo *repository.Repository) {
 	}
 }
 
-// readAgents reads the agents in the newest backup, unless an earlier listing did.
+// readAgents reads the agents and the missing files of the newest backup, unless an earlier listing did.
 func (s *Stored) readAgents(ctx context.Context, repo *repository.Repository, old *Stored) {
 	newest := s.newestGood()
 	if newest == nil {
 		return
 	}
 	s.newest = newest.ID
-	if old != nil && old.newest == s.newest {
-		s.Agents = old.Agents
-		return
+	if old != nil {
+		if s.MissingFiles = old.MissingFiles; old.newest == s.newest {
+			s.Agents = old.Agents
+			return
+		}
 	}
 	m, err := repo.Manifest(ctx, *newest)
 	if err != nil {
+		s.newest = "" // the next listing tries again
 		return
 	}
+	s.MissingFiles = m.MissingFiles
 	facts, err := repo.Facts(ctx, *newest, m)
 	if err != nil { // the backup may be encrypted, and serve may not have the key
 		return

@@ -29,6 +29,8 @@ type Cluster struct {
 	reached config.Flags // how it answered
 	members []foundMember
 	patroni []foundScope
+	// kubernetes is the prefix of the API servers, or "".
+	kubernetes string
 	// unusable is why a configuration cannot have the members as they run.
 	unusable error
 }
@@ -43,11 +45,12 @@ type foundMember struct {
 	problem error
 	// fleeting is [local.Server.Fleeting].
 	fleeting string
+	files    []string // see [local.Server.Files]
 }
 
 // runBy records the server of the member.
 func (m *foundMember) runBy(s local.Server) {
-	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
+	m.flags, m.service, m.fleeting, m.files = s.Flags, s.Service, s.Fleeting, s.Files
 }
 
 // complete reports whether a restore could rebuild the member.
@@ -103,6 +106,9 @@ func (c *Cluster) String() string {
 	if c.unusable != nil {
 		text += "\nwarning: backups work, but a restore cannot rebuild the members as they run: " + oneLine(c.unusable)
 	}
+	if c.kubernetes != "" {
+		text += "\nfound Kubernetes below " + printed.Line(c.kubernetes)
+	}
 	for _, s := range c.patroni {
 		name := strings.TrimPrefix(path.Join(s.namespace, s.name), patroniNamespace+"/")
 		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", printed.Line(name), catalog.Count(len(s.rest), "node"))
@@ -147,7 +153,7 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 			continue
 		}
 		found = &Cluster{reached: way}
-		if err = found.ask(ctx, cfg, o); err == nil {
+		if err = found.ask(ctx, cfg, servers, o); err == nil {
 			break
 		}
 	}
@@ -243,8 +249,8 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 	return ways
 }
 
-// ask asks for members, and for the keys of Patroni.
-func (c *Cluster) ask(ctx context.Context, cfg *config.Config, o Options) error {
+// ask asks for members, and for the keys of Kubernetes and Patroni.
+func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
 	client, err := o.Dial(cfg)
 	if err != nil {
 		return err
@@ -260,6 +266,9 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, o Options) error 
 		}
 	}
 	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
+		return err
+	}
 	keys, err := client.Get(ctx, patroniNamespace+"/")
 	if err != nil {
 		return err

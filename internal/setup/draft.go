@@ -71,16 +71,8 @@ func (d Draft) Text() string {
 	line("    capture: 5s # requorum serve stores every change within this time")
 	line("    retention: {hourly: 48, daily: 14, weekly: 8}")
 	d.writeMembers(line)
-	if len(d.found.patroni) > 0 {
-		line("    agents: # clients that a restore waits for")
-	}
-	for _, s := range d.found.patroni {
-		namespace := ""
-		if s.namespace != "" && s.namespace != patroniNamespace {
-			namespace = ", namespace: " + setting.Scalar(s.namespace)
-		}
-		line("      - patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
-	}
+	d.writeKubernetes(line)
+	d.writeAgents(line)
 	line("stores:")
 	for i, s := range d.Stores {
 		line("  %s: %s", storeName(i), storeText(s))
@@ -92,6 +84,22 @@ func (d Draft) Text() string {
 		line("allow_tmpfs_spool: true")
 	}
 	return b.String()
+}
+
+func (d Draft) writeAgents(line func(string, ...any)) {
+	if len(d.found.patroni) > 0 || d.found.kubernetes != "" {
+		line("    agents: # clients that a restore waits for")
+	}
+	if d.found.kubernetes != "" {
+		line("      - kubernetes: %s", inlineMap("prefix", d.found.kubernetes))
+	}
+	for _, s := range d.found.patroni {
+		namespace := ""
+		if s.namespace != "" && s.namespace != patroniNamespace {
+			namespace = ", namespace: " + setting.Scalar(s.namespace)
+		}
+		line("      - patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
+	}
 }
 
 // allEndpoints returns the endpoints that were asked, and those of the other members.

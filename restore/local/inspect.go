@@ -13,17 +13,25 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/files"
 	"github.com/requorum/requorum/restore"
 )
 
 // Inspect implements [restore.Host].
 func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+	if req.File != "" {
+		f, err := files.Inspect(req.File)
+		return restore.State{File: &f}, err
+	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {
 		err = p.refuseOtherMachine(ctx, h.cluster)
 	}
 	if err != nil {
 		return restore.State{}, err
+	}
+	if req.ControlPlane {
+		return restore.State{ControlPlane: p.inspectControlPlane()}, nil
 	}
 	return h.inspect(ctx, p, req)
 }

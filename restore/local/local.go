@@ -25,6 +25,7 @@ import (
 	"os/user"
 	"time"
 
+	"github.com/requorum/requorum/internal/files"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -86,6 +87,9 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	p, err := h.openDirs(req.Member, req.Run)
 	if err != nil {
 		return err
+	}
+	if req.File != nil {
+		return files.Write(req.File.Path, req.File.Data, req.Run)
 	}
 	return h.apply(ctx, p, req)
 }

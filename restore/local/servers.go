@@ -29,6 +29,8 @@ type Server struct {
 	Service restore.Service
 	// Fleeting lists, for a person, the paths that a restore needs and that a reboot or the end of a process removes.
 	Fleeting string
+	// Of an API server beside a static pod: the files that all machines of its control plane share, and --etcd-prefix.
+	Files, KubernetesPrefixes []string
 }
 
 // manifests are where the kubelets of kubeadm and RKE2 read static pods.
@@ -61,6 +63,7 @@ func Servers(ctx context.Context) ([]Server, error) {
 		if s.isGenuine(ctx, all) {
 			s.Flags.DataDir, s.Flags.WALDir = disk.Lasting(s.Flags.DataDir), disk.Lasting(s.Flags.WALDir)
 			s.Fleeting = strings.Join(s.findFleeting(), ", ")
+			s.addControlPlane()
 			servers = append(servers, s.Server)
 		}
 	}

@@ -10,6 +10,9 @@ type Facts struct {
 	Format int            `json:"format"`
 	Leased []LeasedPrefix `json:"leased"`
 	Agents []AgentFacts   `json:"agents"`
+	// Files are the contents of the stored files by path. They are private keys, so they are not in the JSON form of
+	// this type, only in the stored object.
+	Files map[string][]byte `json:"-"`
 }
 
 // LeasedPrefix is a group of leased keys.
@@ -42,12 +45,16 @@ type AgentFacts struct {
 
 // ParseFacts reads facts. A newer format is an error, unknown fields are ignored.
 func ParseFacts(b []byte) (Facts, error) {
-	var f Facts
+	var f struct {
+		Facts
+		Stored map[string][]byte `json:"files"`
+	}
 	if err := json.Unmarshal(b, &f); err != nil {
 		return Facts{}, fmt.Errorf("not facts: %w", err)
 	}
 	if f.Format != Format {
 		return Facts{}, formatError(f.Format)
 	}
-	return f, nil
+	f.Files = f.Stored
+	return f.Facts, nil
 }

@@ -96,6 +96,10 @@ type Manifest struct {
 	Codec      string   `json:"codec"`
 	Recipients []string `json:"recipients,omitempty"`
 
+	// Files are the paths of the files in the facts. MissingFiles were configured, and could not be stored.
+	Files        []string `json:"files,omitempty"`
+	MissingFiles []string `json:"missing_files,omitempty"`
+
 	CompactRevision int64  `json:"compact_revision"`
 	HashKV          HashKV `json:"hash_kv"` // computed from the file
 	Keys            int64  `json:"keys"`

@@ -126,7 +126,13 @@ func (u *Upload) Facts(ctx context.Context, revision int64, f catalog.Facts) err
 		return err
 	}
 	f.Format = catalog.Format
-	b, err := json.Marshal(f)
+	if len(f.Files) > 0 && len(u.r.recipients) == 0 {
+		return fmt.Errorf("facts of %s: files are only stored encrypted", u.snap.ID)
+	}
+	b, err := json.Marshal(struct {
+		catalog.Facts
+		Stored map[string][]byte `json:"files,omitempty"`
+	}{f, f.Files})
 	if err != nil {
 		return fmt.Errorf("facts of %s: %w", u.snap.ID, err)
 	}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/files"
+	"github.com/requorum/requorum/internal/kubeadm"
+	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/putfiles"
+	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func newRestoreFilesCommand(a *app) *cobra.Command {
+	var f restoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore-files CLUSTER",
+		Short: "Write the certificates and keys of a backup on the members' hosts",
+		Long: `Writes the files that are stored with a backup on the host of each member, but only those that the
+configuration lists under files. It shows the paths and asks, keeps a copy of each file that it replaces, and
+restarts nothing. A new machine of a kubeadm control plane also gets a configuration for kubeadm init.`,
+		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --dry-run",
+		Args:    a.exactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := a.targetWithoutTLS(args[0])
+			if err != nil {
+				return err
+			}
+			return t.restoreFiles(cmd.Context(), f)
+		},
+	}
+	addAt(cmd, &f.at)
+	flags := cmd.Flags()
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show the paths, and write nothing")
+	flags.StringArrayVar(&f.without, "without", nil, "leave the member `NAME` out; may be repeated")
+	flags.BoolVar(&f.controlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")
+	return cmd
+}
+
+// targetWithoutTLS is like target for a command that does not connect to etcd. A new machine lacks the files for that.
+func (a *app) targetWithoutTLS(name string) (*target, error) {
+	path, err := config.Find(a.configFile)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := config.Load(path, os.LookupEnv)
+	problems, _ := errors.AsType[config.Problems](err)
+	problems = slices.DeleteFunc(problems, func(p config.Problem) bool {
+		return strings.HasPrefix(p.Key, "clusters."+name+".tls.") || strings.HasPrefix(p.Key, "election.tls.")
+	})
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	return a.targetIn(cfg, name)
+}
+
+func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {
+	plan, err := t.planFiles(ctx, f)
+	t.reporter.Close()
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(t.err, plan.Text())
+	if !f.dryRun && !f.yes && len(plan.Files) > 0 {
+		if !isTerminal(t.in) {
+			return needsYes("these files must be confirmed: there is no terminal to ask on, so give --yes")
+		}
+		if yes, err := t.askName(ctx); !yes {
+			return cmp.Or(err, restore.ErrDeclined)
+		}
+	}
+	if !f.dryRun {
+		if err := plan.Apply(ctx); err != nil {
+			return err
+		}
+		t.printKubeadmSteps(plan.NewMachines, f)
+	}
+	if len(plan.Missing) > 0 && !f.dryRun {
+		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))
+	}
+	if t.json() {
+		return t.printResult(plan, err)
+	}
+	if len(plan.Files) == 0 {
+		fmt.Fprintf(t.out, "the hosts have the files of backup %s already\n", plan.Backup)
+	} else {
+		fmt.Fprintf(t.out, "%d of %s written\n", plan.Written, catalog.Count(len(plan.Files), "file"))
+	}
+	return err
+}
+
+func (t *target) planFiles(ctx context.Context, f restoreFlags) (*putfiles.Plan, error) {
+	if len(t.cluster.Files) == 0 {
+		return nil, usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
+			"lists the files of a backup", t.cluster.Name)
+	}
+	if err := t.validateRestore(f); err != nil {
+		return nil, err
+	}
+	members, err := t.memberHosts()
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m restore.Placed) bool { return slices.Contains(f.without, m.Name) })
+	if len(members) == 0 {
+		return nil, usage("every member is left out with --without")
+	}
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return nil, err
+	}
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: f.at, Stored: true})
+	if err != nil {
+		return nil, err
+	}
+	defer finder.Close()
+	snap := files.Nearest(finder.Snaps, point.Backup, point.Line, point.Revision)
+	stored, err := files.Load(ctx, repo, snap)
+	if err != nil {
+		return nil, err
+	}
+	return putfiles.Request{Members: members, Paths: setting.Texts(t.cluster.Files), Backup: snap.ID, Stored: stored,
+		OtherCA: f.controlPlane.OtherCA,
+		Command: t.command() + " " + printed.Command("restore-files", t.cluster.Name, "--at", snap.ID),
+		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
+			return putfiles.ReadKubeadm(ctx, finder, point, stored)
+		})}.Plan(ctx)
+}
+
+// printKubeadmSteps prints how new machines become a control plane.
+func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
+	if len(machines) == 0 {
+		return
+	}
+	words, on := []string{"restore", t.cluster.Name}, strings.Join(machines, ", ")
+	if f.at != "" {
+		words = append(words, "--at", f.at)
+	}
+	for _, name := range f.without {
+		words = append(words, "--without", name)
+	}
+	t.printNote("warning: run no other kubeadm init: workers would trust its empty cluster, and end all their pods")
+	t.printNote("Next, on %s:\n  %s\nthen here:\n  %s %s\nthen on %[1]s:\n  %[5]s", on, kubeadm.InitCommand, t.command(),
+		printed.Command(words...), kubeadm.FinalizeCommand)
+}
+
+// collectFiles reads the configured files for a backup: on the members' hosts, this machine first, or here if there are
+// no members. It has its own connections, because serve takes several backups at once.
+func (t *target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
+	paths := setting.Texts(t.cluster.Files)
+	if len(paths) == 0 || len(t.cluster.Recipients) == 0 {
+		return nil, putfiles.FailAll(paths, errors.New("files are only stored encrypted, and there are no recipients"))
+	}
+	remote, err := ssh.New(t.sshOptions(t.cfg))
+	if err != nil {
+		return nil, putfiles.FailAll(paths, err)
+	}
+	defer remote.Close()
+	return putfiles.Collect(ctx, config.Restored(t.cluster.Members), paths, func(host string) (restore.Host, error) {
+		if host == restore.HostLocal {
+			return local.New(local.Options{}), nil
+		}
+		return remote.Host(host)
+	})
+}

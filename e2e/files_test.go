@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+func TestStoredFiles(t *testing.T) {
+	t.Parallel()
+	const secret = "a private key."
+	dir := t.TempDir()
+	key, late := filepath.Join(dir, "ca.key"), filepath.Join(dir, "sa.key")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: fmt.Sprintf("    files: [%s, %s]", key, late)})
+	write(t, key, []byte(secret))
+	s.run("backup", "dcs").Exits(t, command.ExitOK, late+" is not stored")
+	s.run("check", "dcs").Exits(t, 1, "the newest backup lacks "+late)
+	s.run("restore-files", "dcs").Exits(t, command.ExitPartly, late+" is not in this backup")
+	s.serve()("files", true)
+
+	write(t, late, []byte(secret))
+	s.put(1, 1)
+	s.backup()
+	s.run("check", "dcs").Exits(t, command.ExitOK)
+	shown := s.run("show", "dcs", "latest", "-o", "json").Exits(t, command.ExitOK, key, "agent_facts").Stdout
+	if strings.Contains(shown, secret) || strings.Contains(shown, base64.StdEncoding.EncodeToString([]byte(secret))) {
+		t.Errorf("show prints a file: %s", shown)
+	}
+	s.run("config", "recover", "dcs", "--store", s.storeDir(), "-f", "-").Exits(t, command.ExitOK, "#   "+key)
+
+	// A released version copies the files without knowing them.
+	s.cluster, s.second = "", fmt.Sprintf("{file: {path: %s}}", t.TempDir())
+	s.configure()
+	command.Run(t, command.Options{Dir: s.dir}, command.Released(t), "copy", "dcs", "--to", "offsite").
+		Exits(t, command.ExitOK)
+	s.cluster, s.store, s.second = fmt.Sprintf("    files: [%s]", key), s.second, ""
+	s.configure()
+	write(t, key, []byte("newer"))
+	write(t, late, []byte("newer"))
+	s.run("restore-files", "dcs").Exits(t, command.ExitUsage, "replace "+key, "--yes")
+	s.run("restore-files", "dcs", "--dry-run").Exits(t, command.ExitOK, "0 of 1 file")
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK, "1 of 1 file", late+" is not written")
+	s.run("restore-files", "dcs").Exits(t, command.ExitOK, "already")
+	copies, _ := filepath.Glob(filepath.Join(dir, ".*"))
+	if string(read(t, key)) != secret || string(read(t, late)) != "newer" || len(copies) != 1 ||
+		string(read(t, copies[0])) != "newer" {
+		t.Errorf("the listed file is %q, the other %q, and the copies are %q", read(t, key), read(t, late), copies)
+	}
+
+	s.key = nil
+	s.configure()
+	s.put(2, 2)
+	s.run("backup", "dcs", "--unencrypted").Exits(t, command.ExitOK, "only stored encrypted")
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitNothing)
+}
+
+func TestDrillTriesStoredKeys(t *testing.T) {
+	t.Parallel()
+	keys := filepath.Join(t.TempDir(), "keys.yaml")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    files: [" + keys + "]"})
+	etcdtest.Put(t, s.Client(t), "/registry/namespaces/kube-system", "k8s\x00")
+	etcdtest.Put(t, s.Client(t), "/registry/secrets/a/b", "k8s:enc:aesgcm:v1:k1:"+strings.Repeat("x", 64))
+	write(t, keys, []byte("{kind: EncryptionConfiguration, resources: [providers: [aesgcm: {keys: [name: k2]}]]}"))
+	s.backup()
+	s.run("drill", "dcs").Exits(t, command.ExitError, `/registry/secrets/a/b: it needs aesgcm key "k1"`)
+	if err := os.Remove(keys); err != nil {
+		t.Fatal(err)
+	}
+	s.put(1, 1)
+	s.backup()
+	if notes := fmt.Sprint(s.drill(command.ExitOK).Notes); !strings.Contains(notes, "has no keys for 1 object") {
+		t.Errorf("the report of a backup without keys has the notes %s", notes)
+	}
+}

@@ -1,0 +1,106 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/files"
+	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/kubeadm"
+	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// compareControlPlane compares a state of Kubernetes with the certificates and keys of the hosts or, in a sandbox, with
+// the stored ones. It adds its checks to the plan. path is the file that report describes.
+func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *groundwork, path string,
+	report dbfile.Report) ([]agents.Refusal, error) {
+	prefix := kubeadm.Prefix(report.Index)
+	if prefix == "" {
+		return nil, nil
+	}
+	c := kubeadm.Comparison{Answers: r.ControlPlane}
+	if !r.Sandbox {
+		if c.Hosts = r.inspectControlPlanes(ctx, plan, g.o); len(c.Hosts) == 0 {
+			return nil, nil
+		}
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("open the database in the spool: %w", err)
+	}
+	defer file.Close()
+	s, err := kubeadm.ReadState(ctx, dbfile.State{File: file, Revision: report.Revision}, prefix)
+	if err != nil {
+		return nil, err
+	}
+	nearest := files.Nearest(g.history.snaps, g.src.from.Backup, g.src.Line, report.Revision)
+	if c.Stored, err = r.loadFiles(ctx, nearest); err != nil && r.Sandbox {
+		return nil, err
+	} else if err != nil {
+		plan.Checks = append(plan.Checks, Check{Name: "files", Status: CheckUnknown, Detail: err.Error()})
+	}
+	if r.Sandbox {
+		plan.Checks = append(plan.Checks, checkStoredKeys(s, c.Stored.Keys(), nearest.ID)...)
+		return nil, nil
+	}
+	if r.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
+		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
+	}
+	c.Command = r.Command + " " + printed.Command("restore-files", r.Cluster, "--at", nearest.ID)
+	return c.Refuse(s), nil
+}
+
+// inspectControlPlanes returns the control planes on the hosts that have answered before.
+func (r *restoration) inspectControlPlanes(ctx context.Context, plan *Plan, o *observation) map[string]kubeadm.Host {
+	members := except(r.targets(), slices.Collect(maps.Keys(o.errs)))
+	states, _, _ := inspectMembers(ctx, members, InspectRequest{ControlPlane: true}) // an error means unknown
+	hosts := map[string]kubeadm.Host{}
+	for _, m := range members {
+		h := states[m.Name].ControlPlane
+		if h != nil {
+			hosts[m.Name] = *h
+		}
+		if m.Service.StaticPod != "" && (h == nil || h.CA == nil || h.ServiceAccount == nil || h.Encryption == nil) {
+			plan.Checks = append(plan.Checks, Check{Name: "files", Member: m.Name, Status: CheckUnknown,
+				Detail: "not all certificates and keys of an API server can be read there, so they are not compared"})
+		}
+	}
+	return hosts
+}
+
+// loadFiles returns the files of a backup. The repository of another program may have none.
+func (r *restoration) loadFiles(ctx context.Context, snap catalog.Snapshot) (files.Set, error) {
+	var repo Backups = r.backupRepository()
+	if wrapper, ok := repo.(interface{ FetchesFrom() Backups }); ok {
+		repo = wrapper.FetchesFrom()
+	}
+	if backups, ok := repo.(files.Backups); ok {
+		return files.Load(ctx, backups, snap)
+	}
+	return nil, nil
+}
+
+// checkStoredKeys checks that the keys which are stored with a backup decrypt a state.
+func checkStoredKeys(s *kubeadm.State, keys kube.Keys, backup string) []Check {
+	c := Check{Name: kubeadm.KeysCheck, Status: CheckWarning}
+	switch t := s.Try(keys); {
+	case t.Failure != "" && len(keys) == 0:
+		c.Detail = "backup " + backup + " has no keys for " + t.Failure + ": add the encryption configuration to files"
+	case t.Failure != "":
+		c.Status, c.Detail = CheckFailed, "the keys in backup "+backup+" cannot decrypt "+t.Failure+
+			": make sure that files names the encryption configuration of the API servers, and take a backup"
+	case t.KMS > 0:
+		c.Detail = "only a KMS plugin can decrypt " + catalog.Count(t.KMS, "object") + ", which was not tried"
+	case t.Decrypted > 0:
+		c.Status, c.Detail = CheckOK, "the keys in backup "+backup+" decrypt "+catalog.Count(t.Decrypted, "object")
+	default:
+		return nil
+	}
+	return []Check{c}
+}

@@ -1,0 +1,107 @@
+package local
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/files"
+	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/kubeadm"
+)
+
+// findComponent returns the pod of a program from the first manifest in dirs that runs it, or nil.
+func findComponent(program string, dirs ...string) *pod {
+	for _, dir := range dirs {
+		entries, _ := os.ReadDir(dir) // then it is unknown
+		for _, e := range entries {
+			ext := filepath.Ext(strings.TrimSuffix(e.Name(), heldSuffix))
+			if strings.HasPrefix(e.Name(), ".") || ext != ".yaml" && ext != ".yml" {
+				continue
+			}
+			p, err := readPod(filepath.Join(dir, e.Name()))
+			if err == nil && p.program() == program && len(p.Spec.Containers) > 0 {
+				return &p
+			}
+		}
+	}
+	return nil
+}
+
+// flagValues returns the values of a flag of the first container. p can be nil.
+func (p *pod) flagValues(flag string) (values []string) {
+	if p == nil {
+		return nil
+	}
+	argv := p.Spec.Containers[0].argv()
+	for i, arg := range argv {
+		if value, ok := strings.CutPrefix(arg, "--"+flag+"="); ok {
+			values = append(values, value)
+		} else if arg == "--"+flag && i+1 < len(argv) {
+			values = append(values, argv[i+1])
+		}
+	}
+	return values
+}
+
+// readFiles returns the files of this machine that a flag names, or nil if one cannot be read.
+func (p *pod) readFiles(flag string) files.Set {
+	set := files.Set{}
+	for _, value := range p.flagValues(flag) {
+		path := p.hostPath(&p.Spec.Containers[0], value)
+		data, err := files.Read(path)
+		if err != nil {
+			return nil
+		}
+		set[path] = data
+	}
+	return set
+}
+
+// inspectControlPlane returns what the static pods beside the member's are configured with, also while a run holds
+// their manifests. It returns nil if there is no API server.
+func (p *memberDirs) inspectControlPlane() *kubeadm.Host {
+	if p.member.Service.StaticPod == "" {
+		return nil
+	}
+	dirs := []string{filepath.Dir(p.member.Service.StaticPod), p.state}
+	server := findComponent("kube-apiserver", dirs...)
+	if server == nil {
+		return nil
+	}
+	h := &kubeadm.Host{CA: findComponent("kube-controller-manager", dirs...).readFiles("root-ca-file"),
+		ServiceAccount: server.readFiles("service-account-key-file")}
+	if server.flagValues("etcd-servers") != nil { // otherwise a script has the flags
+		h.Encryption = server.readFiles("encryption-provider-config")
+	}
+	for _, data := range h.Encryption {
+		if (kube.Keys{}).Add(data) != nil {
+			h.Encryption = nil
+		}
+	}
+	return h
+}
+
+// addControlPlane adds what the manifest of an API server beside the server's own shows.
+func (s *Server) addControlPlane() {
+	if s.Service.StaticPod == "" {
+		return
+	}
+	server := findComponent("kube-apiserver", filepath.Dir(s.Service.StaticPod))
+	s.KubernetesPrefixes = server.flagValues("etcd-prefix")
+	// kubeadm derives the files of each node from the first five. The API server does not start without the others.
+	for _, flag := range []string{"client-ca-file", "requestheader-client-ca-file", "etcd-cafile",
+		"service-account-key-file", "service-account-signing-key-file", "encryption-provider-config",
+		"admission-control-config-file", "audit-policy-file", "audit-webhook-config-file", "authentication-config",
+		"authorization-config", "oidc-ca-file", "token-auth-file"} {
+		for _, value := range server.flagValues(flag) {
+			path := server.hostPath(&server.Spec.Containers[0], value)
+			for _, path := range []string{path, strings.TrimSuffix(path, ".crt") + ".key"} {
+				if _, err := os.Stat(path); !isMissing(err) && filepath.IsAbs(path) && !slices.Contains(s.Files, path) {
+					s.Files = append(s.Files, path)
+				}
+			}
+		}
+	}
+}
