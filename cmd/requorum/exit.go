@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/undelete"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -87,7 +88,7 @@ func exitCode(err error, caught syscall.Signal) int {
 	case errors.Is(err, restore.ErrAgents):
 		return exitAgents
 	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err, check.ErrPartly),
-		errors.Is(err, drills.ErrObjective), errors.As(err, &kept):
+		errors.Is(err, drills.ErrObjective), errors.Is(err, undelete.ErrPartly), errors.As(err, &kept):
 		return exitPartly
 	}
 	return exitError

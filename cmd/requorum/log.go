@@ -115,11 +115,8 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 	if err != nil {
 		return err
 	}
-	var gaps []map[string]int64
 	for _, part := range parts {
-		if part.IsGap() {
-			gaps = append(gaps, map[string]int64{"first": part.First, "last": part.Last})
-		} else {
+		if !part.IsGap() {
 			t.printNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
 		}
 	}
@@ -127,10 +124,30 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		t.printNote("earlier backups have earlier changes: requorum %s --since 1", printed.Command(a.args...))
 	}
 	if a.json() {
-		return a.streamJSON(map[string]any{"gaps": gaps}, "changes", func(add func(any) error) error {
+		return a.streamJSON(map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
 			return eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
 		})
 	}
+	t.warnOfGaps(parts)
+	w := bufio.NewWriter(a.out)
+	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
+	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// gapsOf returns the gaps among the parts, for JSON.
+func gapsOf(parts []state.Part) (gaps []map[string]int64) {
+	for _, part := range parts {
+		if part.IsGap() {
+			gaps = append(gaps, map[string]int64{"first": part.First, "last": part.Last})
+		}
+	}
+	return gaps
+}
+
+func (t *target) warnOfGaps(parts []state.Part) {
 	for _, part := range parts {
 		switch {
 		case !part.IsGap():
@@ -143,12 +160,6 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 				part.First, part.Last)
 		}
 	}
-	w := bufio.NewWriter(a.out)
-	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
-	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
-		return err
-	}
-	return w.Flush()
 }
 
 // findParts returns the parts of the history between --since and --until.

@@ -25,8 +25,9 @@ func newRoot(a *app) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains([]string{"table", "json", "simple"}, a.output) { // etcdctl calls its default simple
-				return usage("-o %s: the output is table or json", a.output)
+			outputs := strings.Fields("table json " + cmd.Annotations[moreOutputs])
+			if !slices.Contains(outputs, a.output) && a.output != "simple" { // etcdctl calls its default simple
+				return usage("-o %s: the output is %s", a.output, joinOr(outputs))
 			}
 			if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
 				return err
@@ -132,7 +133,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			newShowCommand(a), newVerifyCommand(a), newExpireCommand(a), newKeepCommand(a), newCopyCommand(a),
 			newExportCommand(a), newImportCommand(a)}},
 		{"keys", "Keys:", []*cobra.Command{newGetCommand(a), newLogCommand(a), newDiffCommand(a),
-			newOpenCommand(a), newRestoreKeysCommand(a)}},
+			newOpenCommand(a), newRestoreKeysCommand(a), newKubeCommand(a)}},
 		{"restore", "Restore:", []*cobra.Command{newRestoreCommand(a), newRollbackCommand(a),
 			newReplaceMemberCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
 		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // DefaultPrefix is the default of an API server's --etcd-prefix.
@@ -29,9 +30,13 @@ const (
 	envelopeObject  = 2
 	objectMetadata  = 1
 	objectStatus    = 3
+	metaUID         = 5
+	metaCreation    = 8
 	metaDeletion    = 9
 	metaLabels      = 11
 	metaAnnotations = 12
+	metaOwners      = 13
+	ownerUID        = 4
 	statusPodIP     = 6
 )
 
@@ -48,6 +53,9 @@ func HasOwnForm(value []byte) bool {
 
 // Metadata is a part of the metadata of an object. Its maps are never nil.
 type Metadata struct {
+	UID                 string
+	Created             time.Time // zero if unknown
+	Owners              []string  // their uids
 	Labels, Annotations map[string]string
 	Terminating         bool // its deletion has begun
 }
@@ -60,13 +68,25 @@ func ReadMetadata(value []byte) (m Metadata, err error) {
 	}
 	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
 		meta, err := ParseMessage(envelope, envelopeObject, objectMetadata)
-		m.Terminating = len(meta.Field(metaDeletion).Bytes) > 0
+		m.UID, m.Terminating = string(meta.Field(metaUID).Bytes), len(meta.Field(metaDeletion).Bytes) > 0
+		for _, f := range meta {
+			if f.id != metaCreation && f.id != metaOwners {
+				continue
+			}
+			if inner, _ := ParseMessage(f.Bytes); f.id == metaOwners {
+				m.Owners = append(m.Owners, string(inner.Field(ownerUID).Bytes))
+			} else if len(inner) > 0 {
+				m.Created = time.Unix(int64(inner.Field(1).Number), 0).UTC()
+			}
+		}
 		return m, errors.Join(err, meta.readMap(metaLabels, m.Labels), meta.readMap(metaAnnotations, m.Annotations))
 	}
 	var object struct {
 		Metadata *struct {
-			Labels, Annotations map[string]string
-			DeletionTimestamp   string
+			Labels, Annotations    map[string]string
+			UID, DeletionTimestamp string
+			CreationTimestamp      time.Time
+			OwnerReferences        []struct{ UID string }
 		}
 	}
 	if json.Unmarshal(value, &object) != nil || object.Metadata == nil {
@@ -74,6 +94,10 @@ func ReadMetadata(value []byte) (m Metadata, err error) {
 	}
 	maps.Copy(m.Labels, object.Metadata.Labels)
 	maps.Copy(m.Annotations, object.Metadata.Annotations)
+	for _, owner := range object.Metadata.OwnerReferences {
+		m.Owners = append(m.Owners, owner.UID)
+	}
+	m.UID, m.Created = object.Metadata.UID, object.Metadata.CreationTimestamp
 	m.Terminating = object.Metadata.DeletionTimestamp != ""
 	return m, nil
 }

@@ -190,7 +190,7 @@ func refuseKubernetes(d history.Difference, prefixes []string) error {
 			return agents.Refusal{
 				What: state.ShowKey(k.Key) + " is an object of Kubernetes",
 				Risk: "the write would bypass validation, admission and the audit log of the API server",
-				Flag: "no flag allows this: create the object again with kubectl, or choose other keys",
+				Flag: "no flag allows this: use kube undelete instead of restore-keys, or choose other keys",
 			}
 		}
 	}

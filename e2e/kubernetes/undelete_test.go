@@ -1,0 +1,110 @@
+package kubernetes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+const etcdctl = shared + "/etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt " +
+	"--cert /etc/kubernetes/pki/etcd/peer.crt --key /etc/kubernetes/pki/etcd/peer.key "
+
+// newShop returns a node that captures its changes, and runs an application that came after the last backup.
+func newShop(t *testing.T) *node {
+	t.Helper()
+	l := newLab(t, 1, 0)
+	n := l.cp[0]
+	l.share(t, "testdata", "testdata")
+	l.share(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "etcdctl")
+	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
+	n.sh(t, `setsid requorum serve >serve.log 2>&1 &
+		cd `+shared+`/testdata; kubectl apply -f crd.yaml; kubectl wait crd --all --for condition=Established
+		kubectl apply -f shop.yaml
+		own() {
+			uid=$(kubectl -n shop get $3/$4 -o 'jsonpath={.metadata.uid}')
+			kubectl -n shop patch $1 --type merge \
+				-p "metadata: {ownerReferences: [{apiVersion: $2, kind: $3, name: $4, uid: $uid, controller: $5}]}"
+		}
+		own configmap/conf apps/v1 Deployment web false; own secret/db example.com/v1 Widget w1 true
+		kubectl -n shop patch widget w1 --subresource status --type merge -p 'status: {serial: 42}'`)
+	n.await(t, "kubectl -n shop wait job/migrate --for condition=Complete; kubectl -n shop rollout status deploy/web")
+	return n
+}
+
+func (n *node) revision(t *testing.T) string {
+	t.Helper()
+	return n.sh(t, etcdctl+"get none -w json | jq .header.revision")
+}
+
+func TestUndelete(t *testing.T) {
+	n := newShop(t)
+	t.Run("get", func(t *testing.T) { compareWithKubectl(t, n) })
+	undelete := func(t *testing.T, args ...string) command.Result {
+		t.Helper()
+		r := n.requorum(t, append([]string{"kube", "undelete", "dcs", "--yes", "--timeout", "2m"}, args...)...)
+		t.Log(r)
+		return r
+	}
+	isWhole := func(t *testing.T) {
+		t.Helper()
+		n.sh(t, `set -x; get() { kubectl -n shop get $1 -o "jsonpath={$2}"; }
+			[ $(get deploy/web .status.readyReplicas) = 2 ]
+			[ "$(kubectl -n shop exec deploy/web -- sh -c 'cat /d/migrations; echo $password' | xargs)" = "ran hunter2" ]
+			[ $(get cm/conf '.metadata.ownerReferences[0].uid') = $(get deploy/web .metadata.uid) ]
+			[ $(get secret/db '.metadata.ownerReferences[0].uid') = $(get widget/w1 .metadata.uid) ]
+			[ $(get widget/w1 .status.serial) = 42 ]; get secret/web-token .data.token | grep -q .
+			[ -z "$(kubectl -n shop get jobs -o name; kubectl -n shop get widget,secret -o yaml | grep requorum)" ]`)
+	}
+	t.Run("a namespace that is compacted away", func(t *testing.T) {
+		address := n.kubectl(t, "-n", "shop", "get", "svc/web", "-o", "jsonpath={.spec.clusterIP}")
+		n.sh(t, "kubectl delete namespace shop; kubectl create service clusterip thief --tcp 80 --clusterip "+address)
+		n.await(t, "! kubectl get pv shop-del")
+		n.sh(t, etcdctl+"compact --physical "+n.revision(t)+"; requorum backup dcs")
+		n.await(t, "requorum kube log dcs -n shop | grep 'deleted *namespace/shop'")
+		t.Log(n.requorum(t, "kube", "log", "dcs", "-n", "shop").Exits(t, command.ExitOK, "deleting  namespace/shop"))
+		undelete(t, "ns/shop").Exits(t, command.ExitOK, "bind    persistentvolume/shop-keep", "shop-del was DELETED",
+			"job/migrate: it has ended", address+" is taken", "new token", "namespace/shop is back")
+		isWhole(t)
+		undelete(t, "ns/shop").Exits(t, command.ExitOK, "Nothing of namespace/shop was missing")
+	})
+	t.Run("a definition", func(t *testing.T) {
+		n.kubectl(t, "delete", "crd", "widgets.example.com")
+		n.await(t, "! kubectl -n shop get secret db")
+		undelete(t, "crd/widgets.example.com").Exits(t, command.ExitOK, "secret/db")
+		isWhole(t)
+	})
+	t.Run("without the right, and then with it", func(t *testing.T) {
+		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf
+			kubectl -n shop create rolebinding viewer --clusterrole view --user viewer
+			kubectl -n shop delete deploy web --cascade=foreground`)
+		undelete(t, "deploy", "web", "-n", "shop", "--kubeconfig", "viewer.conf").Exits(t, command.ExitPartly, "forbidden")
+		undelete(t, "deploy", "web", "-n", "shop").Exits(t, command.ExitOK, "configmap/conf")
+		isWhole(t)
+	})
+}
+
+// compareWithKubectl compares the YAML of every kind with that of kubectl, at a revision at which kubectl has the same
+// answer before and after.
+func compareWithKubectl(t *testing.T, n *node) {
+	stored := 0
+	for resource := range strings.FieldsSeq(n.kubectl(t, "api-resources", "--verbs", "watch", "-o", "name")) {
+		if resource == "events.events.k8s.io" { // they are stored as events of v1
+			continue
+		}
+		n.await(t, fmt.Sprintf(`kubectl get %s -A -o yaml >want; %s get none -w json | jq .header.revision >revision
+			kubectl get %[1]s -A -o yaml | cmp - want`, resource, etcdctl))
+		out, err := n.try("requorum -q kube get dcs " + resource + " -A -o yaml --show-secrets --at $(<revision) >got; " +
+			"diff -u want got; sed -n 2p got")
+		if err != nil {
+			t.Errorf("%s: %v:\n%.3000s", resource, err, out)
+		} else if out == "items:" {
+			stored++
+		}
+	}
+	if t.Logf("%d kinds have objects", stored); stored < 25 {
+		t.Error("that is too few")
+	}
+}

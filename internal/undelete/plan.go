@@ -1,0 +1,270 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/requorum/requorum/internal/kubeapi"
+	"github.com/requorum/requorum/internal/objects"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// What a plan does with an object.
+const (
+	Create = "create"
+	Bind   = "bind"   // a released volume to its claim
+	Exists = "exists" // it stays as it is
+	Leave  = "leave"  // a controller creates it
+	Skip   = "skip"   // it does not return
+)
+
+// A Step is the plan for one object, and its result.
+type Step struct {
+	objects.ID
+	Action  string
+	Note    string // what does not come back, or ""
+	Problem string // why the result is not complete, or ""
+
+	past  kubeapi.Object // nil if it cannot be read
+	fresh kubeapi.Object // what is created
+	live  kubeapi.Object // nil if it does not exist
+	done  bool
+	shown string // the Note in the plan
+}
+
+func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
+
+// A Plan brings an object back.
+type Plan struct {
+	Past
+	Steps []*Step // in the order of their creation
+
+	api    API
+	ids    map[string]objects.ID // of all objects in the past state, by uid
+	steps  map[objects.ID]*Step
+	unread int // objects beside the root whose owners are unknown
+}
+
+// NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
+// skip selects do not return.
+func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []objects.Query) (*Plan, error) {
+	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
+	belongs, err := p.findMembers(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range skip {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(belongs)), q.Selects) {
+			return nil, fmt.Errorf("%w: --skip: %s has no %s", catalog.ErrReference, past.Root.ID, q)
+		}
+	}
+	volumes := map[string]objects.Stored{}
+	for s, err := range r.List(ctx, past.Point, objects.Query{}) {
+		switch {
+		case err != nil:
+			return nil, err
+		case belongs[s.ID]:
+			p.add(s)
+		case s.Dir == objects.Volumes:
+			volumes[s.Name] = s
+		}
+	}
+	for _, s := range p.Steps {
+		if s.past != nil {
+			s.Action, s.Note = p.decide(s)
+		}
+		if slices.ContainsFunc(skip, func(q objects.Query) bool { return q.Selects(s.ID) }) {
+			s.Action, s.Note, s.Problem = Skip, "as --skip asks", ""
+		}
+		if err := p.readLive(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range p.Steps {
+		if s.live != nil && !p.isDoomed(s) {
+			s.Action, s.Note, s.Problem = Exists, "", s.describeDifference()
+		}
+		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() {
+			if err := p.planVolume(ctx, s, v); err != nil {
+				return nil, err
+			}
+		}
+	}
+	p.planAddresses(ctx)
+	slices.SortStableFunc(p.Steps, func(a, b *Step) int {
+		return cmp.Or(cmp.Compare(p.depth(a, maxDepth), p.depth(b, maxDepth)), cmp.Compare(rank(a.Dir), rank(b.Dir)))
+	})
+	return p, nil
+}
+
+// returns reports whether the object is to exist in the end because of this plan, or an earlier one.
+func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
+
+// findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
+// and all that these own.
+func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
+	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
+	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
+		if err != nil {
+			return nil, err
+		}
+		if s.IsNoise() {
+			continue
+		}
+		if p.ids[s.UID], uids[s.ID] = s.ID, s.UID; s.Unread != nil && s.Namespace == p.Root.Namespace {
+			p.unread++
+		}
+		above := []any{objects.ID{Dir: objects.Namespaces, Name: s.Namespace}}
+		if s.IsCustom() {
+			above = append(above, objects.ID{Dir: objects.Definitions, Name: s.Kind()})
+		}
+		for _, uid := range s.Owners {
+			above = append(above, uid)
+		}
+		for _, key := range above {
+			below[key] = append(below[key], s.ID)
+		}
+	}
+	belongs := map[objects.ID]bool{}
+	for queue := []objects.ID{p.Root.ID}; len(queue) > 0; queue = queue[1:] {
+		if id := queue[0]; !belongs[id] {
+			belongs[id], queue = true, append(append(queue, below[id]...), below[uids[id]]...)
+		}
+	}
+	return belongs, nil
+}
+
+func (p *Plan) add(stored objects.Stored) *Step {
+	s := &Step{ID: stored.ID}
+	var err error
+	if s.past, err = stored.Decode(); err != nil {
+		s.Action, s.Problem = Skip, err.Error()
+	}
+	s.fresh = s.past.Clone()
+	objects.Renew(s.ID, s.fresh)
+	p.Steps, p.steps[s.ID] = append(p.Steps, s), s
+	return s
+}
+
+// hasData reports whether a controller would create the object with other contents, such as a new password.
+func (s *Step) hasData() bool {
+	return s.Dir == objects.Secrets || s.Dir == objects.ConfigMaps || s.Dir == objects.Claims
+}
+
+// controller returns the kind of the object's controller, or "".
+func (s *Step) controller() string {
+	for _, owner := range s.past.Owners() {
+		if owner["controller"] == true {
+			return owner.Text("kind")
+		}
+	}
+	return ""
+}
+
+// decide returns what to do with an object if it does not exist.
+func (p *Plan) decide(s *Step) (action, note string) {
+	o := s.past
+	service := p.steps[objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name}]
+	switch phase := o.Text("status", "phase"); {
+	case s.controller() != "" && (!s.hasData() || s.controller() == "Pod"),
+		s.Dir == objects.Endpoints && service != nil && len(service.past.Part("spec", "selector")) > 0,
+		s.Dir == objects.ConfigMaps && s.Name == "kube-root-ca.crt",
+		s.Dir == objects.Accounts && s.Name == "default" && len(s.fresh) == 3 && len(o.Annotations()) == 0:
+		return Leave, ""
+	case s.Dir == "minions" || s.Dir == "csinodes":
+		return Skip, "its kubelet registers it at the next start"
+	case o.IsTerminating():
+		return Skip, "its own deletion had begun before"
+	case s.Dir == objects.Jobs && o.Is("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"),
+		s.Dir == objects.Pods && (phase == "Succeeded" || phase == "Failed"):
+		return Skip, "it has ended, and would run again"
+	case s.Dir == objects.Jobs && o.Field("spec", "suspend") != true:
+		s.fresh.Set(true, "spec", "suspend")
+		return Create, "suspended, because it may have completed since; spec.suspend: false starts it anew"
+	case s.Dir == objects.Secrets && o.Text("type") == objects.TokenType:
+		return Create, "it gets a new token"
+	case s.Dir == objects.Accounts:
+		return Create, "its old tokens stay invalid"
+	case s.Dir == objects.Services && o.Text("spec", "type") == "LoadBalancer":
+		return Create, "its load balancer can get another address"
+	}
+	return Create, ""
+}
+
+// readLive reads the object that has the name of a step now.
+func (p *Plan) readLive(ctx context.Context, s *Step) (err error) {
+	if s.Action != Create {
+		return nil
+	}
+	if s.live, err = p.api.Get(ctx, s.path()); kubeapi.Code(err) == http.StatusForbidden {
+		return nil // its creation shows whether it exists
+	} else if err != nil {
+		return fmt.Errorf("ask %s for %s: %w", p.api.Server(), s.ID, err)
+	}
+	return nil
+}
+
+// isDoomed reports whether the deletion has only not reached an existing object yet.
+func (p *Plan) isDoomed(s *Step) bool {
+	if s.live == nil || s.live.IsTerminating() {
+		return s.live != nil
+	}
+	isGoing := func(id objects.ID, uid string) bool {
+		other := p.steps[id]
+		return other != nil && other.returns() && (other.live.IsTerminating() || uid != "" && other.live.UID() != uid)
+	}
+	return isGoing(objects.ID{Dir: objects.Namespaces, Name: s.Namespace}, "") ||
+		isGoing(objects.ID{Dir: objects.Definitions, Name: s.Kind()}, "") ||
+		len(s.live.Owners()) > 0 && !slices.ContainsFunc(s.live.Owners(), func(owner kubeapi.Object) bool {
+			return !isGoing(p.ids[owner.Text("uid")], owner.Text("uid"))
+		})
+}
+
+// describeDifference returns which data is missing because another object has taken the name, or "".
+func (s *Step) describeDifference() string {
+	for _, field := range []string{"data", "binaryData", "imagePullSecrets", "automountServiceAccountToken"} {
+		if s.live.UID() != s.past.UID() && s.fresh[field] != nil && !reflect.DeepEqual(s.fresh[field], s.live[field]) {
+			return "it was created anew, with other " + field + "; requorum kube get --clean has the old one"
+		}
+	}
+	return ""
+}
+
+// order lists the kinds that others need. Workloads and custom kinds follow them.
+var order = []string{objects.Definitions, objects.Namespaces, objects.Accounts, objects.Volumes, objects.Claims,
+	objects.Secrets, objects.ConfigMaps, "networkpolicies", "limitranges", "roles", "rolebindings", objects.Endpoints,
+	objects.Services}
+
+func rank(dir string) int {
+	if i := slices.Index(order, dir); i >= 0 {
+		return i
+	}
+	if dir == "resourcequotas" { // a new quota admits nothing until its controller has counted
+		return len(order) + 1
+	}
+	return len(order)
+}
+
+// maxDepth ends the search if objects own each other.
+const maxDepth = 6
+
+// depth returns how many owners must be created before an object. Data comes before its controller, which would
+// otherwise replace it; it gets its reference afterwards. So does what contains other objects.
+func (p *Plan) depth(s *Step, limit int) (depth int) {
+	if limit == 0 || rank(s.Dir) <= rank(objects.Claims) || s.hasData() && s.controller() != "" {
+		return 0
+	}
+	for _, reference := range s.past.Owners() {
+		if owner := p.steps[p.ids[reference.Text("uid")]]; owner != nil && owner.IsCustom() && s.hasData() {
+			return 0
+		} else if owner != nil {
+			depth = max(depth, 1+p.depth(owner, limit-1))
+		}
+	}
+	return depth
+}
