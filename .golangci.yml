@@ -592,6 +592,39 @@ linters:
             - github.com/requorum/requorum/internal/state$
             - github.com/requorum/requorum/restore$
             - github.com/requorum/requorum/storage/catalog$
+        kubeapi:
+          list-mode: strict
+          files: ["${base-path}/internal/kubeapi/**", "!$test"]
+          allow:
+            - $gostd
+            - k8s.io/api
+            - k8s.io/client-go
+            - sigs.k8s.io/yaml
+        objects:
+          list-mode: strict
+          files: ["${base-path}/internal/objects/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/internal/dbfile$
+            - github.com/requorum/requorum/internal/history$
+            - github.com/requorum/requorum/internal/kube$
+            - github.com/requorum/requorum/internal/kubeapi$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/state$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/rogpeppe/go-internal
+        undelete:
+          list-mode: strict
+          files: ["${base-path}/internal/undelete/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/kubeapi$
+            - github.com/requorum/requorum/internal/objects$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/state$
+            - github.com/requorum/requorum/storage/catalog$
         saved:
           list-mode: strict
           files: ["${base-path}/internal/saved/**", "!$test"]

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // AwaitGone waits until the deletion of the root has ended, because nothing can be created before.
