@@ -201,6 +201,8 @@ type Restored struct {
 	Later *Options
 	// Written contains the keys that agents' edits wrote into the file.
 	Written map[string]bool
+	// LeftOut are the names and addresses of the machines whose members the restore has left out.
+	LeftOut []string
 	// KeysInDoubt means that the keys of [Seeder.Seed] may have changed after they were read.
 	KeysInDoubt bool
 	// Change writes to the restored cluster. It applies all changes, or none and returns false if a key no longer has

@@ -50,8 +50,11 @@ func (x *execution) describeLeftOut() (partly []omission) {
 		partly = append(partly, omit("other", "%s has left the replaced cluster: its old data dir is "+
 			"back, its etcd stopped, and starts are forbidden; %s", strings.Join(names, ", "), next))
 	case len(out) > 0:
-		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "),
-			x.addCommands(out)))
+		how := x.addCommands(out)
+		if x.stopsControlPlane() {
+			how += "; a new machine needs kubectl delete node and kubeadm join --control-plane instead"
+		}
+		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "), how))
 	}
 	if len(x.plan.Lost) > 0 {
 		partly = append(partly, omit("other", "%s could not be reached and is as run %s left it; when it is back: %s",

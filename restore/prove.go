@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -338,6 +339,11 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 	}
 	if x.prepared != nil && x.prepared.index != nil {
 		done.Backup = x.prepared.index
+	}
+	for _, m := range except(x.Members, x.plan.memberNames()) {
+		if u, err := url.Parse(m.PeerURL); err == nil {
+			done.LeftOut = append(done.LeftOut, m.Name, u.Hostname())
+		}
 	}
 	done.Written = map[string]bool{}
 	for _, e := range x.plan.Edits {

@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/kube"
 )
 
 // Options configure one control plane.
@@ -135,6 +136,12 @@ func (a *Agent) Gate(_ context.Context, known agents.Known) (agents.Baseline, er
 func (a *Agent) lease(k *mvccpb.KeyValue) lease {
 	l := lease{key: string(k.Key), name: strings.TrimPrefix(string(k.Key), a.leases), mod: k.ModRevision}
 	l.spec, l.err = decodeLease(k.Value)
+	if l.node() {
+		l.machine = path.Base(l.name)
+	} else if l.identity() {
+		meta, _ := kube.ReadMetadata(k.Value) // l.err has the reason
+		l.machine = meta.Labels["kubernetes.io/hostname"]
+	}
 	return l
 }
 

@@ -31,6 +31,7 @@ type state struct {
 type lease struct {
 	key, name string
 	mod       int64
+	machine   string // which alone can renew it, or ""
 	spec
 	err error // why the rest is not known
 }

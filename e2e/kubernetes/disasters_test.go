@@ -32,7 +32,7 @@ func (n *node) timeRepair(t *testing.T, script string) (command.Result, time.Dur
 	until(t, "kubectl", func() bool {
 		select {
 		case <-ended:
-			if r := repair.Wait(t); r.Code != command.ExitOK && r.Code != command.ExitAgents {
+			if r := repair.Wait(t); r.Code != command.ExitOK && r.Code != command.ExitPartly {
 				t.Fatal(r)
 			}
 			ended = nil
@@ -109,9 +109,8 @@ func TestThreeNodes(t *testing.T) {
 		l.cp[1].destroy(t)
 		l.cp[2].destroy(t)
 		n.await(t, "! timeout 5 kubectl get deployment web")
-		r, _ := n.timeRepair(t, "requorum restore dcs --without cp2 --without cp3 --fenced cp2 --fenced cp3 --yes "+
-			"--agent-deadline 30s")
-		r.Exits(t, command.ExitAgents, "survivor cp1", "NOT BACK", "10.77.0.12 (absent)")
+		r, _ := n.timeRepair(t, "requorum restore dcs --without cp2 --without cp3 --fenced cp2 --fenced cp3 --yes")
+		r.Exits(t, command.ExitPartly, "survivor cp1", agents.Reconnected, "kubeadm join")
 		n.kubectl(t, "get", "configmap", "in-no-backup")
 		n.kubectl(t, "delete", "node", "cp2", "cp3")
 		l.scale(t, 3)
