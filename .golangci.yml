@@ -599,7 +599,7 @@ linters:
             - $gostd
             - k8s.io/api
             - k8s.io/client-go
-            - sigs.k8s.io/yaml
+            - go.yaml.in/yaml/v2
         objects:
           list-mode: strict
           files: ["${base-path}/internal/objects/**", "!$test"]

@@ -21,6 +21,7 @@ type Field struct {
 
 // ParseMessage parses a message, or the inner message at a path of fields. A missing message is empty.
 func ParseMessage(encoded []byte, path ...protowire.Number) (m Message, err error) {
+	var inner []byte
 	for len(encoded) > 0 {
 		id, kind, size := protowire.ConsumeField(encoded)
 		if size < 0 {
@@ -34,10 +35,14 @@ func ParseMessage(encoded []byte, path ...protowire.Number) (m Message, err erro
 		if kind == protowire.BytesType {
 			f.Bytes, _ = protowire.ConsumeBytes(encoded[tag:])
 		}
-		m, encoded = append(m, f), encoded[size:]
+		if encoded = encoded[size:]; len(path) == 0 {
+			m = append(m, f)
+		} else if id == path[0] {
+			inner = f.Bytes
+		}
 	}
 	if len(path) > 0 {
-		return ParseMessage(m.Field(path[0]).Bytes, path[1:]...)
+		return ParseMessage(inner, path[1:]...)
 	}
 	return m, nil
 }

@@ -3,8 +3,8 @@ package kubeapi
 import (
 	"slices"
 
+	"go.yaml.in/yaml/v2"
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 )
 
 // An Object is an object of Kubernetes, or a part of it, with the types of JSON. Whole numbers are int64. Whatever is
@@ -84,7 +84,7 @@ func (o Object) Remove(names ...string) {
 // Clone returns a deep copy.
 func (o Object) Clone() Object { return runtime.DeepCopyJSON(o) }
 
-// YAML returns the object as kubectl writes it.
+// YAML returns the object as kubectl writes it, with the same library.
 func (o Object) YAML() (string, error) {
 	text, err := yaml.Marshal(o)
 	return string(text), err

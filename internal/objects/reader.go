@@ -67,11 +67,18 @@ func (q Query) Selects(id ID) bool {
 		(q.Name == "" || q.Name == id.Name) && (isInside || id.Namespace == "")
 }
 
+// rangeOf returns a range with all keys of a query.
 func (r *Reader) rangeOf(q Query) dbfile.KeyRange {
-	if len(q.Kinds) == 1 {
-		return dbfile.WithPrefix(r.Prefix + q.Kinds[0].Dir + "/")
+	if len(q.Kinds) != 1 {
+		return dbfile.WithPrefix(r.Prefix)
 	}
-	return dbfile.WithPrefix(r.Prefix)
+	dir := r.Prefix + q.Kinds[0].Dir + "/"
+	if k := q.Kinds[0]; k.Name == "" || k.Global || q.Namespace == "" {
+		return dbfile.WithPrefix(dir)
+	} else if q.Name == "" {
+		return dbfile.WithPrefix(dir + q.Namespace + "/")
+	}
+	return dbfile.OneKey(dir + q.Namespace + "/" + q.Name)
 }
 
 // ErrKind means that a word names no kind, or several.
