@@ -292,6 +292,7 @@ linters:
             - go.etcd.io/etcd/client/v3
             - go.uber.org/zap
             - google.golang.org/grpc
+            - github.com/requorum/requorum/internal/changes$
         demo:
           list-mode: strict
           files: ["${base-path}/internal/demo/**", "!$test"]

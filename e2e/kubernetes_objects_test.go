@@ -30,7 +30,8 @@ func TestDeletedObjects(t *testing.T) {
 	t.Parallel()
 	s := newKubernetesSite(t)
 	client := s.Client(t)
-	const shop, pool, terminating = "/registry/namespaces/shop", "/calico/pool", `,"deletionTimestamp":"2026-01-01T00:00:00Z"`
+	const shop, pool = "/registry/namespaces/shop", "/calico/pool"
+	const terminating = `,"deletionTimestamp":"2026-01-01T00:00:00Z"`
 	etcdtest.Put(t, client, shop, object(""))
 	etcdtest.Put(t, client, pool, object(""))
 	good := etcdtest.Revision(t, client)
@@ -61,7 +62,8 @@ func TestOutlivedObjects(t *testing.T) {
 	etcdtest.Lease(t, client, 10*time.Minute, "/registry/masterleases/10.0.0.1")
 	for key, value := range map[string]string{
 		"minions/early": object(""), "configmaps/shop/db-leader": object(`,"annotations":{"leader":"db-0"}`),
-		"configmaps/shop/db-config":               object(`,"annotations":{"initialize":"7724367722882981248","config":"{}"}`),
+		"configmaps/shop/db-config": object(`,"annotations":{"initialize":"7724367722882981248","config":"{}"}`),
+
 		"postgresql.cnpg.io/clusters/shop/orders": `{"status":{"targetPrimary":"orders-2"}}`,
 	} {
 		etcdtest.Put(t, client, "/registry/"+key, value)

@@ -24,7 +24,7 @@ func putPods(b *testing.B, client *clientv3.Client, count int, phase corev1.PodP
 		pod := corev1.Pod{Status: corev1.PodStatus{Phase: phase}, ObjectMeta: metav1.ObjectMeta{
 			Name: fmt.Sprint("web-", i), Namespace: fmt.Sprint("n", i%100), CreationTimestamp: metav1.Unix(1e9, 0),
 			Labels: map[string]string{"app": "web", "tier": "front"}, OwnerReferences: []metav1.OwnerReference{{UID: "1"}}}}
-		pod.Spec.Containers = []corev1.Container{{Name: "web", Args: []string{etcdtest.FillOptions{ValueSize: 1800}.Value(i)}}}
+		pod.Spec.Containers = []corev1.Container{{Args: []string{etcdtest.FillOptions{ValueSize: 1800}.Value(i)}}}
 		raw, _ := pod.Marshal()
 		value, _ := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: raw}).Marshal()
 		puts = append(puts, clientv3.OpPut("/registry/pods/"+pod.Namespace+"/"+pod.Name, "k8s\x00"+string(value)))

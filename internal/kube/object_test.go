@@ -8,7 +8,8 @@ import (
 // An annotated object keeps everything else, in both forms.
 func FuzzAnnotate(f *testing.F) {
 	entry := appendBytes(appendBytes(nil, 1, []byte("old")), 2, []byte("x"))
-	meta := appendBytes(appendBytes(appendBytes(nil, metaDeletion, []byte{8, 1}), metaLabels, entry), metaAnnotations, entry)
+	meta := appendBytes(appendBytes(nil, metaDeletion, []byte{8, 1}), metaLabels, entry)
+	meta = appendBytes(meta, metaAnnotations, entry)
 	pod := appendBytes(appendBytes(nil, objectMetadata, meta), objectStatus, appendBytes(nil, statusPodIP, []byte("ip")))
 	for _, value := range [][]byte{appendBytes([]byte(protobufPrefix), envelopeObject, pod), []byte(`{"metadata":{` +
 		`"deletionTimestamp":"t","labels":{"old":"x"},"annotations":{"old":"x"}},"status":{"podIP":"ip"}}`)} {

@@ -20,6 +20,12 @@ type Host struct {
 	Encryption     files.Set `json:"encryption"`      // not nil, but empty, if the API server has no keys
 }
 
+// An APIServer is what init needs of the manifest of an API server.
+type APIServer struct {
+	Files    []string // that all machines of its control plane share
+	Prefixes []string // --etcd-prefix
+}
+
 // Answers are the flags that allow hosts which do not fit.
 type Answers struct{ OtherCA, OtherServiceAccountKey, MissingKeys bool }
 

@@ -16,7 +16,7 @@ func convert(o Object) Object {
 	return o
 }
 
-// convertDefinition converts the spec of a CustomResourceDefinition. API servers still store v1beta1, which has what all
+// convertDefinition converts the spec of a CustomResourceDefinition. API servers store v1beta1, which has what all
 // versions share only once. The module with this conversion would bring a whole API server with it.
 func convertDefinition(spec Object) {
 	move := func(in Object, from string, to ...string) {

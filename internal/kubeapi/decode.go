@@ -1,4 +1,4 @@
-// Package kubeapi is the only user of Kubernetes' modules. It decodes stored objects, and is a client of the API server.
+// Package kubeapi is the only user of Kubernetes' modules. It decodes stored objects, and talks to the API server.
 package kubeapi
 
 import (

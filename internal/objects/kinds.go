@@ -41,8 +41,9 @@ var builtIn = map[string]string{
 	"": "ConfigMap,cm Endpoints,ep Event,ev LimitRange,limits *Namespace,ns *Node,no *PersistentVolume,pv Pod,po " +
 		"PersistentVolumeClaim,pvc PodTemplate ReplicationController,rc ResourceQuota,quota Secret Service,svc " +
 		"ServiceAccount,sa",
-	"admissionregistration.k8s.io": "*MutatingAdmissionPolicy *MutatingAdmissionPolicyBinding *ValidatingAdmissionPolicy " +
-		"*ValidatingAdmissionPolicyBinding *MutatingWebhookConfiguration *ValidatingWebhookConfiguration",
+	"admissionregistration.k8s.io": "*MutatingAdmissionPolicy *MutatingAdmissionPolicyBinding " +
+		"*ValidatingAdmissionPolicy *ValidatingAdmissionPolicyBinding " +
+		"*MutatingWebhookConfiguration *ValidatingWebhookConfiguration",
 	"apiextensions.k8s.io":         "*CustomResourceDefinition,crd,crds",
 	"apiregistration.k8s.io":       "*APIService",
 	"apps":                         "ControllerRevision DaemonSet,ds Deployment,deploy ReplicaSet,rs StatefulSet,sts",

@@ -29,9 +29,10 @@ type Change struct {
 	After, Before time.Time
 }
 
-// Changes yields the changes of the selected objects, the oldest first. An error is yielded last. A change whose earlier
+// Changes yields the changes of selected objects, the oldest first. An error is yielded last. A change whose earlier
 // version cannot be read is Changed, and matches all labels if it is a deletion. keep selects further by ID.
-func (r *Reader) Changes(ctx context.Context, parts []state.Part, q Query, keep func(ID) bool) iter.Seq2[Change, error] {
+func (r *Reader) Changes(ctx context.Context, parts []state.Part, q Query,
+	keep func(ID) bool) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		l := log{Reader: r, q: q, last: map[string]history.Key{}}
 		for _, l.part = range parts {

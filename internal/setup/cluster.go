@@ -45,12 +45,15 @@ type foundMember struct {
 	problem error
 	// fleeting is [local.Server.Fleeting].
 	fleeting string
-	files    []string // see [local.Server.Files]
+	files    []string // of its control plane
 }
 
 // runBy records the server of the member.
 func (m *foundMember) runBy(s local.Server) {
-	m.flags, m.service, m.fleeting, m.files = s.Flags, s.Service, s.Fleeting, s.Files
+	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
+	if s.APIServer != nil {
+		m.files = s.APIServer.Files
+	}
 }
 
 // complete reports whether a restore could rebuild the member.

@@ -19,7 +19,9 @@ import (
 func findKubernetes(ctx context.Context, client *cluster.Client, servers []local.Server) (string, error) {
 	prefixes := kube.KnownPrefixes()
 	for _, s := range servers {
-		prefixes = slices.Concat(s.KubernetesPrefixes, prefixes)
+		if s.APIServer != nil {
+			prefixes = slices.Concat(s.APIServer.Prefixes, prefixes)
+		}
 	}
 	for _, prefix := range prefixes {
 		prefix = path.Join("/", prefix) + "/"

@@ -52,8 +52,8 @@ func RefuseForeign(ctx context.Context, r *objects.Reader, api API, past Past) e
 	}
 }
 
-// describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by a
-// billion.
+// describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by
+// a billion.
 func describeCopy(ctx context.Context, r *objects.Reader, api API, past Past) string {
 	const far = 500_000_000
 	own := past.Last

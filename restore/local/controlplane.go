@@ -89,7 +89,8 @@ func (s *Server) addControlPlane() {
 		return
 	}
 	server := findComponent("kube-apiserver", filepath.Dir(s.Service.StaticPod))
-	s.KubernetesPrefixes = server.flagValues("etcd-prefix")
+	api := &kubeadm.APIServer{Prefixes: server.flagValues("etcd-prefix")}
+	s.APIServer = api
 	// kubeadm derives the files of each node from the first five. The API server does not start without the others.
 	for _, flag := range []string{"client-ca-file", "requestheader-client-ca-file", "etcd-cafile",
 		"service-account-key-file", "service-account-signing-key-file", "encryption-provider-config",
@@ -98,8 +99,8 @@ func (s *Server) addControlPlane() {
 		for _, value := range server.flagValues(flag) {
 			path := server.hostPath(&server.Spec.Containers[0], value)
 			for _, path := range []string{path, strings.TrimSuffix(path, ".crt") + ".key"} {
-				if _, err := os.Stat(path); !isMissing(err) && filepath.IsAbs(path) && !slices.Contains(s.Files, path) {
-					s.Files = append(s.Files, path)
+				if _, err := os.Stat(path); !isMissing(err) && filepath.IsAbs(path) && !slices.Contains(api.Files, path) {
+					api.Files = append(api.Files, path)
 				}
 			}
 		}

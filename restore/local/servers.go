@@ -15,6 +15,7 @@ import (
 
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcdflags"
+	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/restore"
 )
@@ -29,8 +30,8 @@ type Server struct {
 	Service restore.Service
 	// Fleeting lists, for a person, the paths that a restore needs and that a reboot or the end of a process removes.
 	Fleeting string
-	// Of an API server beside a static pod: the files that all machines of its control plane share, and --etcd-prefix.
-	Files, KubernetesPrefixes []string
+	// APIServer is the one beside a static pod, or nil.
+	APIServer *kubeadm.APIServer
 }
 
 // manifests are where the kubelets of kubeadm and RKE2 read static pods.
