@@ -1,17 +1,7 @@
 package storage
 
-import (
-	"context"
+// These methods let package locked reach the store below the decorators.
 
-	"github.com/requorum/requorum/internal/locked"
-)
-
-func (s *retrying) IsLocked(ctx context.Context, key string) bool {
-	return locked.Is(ctx, s.Store, key)
-}
-
-func (b *breaker) IsLocked(ctx context.Context, key string) bool { return locked.Is(ctx, b.Store, key) }
-
-func (p *prefixed) IsLocked(ctx context.Context, key string) bool {
-	return locked.Is(ctx, p.inner, p.head+key)
-}
+func (s *retrying) Unwrap() (any, string) { return s.Store, "" }
+func (b *breaker) Unwrap() (any, string)  { return b.Store, "" }
+func (p *prefixed) Unwrap() (any, string) { return p.inner, p.head }

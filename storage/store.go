@@ -14,6 +14,8 @@ import (
 	"io"
 	"iter"
 	"time"
+
+	"github.com/requorum/requorum/internal/locked"
 )
 
 // Object is one stored object as a store lists it.
@@ -26,6 +28,9 @@ type Object struct {
 	// "algorithm:base64", for instance "crc64nvme:OOJZ0D8xKts=". Only Put fills it in; it is empty when the
 	// store vouched for nothing.
 	Checksum string
+
+	// History is nil, except in listings that requorum's own packages ask for.
+	History *locked.History
 }
 
 // Store keeps immutable objects under keys. A Store is safe for concurrent use.

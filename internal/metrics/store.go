@@ -8,7 +8,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -128,9 +127,8 @@ func (s *measuredStore) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (s *measuredStore) IsLocked(ctx context.Context, key string) bool {
-	return locked.Is(ctx, s.s, key)
-}
+// Unwrap lets package locked reach the store.
+func (s *measuredStore) Unwrap() (any, string) { return s.s, "" }
 
 // Confirm implements storage.Confirmer. If s does not, Confirm reads the object back.
 func (s *measuredStore) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {

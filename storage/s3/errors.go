@@ -19,6 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage"
 )
@@ -108,6 +109,12 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	e.Advice = advise(e.Kind, err)
 	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
 		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
+	}
+	switch asked := locked.Requested(ctx); {
+	case s.o.lock.For > 0 && (asked.Lock || op == "lock") && isDeclined(err):
+		e.Advice = strings.TrimPrefix(e.Advice+"; lock needs a bucket with object lock, and s3:PutObjectRetention", "; ")
+	case asked.Version != "" && op == "get" && errors.Is(e.Kind, storage.ErrDenied):
+		e.Advice = "it was hidden or overwritten, so reading it needs s3:GetObjectVersion"
 	}
 	if errors.Is(e.Kind, storage.ErrRegion) {
 		if r, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && r.Response != nil {

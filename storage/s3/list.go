@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -27,7 +28,11 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 	return func(yield func(storage.Object, error) bool) {
 		var held []storage.Object
 		last, inOrder, passed := "", true, false
-		for o, err := range s.listUnsorted(ctx, prefix, after) {
+		list := s.listUnsorted
+		if locked.Requested(ctx).History {
+			list = s.listHistories
+		}
+		for o, err := range list(ctx, prefix, after) {
 			if inOrder = inOrder && o.Key > last; err == nil && passed && !inOrder {
 				err = fmt.Errorf("the server does not list in the order of the keys: %q came after %q", o.Key, last)
 			}
@@ -62,11 +67,7 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string) iter.Seq
 				return
 			}
 			for _, o := range out.Contents {
-				key := aws.ToString(o.Key)
-				if plain, err := url.QueryUnescape(key); err == nil && out.EncodingType == types.EncodingTypeUrl {
-					key = plain
-				}
-				if key > after && strings.HasPrefix(key, prefix) && storage.CheckKey(key) == nil &&
+				if key := decodeKey(o.Key, out.EncodingType); isWanted(key, prefix, after) &&
 					!yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
 					return
 				}
@@ -74,6 +75,19 @@ func (s *Store) listUnsorted(ctx context.Context, prefix, after string) iter.Seq
 		}
 	}
 }
+
+func decodeKey(key *string, encoding types.EncodingType) string {
+	if plain, err := url.QueryUnescape(aws.ToString(key)); err == nil && encoding == types.EncodingTypeUrl {
+		return plain
+	}
+	return aws.ToString(key)
+}
+
+func isWanted(key, prefix, after string) bool {
+	return key > after && strings.HasPrefix(key, prefix) && storage.CheckKey(key) == nil
+}
+
+var errNoNextPage = errors.New("the server says that there is more, but not how to ask for it")
 
 // listPages yields answers that contain at least the wanted keys.
 func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*s3.ListObjectsV2Output, error] {
@@ -94,7 +108,7 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 			case !yield(out, nil) || !aws.ToBool(out.IsTruncated):
 				return
 			case slices.Contains([]string{"", aws.ToString(in.ContinuationToken)}, aws.ToString(out.NextContinuationToken)):
-				yield(nil, errors.New("the server says that there is more, but not how to ask for it"))
+				yield(nil, errNoNextPage)
 				return
 			default:
 				in.ContinuationToken = out.NextContinuationToken

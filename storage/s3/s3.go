@@ -30,6 +30,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -54,6 +55,8 @@ type Options struct {
 	StorageClass string // STANDARD_IA, GLACIER_IR, …; default the bucket's
 	SSE          string // server-side encryption: AES256 or aws:kms; default the bucket's
 	KMSKey       string // key id or ARN; implies aws:kms
+
+	lock locked.Rule
 }
 
 // check returns what is wrong with the options, without asking a server.
@@ -101,6 +104,7 @@ type Store struct {
 
 	// What this server turned out not to know. See [Store.callAdapted].
 	noConditions, noChecksums atomic.Bool
+	versioning                atomic.Pointer[versioning]
 
 	parts sync.Pool // of *[]byte, partSize long: buffers that uploads left behind
 }
@@ -115,7 +119,7 @@ func New(ctx context.Context, o Options) (storage.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return storage.Prefix(s, o.Prefix), nil
+	return storage.Prefix(lockable{s}, o.Prefix), nil
 }
 
 // open returns the store of the whole bucket, without the prefix.
@@ -228,7 +232,7 @@ func (s *Store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 	if offset < 0 {
 		return nil, s.wrapError(ctx, "get", key, fmt.Errorf("offset %d is negative", offset))
 	}
-	in := &s3.GetObjectInput{Bucket: &s.o.Bucket, Key: &key}
+	in := &s3.GetObjectInput{Bucket: &s.o.Bucket, Key: &key, VersionId: stringOrNil(locked.Requested(ctx).Version)}
 	if offset > 0 {
 		in.Range = aws.String(fmt.Sprintf("bytes=%d-", offset))
 	}

@@ -193,6 +193,7 @@ func (s *Store) putWhole(ctx context.Context, key string, b []byte) (storage.Obj
 				if m.conditions {
 					in.IfNoneMatch = aws.String(anything)
 				}
+				in.ObjectLockMode, in.ObjectLockRetainUntilDate = s.lockHeaders(ctx)
 				crc, in.ChecksumCRC64NVME, in.ContentMD5 = s.digest(m, b)
 				out, err = s.client.PutObject(ctx, in, excludeBody)
 				return err
@@ -312,6 +313,7 @@ func (u *upload) begin(ctx context.Context) error {
 					in.ChecksumAlgorithm, in.ChecksumType = types.ChecksumAlgorithmCrc64nvme,
 						types.ChecksumTypeFullObject
 				}
+				in.ObjectLockMode, in.ObjectLockRetainUntilDate = s.lockHeaders(ctx)
 				out, err := s.client.CreateMultipartUpload(ctx, in)
 				if err != nil {
 					return err

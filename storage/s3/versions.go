@@ -1,0 +1,170 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/storage"
+)
+
+// versioning is what was last found out about the versions of a bucket.
+type versioning struct {
+	lacking string // why they cannot be listed, or ""
+	asked   time.Time
+}
+
+// askAgainAfter is the time after which a running service notices new rights, or that versions were turned on.
+const askAgainAfter = 10 * time.Minute
+
+// isDeclined reports whether a server lacks a request, or does not allow it.
+func isDeclined(err error) bool {
+	return err != nil && (errors.Is(kindOf(err), storage.ErrDenied) || errors.Is(kindOf(err), storage.ErrRefused) ||
+		errors.Is(kindOf(err), fs.ErrNotExist))
+}
+
+// mayHaveVersions reports whether a listing of versions is worth a try.
+func (s *Store) mayHaveVersions(ctx context.Context) (bool, error) {
+	v := s.versioning.Load()
+	if v == nil || time.Since(v.asked) > askAgainAfter {
+		v = &versioning{asked: time.Now()}
+		switch out, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.o.Bucket}); {
+		case err == nil && out.Status == "":
+			v.lacking = "it keeps no versions"
+		case err != nil && !isDeclined(err):
+			return false, err
+		}
+		s.versioning.Store(v)
+	}
+	return v.lacking == "", nil
+}
+
+// listHistories is listUnsorted with hidden keys and histories, if versions can be listed.
+func (s *Store) listHistories(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
+	return func(yield func(storage.Object, error) bool) {
+		versioned, err := s.mayHaveVersions(ctx)
+		if versioned {
+			begun := false
+			err = s.walkVersions(ctx, prefix, after, func(o storage.Object) bool {
+				begun = true
+				return !isWanted(o.Key, prefix, after) || yield(o, nil)
+			})
+			if !begun && isDeclined(err) {
+				s.versioning.Store(&versioning{"its versions cannot be listed (s3:ListBucketVersions)", time.Now()})
+				versioned, err = false, nil
+			}
+		}
+		if err != nil {
+			yield(storage.Object{}, err)
+		} else if !versioned {
+			s.listUnsorted(ctx, prefix, after)(yield)
+		}
+	}
+}
+
+// walkVersions calls f with the newest version of each key, until f returns false.
+func (s *Store) walkVersions(ctx context.Context, prefix, after string, f func(storage.Object) bool) error {
+	in := &s3.ListObjectVersionsInput{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix),
+		KeyMarker: stringOrNil(findStart(prefix, after)), EncodingType: types.EncodingTypeUrl}
+	open := map[string]locked.History{}
+	for {
+		out, err := s.client.ListObjectVersions(ctx, in)
+		if err != nil {
+			return err
+		}
+		addVersions(open, out)
+		more, next := aws.ToBool(out.IsTruncated), decodeKey(out.NextKeyMarker, out.EncodingType)
+		keys := slices.Sorted(maps.Keys(open))
+		for i, key := range keys {
+			if more && (key == next || i == len(keys)-1) { // the next page can have more of it
+				continue
+			}
+			if h := open[key]; len(h.Versions) > 0 && !f(newestOf(key, h)) {
+				return nil
+			}
+			delete(open, key)
+		}
+		if !more {
+			return nil
+		}
+		if next == "" || next == aws.ToString(in.KeyMarker) &&
+			aws.ToString(out.NextVersionIdMarker) == aws.ToString(in.VersionIdMarker) {
+			return errNoNextPage
+		}
+		in.KeyMarker, in.VersionIdMarker = &next, out.NextVersionIdMarker
+	}
+}
+
+// addVersions adds a page to the histories, with the newest version first.
+func addVersions(to map[string]locked.History, page *s3.ListObjectVersionsOutput) {
+	for _, v := range page.Versions {
+		key := decodeKey(v.Key, page.EncodingType)
+		h := to[key]
+		h.Versions = append(h.Versions, locked.Version{ID: aws.ToString(v.VersionId), ETag: aws.ToString(v.ETag),
+			Size: aws.ToInt64(v.Size), Modified: aws.ToTime(v.LastModified)})
+		to[key] = h
+	}
+	for _, m := range page.DeleteMarkers {
+		if key := decodeKey(m.Key, page.EncodingType); aws.ToBool(m.IsLatest) {
+			to[key] = locked.History{Versions: to[key].Versions, Hidden: true}
+		}
+	}
+}
+
+func newestOf(key string, h locked.History) storage.Object {
+	o := storage.Object{Key: key, Size: h.Versions[0].Size, Modified: h.Versions[0].Modified}
+	h.Versions = slices.Compact(h.Versions) // versitygw repeats the last version of a page
+	if slices.Reverse(h.Versions); h.Hidden || len(h.Versions) > 1 {
+		o.History = &h
+	}
+	return o
+}
+
+// lockHeaders returns the lock of a new object, or zero values.
+func (s *Store) lockHeaders(ctx context.Context) (types.ObjectLockMode, *time.Time) {
+	if s.o.lock.For <= 0 || !locked.Requested(ctx).Lock {
+		return "", nil
+	}
+	l := s.o.lock.At(time.Now())
+	return types.ObjectLockMode(strings.ToUpper(l.Mode)), &l.Until
+}
+
+// lockable is a Store that implements [locked.Bucket].
+type lockable struct{ *Store }
+
+func (s lockable) Rule() locked.Rule { return s.o.lock }
+
+func (s lockable) Unversioned() string { return cmp.Or(s.versioning.Load(), &versioning{}).lacking }
+
+func (s lockable) Lock(ctx context.Context, key string) (locked.Lock, error) {
+	out, err := s.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &s.o.Bucket, Key: &key,
+		VersionId: stringOrNil(locked.Requested(ctx).Version)})
+	switch {
+	case err == nil && out.Retention != nil:
+		return locked.Lock{Until: aws.ToTime(out.Retention.RetainUntilDate),
+			Mode: printed.Line(strings.ToLower(string(out.Retention.Mode)))}, nil
+	case isDeclined(err) && status(err) != http.StatusForbidden: // servers have many words for "no lock"
+		return locked.Lock{}, nil
+	}
+	return locked.Lock{}, s.wrapError(ctx, "read the lock of", key, err)
+}
+
+func (s lockable) SetLock(ctx context.Context, key string, l locked.Lock) error {
+	_, err := s.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{Bucket: &s.o.Bucket, Key: &key,
+		VersionId: stringOrNil(locked.Requested(ctx).Version), Retention: &types.ObjectLockRetention{
+			Mode: types.ObjectLockRetentionMode(strings.ToUpper(l.Mode)), RetainUntilDate: &l.Until}})
+	return s.wrapError(ctx, "lock", key, err)
+}
