@@ -83,6 +83,7 @@ linters:
           files: ["${base-path}/backup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/internal/changes$
             - golang.org/x/sync
             - golang.org/x/sys
@@ -174,6 +175,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/locked$
             - github.com/requorum/requorum/internal/disk$
             - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
@@ -207,6 +209,7 @@ linters:
           files: ["${base-path}/storage/repository/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
@@ -317,6 +320,9 @@ linters:
           allow:
             - $gostd
             - github.com/requorum/requorum/internal/files$
+            - github.com/requorum/requorum/internal/trust$
+            - github.com/requorum/requorum/drills$
+            - github.com/requorum/requorum/internal/azure$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/printed$
             - golang.org/x/sync
@@ -455,11 +461,34 @@ linters:
             - github.com/requorum/requorum/internal/cluster$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/internal/problem$
+        trust:
+          list-mode: strict
+          files: ["${base-path}/internal/trust/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/storage/catalog$
+            - github.com/requorum/requorum/internal/locked$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/problem$
+            - golang.org/x/sync
+        azure:
+          list-mode: strict
+          files: ["${base-path}/internal/azure/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/storage$
+            - github.com/requorum/requorum/internal/disk$
+            - github.com/requorum/requorum/internal/printed$
+            - github.com/requorum/requorum/internal/setting$
+            - github.com/Azure/azure-sdk-for-go
+            - golang.org/x/sync
         changes:
           list-mode: strict
           files: ["${base-path}/internal/changes/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - golang.org/x/sync
             - filippo.io/age
             - github.com/requorum/requorum/storage$
@@ -471,6 +500,7 @@ linters:
           files: ["${base-path}/internal/capture/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - golang.org/x/sync
             - go.etcd.io/etcd/api/v3
             - github.com/requorum/requorum/storage$
@@ -486,6 +516,7 @@ linters:
           files: ["${base-path}/internal/state/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/internal/changes$
             - github.com/requorum/requorum/internal/progress$
             - golang.org/x/sync
@@ -765,6 +796,8 @@ linters:
           files: ["${base-path}/internal/setup/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/agents$
+            - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/internal/kube$
             - github.com/requorum/requorum/internal/kubeadm$
             - github.com/requorum/requorum/internal/disk$
@@ -785,6 +818,7 @@ linters:
           files: ["${base-path}/internal/configcheck/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/storage/catalog$
             - github.com/requorum/requorum/backup$
             - github.com/requorum/requorum/internal/check$
@@ -850,7 +884,6 @@ linters:
           files: ["${base-path}/internal/metrics/**", "!$test"]
           allow:
             - $gostd
-            - github.com/requorum/requorum/internal/locked$
             - golang.org/x/sync
             - golang.org/x/sys
             - github.com/requorum/requorum/storage/catalog$
@@ -878,7 +911,7 @@ linters:
             - {pkg: go.etcd.io/bbolt, desc: bbolt belongs to internal/dbfile}
         never-clouds:
           list-mode: lax
-          files: ["${base-path}/**", "!${base-path}/storage/*/**", "!${base-path}/e2e/**", "!$test"]
+          files: ["${base-path}/**", "!${base-path}/storage/*/**", "!${base-path}/internal/azure/**", "!${base-path}/e2e/**", "!$test"]
           deny:
             - {pkg: github.com/aws, desc: cloud SDKs belong to their adapters in storage}
             - {pkg: github.com/Azure, desc: cloud SDKs belong to their adapters in storage}

@@ -48,6 +48,8 @@ HOST_PROGRAMS := sshd sudo ip nft systemd-nspawn debootstrap
 # The S3 servers of lab-stores. The directory gets a new number when the packages change.
 STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
 STORES         := $(CACHE)/stores-1
+AZURITE_VERSION := 3.35.0
+AZURITE         := $(CACHE)/azurite-$(AZURITE_VERSION)/node_modules/.bin/azurite-blob
 
 # What lab-release runs. These Debian packages are only unpacked, so that no daemon starts on this machine.
 RUNTIME_PACKAGES := containerd runc qemu-user-static
@@ -197,8 +199,11 @@ $(KUBE):
 	  $(foreach p,server node client,kubernetes-$(p)=$(KUBE_VERSION))
 	mv $@.part $@
 
-lab-stores: servers $(STORES)/bin/minio ## the store suite and the life of a cluster on MinIO, SeaweedFS and rclone (needs micromamba)
-	REQUORUM_LAB_STORES=$(STORES)/bin $(GO) test -v -count 1 -timeout 60m -run '^TestLabStores' ./e2e
+lab-stores: servers $(STORES)/bin/minio $(AZURITE) ## the store suite and the life of a cluster on MinIO, SeaweedFS, rclone and Azurite (needs micromamba and npm)
+	REQUORUM_LAB_STORES=$(STORES)/bin REQUORUM_LAB_AZURITE=$(AZURITE) $(GO) test -v -count 1 -timeout 60m -run '^TestLabStores' ./e2e
+
+$(AZURITE):
+	npm install --silent --prefix $(CACHE)/azurite-$(AZURITE_VERSION) azurite@$(AZURITE_VERSION)
 
 $(STORES)/bin/minio:
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings the servers from conda-forge"; exit 1; }

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/identity"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -107,6 +108,7 @@ func Expire(ctx context.Context, policy catalog.Policy, dryRun bool, o ExpireOpt
 	if dryRun || errors.Is(err, ErrHeld) {
 		return e.out, err
 	}
+	run.Detail = o.Repository.Changes().Trust.Deletions(e.out.deleted())
 	if err := leaveRecord(ctx, o.Repository, run, now(), err); err != nil {
 		log.Warn("the record of this run is not in every store", "error", err)
 	}
@@ -123,7 +125,8 @@ type expireRun struct {
 
 	marks   catalog.Marks
 	snaps   []catalog.Snapshot
-	current string // the current line
+	survey  *trust.Survey // of snaps
+	current string        // the current line
 
 	read       map[reading]bool
 	unreadable map[string]bool // the prefixes of backups with a copy that is not what its manifest describes
@@ -160,6 +163,7 @@ func (r *expireRun) run(ctx context.Context) error {
 			return err
 		}
 	}
+	r.decideSuspect(lines)
 	for i := range r.out.Verdicts {
 		r.out.Verdicts[i].schedule(r.marks, r.now, r.DeleteAfter)
 	}
@@ -199,6 +203,8 @@ func (r *expireRun) load(ctx context.Context) (lines []catalog.Line, err error) 
 	r.marks, err = r.Repository.Marks(ctx) // before the backups: the backup of a mark without one has been deleted
 	if err == nil {
 		r.snaps, err = r.Repository.Snapshots(ctx)
+		r.survey = r.Repository.Changes().Trust.Last() // in serve, it can be that of another listing
+		err = cmp.Or(err, r.survey.Unlisted)
 	}
 	if err == nil {
 		lines, err = r.Repository.Lines(ctx)
@@ -227,6 +233,7 @@ func (r *expireRun) decide(own, others []catalog.Snapshot) {
 		if r.Cautious {
 			keepFailedOnce(r.policy, r.now, r.current, store, copies, r.marks, decisions)
 		}
+		r.keepSigned(store, decisions)
 		for _, s := range copiesIn(store, others) {
 			why := []string{"it may be another cluster's: nobody has confirmed its line"}
 			if r.unreadable[s.Prefix] {

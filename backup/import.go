@@ -137,6 +137,7 @@ func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFi
 	manifest := catalog.Manifest{
 		Revision: in.report.Revision, Source: catalog.SourceImport, Version: r.Version, Host: r.Host,
 		RaftTerm: in.report.RaftTerm, Config: r.Config, Partial: r.Saved.Partial, Members: r.Saved.Members,
+		SavedUntil: line.SavedUntil,
 	}
 	describeFile(&manifest, in.report)
 	if !in.report.Trailer {

@@ -164,6 +164,8 @@ func Keep(ctx context.Context, repo *repository.Repository, snap catalog.Snapsho
 		return err
 	}
 	snaps, listErr := repo.Snapshots(ctx)
+	survey := repo.Changes().Trust.Last()
+	snaps = slices.Concat(snaps, survey.Suspect, survey.Retired)
 	if listErr == nil && !slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == snap.ID }) {
 		return fmt.Errorf("backup %s is gone: expire was already deleting it", snap.ID)
 	}

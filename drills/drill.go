@@ -218,7 +218,8 @@ func (d *drill) chooseBackup(ctx context.Context) error {
 			at = d.LostAt.Format(time.RFC3339Nano)
 			f.Snaps = slices.DeleteFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.Time.After(d.LostAt) })
 		}
-		point, err := f.Resolve(ctx, state.Request{At: at, Stored: true, Whole: d.At == "" && !d.hasChanges})
+		point, err := f.Resolve(ctx, state.Request{At: at, Stored: true, Installs: true,
+			Whole: d.At == "" && !d.hasChanges})
 		if err != nil {
 			return nil, err
 		}

@@ -40,6 +40,9 @@ func TestInit(t *testing.T) {
 	r.Exits(t, command.ExitOK, "IMPORTANT: Copy requorum.key")
 
 	run("config", "check").Exits(t, command.ExitOK)
+	recovery := []string{"config", "recover", "dcs", "--store", "backups", "-f", "-"}
+	run(recovery...).Exits(t, command.ExitOK, "UNTRUSTED", "signers are left out")
+	run(append(recovery, "--identity-file", "requorum.key")...).Exits(t, command.ExitOK, "Its signature is valid")
 	run("restore", "dcs", "--plan", "--replace-healthy", "dcs").Exits(t, command.ExitOK)
 
 	run(flags...).Exits(t, command.ExitUsage, "requorum.yaml exists and is not overwritten")
@@ -65,7 +68,7 @@ func TestInitQuestions(t *testing.T) {
 			`script -qec "stty cols 120 rows 40; exec %s -c new.yaml init dcs --endpoints %s %s" /dev/null`,
 			bucket, program, s.endpoints[0], "--spool-dir spool --allow-tmpfs-spool")).Wait(t).
 		Exits(t, command.ExitOK, "Where to store backups?", "Encrypt backups", "the Patroni scope main with 2 nodes",
-			"not encrypted")
+			"not encrypted", "--signer ed25519:")
 	written := string(read(t, filepath.Join(s.dir, "new.yaml")))
 	for _, want := range []string{"{s3: {bucket: " + s.bucket + ", prefix: first, ", "path_style: true",
 		"patroni: {scope: main, rest: ["} {

@@ -70,12 +70,13 @@ func startLabServer(t *testing.T, name string) *labServer {
 	return s
 }
 
-// newBucket creates a bucket that is plain, versioned, or locked in the mode with this name.
+// newBucket creates a bucket that is plain, versioned, lockable, or locked in the mode with this name.
 func (s *labServer) newBucket(t *testing.T, kind string) string {
 	t.Helper()
 	s.buckets++
 	name, locked := fmt.Sprint("bucket-", s.buckets), kind == "GOVERNANCE" || kind == "COMPLIANCE"
-	_, err := s.Client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &locked})
+	_, err := s.Client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name,
+		ObjectLockEnabledForBucket: new(locked || kind == "lockable")})
 	if err == nil && kind == "versioned" {
 		_, err = s.Client.PutBucketVersioning(t.Context(), &s3.PutBucketVersioningInput{Bucket: &name,
 			VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
@@ -143,9 +144,14 @@ func TestLabStoresPolicies(t *testing.T) {
 	server := startLabServer(t, "minio")
 	roles := sts.New(sts.Options{Region: server.Region, BaseEndpoint: &server.Endpoint,
 		Credentials: server.Client.Options().Credentials})
-	for _, kind := range []string{"plain", "versioned", "COMPLIANCE"} {
+	for _, kind := range []string{"plain", "versioned", "COMPLIANCE", "lockable"} {
 		t.Run(kind, func(t *testing.T) {
 			s := server.newSite(t, kind)
+			if kind == "lockable" {
+				s.lockIn(server.S3Server, s.bucket, "1d")
+				key := s.run("keygen", "--signing", "-f", "sign.key").Exits(t, command.ExitOK).Stdout
+				s.cluster = fmt.Sprintf("    signing_key_file: sign.key\n    signers: [%q]\n", strings.TrimSpace(key))
+			}
 			s.live(func(role string) {
 				policy := strings.NewReplacer("BUCKET", s.bucket, "PREFIX", "etcd", " ", "", "\n", "").
 					Replace(string(read(t, "../deploy/iam/"+role+".json")))
@@ -156,7 +162,7 @@ func TestLabStoresPolicies(t *testing.T) {
 				}
 				s.env = append(server.Environ(), "AWS_ACCESS_KEY_ID="+*out.Credentials.AccessKeyId,
 					"AWS_SECRET_ACCESS_KEY="+*out.Credentials.SecretAccessKey, "AWS_SESSION_TOKEN="+*out.Credentials.SessionToken)
-			}, kind == "COMPLIANCE")
+			}, kind == "COMPLIANCE" || kind == "lockable")
 		})
 	}
 }

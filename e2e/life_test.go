@@ -35,8 +35,8 @@ func lockEverything(t *testing.T, client *s3.Client, bucket string, mode types.O
 // live runs each job in the life of a cluster. as gives the site the credentials of a role of deploy/iam. locked means
 // that the store deletes nothing.
 func (s *site) live(as func(role string), locked bool) {
-	t := s.t
-	s.cluster = "    retention: {last: 1, minimum: 1}\n"
+	t, given := s.t, s.cluster
+	s.cluster = given + "    retention: {last: 1, minimum: 1}\n"
 	s.configure()
 	do := func(role string, args ...string) command.Result {
 		t.Helper()
@@ -82,7 +82,7 @@ func (s *site) live(as func(role string), locked bool) {
 	etcdtest.MustEqual(t, want, s.rows())
 	do("backup", "check", "dcs", "--wait", "0")
 	before := len(s.list())
-	s.cluster = "    schedules: {snapshot: '@every 2s'}\n"
+	s.cluster = given + "    schedules: {snapshot: '@every 2s'}\n"
 	s.configure()
 	s.serve()
 	until(t, "serve to take a backup", func() bool { return len(s.list()) > before })

@@ -194,7 +194,10 @@ func (c comparison) describeUncompared(revision int64) (doubt string) {
 			revision, doubt = reached, fmt.Sprintf(format, id, reached)
 		}
 	}
-	const lost = "backup %s had revision %d, and is damaged or gone"
+	lost := "backup %s had revision %d, and is damaged or gone"
+	if changes.Of(c.backupRepository()).Trust.Enforces() {
+		lost += ", or has no valid signature"
+	}
 	listed := map[string]bool{}
 	for _, s := range c.history.snaps {
 		if listed[s.ID] = true; s.Failed() {

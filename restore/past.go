@@ -40,6 +40,7 @@ func (r *restoration) newFinder(history *storedHistory, store string) *state.Fin
 
 // resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that
 // counts. Otherwise store limits the backups, and can be empty. The caller calls closeProbe.
+// If the newest state is refused, it is returned with the refusal, so that other sources can be compared with it.
 func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *observation, store string,
 	only *databaseSource) (*databaseSource, error) {
 	request := state.Request{At: r.At, Stored: r.From != "", Replaces: true}
@@ -62,7 +63,7 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	if errors.Is(err, ErrNothingToRestore) && only == nil {
 		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
 	}
-	if err != nil {
+	if err != nil && (r.At != "" || p.Source == nil || !errors.As(err, new(agents.Refusal))) {
 		return nil, err
 	}
 	if !p.Exact() && r.At != "" {
@@ -83,7 +84,7 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 		p.Note = state.JoinNotes(p.Note, r.describeAccess(ctx, p))
 	}
 	src.Note = state.JoinNotes(p.Note, src.Note)
-	return src, nil
+	return src, err
 }
 
 // oneStage shows the reading of another database as one stage, so that it does not count as the fetch of the restore.
@@ -182,7 +183,7 @@ func (r *restoration) reloadBackup(ctx context.Context, s Source, store string) 
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ref()})
+	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ref(), Installs: true})
 	if err != nil {
 		return nil, err
 	}

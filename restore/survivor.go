@@ -130,7 +130,8 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 	}
 	refused := error(nil)
 	if stored != nil {
-		refused = r.refuseChoice(ctx, history, history.snaps, stored.from.Backup, *stored.from.Manifest)
+		refused = cmp.Or(storedErr, r.refuseChoice(ctx, history, history.snaps, stored.from.Backup, *stored.from.Manifest))
+		storedErr = nil
 	}
 	all, unreadable, err := r.disks(ctx, o)
 	if err != nil {

@@ -36,6 +36,8 @@ type app struct {
 	named      string       // the cluster that the command line names; can be empty
 	resumes    bool         // the command may resume an unfinished run
 
+	allowUnsigned bool // see addAllowUnsigned
+
 	// reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. err writes through it, so
 	// that no text gets into the bars. It is nil with -q, and shows nothing then.
 	reporter *progress.Reporter

@@ -7,6 +7,6 @@ import (
 func newConfigCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Check the configuration, or rebuild it from a bucket"}
 	groupCommand(cmd)
-	cmd.AddCommand(newConfigCheckCommand(a), newConfigRecoverCommand(a))
+	cmd.AddCommand(newConfigCheckCommand(a), newConfigRecoverCommand(a), newConfigAddSignerCommand(a))
 	return cmd
 }

@@ -49,6 +49,7 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 				return configcheck.Cluster{Target: t.checkTarget(), ProbeDrills: t.probeDrills,
 					Host: func(m config.Member) (restore.Host, error) { return t.host(m, nil) }}
 			},
+			Say:  a.printNote,
 			Warn: func(format string, args ...any) { a.printNote("warning: "+format, args...) },
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -30,8 +31,9 @@ func newConfigRecoverCommand(a *app) *cobra.Command {
 reads the newest manifest of CLUSTER and writes the configuration that it keeps. Secrets are not
 in it; the file says which ones to fill in. Commands and templates need --identity-file, which
 becomes identity_file. With it, a kubeadm cluster without members gets them from the backup. If the
-store at URL is not among its stores, it is added. No other store is asked. Whoever can write to
-the store could have written the file: read it before you use it.`,
+store at URL is not among its stores, it is added. No other store is asked. Only a manifest counts
+that --signer or a signer in --identity-file has signed, and these become the signers. Without one,
+whoever can write to the store could have written the file: read it before you use it.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.configRecover(cmd.Context(), args[0], from, to)
@@ -74,6 +76,9 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if err != nil {
 		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
 	}
+	if m.Signed {
+		text = config.MarkSigned(text)
+	}
 	if to == "-" {
 		_, err = printed.Raw(a.out).Write(text)
 	} else {
@@ -88,18 +93,24 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		}
 		return a.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
 	}
+	a.printRecovered(m, missing, to)
+	return nil
+}
+
+func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 	a.printNote("the configuration as it was at backup %s (%s)", m.ID, m.Time.Format(time.RFC3339))
 	for _, key := range missing {
 		a.printNote("  fill in: %s", printed.Line(key))
 	}
 	if to != "-" {
-		a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
+		if !m.Signed {
+			a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
+		}
 		a.printNote("next, when you have read it: %s", printed.Command("requorum", "-c", to, "config", "check"))
 		if len(m.Files) > 0 {
 			a.printNote("or, on new machines: %s", printed.Command("requorum", "-c", to, "restore-files", m.Cluster))
 		}
 	}
-	return nil
 }
 
 // recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
@@ -109,6 +120,7 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 		if info, err := os.Stat(string(t.cluster.IdentityFile)); err == nil && info.Mode().IsRegular() { // no pipe
 			keys["identity_file"] = strings.ReplaceAll(string(t.cluster.IdentityFile), "$", "$$")
 		}
+		t.recoverSigners(keys, to)
 		if keys["members"] == nil {
 			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
@@ -135,6 +147,23 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 		t.printNote("warning: store %s is left out, because the variables of its place are not set", printed.Line(name))
 	}
 	return config.FromManifest(raw)
+}
+
+// recoverSigners gives a cluster the signers that the person gave, and no signing key that this machine lacks.
+func (t *target) recoverSigners(keys map[string]any, to string) {
+	if len(t.cluster.Signers) > 0 {
+		keys["signers"] = t.cluster.Signers
+	} else if keys["signers"] != nil {
+		t.printNote("warning: its signers are left out, so no signature is checked: give --signer")
+		delete(keys, "signers")
+	}
+	key, _ := keys["signing_key_file"].(string)
+	if !filepath.IsAbs(key) {
+		key = filepath.Join(filepath.Dir(to), key)
+	}
+	if _, err := os.Stat(key); err != nil {
+		delete(keys, "signing_key_file")
+	}
 }
 
 // recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API

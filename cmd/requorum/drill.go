@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -87,6 +88,9 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 	}
 	if t.progress = t.reporter; !t.isDetailed() && !t.quiet {
 		t.progress = brief.Drill{Writer: &brief.Writer{Reporter: t.reporter, Out: t.prose(t.err)}}
+	}
+	if f.live && t.cluster.CannotSign() && !t.allowUnsigned {
+		return usage("--live restores a backup of its own, which this machine cannot sign: give %s", trust.Flag)
 	}
 	if f.live {
 		return t.drillLive(ctx, f)

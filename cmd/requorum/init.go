@@ -35,7 +35,7 @@ func newInitCommand(a *app) *cobra.Command {
 other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
 /etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks only where to
 store backups, and whether to encrypt them. At last it checks the configuration, takes the first backup and prints
-the next steps.
+the next steps. Backups are signed with a new key, requorum-signing.key.
 
 It overwrites no file, and changes nothing in etcd. The cluster is called etcd unless you give another name.`,
 		Example: `  requorum init
@@ -66,6 +66,7 @@ It overwrites no file, and changes nothing in etcd. The cluster is called etcd u
 type initialized struct {
 	File    string `json:"file"`
 	KeyFile string `json:"key_file,omitempty"`
+	Signer  string `json:"signer"`
 	Cluster string `json:"cluster"`
 	Backup  string `json:"backup"`
 	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
@@ -112,6 +113,22 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		}
 		a.printNote("wrote the password to %s", d.PasswordFile)
 	}
+	if err := a.createKeys(&d, f, keyFile); err != nil {
+		return err
+	}
+	if err := owner.WriteNew(a.configFile, []byte(d.Text())); err != nil {
+		return err
+	}
+	a.printNote("wrote %s", a.configFile)
+	return a.firstBackup(ctx, d, keyFile)
+}
+
+// createKeys writes the signing key and, to encrypt, an identity that names the signer.
+func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
+	private, signer, err := newSigningKey()
+	if err != nil {
+		return err
+	}
 	if f.encrypt {
 		if err := refuseExisting(keyFile, "to use it again, give --recipient with the recipient in its "+
 			"second line"); err != nil {
@@ -121,16 +138,16 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		if err != nil {
 			return err
 		}
-		if err := owner.WriteNew(keyFile, identityFile(key)); err != nil {
+		if err := owner.WriteNew(keyFile, append(identityFile(key), signer.Comment()...)); err != nil {
 			return err
 		}
 		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
+	} else {
+		a.printSigner(signer)
 	}
-	if err := owner.WriteNew(a.configFile, []byte(d.Text())); err != nil {
-		return err
-	}
-	a.printNote("wrote %s", a.configFile)
-	return a.firstBackup(ctx, d, keyFile)
+	path := signingKeyPath(a.configFile)
+	d.SigningKey, d.Signer = filepath.Base(path), signer
+	return owner.WriteNew(path, private)
 }
 
 // inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
@@ -157,7 +174,7 @@ func (a *app) inspectCluster(ctx context.Context, f config.Flags) (*setup.Cluste
 
 // firstBackup checks the new configuration, takes a backup with it, and prints what to do next.
 func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) error {
-	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete()}
+	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
 	if d.IdentityFile == "requorum.key" {
 		result.KeyFile = keyFile
 		a.printNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+

@@ -129,6 +129,10 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 		}
 		snaps, err = repo.Marked(ctx)
 		rows, unread = append(rows, backupRows(t.cluster.Name, snaps)...), errors.Join(unread, err)
+		for _, s := range repo.Changes().Trust.Last().Suspect {
+			a.printNote("warning: backup %s of %s has no valid signature, and counts only if it is named", s.ID,
+				s.Time.Format(time.RFC3339))
+		}
 	}
 	if unread != nil && len(rows) == 0 {
 		return unread

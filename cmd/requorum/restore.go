@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/brief"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -127,6 +128,9 @@ func (t *target) showRestore(report restore.Report, err error) error {
 	t.reporter.Close()
 	if report.Run == "" {
 		return err
+	}
+	if report.Backup != "" && t.cluster.CannotSign() {
+		defer t.printNote("This machine cannot sign backups yet: %s", trust.AddSigner(t.cluster.Name))
 	}
 	if t.json() {
 		return t.printResult(report, err)

@@ -124,12 +124,15 @@ func (t *target) planFiles(ctx context.Context, f restoreFlags) (*putfiles.Plan,
 	if err != nil {
 		return nil, err
 	}
-	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: f.at, Stored: true})
+	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: f.at, Stored: true, Installs: true})
 	if err != nil {
 		return nil, err
 	}
 	defer finder.Close()
 	snap := files.Nearest(finder.Snaps, point.Backup, point.Line, point.Revision)
+	if _, err := finder.Resolve(ctx, state.Request{At: snap.ID, Whole: true, Installs: true}); err != nil {
+		return nil, err
+	}
 	stored, err := files.Load(ctx, repo, snap)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/putback"
 	"github.com/requorum/requorum/internal/saved"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -95,6 +96,9 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	t, err := a.targetOr(&f.from, name)
 	if err != nil {
 		return err
+	}
+	if t.cluster.CannotSign() { // so the saved keys have no signature
+		f.again = append(f.again, trust.Flag)
 	}
 	client, err := t.dial()
 	if err != nil {

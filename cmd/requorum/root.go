@@ -44,6 +44,7 @@ func newRoot(a *app) *cobra.Command {
 	a.addCommands(root)
 	a.addCompletion(root)
 	root.SetGlobalNormalizationFunc(ownFlagName)
+	a.addAllowUnsigned(root)
 	return root
 }
 

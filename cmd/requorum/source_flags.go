@@ -32,6 +32,7 @@ type sourceFlags struct {
 	passwordFile string
 	recipients   []string
 	identity     string
+	signers      []string
 	spoolDir     string
 	tmpfs        bool
 
@@ -50,6 +51,7 @@ func (f *sourceFlags) addStores(cmd *cobra.Command) {
 
 func (f *sourceFlags) addIdentity(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.identity, "identity-file", "", "age identity `FILE` to decrypt with")
+	cmd.Flags().StringArrayVar(&f.signers, "signer", nil, "public `KEY` that has signed the backups; may be repeated")
 }
 
 func (f *sourceFlags) addSpool(cmd *cobra.Command) {
@@ -212,7 +214,7 @@ func (a *app) targetOr(f *sourceFlags, name string) (*target, error) {
 			t.cfg.SpoolDir = config.Path(f.spoolDir)
 		}
 		t.cfg.AllowTmpfsSpool = t.cfg.AllowTmpfsSpool || f.tmpfs
-		return t, nil
+		return t, t.addSigners(f.signers, "")
 	}
 	if a.configFile != "" {
 		return nil, usage("either -c %s or %s: one of them describes the cluster", a.configFile, f.instead)
@@ -234,7 +236,17 @@ func (a *app) clusterFromFlags(f *sourceFlags, name string) (*target, error) {
 		return nil, err
 	}
 	t.urls = f.stores
-	return t, nil
+	return t, t.addSigners(f.signers, t.cluster.IdentityFile)
+}
+
+// addSigners adds the signers of flags, and those that an identity file names.
+func (t *target) addSigners(given []string, identity config.File) error {
+	signers, err := config.ReadSigners(given, identity)
+	if err != nil {
+		return usage("%v", err)
+	}
+	t.cluster.Signers = append(t.cluster.Signers, signers...)
+	return nil
 }
 
 func hostname() string {

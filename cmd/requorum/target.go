@@ -98,7 +98,8 @@ func (t *target) repository(ctx context.Context) (*repository.Repository, error)
 
 func (t *target) repositoryOptions(ctx context.Context) (repository.Options, error) {
 	o := repository.Options{Cluster: t.cluster.Name, Path: t.cluster.Path, Log: t.log(),
-		SweepAfter: time.Duration(t.cluster.SweepAfter), Identities: t.identities}
+		SweepAfter: time.Duration(t.cluster.SweepAfter), Identities: t.identities, Trust: t.cluster.Trust()}
+	o.Trust.AllowUnsigned = t.allowUnsigned
 	for _, name := range t.cluster.Stores {
 		s, open := t.stores[name]
 		if !open {

@@ -108,7 +108,7 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 	if len(args) == 2 {
 		r.At = args[1]
 	}
-	finder, point, err := t.findPoint(ctx, r)
+	finder, point, err := t.findPointIn(ctx, repo, r)
 	if err != nil {
 		return c, err
 	}

@@ -270,6 +270,14 @@ groups:
           description: It may have been started empty. requorum check names the command that restores it.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
 
+      - alert: RequorumBackupsTampered
+        expr: max by (cluster) (requorum_problem{name="tampered"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: backups were hidden, replaced, planted or removed"
+          description: Someone else may have the keys of a store. requorum check names the backups.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with
+
       - alert: RequorumDatabaseNearQuota
         expr: |
           max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)

@@ -676,6 +676,21 @@ tests:
               description: 'It may have been started empty. requorum check names the command that restores it.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
+  - name: backups were tampered with
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="tampered",severity="critical",instance="a"}', values: '_x5 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RequorumBackupsTampered, exp_alerts: []}
+      - eval_time: 7m
+        alertname: RequorumBackupsTampered
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: critical}
+            exp_annotations:
+              summary: 'dcs: backups were hidden, replaced, planted or removed'
+              description: 'Someone else may have the keys of a store. requorum check names the backups.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with'
+
   - name: near the quota
     interval: 1m
     input_series:

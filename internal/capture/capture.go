@@ -134,7 +134,7 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 		if c.writer.File, err = c.Create(0); err != nil {
 			return err
 		}
-		c.writer.Recipients = c.archive.Recipients
+		c.writer.Recipients, c.writer.Trust = c.archive.Recipients, c.archive.Trust
 		c.resume(ctx)
 	}
 	client, err := c.Connect()

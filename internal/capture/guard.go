@@ -32,6 +32,7 @@ var errUsersChanged = errors.New("users or roles have changed since the last bac
 // guard takes a backup whenever the stored changes do not follow one without a gap, whatever the cause.
 func (c *capture) guard(ctx context.Context) {
 	var taken time.Time
+	extended := map[string]time.Time{} // by store
 	for wait, pause := reviewTime, shortestPause; ; {
 		select {
 		case <-ctx.Done():
@@ -40,6 +41,7 @@ func (c *capture) guard(ctx context.Context) {
 			wait = 0
 		case <-time.After(wait):
 		}
+		c.extendLocks(ctx, extended)
 		helps, lacks := c.reviewStores(ctx)
 		quiet := min(2*wait+time.Second, reviewTime) // a new line is recorded some time after the event
 		switch wait = min(pause, 10*time.Second); {

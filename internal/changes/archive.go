@@ -12,6 +12,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -31,6 +32,10 @@ type Archive struct {
 	// manifests. Only the archive of a repository has it.
 	BackupRanges func(ctx context.Context, lines []catalog.Line, snaps []catalog.Snapshot, maxReads int) (
 		catalog.Ranges, error)
+	// Trust is the guard of the repository, also for its backups. It can be nil.
+	Trust *trust.Guard
+
+	onlySigned bool
 }
 
 // Of returns the archive of a repository. That of another program's type is empty.
@@ -45,6 +50,13 @@ func Of(repository any) *Archive {
 func (a *Archive) In(stores ...string) *Archive {
 	part := *a
 	part.Stores = slices.DeleteFunc(slices.Clone(a.Stores), func(s Store) bool { return !slices.Contains(stores, s.Name) })
+	return &part
+}
+
+// Signed returns an archive that reads only segments with a valid signature, if these are enforced.
+func (a *Archive) Signed() *Archive {
+	part := *a
+	part.onlySigned = a.Trust.Enforces()
 	return &part
 }
 

@@ -58,11 +58,23 @@ func (r Retention) bases(s *Stream, span Span) (bases []catalog.Snapshot) {
 	return bases
 }
 
+// spans returns the spans of a stream. With signers, it adds those without regard to marks, which anyone can write.
+func (r Retention) spans(s *Stream) []Span {
+	if r.Archive == nil || !r.Archive.Trust.Requires() {
+		return s.Spans()
+	}
+	unmarked := Stream{Objects: slices.Clone(s.Objects)}
+	for i := range unmarked.Objects {
+		unmarked.Objects[i].Failed = false
+	}
+	return slices.Compact(append(s.Spans(), unmarked.Spans()...))
+}
+
 // Needed returns the ids of the backups that must stay for the changes.
 func (r Retention) Needed() map[string]bool {
 	needed := map[string]bool{}
 	for _, s := range r.Streams {
-		for _, span := range s.Spans() {
+		for _, span := range r.spans(s) {
 			for _, b := range r.bases(s, span) {
 				needed[b.ID] = true
 			}
@@ -75,7 +87,7 @@ func (r Retention) Needed() map[string]bool {
 // line or a stream may be the end of a history, and stay as long as this backup.
 func (r Retention) split(s *Stream) (old, kept []Object) {
 	needed, last := int64(Newest), map[string]catalog.Snapshot{}
-	for _, span := range s.Spans() {
+	for _, span := range r.spans(s) {
 		if bases := r.bases(s, span); len(bases) > 0 {
 			needed = min(needed, bases[0].Revision)
 		}
@@ -142,6 +154,9 @@ func (r Retention) Apply(ctx context.Context, dryRun bool) (e Expired, err error
 		}
 		for _, group := range groups(kept, s.End().Last) {
 			failure := r.Archive.join(ctx, s, group)
+			if errors.Is(failure, errUnsigned) {
+				continue
+			}
 			if succeeded("joined", failure) {
 				e.Joined += len(group)
 			} else if !errors.Is(failure, ErrDamaged) {

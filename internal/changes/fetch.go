@@ -2,6 +2,7 @@ package changes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/trust"
 )
 
 // atOnce is the number of simultaneous requests to a store. Most objects are small, so the round trips count.
@@ -141,10 +144,13 @@ func (c *Chain) download(ctx context.Context, objects []Object) {
 
 // get copies an object to an offset, and returns its intact segments, also with an error.
 func (a *Archive) get(ctx context.Context, s *Stream, o Object, to io.Writer, at int64) (intact []segment, err error) {
-	body, err := a.store(o.Store).Get(ctx, s.Key(o.Label), 0)
+	body, err := trust.Open(ctx, a.store(o.Store).Store, s.Key(o.Label), func(version io.Reader) bool {
+		found, err := a.Signed().scan(s, io.LimitReader(version, o.Size), 0)
+		return err == nil && len(found) > 0
+	})
 	if err == nil {
 		defer body.Close()
-		intact, err = s.scan(io.TeeReader(io.LimitReader(body, o.Size), to), at)
+		intact, err = a.scan(s, io.TeeReader(io.LimitReader(body, o.Size), to), at)
 	}
 	reached := o.First - 1
 	for _, g := range intact {
@@ -160,6 +166,23 @@ func (a *Archive) get(ctx context.Context, s *Stream, o Object, to io.Writer, at
 	}
 	return intact, err
 }
+
+// scan is [Stream.scan] with the check of signatures.
+func (a *Archive) scan(s *Stream, object io.Reader, at int64) ([]segment, error) {
+	intact, err := s.scan(object, at)
+	for i, g := range intact {
+		intact[i].unsigned = a.Trust.Requires() && !a.Trust.Verifies(trust.Segment, g.sum, g.signature)
+	}
+	if a.onlySigned && slices.ContainsFunc(intact, isUnsigned) {
+		return slices.DeleteFunc(intact, isUnsigned), cmp.Or(err, errUnsigned)
+	}
+	return intact, err
+}
+
+func isUnsigned(g segment) bool { return g.unsigned }
+
+// HasUnsigned reports whether a segment lacks the signature that the cluster requires. c can be nil.
+func (c *Chain) HasUnsigned() bool { return c != nil && slices.ContainsFunc(c.segments, isUnsigned) }
 
 // Check reads an object, and returns [ErrDamaged] unless it has all that its name states. It needs no identity.
 func (a *Archive) Check(ctx context.Context, s *Stream, o Object) error {

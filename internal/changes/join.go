@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -38,7 +39,7 @@ func groups(objects []Object, end int64) (all [][]Object) {
 	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) < 2 })
 }
 
-// join replaces consecutive objects of one store by one.
+// join replaces consecutive objects of one store by one. Unsigned segments must not replace signed ones.
 func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	part, store := *s, a.store(group[0].Store)
 	part.Objects = group
@@ -49,7 +50,7 @@ func (a *Archive) join(ctx context.Context, s *Stream, group []Object) error {
 	if err := store.Delete(ctx, s.Key(group[len(group)-1].Label)+failedSuffix); err != nil {
 		return err
 	}
-	joined, err := a.transfer(ctx, &part, Span{group[0].First, part.End().Last}, store)
+	joined, err := a.Signed().transfer(trust.WithoutLock(ctx), &part, Span{group[0].First, part.End().Last}, store)
 	if err != nil {
 		return err
 	}
@@ -121,7 +122,11 @@ func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied 
 
 // copy copies a span to a store, in the place of the failed objects within it. They stay if the store refuses that.
 func (a *Archive) copy(ctx context.Context, s *Stream, span Span, store string) error {
-	_, err := a.transfer(ctx, s, span, a.store(store))
+	_, err := a.Signed().transfer(ctx, s, span, a.store(store))
+	if errors.Is(err, errUnsigned) {
+		_, err = a.transfer(ctx, s, span, a.store(store))
+		return err
+	}
 	if err == nil {
 		_ = a.remove(ctx, s, slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool {
 			return o.Store != store || !o.Failed || o.First < span.First || o.Last > span.Last

@@ -36,6 +36,11 @@ func (l Listing) Named(name string) *Stream {
 
 // IsOfCluster reports whether a stream and a backup have one cluster id, or may have.
 func (l Listing) IsOfCluster(s *Stream, b catalog.Snapshot) bool {
+	if l.Archive != nil {
+		if id := l.Archive.Trust.Last().ClusterID(b); id != "" { // a line has no signature
+			return id == s.ClusterID
+		}
+	}
 	return slices.ContainsFunc(l.Lines, func(line catalog.Line) bool {
 		return line.Line == b.Line && (line.ClusterID == s.ClusterID || line.Source == "") // it may not be readable
 	})

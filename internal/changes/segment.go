@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/trust"
 )
 
 // The kinds of records in the body of a segment. Each has its kind, its length as a uvarint, and its bytes.
@@ -32,6 +33,9 @@ const (
 
 // ErrDamaged means that an object is not what was stored under its name.
 var ErrDamaged = errors.New("damaged")
+
+// errUnsigned is no damage, because changes from before the first signer have no signature either.
+var errUnsigned = errors.New("it has no valid signature, and is restored only with " + trust.Flag)
 
 // A Digest identifies the rows of one revision. The zero value has no rows.
 type Digest struct{ h hash.Hash }
@@ -57,6 +61,7 @@ func (d Digest) Sum() string {
 type Writer struct {
 	File       *os.File
 	Recipients []age.Recipient
+	Trust      *trust.Guard // signs; can be nil
 
 	body    *io.OffsetWriter
 	sum     hash.Hash
@@ -114,7 +119,8 @@ func (w *Writer) End(s *Stream, l Label) (read func() io.Reader, err error) {
 	}
 	size, _ := w.body.Seek(0, io.SeekCurrent) // it only returns a field
 	w.sum.Write([]byte(s.Key(l)))
-	header := fmt.Sprintf("%s %d %x\n", l.name(), size, w.sum.Sum(nil))
+	sum := fmt.Sprintf("%x", w.sum.Sum(nil))
+	header := strings.TrimSpace(fmt.Sprintf("%s %d %s %s", l.name(), size, sum, w.Trust.Sign(trust.Segment, sum))) + "\n"
 	return func() io.Reader {
 		return io.MultiReader(strings.NewReader(header), io.NewSectionReader(w.File, 0, size))
 	}, w.err
@@ -124,6 +130,8 @@ func (w *Writer) End(s *Stream, l Label) (read func() io.Reader, err error) {
 type segment struct {
 	Label
 	start, body, end int64
+	sum, signature   string
+	unsigned         bool // although there are signers
 }
 
 // scan returns the intact segments of an object, which begins at an offset. The checksum includes the name of the
@@ -136,20 +144,21 @@ func (s *Stream) scan(object io.Reader, at int64) (intact []segment, damage erro
 		} else if err != nil && err != io.EOF && !errors.Is(err, bufio.ErrBufferFull) {
 			return intact, err
 		}
-		fields := append(strings.Fields(string(line)), "", "", "")
+		fields := append(strings.Fields(string(line)), "", "", "", "")
 		label, ok := parseLabel(fields[0])
 		size, err := strconv.ParseUint(fields[1], 10, 62)
 		if !ok || err != nil {
 			return intact, fmt.Errorf("%w: it has bytes that begin no segment", ErrDamaged)
 		}
-		g, sum := segment{label, at, at + int64(len(line)), at + int64(len(line)) + int64(size)}, sha256.New()
+		body, sum := at+int64(len(line)), sha256.New()
+		g := segment{Label: label, start: at, body: body, end: body + int64(size), sum: fields[2], signature: fields[3]}
 		if _, err := io.CopyN(sum, r, int64(size)); err == io.EOF {
 			return intact, fmt.Errorf("%w: it is cut off", ErrDamaged)
 		} else if err != nil {
 			return intact, err
 		}
 		sum.Write([]byte(s.Key(label)))
-		if at = g.end; fmt.Sprintf("%x", sum.Sum(nil)) == fields[2] {
+		if at = g.end; fmt.Sprintf("%x", sum.Sum(nil)) == g.sum {
 			intact = append(intact, g)
 		} else {
 			damage = fmt.Errorf("%w, or of another history: the checksum of %s is wrong", ErrDamaged, label.Span)

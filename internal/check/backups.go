@@ -83,6 +83,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)
 		}
 	}
+	s.Tampered = repo.Changes().Trust.Audit(ctx)
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 	if len(s.Holds) > 0 {

@@ -128,6 +128,7 @@ func (k *checker) cluster(key string, cl *Cluster) {
 	k.members(key+".members", cl.Members)
 	k.agents(key, cl)
 	k.Private(key+".identity_file", cl.IdentityFile)
+	k.Private(key+".signing_key_file", cl.SigningKey)
 	k.Private(key+".drill_signing_key_file", cl.DrillSigning)
 }
 

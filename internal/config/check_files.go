@@ -37,6 +37,7 @@ func (c *Config) CheckFiles(now time.Time) Problems {
 			kind, _ := setKind[AgentSettings](a)
 			checkFiles(kind.settings, s.In(setting.Item("agents")(i)+"."+kind.key), now)
 		}
+		cl.checkSigningKey(s)
 		if cl.IdentityFile == "" {
 			continue
 		}

@@ -58,6 +58,8 @@ type Cluster struct {
 	Recipients    []Recipient `yaml:"recipients"`
 	IdentityFile  File        `yaml:"identity_file"`
 	Files         []HostPath  `yaml:"files"`
+	SigningKey    File        `yaml:"signing_key_file"`
+	Signers       []Signer    `yaml:"signers"`
 	Schedules     Schedules   `yaml:"schedules"`
 	Snapshot      Snapshot    `yaml:"snapshot"`
 	Capture       Duration    `yaml:"capture"`

@@ -24,7 +24,7 @@ func reference(t *testing.T) (doc, dir string) {
 	for _, name := range []string{"ssh_config", "id_ed25519", "known_hosts", "requorum-linux-arm64", "ca.pem",
 		"backup.pem", "backup-key.pem", "s3-ca.pem", "etcd-backup", "patroni-ca.pem", "patroni.pem", "patroni-key.pem",
 		"patroni", "age.key", "s3", "election", "etcd", "heartbeat", "slack", "webhook", "webhook-token", "mail",
-		"mail-ca.pem", "token", "serve.pem", "serve-key.pem", "drills.key"} {
+		"mail-ca.pem", "token", "serve.pem", "serve-key.pem", "drills.key", "signing.key", "azure"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("x\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -34,6 +34,7 @@ func reference(t *testing.T) (doc, dir string) {
 
 var exampleEnv = map[string]string{
 	"LAB_ETCD_PASSWORD": "lab-secret", "LAB_PATRONI_PASSWORD": "p", "S3_SECRET_KEY": "s3cret",
+	"AZURE_KEY":        "azure-secret",
 	"S3_SESSION_TOKEN": "token-secret", "ETCD_PASSWORD": "etcd", "ELECTION_PASSWORD": "e", "REQUORUM_TOKEN": "t",
 	"HEARTBEAT_URL": "https://hc.example.com/1", "WEBHOOK_URL": "https://hooks.example.com/1", "WEBHOOK_TOKEN": "wt",
 	"SLACK_URL": "https://slack.example.com/1", "MAIL_PASSWORD": "mp",

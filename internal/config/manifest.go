@@ -318,10 +318,17 @@ func (w *recovery) markSecret(n *yaml.Node, key string) {
 	}
 }
 
+const untrusted = "UNTRUSTED: whoever can write to the store\n" +
+	"# could have written it. Read it before any command uses it, also requorum config check."
+
+// MarkSigned returns a result of [FromManifest] with the head for a manifest whose signature is valid.
+func MarkSigned(file []byte) []byte {
+	return bytes.Replace(file, []byte(untrusted), []byte("Its signature is valid."), 1)
+}
+
 // head returns the comment at the top of the file.
 func (w *recovery) head() string {
-	lines := []string{"# Recovered by requorum from the manifest of a backup. UNTRUSTED: whoever can write to the store",
-		"# could have written it. Read it before any command uses it, also requorum config check."}
+	lines := []string{"# Recovered by requorum from the manifest of a backup. " + untrusted}
 	for _, part := range []struct {
 		title string
 		items []string

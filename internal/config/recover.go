@@ -34,8 +34,9 @@ func DropUnplacedStores(raw json.RawMessage, lookup func(string) (string, bool))
 	for _, name := range sortedKeys(stores) {
 		kinds, _ := stores[name].(map[string]any)
 		for _, settings := range kinds {
-			s3OrFile, _ := settings.(map[string]any)
-			place := fmt.Sprint(s3OrFile["endpoint"], s3OrFile["bucket"], s3OrFile["prefix"], s3OrFile["path"])
+			keys, _ := settings.(map[string]any)
+			place := fmt.Sprint(keys["endpoint"], keys["bucket"], keys["account"], keys["container"], keys["prefix"],
+				keys["path"])
 			if _, unset := (&reader{lookup: lookup}).expand(place); unset != nil {
 				dropped = append(dropped, name)
 				delete(stores, name)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/azure"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/file"
@@ -22,8 +23,9 @@ type Store struct {
 	// Name is the key under stores.
 	Name string `yaml:"-"`
 
-	S3   *s3.Config   `yaml:"s3"`
-	File *file.Config `yaml:"file"`
+	S3    *s3.Config    `yaml:"s3"`
+	File  *file.Config  `yaml:"file"`
+	Azure *azure.Config `yaml:"azure"`
 }
 
 // StoreSettings are the settings of one kind of store, the Config of its package. They can implement

@@ -24,6 +24,8 @@ type Options struct {
 	Cluster func(*config.Cluster) Cluster
 	// Warn receives what may be intended. Calls can run at once.
 	Warn func(format string, args ...any)
+	// Say receives what the stores protect.
+	Say func(format string, args ...any)
 }
 
 // A Cluster has the functions that reach a cluster and the machines of its members.
@@ -68,6 +70,9 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 			c.warnKeyless(ctx)
 			c.warnSameDirectory()
 			c.warnStoreInMember()
+			if !problems.Within("stores") {
+				c.describeProtection(ctx, o.Say)
+			}
 			if key := string(cl.IdentityFile); key != "" && disk.IsInMemory(key) {
 				o.Warn("%s is in memory (tmpfs), so a reboot deletes the key of the backups: keep a copy", key)
 			}

@@ -8,10 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -122,4 +124,26 @@ func mayRecord(ctx context.Context, cfg *config.Config, name string, s storage.S
 		return slices.Contains(cl.Stores, name) &&
 			p.ProbeAt(ctx, cmp.Or(cl.Path, cl.Name)+"/"+catalog.RunsPrefix+storage.ProbeKey) == nil
 	})
+}
+
+// describeProtection reports whether each bucket refuses deletion, and whether this machine signs.
+func (c clusterProbe) describeProtection(ctx context.Context, say func(string, ...any)) {
+	if c.settings.CannotSign() {
+		c.warn("backups of %s from this machine are not signed: %s", c.Name, trust.AddSigner(c.Name))
+	}
+	isBucket := func(name string) bool { return c.cfg.Stores[name].File == nil }
+	repo, err := c.Repository(ctx)
+	if err != nil || !slices.ContainsFunc(c.settings.Stores, isBucket) {
+		return
+	}
+	snaps, err := repo.Snapshots(ctx)
+	if err != nil {
+		c.warn("what the stores protect is unknown: %v", err)
+		return
+	}
+	for _, v := range repo.Changes().Trust.Views {
+		if isBucket(v.Name) {
+			say("%s: store %s %s", c.Name, v.Name, v.Protection(ctx, snaps, time.Now()))
+		}
+	}
 }

@@ -41,6 +41,7 @@ const (
 	Rebuilt       = "rebuilt"         // another cluster or an older state answers than before
 	RPO           = "rpo"             // no proven backup within the objective, or none at all
 	BadBackup     = "bad_backup"      // a backup failed its verification, or in its latest drill
+	Tampered      = "tampered"        // others have hidden, replaced, planted or removed backups
 	Unverified    = "unverified"      // no backup was verified for too long
 	DrillAge      = "drill_age"       // no drill within the objective
 	Stores        = "stores"          // backups could not be listed everywhere
@@ -52,7 +53,7 @@ const (
 // Names are the names of all problems.
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
-	Leaders, Rebuilt, Diverged, WentBack,
+	Leaders, Rebuilt, Diverged, WentBack, Tampered,
 	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
 }
 

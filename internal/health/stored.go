@@ -16,6 +16,7 @@ type Stored struct {
 	Snapshots    []catalog.Snapshot // including those marked for deletion, the oldest first
 	SnapshotsErr error              // why some can be missing
 	Complete     bool               // no backup is missing, because an earlier listing had no error
+	Tampered     []problem.Problem  // without names
 	Holds        []catalog.Hold
 	HoldsErr     error
 	Verdicts     []Verdict // of restores that did not prove everything, unless a person acknowledged them
@@ -80,6 +81,9 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 			severity = problem.Unknown
 		}
 		j.fail(severity, Stores, "backups", s.SnapshotsErr)
+	}
+	for _, p := range s.Tampered {
+		j.add(p.Severity, Tampered, "", p.What, p.Advice)
 	}
 	j.badBackups()
 	j.age()

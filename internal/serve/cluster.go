@@ -112,7 +112,8 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (service.Cluster, error)
 		Watch: c.watch,
 		Judge: func(now time.Time, s service.Stored) []problem.Problem {
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
-				HoldsErr: s.HoldsErr, Verdicts: unproven.Verdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr}
+				HoldsErr: s.HoldsErr, Verdicts: unproven.Verdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr,
+				Tampered: s.Tampered}
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}

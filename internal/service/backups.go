@@ -219,6 +219,7 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 		stored.readChanges(list, c.Repository)
 	}
 	stored.readRanges(list, c.Repository)
+	stored.readTrust(list, c.Repository)
 	select {
 	case <-ctx.Done():
 		return false

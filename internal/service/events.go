@@ -138,6 +138,9 @@ type Stored struct {
 	MissingFiles []string
 	newest       string // the backup of Agents
 
+	Tampered   []problem.Problem // what others have done to the backups
+	protection map[string]string // by store: whether it refuses deletion
+
 	// With capture: the last moment at which everything was known to be stored, and when the oldest stream began.
 	Captured, CaptureBegan time.Time
 	// Starting is set for [Cluster.Judge]: since when this replica waits for its first [State.Captured], or zero.
@@ -157,6 +160,9 @@ func (s *Stored) addEarlier(old Stored) {
 	if s.Err != nil {
 		away := repository.StoreErrors(s.Err)
 		s.Complete = old.Complete
+		if len(s.Tampered) == 0 {
+			s.Tampered = old.Tampered
+		}
 		s.Backups = catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
 			for store := range s.StoreErr {
 				from := s.Backups

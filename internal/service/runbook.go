@@ -16,6 +16,7 @@ var runbookSections = map[string]string{
 	"run_missed":        "a-run-was-missed",
 	"suspicious_backup": "a-backup-shrank-or-is-foreign",
 	"bad_backup":        "a-backup-failed-its-verification",
+	"tampered":          "backups-were-tampered-with",
 	"unverified":        "no-recent-verification",
 	"drill_age":         "no-drill-within-the-objective",
 	"stores":            "a-store-is-unreachable",

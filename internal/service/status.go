@@ -65,6 +65,8 @@ type DrillState struct {
 type StoreState struct {
 	Name string `json:"name"`
 	OK   bool   `json:"ok"`
+
+	Protection string `json:"-"` // whether it refuses deletion; "" if it was not asked
 }
 
 func (s *Service) states() []ClusterState {
@@ -114,7 +116,7 @@ func (c *ClusterState) stored(s Stored) {
 		c.Drill = &DrillState{s.Drill.Time, s.Drill.RPO.Seconds(), s.Drill.RTO.Seconds()}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.StoreErr)) {
-		c.Stores = append(c.Stores, StoreState{name, s.StoreErr[name] == nil})
+		c.Stores = append(c.Stores, StoreState{name, s.StoreErr[name] == nil, s.protection[name]})
 	}
 }
 
@@ -126,6 +128,25 @@ func (s Stored) newestGood() (newest *catalog.Snapshot) {
 		}
 	}
 	return newest
+}
+
+// readTrust finds out what others have done to the listed backups, and what the stores protect.
+func (s *Stored) readTrust(ctx context.Context, repo *repository.Repository) {
+	guard := repo.Changes().Trust
+	s.Tampered, s.protection = guard.Audit(ctx), map[string]string{}
+	if s.Err != nil {
+		return
+	}
+	for _, v := range guard.Views {
+		s.protection[v.Name] = v.Protection(ctx, s.Backups, s.begun)
+	}
+	if guard.Requires() && len(s.Tampered) == 0 { // no manifest names the newest backup
+		lines, _ := repo.Lines(ctx) // without lines, nothing is found
+		if id := repo.LostBackup(ctx, lines, s.Backups); id != "" {
+			s.Tampered = []problem.Problem{{Severity: problem.Warning, What: "the newest backup " + id + " has vanished",
+				Advice: "take a backup, and find out what has removed it"}}
+		}
+	}
 }
 
 // rangeReads limits the manifests that one listing reads for the ranges. The next listing continues with older ones.

@@ -19,6 +19,9 @@ type Draft struct {
 	config.Flags
 	Host  string // the name of this machine
 	found *Cluster
+
+	SigningKey string // the file, or ""
+	Signer     config.Signer
 }
 
 // Draft returns the configuration with the settings of flags, but with the endpoints and TLS files by which the cluster
@@ -64,6 +67,9 @@ func (d Draft) Text() string {
 	if d.IdentityFile != "" {
 		line("    identity_file: %s # without it, nobody can read the backups: keep a copy elsewhere",
 			setting.Scalar(d.IdentityFile))
+	}
+	if d.SigningKey != "" {
+		line("    signing_key_file: %s\n    signers: [%q]", d.SigningKey, d.Signer)
 	}
 	line("    schedules: # in UTC, for requorum serve")
 	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
@@ -201,15 +207,19 @@ func storeText(raw string) string {
 		return "{file: " + inlineMap("path", absolute(u.Path)) + "}"
 	}
 	all := []string{"bucket", u.Host, "prefix", strings.Trim(u.Path, "/")}
+	if u.Scheme == "azure" {
+		all[0] = "container"
+	}
 	query := u.Query()
-	for _, name := range []string{"region", "endpoint", "ca", "profile", "storage_class", "sse", "kms_key"} {
+	for _, name := range []string{"account", "region", "endpoint", "ca", "profile", "storage_class", "sse", "kms_key",
+		"lock", "lock_mode"} {
 		all = append(all, name, query.Get(name))
 	}
 	text := inlineMap(all...)
 	if style := query.Get("path_style"); style != "" { // a truth value, so without quotes
 		text = strings.TrimSuffix(text, "}") + ", path_style: " + style + "}"
 	}
-	return "{s3: " + text + "}"
+	return "{" + u.Scheme + ": " + text + "}"
 }
 
 // absolute returns a path that depends neither on the working directory nor on a process, or "" for an empty one.

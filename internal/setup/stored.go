@@ -7,20 +7,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
 // NewestConfigured returns the newest manifest with a configuration. It skips damaged manifests, and reports their
-// errors to skipped.
+// errors to skipped. With signers, it uses only a signed one.
 func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped func(error)) (catalog.Manifest, error) {
 	snaps, err := repo.Snapshots(ctx)
 	if err != nil {
 		return catalog.Manifest{}, err
 	}
 	var damaged error
+	guard := repo.Changes().Trust
+	for _, snap := range guard.Last().Newer() {
+		skipped(fmt.Errorf("backup %s has no valid signature", snap.ID))
+	}
 	for _, snap := range slices.Backward(snaps) {
 		m, err := repo.Manifest(ctx, snap)
 		switch {
@@ -29,6 +35,9 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 			damaged = errors.Join(damaged, err)
 		case err != nil:
 			return catalog.Manifest{}, err
+		case guard.Enforces() && !m.Signed:
+			damaged = agents.Refusal{What: "no backup with a configuration has the signature of the given key",
+				Risk: "whoever can write to the store could have written the others", Flag: trust.Flag}
 		case len(m.Config) > 0:
 			return m, nil
 		}

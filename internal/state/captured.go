@@ -40,13 +40,19 @@ func (f *Finder) Captured(ctx context.Context, after int64) changes.Listing {
 	return f.captured
 }
 
-// fetchChain returns as much of a span as the stores have. Its file lasts as long as the chain is used.
-func (f *Finder) fetchChain(ctx context.Context, s *changes.Stream, want changes.Span) (*changes.Chain, error) {
+// fetchChain returns as much of a span as the stores have. Its file lasts as long as the chain is used. Only
+// signed changes continue a signed backup.
+func (f *Finder) fetchChain(ctx context.Context, afterSigned bool, s *changes.Stream, want changes.Span) (
+	*changes.Chain, error) {
 	file, err := f.Create(0)
 	if err != nil {
 		return nil, err
 	}
-	return f.captured.Archive.Fetch(ctx, s, want, file), context.Cause(ctx)
+	archive := f.captured.Archive
+	if afterSigned {
+		archive = archive.Signed()
+	}
+	return archive.Fetch(ctx, s, want, file), context.Cause(ctx)
 }
 
 // A Break is where the changes after a backup end, although later ones were captured.
@@ -66,7 +72,7 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 		if min(s.End().Last, until) <= best.Last {
 			continue
 		}
-		c, err := f.fetchChain(ctx, s, changes.Span{First: base.Last + 1, Last: until})
+		c, err := f.fetchChain(ctx, base.Manifest.Signed, s, changes.Span{First: base.Last + 1, Last: until})
 		if err != nil {
 			return p, err
 		}
@@ -122,9 +128,11 @@ func (f *Finder) approach(ctx context.Context, p Point, revision int64) (Point, 
 // capturedAt returns the last revision of a line that was received before a moment, or 0, and whether the next one is
 // known to be from after it.
 func (f *Finder) capturedAt(ctx context.Context, line string, at time.Time) (revision int64, exact bool, err error) {
+	var isSigned bool
 	var after int64
 	if t := f.timeline(line); t.FirstAfter(at.Add(-time.Second)) > 0 {
-		after = t[t.FirstAfter(at.Add(-time.Second))-1].Revision
+		base := t[t.FirstAfter(at.Add(-time.Second))-1]
+		after, isSigned = base.Revision, changes.Of(f.Backups).Trust.Last().IsSigned(base)
 	}
 	for _, s := range f.Captured(ctx, after).OfLine(line, f.Snaps) {
 		span := s.Around(at)
@@ -139,7 +147,7 @@ func (f *Finder) capturedAt(ctx context.Context, line string, at time.Time) (rev
 		if span.Last == 0 {
 			continue
 		}
-		c, err := f.fetchChain(ctx, s, span)
+		c, err := f.fetchChain(ctx, isSigned, s, span)
 		if err != nil {
 			return 0, false, err
 		}
@@ -250,7 +258,7 @@ func (f *Finder) preferCaptured(ctx context.Context, parts []Part) (all []Part, 
 				if want.First > min(last, o.Last) || want.First <= tried {
 					continue
 				}
-				c, err := f.fetchChain(ctx, s, want)
+				c, err := f.fetchChain(ctx, false, s, want)
 				if err != nil {
 					return nil, err
 				}

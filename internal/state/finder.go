@@ -64,6 +64,7 @@ func Load(ctx context.Context, backups Backups, now time.Time) *Finder {
 // Open returns the checked file of a source, which has all of its points. The file stays open until Close.
 func (f *Finder) Open(ctx context.Context, s *Source) (*os.File, error) {
 	if s.opened == nil {
+		f.warnUnsigned(s)
 		file, err := f.Create(s.Size)
 		if err != nil {
 			return nil, err
@@ -105,12 +106,14 @@ func (f *Finder) say(format string, args ...any) {
 	}
 }
 
-// parse is [ParseRef], and reports how it understood a moment that can be read in several ways.
+// parse is [ParseRef], and reports how it understood a moment that can be read in several ways. From then on,
+// a backup that the text names counts.
 func (f *Finder) parse(text string) (Ref, error) {
 	ref, err := ParseRef(text, f.Now)
 	if _, unclear := catalog.ParseMoment(text, f.Now); unclear != nil && !ref.Moment.IsZero() {
 		f.say("%s is %s", text, ref.Moment.Format(time.RFC3339))
 	}
+	f.include(ref.Name)
 	return ref, err
 }
 

@@ -30,6 +30,9 @@ type Request struct {
 	// Writes means that keys of the point will be written. Then, and with Replaces, a revision that several histories
 	// have is a refusal.
 	Writes bool
+	// Installs means that the point leaves requorum in another way: as a file, or in a drill. Then, and with Replaces and
+	// Writes, a point without the required signature is a refusal.
+	Installs bool
 }
 
 // Resolve returns the point that a request names. If no source contains this state, the point is the last known state
@@ -72,6 +75,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 		if r.Replaces {
 			return Point{}, p.RefusePartial()
 		}
+	}
+	if err == nil {
+		p, err = f.admit(r, ref, p)
 	}
 	return p, cmp.Or(context.Cause(ctx), err)
 }

@@ -43,6 +43,7 @@ type Source struct {
 	Write func(ctx context.Context, dst *os.File, progress func(int64)) error
 
 	backups   Fetcher
+	warned    bool              // see [Finder.warnUnsigned]
 	compacted int64             // known for a backup, and for a source that is open
 	opened    *Database         // see [Finder.Open]
 	receipts  []changes.Receipt // of an open Chain: the first of each second

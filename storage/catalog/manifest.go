@@ -126,6 +126,15 @@ type Manifest struct {
 
 	Proofs   []Proof  `json:"proofs"`
 	Warnings []string `json:"warnings,omitempty"`
+
+	// SavedUntil repeats [Line.SavedUntil], which has no signature.
+	SavedUntil time.Time `json:"saved_until,omitzero"`
+	// Inventory has the prefixes of earlier signed backups, with 0 or the Unix time at which one was first missed.
+	Inventory map[string]int64 `json:"inventory,omitempty"`
+	// Signature covers all stored lines before it, so it must be the last stored field.
+	Signature string `json:"signature,omitempty"`
+	// Signed reports that the repository which read the manifest has found the signature of a configured signer.
+	Signed bool `json:"-"`
 }
 
 // Sealed reports whether the objects are encrypted.

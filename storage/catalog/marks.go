@@ -30,6 +30,9 @@ type BackupMark struct {
 	Kind   MarkKind
 	Backup string    // its id
 	Time   time.Time // UTC, in whole seconds; see the kinds
+
+	// Backdated reports that the mark was written too late for its Time, so it allows no deletion.
+	Backdated bool
 }
 
 // Key returns the key of m.
@@ -83,6 +86,9 @@ func (m *Marks) Add(store string, mark BackupMark) {
 	case MarkRelease:
 		m.released[mark.Backup] = true
 	case MarkExpire:
+		if mark.Backdated {
+			return
+		}
 		copyOf := [2]string{store, mark.Backup}
 		m.deletions[copyOf] = laterOf(m.deletions[copyOf], mark.Time) // two runs at once may have marked it
 	}

@@ -11,7 +11,7 @@ import (
 func TestMarkKeys(t *testing.T) {
 	at := time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC)
 	for key, want := range map[string]BackupMark{
-		"marks/expire-20261122T060000Z-b0000000000a": {MarkExpire, "b0000000000a", at},
+		"marks/expire-20261122T060000Z-b0000000000a": {Kind: MarkExpire, Backup: "b0000000000a", Time: at},
 		"marks/keep-b0000000000a":                    {Kind: MarkKeep, Backup: "b0000000000a"},
 		"marks/release-b0000000000a":                 {Kind: MarkRelease, Backup: "b0000000000a"},
 	} {
@@ -42,7 +42,9 @@ func TestMarkKeys(t *testing.T) {
 func TestApplyMarks(t *testing.T) {
 	first, second := time.Date(2026, 11, 22, 6, 0, 0, 0, time.UTC), time.Date(2026, 11, 23, 6, 0, 0, 0, time.UTC)
 	var marks Marks
-	add := func(store, id string, kind MarkKind, at time.Time) { marks.Add(store, BackupMark{kind, id, at}) }
+	add := func(store, id string, kind MarkKind, at time.Time) {
+		marks.Add(store, BackupMark{Kind: kind, Backup: id, Time: at})
+	}
 	add("main", "bboth", MarkExpire, first)
 	add("offsite", "bboth", MarkExpire, second)
 	add("main", "bone", MarkExpire, first)

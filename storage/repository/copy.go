@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -113,6 +114,7 @@ func (r *Repository) copyFrom(ctx context.Context, from, to Named, snap catalog.
 	if err := put(ctx, to.Store, snap.ManifestKey(), manifest); err != nil {
 		return &localError{&StoreError{to.Name, err}}
 	}
+	r.extendLine(ctx, to, snap.Line)
 	if len(there) > 0 {
 		return r.checkUploaded(ctx, to, snap, objects)
 	}
@@ -140,7 +142,7 @@ func (r *Repository) checkUploaded(ctx context.Context, to Named, snap catalog.S
 // copyObject copies one object, and returns the checksum of the store that received it.
 func (r *Repository) copyObject(ctx context.Context, from, to Named, snap catalog.Snapshot, o catalog.Object,
 	progress func(int64)) (string, error) {
-	body, err := from.Store.Get(ctx, o.Key, 0)
+	body, err := openObject(ctx, from, o)
 	if err != nil {
 		return "", err
 	}
@@ -248,4 +250,19 @@ func findLine(ctx context.Context, s Named, line string) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// extendLine locks the object of a line for as long as its new backup, which is valid without that.
+func (r *Repository) extendLine(ctx context.Context, s Named, line string) {
+	view, ok := s.Store.(*trust.View)
+	if !ok || view.Rule().For == 0 {
+		return
+	}
+	key, err := findLine(ctx, s, line)
+	if key != "" {
+		err = view.Extend(ctx, r.now(), key)
+	}
+	if err != nil {
+		r.log.Warn("the lock of a line was not extended", "store", s.Name, "error", err)
+	}
 }

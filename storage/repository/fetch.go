@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -154,7 +155,7 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 			return &localError{err}
 		}
 	}
-	body, err := s.Store.Get(ctx, want.Key, 0)
+	body, err := openObject(ctx, s, want)
 	if errors.Is(err, fs.ErrNotExist) {
 		return bad("missing", err, "it is missing although there is a manifest")
 	}
@@ -183,6 +184,15 @@ func (r *Repository) read(ctx context.Context, s Named, snap catalog.Snapshot, m
 		return err
 	}
 	return compareObject(stored, plain, want, failure, bad)
+}
+
+// openObject opens the version of an object that the manifest describes.
+func openObject(ctx context.Context, s Named, want catalog.Object) (io.ReadCloser, error) {
+	return trust.Open(ctx, s.Store, want.Key, func(version io.Reader) bool {
+		got := newMeter(version, want)
+		_, err := io.Copy(io.Discard, got)
+		return err == nil && got.sum() == want.StoredSHA256
+	})
 }
 
 // compareObject compares what was read with the manifest. failure is the seal.ErrDamaged of the stored bytes, or nil.

@@ -44,7 +44,9 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 				l, err = catalog.ParseLine(o.Key, b)
 				damaged = err != nil
 			}
-			if damaged {
+			if damaged && o.History != nil && o.History.Hidden { // a person has moved it away
+				continue
+			} else if damaged {
 				err = fmt.Errorf("%w (put the object back from another store or version, or move it away)", err)
 			}
 			if err != nil && !errors.Is(err, storage.ErrDenied) {

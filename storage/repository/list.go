@@ -11,31 +11,39 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Snapshots returns the committed backups of all stores, oldest first. A backup in several stores appears once.
 // Snapshots reads one listing of each store, and only the manifests of backups that share an ID.
+// With signers, it reads each manifest once, and leaves out unsigned backups that came after the first signed one.
 //
 // If a store cannot be listed, the error contains its [StoreError], and the backups of the other stores are valid. They
 // can be shown, but must not be the reason to delete anything.
 func (r *Repository) Snapshots(ctx context.Context) ([]catalog.Snapshot, error) {
 	found := make([][]catalog.Snapshot, len(r.stores))
-	err := r.each(r.stores, func(i int, s Named) (err error) {
-		found[i], err = r.scan(ctx, s)
+	survey := r.trust.Begin()
+	err := r.each(r.stores, func(i int, s Named) error {
+		snaps, err := r.scan(ctx, s)
+		if unread := survey.Read(ctx, r.trust.Views[i], snaps); unread != nil {
+			return unread
+		}
+		found[i] = snaps
 		return err
 	})
 	if err != nil {
 		err = fmt.Errorf("listing backups of %s: %w", r.cluster, err)
 	}
-	return r.dropNamesakes(ctx, catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
+	merged := catalog.Merge(func(yield func(string, []catalog.Snapshot) bool) {
 		for i, s := range r.stores {
 			if !yield(s.Name, found[i]) {
 				return
 			}
 		}
-	})), err
+	})
+	return r.dropNamesakes(ctx, survey.Finish(ctx, merged, err)), err
 }
 
 // dropNamesakes removes stray directories that have the ID of another backup, which could not be named otherwise.
@@ -173,25 +181,14 @@ func (r *Repository) Manifest(ctx context.Context, snap catalog.Snapshot) (catal
 // manifest returns the manifest in one store, and its bytes.
 func (r *Repository) manifest(ctx context.Context, s Named, snap catalog.Snapshot) (catalog.Manifest, []byte, error) {
 	key := snap.ManifestKey()
-	b, err := get(ctx, s.Store, key)
+	m, b, err := r.trust.Manifest(ctx, s.Store, snap)
 	if errors.Is(err, fs.ErrNotExist) {
 		return catalog.Manifest{}, nil, &VerifyError{snap.ID, s.Name, key, "missing", "it is not there", err}
 	}
-	if err != nil && !errors.Is(err, errNotSmall) {
-		return catalog.Manifest{}, nil, err
+	if errors.Is(err, trust.ErrManifest) {
+		err = &VerifyError{snap.ID, s.Name, key, "manifest", strings.ReplaceAll(err.Error(), "\n", " "), err}
 	}
-	var m catalog.Manifest
-	if err == nil {
-		m, err = catalog.ParseManifest(b)
-	}
-	if err == nil {
-		err = m.Check(key)
-	}
-	if err != nil {
-		return catalog.Manifest{}, nil, &VerifyError{snap.ID, s.Name, key, "manifest",
-			"it is not the manifest of this backup: " + strings.ReplaceAll(err.Error(), "\n", " "), err}
-	}
-	return m, b, nil
+	return m, b, err
 }
 
 // tryStores calls f for one store of snap after the other until it succeeds. Otherwise it returns all errors.

@@ -36,7 +36,7 @@ func (r *Repository) LostBackup(ctx context.Context, lines []catalog.Line, snaps
 		}
 	}
 	isLast := func(s catalog.Snapshot) bool { return s.ID == last.Snapshot }
-	if last.Snapshot == "" || slices.ContainsFunc(snaps, isLast) {
+	if last.Snapshot == "" || slices.ContainsFunc(slices.Concat(snaps, r.trust.Last().Suspect), isLast) {
 		return ""
 	}
 	if snaps, _ = r.Snapshots(ctx); slices.ContainsFunc(snaps, isLast) { // it was taken in this moment

@@ -18,7 +18,7 @@ var ErrProtected = errors.New("it is protected")
 func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 	found := make([][]catalog.BackupMark, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) (err error) {
-		found[i], err = listMarks(ctx, s)
+		found[i], err = r.listMarks(ctx, s)
 		return err
 	})
 	var all catalog.Marks
@@ -33,12 +33,13 @@ func (r *Repository) Marks(ctx context.Context) (catalog.Marks, error) {
 	return all, nil
 }
 
-func listMarks(ctx context.Context, s Named) (marks []catalog.BackupMark, err error) {
+func (r *Repository) listMarks(ctx context.Context, s Named) (marks []catalog.BackupMark, err error) {
 	for o, err := range listInForce(ctx, s.Store, catalog.MarksPrefix, "") {
 		if err != nil {
 			return marks, err
 		}
 		if m, ok := catalog.ParseMarkKey(o.Key); ok {
+			m.Backdated = r.trust.IsBackdated(m, o.Modified)
 			marks = append(marks, m)
 		}
 	}

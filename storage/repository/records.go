@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -235,7 +237,7 @@ func (r *Repository) Mark(ctx context.Context, snap catalog.Snapshot, ok bool) e
 	now := r.now().UTC().Truncate(time.Second)
 	opposite := snap.VerifiedAt
 	if ok {
-		opposite = snap.FailedAt
+		opposite = cmp.Or(r.trust.Last().Doubted[snap.Prefix], snap.FailedAt)
 	}
 	if !now.After(opposite) { // the later verdict counts, also within one second, and after a clock that was ahead
 		now = opposite.Add(time.Second)
@@ -279,7 +281,7 @@ func (r *Repository) MarkDrilled(ctx context.Context, snap catalog.Snapshot, fou
 func (r *Repository) mark(ctx context.Context, stores []Named, snap catalog.Snapshot, key, words string,
 	replaced func(Named) []string) error {
 	err := r.each(stores, func(_ int, s Named) error {
-		if err := put(ctx, s.Store, key, []byte(words+"\n")); err != nil {
+		if err := put(ctx, s.Store, key, []byte(words+"\n"+r.trust.Sign(trust.Verdict, key))); err != nil {
 			return err
 		}
 		for _, older := range replaced(s) {

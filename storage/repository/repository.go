@@ -19,6 +19,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/changes"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -65,6 +66,8 @@ type Options struct {
 	Log        *slog.Logger     // default: nothing is logged
 	Now        func() time.Time // default time.Now
 	SweepAfter time.Duration    // default DefaultSweepAfter
+
+	Trust trust.Settings // for requorum's own packages
 }
 
 // Repository contains the backups of one cluster. Several goroutines and several processes can use it at once.
@@ -77,6 +80,7 @@ type Repository struct {
 	now        func() time.Time
 	sweepAfter time.Duration
 	oldest     *oldestCache
+	trust      *trust.Guard
 }
 
 // New returns a Repository without accessing a store.
@@ -96,6 +100,7 @@ func New(o Options) (*Repository, error) {
 	if len(o.Stores) == 0 {
 		return nil, fmt.Errorf("repository of cluster %s: no store is configured", o.Cluster)
 	}
+	r.trust = &trust.Guard{Settings: o.Trust, Cluster: o.Cluster, Path: path, Records: r}
 	seen := map[string]bool{}
 	for _, s := range o.Stores {
 		if s.Name == "" || s.Store == nil || seen[s.Name] {
@@ -103,7 +108,8 @@ func New(o Options) (*Repository, error) {
 				o.Cluster, s.Name)
 		}
 		seen[s.Name] = true
-		r.stores = append(r.stores, Named{s.Name, storage.Prefix(s.Store, path)})
+		view := trust.NewView(s.Name, storage.Prefix(s.Store, path))
+		r.stores, r.trust.Views = append(r.stores, Named{s.Name, view}), append(r.trust.Views, view)
 	}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
@@ -117,6 +123,7 @@ func New(o Options) (*Repository, error) {
 	if r.sweepAfter <= 0 {
 		r.sweepAfter = DefaultSweepAfter
 	}
+	r.trust.Log, r.trust.Now = r.log, r.now
 	return r, nil
 }
 
@@ -141,7 +148,7 @@ func (r *Repository) Stores() []string {
 
 // Changes returns the place of the captured changes, for requorum's own packages.
 func (r *Repository) Changes() *changes.Archive {
-	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges}
+	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges, Trust: r.trust}
 	for _, s := range r.stores {
 		a.Stores = append(a.Stores, changes.Store{Name: s.Name, Store: s.Store})
 	}

@@ -47,7 +47,7 @@ func (r *Repository) Stored(ctx context.Context, snap catalog.Snapshot, m catalo
 
 func (r *Repository) storedObject(ctx context.Context, s Named, snap catalog.Snapshot, want catalog.Object,
 	progress func(int64)) error {
-	body, err := s.Store.Get(ctx, want.Key, 0)
+	body, err := openObject(ctx, s, want)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &VerifyError{snap.ID, s.Name, want.Key, "missing", "it is missing although there is a manifest", err}
 	}

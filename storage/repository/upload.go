@@ -236,6 +236,9 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 	if err := m.Check(key); err != nil {
 		return m, err
 	}
+	if err := u.r.trust.SignManifest(ctx, &m); err != nil {
+		return m, err
+	}
 	b, err := m.Encode()
 	if err != nil {
 		return m, err
@@ -250,6 +253,7 @@ func (u *Upload) commit(ctx context.Context, m catalog.Manifest) (catalog.Manife
 		return m, &StoreError{u.store.Name, err}
 	}
 	u.snap.Committed, u.snap.Stores = true, []string{u.store.Name}
+	u.r.extendLine(ctx, u.store, m.Line)
 	return m, nil
 }
 

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/locked"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/storage"
 )
@@ -30,6 +32,9 @@ type Config struct {
 	StorageClass  string         `yaml:"storage_class" default:"(the bucket's)"`
 	SSE           string         `yaml:"sse" default:"(the bucket's)"`
 	KMSKey        string         `yaml:"kms_key" default:"(the account's)"`
+
+	Lock     setting.Duration `yaml:"lock"`
+	LockMode string           `yaml:"lock_mode" default:"(governance)"`
 }
 
 // encryptions are the server-side encryptions that S3 knows by name.
@@ -71,6 +76,12 @@ func (c *Config) Check(s setting.Section) {
 		s.Add("ca", "the endpoint is http, so no certificate is checked", "write the endpoint with https, or remove ca")
 	}
 	c.checkKeys(s)
+	s.Positive("lock", c.Lock)
+	if s.Written("lock_mode") && c.LockMode != "governance" && c.LockMode != "compliance" {
+		s.Add("lock_mode", setting.Quote(c.LockMode)+" is no mode of a lock", "write governance or compliance")
+	} else if s.Written("lock_mode") && !s.Written("lock") {
+		s.Add("lock_mode", "nothing is locked without a duration", "add lock, such as 30d")
+	}
 	if c.SSE != "" && !slices.Contains(encryptions, c.SSE) {
 		s.Add("sse", setting.Quote(c.SSE)+" is no server-side encryption", "write one of "+setting.Join(encryptions))
 	}
@@ -130,5 +141,6 @@ func (c *Config) Open(ctx context.Context) (storage.Store, error) {
 		CA: string(c.CA), Profile: c.Profile,
 		AccessKeyID: c.AccessKey, SecretAccessKey: secret.Reveal(), SessionToken: c.SessionToken.Reveal(),
 		StorageClass: c.StorageClass, SSE: c.SSE, KMSKey: c.KMSKey,
+		lock: locked.Rule{For: time.Duration(c.Lock), Mode: cmp.Or(c.LockMode, "governance")},
 	})
 }

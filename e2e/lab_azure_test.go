@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
+
+	"github.com/requorum/requorum/internal/azure"
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/storagetest"
+)
+
+// Every client has the account key, so none asks a metadata address.
+func TestLabStoresAzure(t *testing.T) {
+	program := os.Getenv("REQUORUM_LAB_AZURITE")
+	if program == "" {
+		t.Skip("make lab-stores runs it")
+	}
+	t.Parallel()
+	const key = "cmVxdW9ydW0="
+	dir, port := t.TempDir(), fmt.Sprint(etcdtest.FreePort(t))
+	etcdtest.NewProgram(t, filepath.Join(dir, "log")).Start(t, "env", "AZURITE_ACCOUNTS=lab:"+key, program, "--silent",
+		"--skipApiVersionCheck", "--disableTelemetry", "--blobHost", "127.0.0.1", "--blobPort", port, "--location", dir)
+	server, keyFile := &url.URL{Scheme: "http", Host: "127.0.0.1:" + port}, filepath.Join(dir, "key")
+	write(t, keyFile, []byte(key))
+	admin, err := azblob.NewClientFromConnectionString(
+		fmt.Sprintf("AccountName=lab;AccountKey=%s;BlobEndpoint=%s/lab", key, server), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	create := func(t *testing.T) string {
+		name := fmt.Sprint("c", time.Now().UnixNano())
+		until(t, "a container", func() bool { _, err := admin.CreateContainer(t.Context(), name, nil); return err == nil })
+		return name
+	}
+	open := func(t *testing.T, at string) storage.Store {
+		s, err := (&azure.Config{Account: "lab", Container: create(t), Prefix: "etcd", Endpoint: setting.URL(at + "/lab"),
+			AccountKeyFile: setting.File(keyFile)}).Open(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	t.Run("suite", func(t *testing.T) {
+		storagetest.Run(t, func(t *testing.T) storage.Store { return open(t, server.String()) })
+	})
+	t.Run("a damaged block and a lost answer", func(t *testing.T) {
+		var damaged, lost atomic.Bool
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if comp := r.URL.Query().Get("comp"); comp == "block" && !damaged.Swap(true) {
+				r.Body = io.NopCloser(strings.NewReader("wrong"))
+			} else if comp == "blocklist" && !lost.Swap(true) {
+				w.WriteHeader(http.StatusBadGateway)
+				w = httptest.NewRecorder()
+			}
+			httputil.NewSingleHostReverseProxy(server).ServeHTTP(w, r)
+		}))
+		defer proxy.Close()
+		s := open(t, proxy.URL)
+		if _, err := s.Put(t.Context(), "a", strings.NewReader("right")); err == nil { // Azurite's code is a permanent one
+			t.Error("a damaged block was accepted")
+		}
+		storagetest.Put(t, s, "a", []byte("right"))
+		if got := storagetest.Get(t, s, "a", 0); string(got) != "right" || !lost.Load() {
+			t.Errorf("%q is stored", got)
+		}
+	})
+	t.Run("life", func(t *testing.T) {
+		s := newOneMemberSite(t)
+		s.env = []string{"AZURE_STORAGE_KEY=" + key, "AZURE_TOKEN_CREDENTIALS=EnvironmentCredential"}
+		s.fill(15, 1<<20)
+		store := fmt.Sprintf("azure://%s/etcd?account=lab&endpoint=%s/lab", create(t), server)
+		s.run("-c", "new.yaml", "init", "dcs", "--endpoints", s.endpoints[0], "--store", store, "--encrypt",
+			"--spool-dir", "spool", "--allow-tmpfs-spool").Exits(t, command.ExitOK)
+		s.run("config", "recover", "dcs", "--store", store, "--identity-file", "requorum.key", "-f", "-").
+			Exits(t, command.ExitOK, "account: lab", "ed25519:")
+		s.store = fmt.Sprintf("{azure: {account: lab, container: %s, endpoint: '%s/lab'}}", create(t), server)
+		s.live(func(string) {}, false)
+	})
+}
