@@ -198,6 +198,8 @@ func TestSigningBegins(t *testing.T) {
 	s.run("get", "dcs", "/app/1", "--at", old.ID).Exits(t, command.ExitOK, "no valid signature")
 	copied := []string{"export", "dcs", "--store", "file://" + s.dir + "/offsite", "--identity-file", "age.key", "-f"}
 	s.run(append(copied, "copy.db")...).Exits(t, command.ExitOK, signed.ID)
+	tool(t, "sh", "-c", `cd "$1"; cat age.key | "$0" export dcs --store offsite --identity-file /dev/stdin -f piped.db`,
+		program, s.dir) // the signers and the identities are read from one pipe
 	released := s.in(t)
 	released.program = command.AtCommit(t, "06bab32")
 	released.run(append(copied, "released.db")...).Exits(t, command.ExitOK, signed.ID)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/seal"
 )
 
 // sourceFlags describe a cluster and its stores without a configuration file.
@@ -240,8 +241,13 @@ func (a *app) clusterFromFlags(f *sourceFlags, name string) (*target, error) {
 }
 
 // addSigners adds the signers of flags, and those that an identity file names.
-func (t *target) addSigners(given []string, identity config.File) error {
-	signers, err := config.ReadSigners(given, identity)
+func (t *target) addSigners(given []string, identity config.File) (err error) {
+	if identity != "" {
+		if t.identity, err = seal.ReadIdentityFile(string(identity)); err != nil {
+			return usage("%v", err)
+		}
+	}
+	signers, err := config.ReadSigners(given, t.identity)
 	if err != nil {
 		return usage("%v", err)
 	}

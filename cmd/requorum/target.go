@@ -34,8 +34,9 @@ type target struct {
 	stores map[string]storage.Store
 	urls   []string // of the stores, where flags describe the cluster; nil: a configuration does
 
-	progress restore.Progress // of restores, if it is not the reporter
-	brief    *brief.Writer    // see narrate; nil for other commands, and with -v
+	identity *seal.IdentityFile // if it was read already
+	progress restore.Progress   // of restores, if it is not the reporter
+	brief    *brief.Writer      // see narrate; nil for other commands, and with -v
 }
 
 // withLog returns the same target with another log.
@@ -132,11 +133,15 @@ func (t *target) repositoryOptions(ctx context.Context) (repository.Options, err
 }
 
 // identities reads the secret keys. Only commands that decrypt backups need permission to read them.
-func (t *target) identities() ([]age.Identity, error) {
+func (t *target) identities() (ids []age.Identity, err error) {
 	if t.cluster.IdentityFile == "" {
 		return nil, nil
 	}
-	ids, err := seal.ReadIdentities(string(t.cluster.IdentityFile))
+	if t.identity != nil {
+		ids, err = t.identity.Parse()
+	} else {
+		ids, err = seal.ReadIdentities(string(t.cluster.IdentityFile))
+	}
 	if err != nil {
 		return nil, usage("cluster %s: %v", t.cluster.Name, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/seal"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/trust"
 )
@@ -39,14 +39,10 @@ const signerComment = "# signer: "
 // Comment returns the line that names the signer in an identity file.
 func (s Signer) Comment() string { return signerComment + string(s) + "\n" }
 
-// ReadSigners returns the given signers, and those in the comments of an identity file, which can be "".
-func ReadSigners(given []string, identity File) ([]Signer, error) {
-	if identity != "" {
-		text, err := disk.ReadFile(string(identity))
-		if err != nil {
-			return nil, err
-		}
-		for line := range strings.Lines(string(text)) {
+// ReadSigners returns the given signers, and those in the comments of an identity file, which can be nil.
+func ReadSigners(given []string, identity *seal.IdentityFile) ([]Signer, error) {
+	if identity != nil {
+		for line := range strings.Lines(string(identity.Text)) {
 			if key, ok := strings.CutPrefix(strings.TrimSpace(line), signerComment); ok {
 				given = append(given, key)
 			}

@@ -119,6 +119,21 @@ var secretKey = regexp.MustCompile(`(?i:AGE-SECRET-KEY-(PQ-)?1)|PRIVATE KEY-----
 // ReadIdentities reads an identity file. It contains either age identities, one per line, with comments after "#", or
 // an unencrypted SSH private key.
 func ReadIdentities(name string) ([]age.Identity, error) {
+	f, err := ReadIdentityFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return f.Parse()
+}
+
+// An IdentityFile is the text of an identity file, which can be a pipe that is read only once.
+type IdentityFile struct {
+	name string
+	Text []byte
+}
+
+// ReadIdentityFile is the first half of [ReadIdentities].
+func ReadIdentityFile(name string) (*IdentityFile, error) {
 	if HasSecretKey(name) {
 		return nil, errors.New("identity file: this is a secret key, not the name of a file")
 	}
@@ -131,9 +146,14 @@ func ReadIdentities(name string) ([]age.Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity file: %w", err)
 	}
-	ids, err := ParseIdentities(b)
+	return &IdentityFile{name, b}, nil
+}
+
+// Parse returns the identities in the file.
+func (f *IdentityFile) Parse() ([]age.Identity, error) {
+	ids, err := ParseIdentities(f.Text)
 	if err != nil {
-		return nil, fmt.Errorf("identity file %s: %w", name, err)
+		return nil, fmt.Errorf("identity file %s: %w", f.name, err)
 	}
 	return ids, nil
 }

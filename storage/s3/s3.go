@@ -119,6 +119,9 @@ func New(ctx context.Context, o Options) (storage.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.lock.Mode == "" { // only a configuration sets it; other programs may expect a *Store
+		return storage.Prefix(s, o.Prefix), nil
+	}
 	return storage.Prefix(lockable{s}, o.Prefix), nil
 }
 
