@@ -138,4 +138,14 @@ func TestKubeUndelete(t *testing.T) {
 	})
 	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
 	s.run(undelete...).Exits(t, command.ExitRefused, "is in no backup", "--at "+first.ID)
+
+	for range 2 {
+		s.putObject("secrets/default/twice", "", "")
+		s.deleteObject("secrets/default/twice")
+	}
+	s.backup()
+	s.putObject("secrets/default/other", "", "")
+	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
+	undelete[3] = "secret/twice"
+	s.run(undelete...).Exits(t, command.ExitOK, "are in no backup", "deleted before", "but see the warnings")
 }

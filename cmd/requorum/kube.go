@@ -142,7 +142,7 @@ func (k *kubeCall) query(ctx context.Context, words []string, points ...state.Po
 	q.Kinds, err = k.reader.FindKinds(ctx, kinds, func() []state.Point {
 		if points == nil {
 			stored, _ := k.reader.Resolve(ctx, state.Request{})
-			running, _ := k.running(ctx)
+			running, _ := k.pointAt(ctx, "now")
 			points = slices.DeleteFunc([]state.Point{stored, running}, func(p state.Point) bool { return p.Source == nil })
 		}
 		return points
@@ -153,14 +153,17 @@ func (k *kubeCall) query(ctx context.Context, words []string, points ...state.Po
 	return q, err
 }
 
-// running returns the state of the running cluster.
-func (k *kubeCall) running(ctx context.Context) (state.Point, error) {
+// pointAt returns the state that a flag names. "now" is the running cluster.
+func (k *kubeCall) pointAt(ctx context.Context, at string) (state.Point, error) {
+	if at != "now" {
+		return k.resolve(ctx, k.reader.Finder, state.Request{At: at})
+	}
 	live, err := k.reader.Live(ctx)
 	if err == nil {
 		_, err = k.reader.Open(ctx, live)
 	}
 	if err != nil {
-		return state.Point{}, err
+		return state.Point{}, fmt.Errorf("%w; latest instead of now is the newest stored state", err)
 	}
 	return live.Whole(), nil
 }

@@ -29,16 +29,11 @@ func newKubeDiffCommand(a *app) *cobra.Command {
 }
 
 func (k *kubeCall) printDiff(ctx context.Context, at, to string) error {
-	from, err := k.resolve(ctx, k.reader.Finder, state.Request{At: at})
+	from, err := k.pointAt(ctx, at)
 	if err != nil {
 		return err
 	}
-	var later state.Point
-	if to != "now" {
-		later, err = k.resolve(ctx, k.reader.Finder, state.Request{At: to})
-	} else if later, err = k.running(ctx); err != nil {
-		err = fmt.Errorf("%w; --to latest compares with the newest stored state", err)
-	}
+	later, err := k.pointAt(ctx, to)
 	if err != nil {
 		return err
 	}

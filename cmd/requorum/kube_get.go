@@ -13,7 +13,6 @@ import (
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
 	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -38,7 +37,7 @@ Objects that cannot be decrypted or decoded are named, and give exit code 3.`,
 }
 
 func (k *kubeCall) get(ctx context.Context, at string) error {
-	p, err := k.resolve(ctx, k.reader.Finder, state.Request{At: at})
+	p, err := k.pointAt(ctx, at)
 	if err != nil {
 		return err
 	}

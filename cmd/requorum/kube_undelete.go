@@ -70,7 +70,7 @@ func (k *kubeCall) undelete(ctx context.Context, f undeleteFlags) error {
 	}
 	if k.json() && ctx.Err() == nil {
 		return k.printResult(map[string]any{"ok": err == nil, "dry_run": f.dryRun, "state": pointJSON(plan.Point),
-			"objects": plan.Steps}, err)
+			"objects": plan.Steps, "warnings": plan.Doubts}, err)
 	}
 	return err
 }

@@ -52,7 +52,10 @@ func (r *Reader) Changes(ctx context.Context, parts []state.Part, q Query,
 				if l.last[k.Key] = k; k.Deleted {
 					delete(l.last, k.Key)
 				}
-				if c.After, c.Before = l.part.Written(k.ModRevision); c.What != "" && !yield(c, nil) {
+				if c.After, c.Before = l.part.Written(k.ModRevision); c.After.Before(l.after) {
+					c.After = l.after
+				}
+				if l.after = c.After; c.What != "" && !yield(c, nil) {
 					return
 				}
 			}
@@ -66,7 +69,8 @@ type log struct {
 	q       Query
 	part    state.Part
 	last    map[string]history.Key
-	hasBase bool // last also has the state before the changes, as far as it can be read
+	after   time.Time // of the last change
+	hasBase bool      // last also has the state before the changes, as far as it can be read
 }
 
 // describe returns what a write has done, or "" if the labels do not match.

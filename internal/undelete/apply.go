@@ -35,6 +35,9 @@ func (p *Plan) Apply(ctx context.Context) error {
 		failed, again := map[*Step]error{}, false
 		var blocking *Step
 		for _, s := range p.Steps {
+			if s.past == nil && s.Problem != "" && s.isNeeded() {
+				blocking = cmp.Or(blocking, s)
+			}
 			if s.done || s.Action != Create && s.Action != Bind {
 				continue
 			}
@@ -98,11 +101,15 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		if s.live, _ = p.api.Get(ctx, s.path()); s.live == nil || p.isDoomed(s) {
 			return err
 		}
-		s.Action, s.Note, s.Problem = Exists, "", s.describeDifference()
+		s.Action, s.Note, s.Problem = Exists, "", p.describeDifference(s)
 		if own := s.fresh.Text("spec", "volumeName"); own != "" && own != s.live.Text("spec", "volumeName") {
 			s.Problem = "it was created anew meanwhile, without its volume " + own
 		}
 		return nil
+	case kubeapi.Code(err) == http.StatusNotFound && s.IsCustom():
+		return fmt.Errorf("%w; first undelete crd/%s, or its namespace", err, s.Kind())
+	case kubeapi.Code(err) == http.StatusNotFound && s.Namespace != "":
+		return fmt.Errorf("%w; undelete namespace/%s", err, s.Namespace)
 	case err == nil && complete:
 		_ = p.finish(ctx, s) // at once, before a controller acts without the status; Apply repeats it
 	}

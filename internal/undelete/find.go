@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/objects"
@@ -21,6 +22,7 @@ type Past struct {
 	Root objects.Stored
 	// Deletion is the beginning of the deletion. It is zero if a person has named the state.
 	Deletion objects.Change
+	Doubts   []string // why another deletion may be meant
 }
 
 // windows are searched one after the other, because most mistakes are noticed soon.
@@ -37,7 +39,7 @@ func At(ctx context.Context, r *objects.Reader, q objects.Query, p state.Point) 
 		err = fmt.Errorf("read %s: %w", root.ID, root.Unread)
 	case root.Terminating:
 		err = fmt.Errorf("%w: the deletion of %s had begun before revision %d: leave --at out, or name an earlier state",
-			catalog.ErrReference, root.ID, p.Revision)
+			catalog.ErrNothingToRestore, root.ID, p.Revision)
 	}
 	return Past{Point: p, Root: root}, err
 }
@@ -46,6 +48,10 @@ func At(ctx context.Context, r *objects.Reader, q objects.Query, p state.Point) 
 // known, the error is an [agents.Refusal].
 func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error) {
 	var last int64
+	var doubts []string
+	if _, err := r.Live(ctx); err != nil {
+		doubts = []string{"etcd cannot be read, so a recent deletion may be missed"}
+	}
 	for _, since := range windows {
 		first, err := r.FirstChange(ctx, since)
 		if err != nil {
@@ -58,19 +64,40 @@ func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error)
 		if err != nil {
 			return Past{}, err
 		}
-		for _, part := range slices.Backward(parts) {
+		for i, part := range slices.Backward(parts) {
 			if deletion, err := findDeletion(ctx, r, q, part); err != nil {
 				return Past{}, err
 			} else if deletion.Revision > 0 {
-				return before(ctx, r, q, deletion)
+				past, err := before(ctx, r, q, deletion)
+				past.Doubts = append(doubts, describeEarlier(ctx, r, q, parts[max(0, i-1):i+1], past.Revision)...)
+				return past, err
+			}
+			if part.IsGap() && part.NextLine == "" && doubts == nil {
+				doubts = []string{fmt.Sprintf("revisions %d to %d are in no backup: a version that was created and deleted "+
+					"in them is lost", part.First, part.Last)}
 			}
 		}
 		if last = first - 1; last < 1 {
 			break
 		}
 	}
-	return Past{}, fmt.Errorf("%w: no deletion of %s is known in the last seven days; --at names a state in which it "+
-		"existed, and requorum kube log shows the deletions", catalog.ErrNothingToRestore, q)
+	return Past{}, fmt.Errorf("%w: no deletion of %s is known in the last seven days; %s", catalog.ErrNothingToRestore, q,
+		state.JoinNotes(append(doubts, "--at names a state in which it existed, and kube log shows all namespaces")...))
+}
+
+// describeEarlier returns a doubt if the parts have another deletion up to a revision. What was deleted last may then be
+// an empty replacement.
+func describeEarlier(ctx context.Context, r *objects.Reader, q objects.Query, parts []state.Part, last int64) []string {
+	for _, part := range slices.Backward(parts) {
+		if part.Last = min(part.Last, last); part.IsGap() || part.First > part.Last {
+			continue
+		}
+		if c, _ := findDeletion(ctx, r, q, part); c.Revision > 0 {
+			return []string{fmt.Sprintf("it had been deleted before, by %s, and was created anew; the earlier one is --at %d",
+				c.Before.Format(time.RFC3339), c.Revision-1)}
+		}
+	}
+	return nil
 }
 
 // findDeletion returns the last deletion in a part of the history, or the zero value. For a gap, it has no What.

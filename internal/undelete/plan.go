@@ -11,7 +11,6 @@ import (
 
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // What a plan does with an object.
@@ -60,7 +59,7 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 	}
 	for _, q := range skip {
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(belongs)), q.Selects) {
-			return nil, fmt.Errorf("%w: --skip: %s has no %s", catalog.ErrReference, past.Root.ID, q)
+			return nil, fmt.Errorf("--skip: %s has no %s", past.Root.ID, q)
 		}
 	}
 	volumes := map[string]objects.Stored{}
@@ -87,7 +86,7 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 	}
 	for _, s := range p.Steps {
 		if s.live != nil && !p.isDoomed(s) {
-			s.Action, s.Note, s.Problem = Exists, "", s.describeDifference()
+			s.Action, s.Note, s.Problem = Exists, "", p.describeDifference(s)
 		}
 		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() {
 			if err := p.planVolume(ctx, s, v); err != nil {
@@ -171,7 +170,7 @@ func (p *Plan) decide(s *Step) (action, note string) {
 	o := s.past
 	service := p.steps[objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name}]
 	switch phase := o.Text("status", "phase"); {
-	case s.controller() != "" && (!s.hasData() || s.controller() == "Pod"),
+	case s.controller() != "" && (!s.hasData() || s.controller() == "Pod") && (s.ID != p.Root.ID || s.Dir == objects.Pods),
 		s.Dir == objects.Endpoints && service != nil && len(service.past.Part("spec", "selector")) > 0,
 		s.Dir == objects.ConfigMaps && s.Name == "kube-root-ca.crt",
 		s.Dir == objects.Accounts && s.Name == "default" && len(s.fresh) == 3 && len(o.Annotations()) == 0:
@@ -226,10 +225,11 @@ func (p *Plan) isDoomed(s *Step) bool {
 }
 
 // describeDifference returns which data is missing because another object has taken the name, or "".
-func (s *Step) describeDifference() string {
+func (p *Plan) describeDifference(s *Step) string {
 	for _, field := range []string{"data", "binaryData", "imagePullSecrets", "automountServiceAccountToken"} {
 		if s.live.UID() != s.past.UID() && s.fresh[field] != nil && !reflect.DeepEqual(s.fresh[field], s.live[field]) {
-			return "it was created anew, with other " + field + "; requorum kube get --clean has the old one"
+			return fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean "+
+				"--show-secrets", field, s.ID, p.Ref())
 		}
 	}
 	return ""

@@ -54,6 +54,9 @@ func (p *Plan) Show(w io.Writer) {
 			printed.Linef(w, "  %s: %s.", line[1], strings.Join(kinds, ", "))
 		}
 	}
+	for _, doubt := range p.Doubts {
+		printed.Linef(w, "  warning: %s", doubt)
+	}
 	if p.unread > 0 {
 		printed.Linef(w, "  warning: %s cannot be read, and may have belonged to it", catalog.Count(p.unread, "object"))
 	}
@@ -81,10 +84,13 @@ func (p *Plan) Report(w io.Writer) error {
 			p.showStep(w, "note", s, s.Note)
 		}
 	}
+	if len(p.Doubts)+p.unread > 0 {
+		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
+	}
 	switch root := p.steps[p.Root.ID]; {
 	case problems > 0:
-		return fmt.Errorf("%w: %s not back or not ready; the same command continues", ErrPartly,
-			catalog.Count(problems, "object"))
+		return fmt.Errorf("%w: %s not back or not ready; when the cause is removed, repeat the command with --at %s",
+			ErrPartly, catalog.Count(problems, "object"), p.Ref())
 	case root.Action == Leave:
 		return fmt.Errorf("%w: %s is left to its %s; if that was deleted, undelete it", ErrPartly, root.ID,
 			cmp.Or(root.controller(), "controller"))
