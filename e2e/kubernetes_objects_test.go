@@ -99,3 +99,29 @@ func TestOutlivedObjects(t *testing.T) {
 		t.Errorf("at revision %d:\n%s", revision, rows)
 	}
 }
+
+// etcdutl brings the cluster id of an earlier line back. The history that follows is the current one all the same.
+func TestPreparedAfterRestore(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.fill(5, 10)
+	s.backup()
+	s.restore("--replace-healthy", "dcs")
+	snapshot, m := filepath.Join(s.dir, "prepared.db"), s.Members[0]
+	s.run("export", "dcs", "--prepared", "-f", snapshot).Exits(t, command.ExitOK)
+	s.lose()
+	tool(t, etcdutl(t), "snapshot", "restore", snapshot, "--name", m.Name, "--data-dir", m.DataDir, "--initial-cluster",
+		s.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL, "--initial-cluster-token", s.Token())
+	s.Start(t)
+	s.run("check", "dcs").Exits(t, command.ExitOK)
+	newest := s.backup()
+	s.run("export", "dcs", "--prepared", "-f", snapshot+"2").Exits(t, command.ExitOK, newest.ID)
+
+	second := time.Now().Unix()
+	s.lose()
+	s.Start(t)
+	until(t, "a later second", func() bool { return time.Now().Unix() > second })
+	s.run("backup", "dcs") // of an empty cluster
+	s.run("get", "dcs", "/none").Exits(t, command.ExitOK, "of another history")
+	s.run("export", "dcs", "--prepared", "-f", snapshot+"3").Exits(t, command.ExitRefused, "--at "+newest.ID)
+}

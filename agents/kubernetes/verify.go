@@ -131,7 +131,7 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 		return v, false
 	}
 	leases, nodes, unread := p.sortLeases(last)
-	v.Checks = slices.Concat(p.checkServers(), leases.check("leases renewed", 1),
+	v.Checks = slices.Concat(p.checkServers(last), leases.check("leases renewed", 1),
 		nodes.check("node heartbeats renewed", p.nodes))
 	for i := range v.Checks {
 		c := &v.Checks[i]
@@ -166,8 +166,15 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 	return v, settled
 }
 
+// isBrief reports whether a check has ended before an API server had to renew its registration. The registration itself
+// shows a recent renewal then, because it expires after this time.
+func (p *proof) isBrief(last bool) bool {
+	const ttl = 15 * time.Second
+	return last && p.done.Revision == 0 && len(p.now.servers) > 0 && time.Since(p.began) < ttl
+}
+
 // checkServers checks that as many API servers are registered as before, and names the missing ones.
-func (p *proof) checkServers() []agents.Check {
+func (p *proof) checkServers(last bool) []agents.Check {
 	want := len(p.want.Servers)
 	// API servers with --endpoint-reconciler-type=none never register, and renew only their identity.
 	hasIdentity := slices.ContainsFunc(p.now.sorted(), func(l lease) bool {
@@ -185,7 +192,7 @@ func (p *proof) checkServers() []agents.Check {
 		switch why, anew := p.done.Anew(k); {
 		case !anew:
 			not = append(not, fmt.Sprintf("%s (%s)", address, why))
-		case k.ModRevision <= max(was, k.CreateRevision):
+		case k.ModRevision <= max(was, k.CreateRevision) && !p.isBrief(last):
 			not = append(not, fmt.Sprintf("%s (registered, and not yet seen renewing that)", address))
 		default:
 			back = append(back, address)
@@ -203,7 +210,7 @@ func (p *proof) checkServers() []agents.Check {
 
 // sortLeases sorts the expected leases by their state after the restore.
 func (p *proof) sortLeases(last bool) (leases, nodes holders, unread unreadableLeases) {
-	newest, someone, replacements := p.now.newest(), p.anyRenewed(), p.newIdentities()
+	newest, someone, replacements := p.now.newest(), p.anyRenewed() || p.isBrief(last), p.newIdentities()
 	for _, name := range slices.Sorted(maps.Keys(p.want.Leases)) {
 		was := p.want.Leases[name]
 		now, there := p.now.leases[name]

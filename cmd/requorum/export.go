@@ -46,7 +46,8 @@ deleted.`,
 			if len(args) == 2 && (at || before) || at && before {
 				return usage("either ID, --at or --before")
 			}
-			r := state.Request{At: f.at, Before: f.before, Whole: len(args) == 2 && args[1] != "latest", Installs: true}
+			r := state.Request{At: f.at, Before: f.before, Whole: len(args) == 2 && args[1] != "latest", Installs: true,
+				Prepares: f.prepared}
 			if len(args) == 2 {
 				r.At = args[1]
 			}

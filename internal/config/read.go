@@ -258,6 +258,9 @@ func (r *reader) checkFile(p string) error {
 		if r.file == CommandLine {
 			start = "the working directory"
 		}
+		if strings.HasPrefix(p, "/etc/kubernetes/") {
+			return setting.NewError("there is no file "+p, "on a new machine, begin with requorum restore-files")
+		}
 		return setting.NewError("there is no file "+p, "relative paths start at "+start)
 	case err != nil:
 		return setting.NewError("cannot inspect the file: "+err.Error(), "check the path and its permissions")

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -42,6 +43,7 @@ func (s *scope) configured() agents.Configured {
 type baseline struct {
 	Place     place             `json:"kubernetes"`
 	Addresses map[string]string `json:"addresses"`
+	Later     []string          `json:"later,omitempty"`   // pods that run, and that the source lacks
 	Patroni   json.RawMessage   `json:"patroni,omitempty"` // missing if the scope cannot be held
 }
 
@@ -79,11 +81,12 @@ func (s *scope) findUnread() error {
 
 // Gate implements [agents.Agent].
 func (s *scope) Gate(ctx context.Context, known agents.Known) (b agents.Baseline, err error) {
+	own := baseline{Place: s.place}
 	switch before := unwrap(known.Before); {
 	case before != nil && before.Data == nil:
 		return *known.Before, nil
 	case before != nil:
-		own, _ := parseBaseline(*known.Before)
+		own, _ = parseBaseline(*known.Before)
 		s.router.remember(own.Addresses)
 		// Patroni reads from a cache, so a node that has "seen" its store since the plan does not show that etcd served.
 		b, err = s.agent.Gate(ctx, agents.Known{Before: before})
@@ -91,11 +94,19 @@ func (s *scope) Gate(ctx context.Context, known agents.Known) (b agents.Baseline
 	case s.findUnread() == nil:
 		s.router.learnFrom(s.members(s.source))
 		b, err = s.agent.Gate(ctx, agents.Known{Keys: s.keysOf(s.source).Keys})
+		own.Later = slices.DeleteFunc(slices.Sorted(maps.Keys(s.router.known())), func(pod string) bool {
+			return s.source[s.podDir()+pod].isRegistered()
+		})
 	}
 	if err != nil {
 		return b, err
 	}
-	b.Data, err = json.Marshal(baseline{Place: s.place, Addresses: s.router.known(), Patroni: b.Data})
+	if len(own.Later) > 0 {
+		b.Warnings = append(b.Warnings, "the restored state lacks "+printed.Line(strings.Join(own.Later, ", "))+
+			". If that is the primary, scale the database up again when kubectl works")
+	}
+	own.Addresses, own.Patroni = s.router.known(), b.Data
+	b.Data, err = json.Marshal(own)
 	return b, err
 }
 
@@ -166,7 +177,8 @@ func (s *scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		*v.WritableSeconds += waited
 	}
 	if v.Unfinished != "" {
-		v.Unfinished += ". The nodes are pods: " + printed.Command("kubectl", "get", "pods", "-n", s.Namespace)
+		v.Unfinished += ". The nodes are pods; if the restore has removed one, scale the database up again: " +
+			printed.Command("kubectl", "get", "pods", "-n", s.Namespace)
 	}
 	return v, err
 }

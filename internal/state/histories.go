@@ -141,6 +141,25 @@ func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at ti
 	return p, nil
 }
 
+// nameNewerHistory returns p, the newest state of the current history, with a note if another one has a newer backup.
+// A restore has its own question about that.
+func (f *Finder) nameNewerHistory(r Request, p Point) (Point, error) {
+	for _, l := range f.Lines {
+		t := f.timeline(l.Line)
+		if r.Replaces || l.Line == p.Line || l.Source == catalog.LineImport || len(t) == 0 ||
+			!t[len(t)-1].Time.After(p.Backup.Time) {
+			continue
+		}
+		what := fmt.Sprintf("backup %s is newer than %s, and of another history", t[len(t)-1].ID, p.ID)
+		if r.Prepares {
+			return Point{}, agents.Refusal{What: what, Risk: "the history that is not restored is lost, apart from its backups",
+				Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), l.Line)}
+		}
+		p.Note = JoinNotes(p.Note, what)
+	}
+	return p, nil
+}
+
 // nameSaved returns a note about the newest saved data dir that has a revision, or "". Its history is unknown, so only
 // a person can choose it.
 func (f *Finder) nameSaved(ctx context.Context, revision int64) string {

@@ -33,6 +33,8 @@ type Request struct {
 	// Installs means that the point leaves requorum in another way: as a file, or in a drill. Then, and with Replaces and
 	// Writes, a point without the required signature is a refusal.
 	Installs bool
+	// Prepares means that another program will restore the point. A newer backup of another history is a refusal then.
+	Prepares bool
 }
 
 // Resolve returns the point that a request names. If no source contains this state, the point is the last known state
@@ -65,7 +67,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	case ref.Name == "":
 		p, err = f.atRevision(ctx, r, ref.Revision)
 	default:
-		p, err = f.named(ctx, r, ref)
+		if p, err = f.named(ctx, r, ref); err == nil && ref.Name == latest {
+			p, err = f.nameNewerHistory(r, p)
+		}
 	}
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		err = errors.Join(err, f.Unlisted)

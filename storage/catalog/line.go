@@ -204,6 +204,9 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 		reason = fmt.Sprintf("cluster id %s is unknown: the newest line %s has %s", observed.ClusterID,
 			lastLine(lines).Line,
 			lastLine(lines).ClusterID)
+	case isRaised(lines, newest, *own, observed):
+		reason = fmt.Sprintf("revision %d was raised far above all known ones, with the cluster id of the earlier line %s",
+			observed.Revision, own.Line)
 	default:
 		seen := newest[own.Line]
 		if floor := max(own.FirstRevision, seen.Revision); observed.Revision < floor {
@@ -240,6 +243,16 @@ func Continue(lines []Line, newest map[string]Seen, observed Seen) (line string,
 			"; either the cluster was rebuilt by other means, or another cluster is backed up under this name")
 	}
 	return "", open, alerts
+}
+
+// isRaised reports whether a cluster has the id of a line that is not current, and a revision that writes do not
+// explain. etcdutl gives every restored cluster the same id.
+func isRaised(lines []Line, newest map[string]Seen, own Line, observed Seen) bool {
+	const far = 500_000_000
+	current, _ := Current(lines)
+	return own.Line != current.Line && !own.Elsewhere && !slices.ContainsFunc(lines, func(l Line) bool {
+		return observed.Revision < max(l.FirstRevision, newest[l.Line].Revision)+far
+	})
 }
 
 func lastLine(lines []Line) Line { return lines[len(lines)-1] }
