@@ -148,4 +148,9 @@ func TestKubeUndelete(t *testing.T) {
 	etcdtest.Compact(t, s.Client(t), etcdtest.Revision(t, s.Client(t)))
 	undelete[3] = "secret/twice"
 	s.run(undelete...).Exits(t, command.ExitOK, "are in no backup", "deleted before", "but see the warnings")
+
+	etcdtest.Put(t, s.Client(t), "/registry/secrets/default/sealed", "k8s:enc:aescbc:v1:k2:x")
+	s.deleteObject("secrets/default/other")
+	undelete[3] = "secret/other"
+	s.run(undelete...).Exits(t, command.ExitPartly, "secret/sealed", "--encryption-config")
 }

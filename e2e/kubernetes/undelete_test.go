@@ -28,6 +28,8 @@ func newShop(t *testing.T) *node {
 			kubectl -n shop patch $1 --type merge \
 				-p "metadata: {ownerReferences: [{apiVersion: $2, kind: $3, name: $4, uid: $uid, controller: $5}]}"
 		}
+		kubectl -n shop wait --for create sa/default; kubectl -n shop annotate sa default role=x
+		kubectl -n shop patch secret web-token -p 'stringData: {own: x}'
 		own configmap/conf apps/v1 Deployment web false; own secret/db example.com/v1 Widget w1 true
 		kubectl -n shop patch widget w1 --subresource status --type merge -p 'status: {serial: 42}'`)
 	n.await(t, "kubectl -n shop wait job/migrate --for condition=Complete; kubectl -n shop rollout status deploy/web")
@@ -56,6 +58,7 @@ func TestUndelete(t *testing.T) {
 			[ $(get cm/conf '.metadata.ownerReferences[0].uid') = $(get deploy/web .metadata.uid) ]
 			[ $(get secret/db '.metadata.ownerReferences[0].uid') = $(get widget/w1 .metadata.uid) ]
 			[ $(get widget/w1 .status.serial) = 42 ]; get secret/web-token .data.token | grep -q .
+			[ $(get sa/default .metadata.annotations.role)$(get secret/web-token .data.own) = xeA== ]
 			[ -z "$(kubectl -n shop get jobs -o name; kubectl -n shop get widget,secret -o yaml | grep requorum)" ]`)
 	}
 	t.Run("a namespace that is compacted away", func(t *testing.T) {
@@ -69,6 +72,14 @@ func TestUndelete(t *testing.T) {
 			"job/migrate: it has ended", address+" is taken", "new token", "namespace/shop is back")
 		isWhole(t)
 		undelete(t, "ns/shop").Exits(t, command.ExitOK, "Nothing of namespace/shop was missing")
+	})
+	t.Run("what has no owner", func(t *testing.T) {
+		n.sh(t, `for kind in 'Service, spec: {clusterIP: None}' Endpoints; do
+				printf -- '---\n{apiVersion: v1, metadata: {name: db}, kind: %s}' "$kind" | kubectl create -f -
+			done; kubectl delete service db; kubectl -n shop delete sa web`)
+		n.await(t, "! kubectl -n shop get secret web-token")
+		undelete(t, "svc/db").Exits(t, command.ExitOK, "create  endpoints/db")
+		undelete(t, "sa/web", "-n", "shop").Exits(t, command.ExitOK, "create  secret/web-token")
 	})
 	t.Run("a definition", func(t *testing.T) {
 		n.kubectl(t, "delete", "crd", "widgets.example.com")

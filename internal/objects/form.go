@@ -10,7 +10,11 @@ import (
 // TokenType is the type of Secrets into which a controller writes the token of a service account.
 const TokenType = "kubernetes.io/service-account-token"
 
-const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+// Annotations.
+const (
+	AccountUID  = "kubernetes.io/service-account.uid" // of a token Secret
+	LastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+)
 
 // Renew removes from an object what ties it to its earlier life, so that it can be created again.
 func Renew(id ID, o kubeapi.Object) {
@@ -32,8 +36,8 @@ func Renew(id ID, o kubeapi.Object) {
 		spec.Part("claimRef").Remove("uid", "resourceVersion")
 		o.Annotations().Remove("pv.kubernetes.io/bound-by-controller")
 	case id.Dir == Secrets && o.Text("type") == TokenType:
-		o.Remove("data")
-		o.Annotations().Remove("kubernetes.io/service-account.uid")
+		o.Part("data").Remove("token", "ca.crt", "namespace")
+		o.Annotations().Remove(AccountUID)
 	}
 }
 
@@ -54,7 +58,7 @@ func (f Form) show(s Stored) (kubeapi.Object, error) {
 	o, err := s.Decode()
 	if o.Part("metadata").Remove("managedFields"); f.Clean {
 		Renew(s.ID, o)
-		o.Annotations().Remove(lastApplied)
+		o.Annotations().Remove(LastApplied)
 		if spec := o.Part("spec"); s.Dir == Services && spec.Text("clusterIP") != "None" {
 			spec.Remove("clusterIP", "clusterIPs")
 		}

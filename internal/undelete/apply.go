@@ -101,7 +101,11 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		if s.live, _ = p.api.Get(ctx, s.path()); s.live == nil || p.isDoomed(s) {
 			return err
 		}
-		s.Action, s.Note, s.Problem = Exists, "", p.describeDifference(s)
+		if s.isDefaultAccount() { // it exists only because the namespace was just created
+			s.live, err = p.api.Patch(ctx, s.path(), o.Set(s.live.UID(), "metadata", "uid"))
+			return err
+		}
+		p.keep(s)
 		if own := s.fresh.Text("spec", "volumeName"); own != "" && own != s.live.Text("spec", "volumeName") {
 			s.Problem = "it was created anew meanwhile, without its volume " + own
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
@@ -46,7 +47,7 @@ type Plan struct {
 	api    API
 	ids    map[string]objects.ID // of all objects in the past state, by uid
 	steps  map[objects.ID]*Step
-	unread int // objects beside the root whose owners are unknown
+	unread []objects.ID // beside the root; their owners are unknown
 }
 
 // NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
@@ -86,7 +87,7 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 	}
 	for _, s := range p.Steps {
 		if s.live != nil && !p.isDoomed(s) {
-			s.Action, s.Note, s.Problem = Exists, "", p.describeDifference(s)
+			p.keep(s)
 		}
 		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() {
 			if err := p.planVolume(ctx, s, v); err != nil {
@@ -105,7 +106,8 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
 
 // findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
-// and all that these own.
+// the Endpoints of a Service, the tokens of an account, and all that these own. An object that cannot be read counts
+// unless it is known to exist.
 func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
 	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
 	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
@@ -115,12 +117,19 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 		if s.IsNoise() {
 			continue
 		}
-		if p.ids[s.UID], uids[s.ID] = s.ID, s.UID; s.Unread != nil && s.Namespace == p.Root.Namespace {
-			p.unread++
+		if p.ids[s.UID], uids[s.ID] = s.ID, s.UID; s.Unread != nil && p.Root.Dir != objects.Namespaces &&
+			cmp.Or(p.Root.Namespace, s.Namespace) == s.Namespace {
+			p.unread = append(p.unread, s.ID)
 		}
 		above := []any{objects.ID{Dir: objects.Namespaces, Name: s.Namespace}}
 		if s.IsCustom() {
 			above = append(above, objects.ID{Dir: objects.Definitions, Name: s.Kind()})
+		}
+		if s.Dir == objects.Endpoints {
+			above = append(above, objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name})
+		}
+		if uid := s.Annotations[objects.AccountUID]; uid != "" {
+			above = append(above, uid)
 		}
 		for _, uid := range s.Owners {
 			above = append(above, uid)
@@ -133,6 +142,11 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 	for queue := []objects.ID{p.Root.ID}; len(queue) > 0; queue = queue[1:] {
 		if id := queue[0]; !belongs[id] {
 			belongs[id], queue = true, append(append(queue, below[id]...), below[uids[id]]...)
+		}
+	}
+	for _, id := range p.unread {
+		if live, _ := p.api.Get(ctx, pathOf(id, "v1")); live == nil { // only kinds of v1 are found without their version
+			belongs[id] = true
 		}
 	}
 	return belongs, nil
@@ -173,7 +187,7 @@ func (p *Plan) decide(s *Step) (action, note string) {
 	case s.controller() != "" && (!s.hasData() || s.controller() == "Pod") && (s.ID != p.Root.ID || s.Dir == objects.Pods),
 		s.Dir == objects.Endpoints && service != nil && len(service.past.Part("spec", "selector")) > 0,
 		s.Dir == objects.ConfigMaps && s.Name == "kube-root-ca.crt",
-		s.Dir == objects.Accounts && s.Name == "default" && len(s.fresh) == 3 && len(o.Annotations()) == 0:
+		s.isDefaultAccount() && len(s.findMissing()) == 0:
 		return Leave, ""
 	case s.Dir == "minions" || s.Dir == "csinodes":
 		return Skip, "its kubelet registers it at the next start"
@@ -224,15 +238,44 @@ func (p *Plan) isDoomed(s *Step) bool {
 		})
 }
 
-// describeDifference returns which data is missing because another object has taken the name, or "".
-func (p *Plan) describeDifference(s *Step) string {
-	for _, field := range []string{"data", "binaryData", "imagePullSecrets", "automountServiceAccountToken"} {
-		if s.live.UID() != s.past.UID() && s.fresh[field] != nil && !reflect.DeepEqual(s.fresh[field], s.live[field]) {
-			return fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean "+
-				"--show-secrets", field, s.ID, p.Ref())
+func (s *Step) isDefaultAccount() bool { return s.Dir == objects.Accounts && s.Name == "default" }
+
+// keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
+func (p *Plan) keep(s *Step) {
+	s.Action, s.Note = Exists, ""
+	if missing := s.findMissing(); len(missing) > 0 && s.live.UID() != s.past.UID() {
+		s.Note = fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean",
+			strings.Join(missing, ", "), s.ID, p.Ref())
+		if s.Dir == objects.Secrets {
+			s.Note += " --show-secrets"
+		}
+		if slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") || s.Dir == objects.Accounts {
+			s.Note, s.Problem = "", s.Note
 		}
 	}
-	return ""
+}
+
+// findMissing returns the fields of the past object that the existing one does not contain.
+func (s *Step) findMissing() (fields []string) {
+	want, have := s.fresh.Clone(), maps.Collect(maps.All(s.live))
+	want.Annotations().Remove(objects.LastApplied, "deployment.kubernetes.io/revision")
+	for _, field := range []string{"labels", "annotations"} {
+		want[field], have[field] = want.Field("metadata", field), s.live.Field("metadata", field)
+	}
+	want.Remove("apiVersion", "kind", "metadata")
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(f string) bool { return contains(have[f], want[f]) })
+}
+
+// contains reports whether a value of JSON has all fields of another one.
+func contains(whole, part any) bool {
+	fields, isObject := part.(map[string]any)
+	own, _ := whole.(map[string]any)
+	for name, value := range fields {
+		if !contains(own[name], value) {
+			return false
+		}
+	}
+	return isObject || part == nil || reflect.DeepEqual(whole, part)
 }
 
 // order lists the kinds that others need. Workloads and custom kinds follow them.

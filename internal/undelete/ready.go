@@ -33,6 +33,9 @@ func AwaitGone(ctx context.Context, api API, root objects.Stored, limit time.Dur
 	}
 }
 
+// renamed are the kinds that their controllers create under other names, or only when they are due.
+var renamed = []string{objects.Pods, objects.Jobs, "replicasets", "controllerrevisions", "endpointslices"}
+
 // Await waits until all objects exist and the workloads are ready. After the limit, those that are not have a Problem.
 // If that takes a while, waits is called once.
 func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what string)) error {
@@ -57,6 +60,14 @@ func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what s
 		}
 	}
 	_ = slices.DeleteFunc(all, isReady) // a controller may have deleted one again
+	for _, s := range p.Steps {
+		if s.Action != Leave || s.controller() == "" || s.Problem != "" || slices.Contains(renamed, s.Dir) {
+			continue
+		}
+		if live, _ := p.api.Get(ctx, s.path()); live == nil {
+			s.Note = "its " + s.controller() + " has not created it yet; if it never does, undelete it by its name"
+		}
+	}
 	return context.Cause(ctx)
 }
 

@@ -57,9 +57,6 @@ func (p *Plan) Show(w io.Writer) {
 	for _, doubt := range p.Doubts {
 		printed.Linef(w, "  warning: %s", doubt)
 	}
-	if p.unread > 0 {
-		printed.Linef(w, "  warning: %s cannot be read, and may have belonged to it", catalog.Count(p.unread, "object"))
-	}
 }
 
 func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
@@ -74,8 +71,8 @@ func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
 func (p *Plan) Report(w io.Writer) error {
 	problems, remark := 0, ""
 	for _, s := range p.Steps {
-		if s.Dir == objects.Claims && s.Note != "" {
-			remark = ", but see the remarks on its volumes"
+		if s.Note != "" && (s.Dir == objects.Claims || s.Action == Exists || s.Action == Leave) {
+			remark = ", but see the remarks above"
 		}
 		if s.Problem != "" {
 			problems++
@@ -84,7 +81,7 @@ func (p *Plan) Report(w io.Writer) error {
 			p.showStep(w, "note", s, s.Note)
 		}
 	}
-	if len(p.Doubts)+p.unread > 0 {
+	if len(p.Doubts) > 0 {
 		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
 	}
 	switch root := p.steps[p.Root.ID]; {
