@@ -85,8 +85,8 @@ func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error)
 		state.JoinNotes(append(doubts, "--at names a state in which it existed, and kube log shows all namespaces")...))
 }
 
-// describeEarlier returns a doubt if the parts have another deletion up to a revision. What was deleted last may then be
-// an empty replacement.
+// describeEarlier returns a doubt if the parts have another deletion up to a revision. What was deleted last may then
+// be an empty replacement.
 func describeEarlier(ctx context.Context, r *objects.Reader, q objects.Query, parts []state.Part, last int64) []string {
 	for _, part := range slices.Backward(parts) {
 		if part.Last = min(part.Last, last); part.IsGap() || part.First > part.Last {
