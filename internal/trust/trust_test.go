@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/changes"
+	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/storage"
@@ -248,8 +249,9 @@ func TestVersions(t *testing.T) {
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	bucket := server.VersionedBucket(t)
 	as := func(access, secret string) storage.Store {
-		s, err := adapter.New(t.Context(), adapter.Options{Bucket: bucket, Endpoint: server.Endpoint, AccessKeyID: access,
-			SecretAccessKey: secret})
+		c := adapter.Config{Bucket: bucket, Endpoint: setting.URL(server.Endpoint), AccessKey: access,
+			SecretKey: setting.NewSecret(secret)}
+		s, err := c.Open(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
