@@ -155,8 +155,11 @@ func (x *execution) refuseOvertaken(ctx context.Context) error {
 // its value from the agents. No flag gives that up: agents destroy data of their own when they find older settings.
 func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) error {
 	planned := x.plan.diskRevision()
-	if len(x.plan.Source.Keys) == 0 || len(disks) == 0 || planned == 0 {
+	if len(x.plan.Source.Keys) == 0 || planned == 0 {
 		return nil
+	}
+	if len(disks) == 0 {
+		return x.refuseUnseenKeys("no disk is left")
 	}
 	changed := ""
 	db, remove, err := x.openDisk(ctx, disks[0])
@@ -216,8 +219,11 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 			unchanged = append(unchanged, s)
 		}
 	}
-	if x.describeGap(unchanged) == "" || x.resumed || x.Elsewhere != nil {
+	if x.describeGap(unchanged) == "" || x.Elsewhere != nil {
 		return "", 0, nil
+	}
+	if x.resumed {
+		return "", 0, x.noteUnreadable(ctx, unchanged)
 	}
 	history, err := x.loadStores(ctx)
 	if err != nil {
@@ -230,7 +236,7 @@ func (x *execution) findNewWrites(ctx context.Context, disks []survivor) (witnes
 	}
 	for _, s := range history.captured.Streams {
 		if end := s.End(); end.Last > known && !x.plan.listed[fmt.Sprint(s.Name, end.Last)] {
-			return "the captured changes", end.Last, nil
+			return "the capture", end.Last, nil
 		}
 	}
 	for _, e := range repository.StoreErrors(history.err) {

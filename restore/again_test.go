@@ -240,3 +240,70 @@ func TestSettingsMayChangeUnseen(t *testing.T) {
 		})
 	}
 }
+
+// holding is an agent that opens held.
+type holding struct{ answering }
+
+func (h holding) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, error) {
+	edits, err := h.answering.Edits(kv, opt)
+	return append(edits, agents.Edit{Key: "/app/config", Value: []byte("held"), Reason: "a hold"}), err
+}
+
+// interruptAt runs a restore with an agent that opens held, and cancels it at a point.
+func (b *bed) interruptAt(point string, change ...func(*restore.Options)) (again []func(*restore.Options)) {
+	b.t.Helper()
+	general, err := leased.New(leased.Options{Prefix: "/app/"})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	again = append(change, func(o *restore.Options) {
+		o.Agents = []agents.Configured{{Name: "app",
+			Agent: holding{answering{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}}}}}
+	})
+	ctx, cancel := context.WithCancel(b.t.Context())
+	defer cancel()
+	if _, err := b.restorer(func(at string) {
+		if at == point {
+			cancel()
+		}
+	}, again...).Run(ctx); !errors.Is(err, context.Canceled) {
+		b.t.Fatalf("the run was not interrupted: %v", err)
+	}
+	return again
+}
+
+// A run that continues takes the same last look as one that was not interrupted.
+func TestSettingsMayChangeWhileInterrupted(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	again := b.interruptAt("done:stage", overHealthy)
+	etcdtest.Put(t, b.Client(t), "/app/config", "later")
+	b.Kill(t)
+	b.Wipe(t)
+	_, err := b.restorer(nil, again...).Run(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "may have changed unseen") {
+		t.Errorf("want a refusal: %v", err)
+	}
+}
+
+// Once a run may have released its agents, a start of its members would open etcd without a hold.
+func TestStoppedAfterTheRelease(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	id := b.backup().ID
+	again := b.interruptAt("done:agents", overHealthy, func(o *restore.Options) { o.At = id })
+	etcdtest.Put(t, b.Client(t), "/app/config", "released")
+	etcdtest.Put(t, b.Client(t), "/later", "kept")
+	b.Kill(t)
+	report := b.run(again...)
+	values := map[string]string{}
+	for _, row := range b.rows() {
+		values[row.Key] = row.Value
+	}
+	if report.Resumed || values["/app/config"] != "held" || values["/later"] != "kept" {
+		t.Errorf("resumed: %v; want a new hold and the later write: %v", report.Resumed, values)
+	}
+}

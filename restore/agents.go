@@ -272,6 +272,17 @@ func (p Plan) describeAgents(line lineWriter) {
 // mayHold reports whether agents may still wait for the run to release them.
 func (p *Plan) mayHold() bool {
 	step := p.step(StepAgents)
-	return step != nil && step.Done.IsZero() &&
-		slices.ContainsFunc(p.Edits, func(e EditNote) bool { return e.Action == "write" })
+	return step != nil && step.Done.IsZero() && p.holdsAgents()
+}
+
+func (p *Plan) holdsAgents() bool {
+	return slices.ContainsFunc(p.Edits, func(e EditNote) bool { return e.Action == "write" })
+}
+
+// needsNewHold reports whether continuing the run would start members whose data may no longer hold the agents. Their
+// release begins after the proof. Only a new plan writes a new hold.
+func (p *Plan) needsNewHold(states map[string]State) bool {
+	proof := p.step(StepProve)
+	return p.holdsAgents() && proof != nil && !proof.Done.IsZero() &&
+		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
 }

@@ -108,6 +108,11 @@ func (r *restoration) newPlan(kind PlanKind) (Plan, error) {
 // planRestore plans a restore and prepares the database, whose prediction continues in the background. The plan
 // replaces that of an outdated run, which may be nil.
 func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (Plan, *preparedFile, error) {
+	if outdated != nil && outdated.installed { // the freshest source continues the one that was asked for
+		o := *r.Options
+		o.At, o.From, o.Elsewhere = "", "", nil
+		r.Options = &o
+	}
 	plan, err := r.newPlan(PlanRestore)
 	if err != nil {
 		return plan, nil, err
@@ -120,7 +125,7 @@ func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (P
 	outdated.mark(&plan)
 	p, err := r.planOn(ctx, &plan, func(history *storedHistory, o *observation) (*databaseSource, error) {
 		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && quorumOf(r.configuredVoters(o)) != QuorumNo
-		history.markOwnLines(o.states)
+		history.addJournals(o.states)
 		var src *databaseSource
 		var err error
 		if r.keepsPoint(outdated) {

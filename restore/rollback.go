@@ -113,7 +113,15 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 		return err
 	}
 	if plan.opened(states) {
-		if why := plan.lostDir(states); why != "" {
+		why := plan.lostDir(states)
+		if why == "" && plan.needsNewHold(states) {
+			o, err := r.probeMembers(ctx, plan.Run, false)
+			if err != nil || len(o.healthy) > 0 {
+				return err
+			}
+			why = stoppedAfterRelease
+		}
+		if why != "" {
 			return fmt.Errorf("run %s had started its cluster and cannot be resumed: %s; restore the newest "+
 				"data with %q",
 				plan.Run, why, r.commandLine("restore"))

@@ -254,6 +254,8 @@ type storedHistory struct {
 	lines    []catalog.Line
 	runs     []catalog.Run
 	captured changes.Listing // at least after the last backups of the recent lines
+	// proven has the clusters that runs built, by id, with the time of their proof. A killed run has left no record.
+	proven map[string]time.Time
 	// before is the history of the new cluster's own name, with Elsewhere
 	before *storedHistory
 	err    error // of stores that did not answer
@@ -333,7 +335,7 @@ func (h *storedHistory) highestRevision() (rev int64, from string) {
 
 // restoredSince reports whether a restore after a moment opened the cluster with this id.
 func (h *storedHistory) restoredSince(after time.Time, clusterID string) bool {
-	return slices.ContainsFunc(h.runs, func(run catalog.Run) bool {
+	return h.proven[clusterID].After(after) || slices.ContainsFunc(h.runs, func(run catalog.Run) bool {
 		return slices.Contains([]PlanKind{PlanRestore, PlanRollback}, PlanKind(run.Kind)) && run.Seen != nil &&
 			run.Seen.ClusterID == clusterID && run.Ended.After(after)
 	})

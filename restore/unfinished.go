@@ -23,6 +23,8 @@ type outdatedRun struct {
 	// gets the new plan.
 	opened bool
 	serves bool // the cluster has a quorum
+	// installed means that the members have what this call asks for, and perhaps later writes.
+	installed bool
 }
 
 // note describes for a person what happens to the run.
@@ -73,7 +75,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
 			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
 		})
-		if u.why == "" && !mayLackQuorum {
+		if u.why == "" && !mayLackQuorum && !plan.needsNewHold(states) {
 			return nil, nil
 		}
 	}
@@ -88,6 +90,11 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	switch {
 	case u.why != "":
 		return u, nil
+	case plan.needsNewHold(states) && !u.serves:
+		u.why, u.installed = stoppedAfterRelease, plan.Kind == PlanRestore
+		return u, nil
+	case u.opened && plan.Kind != PlanReplace:
+		return nil, nil
 	case plan.Kind == PlanReplace && (quorum == QuorumNo || len(o.healthy) == 0): // as in checkResumable
 		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
 		return u, nil
@@ -114,6 +121,8 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	}
 	return nil, nil
 }
+
+const stoppedAfterRelease = "it has stopped since, and its agents must be held again before it starts"
 
 // findObstacle returns why a run that has started its cluster cannot be resumed, or "".
 func (r *restoration) findObstacle(plan Plan, states map[string]State) string {
@@ -403,12 +412,16 @@ func (p *Plan) writtenSince(states map[string]State) (names []string) {
 	return names
 }
 
-// markOwnLines marks the lines of clusters that our runs built. A run that was killed after the start has not opened
-// its line: the next backup did, and did not know the cluster.
-func (h *storedHistory) markOwnLines(states map[string]State) {
+// addJournals adds which clusters our runs built. A run that was killed after the start has not opened its line: the
+// next backup did, and did not know the cluster.
+func (h *storedHistory) addJournals(states map[string]State) {
+	h.proven = map[string]time.Time{}
 	for _, s := range states {
 		if s.Journal == nil || s.Journal.Plan.Prepared == nil {
 			continue
+		}
+		if proof := s.Journal.Plan.step(StepProve); proof != nil && !proof.Done.IsZero() {
+			h.proven[s.Journal.Plan.Prepared.ClusterID] = proof.Done
 		}
 		for i := range h.lines {
 			if l := &h.lines[i]; l.Run == "" && l.ClusterID == s.Journal.Plan.Prepared.ClusterID {

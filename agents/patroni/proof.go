@@ -387,7 +387,7 @@ func (p *proof) loss(s *sample) lossVerdict {
 			"against %s is unknown", final, want.Timeline, want)
 	}
 	if why := p.whyIncomparable(); why != "" {
-		return lossOf(agents.Converged, "at %s, not below %s; but %s, so loss is unknown", final, want, why)
+		return lossOf(agents.Converged, "at %s, and before the restore at %s; but %s, so loss is unknown", final, want, why)
 	}
 	return lossOf(agents.NoLoss, "at %s; before the restore, the furthest known node was at %s. What Patroni's own "+
 		"failovers dropped before etcd was lost is not known", final, want)

@@ -125,3 +125,28 @@ func TestFailoverAfterRestore(t *testing.T) {
 		})
 	}
 }
+
+// The power fails while a restore proves the scope that it has released. The lagging node returns first.
+func TestPowerFailsAfterTheRelease(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := lagsAfterBackup(t, labOptions{twoNodes: true})
+	l.lose()
+	begun := l.begin("restore", "dcs", "--yes")
+	l.reelected()
+	l.until("the end of the hold", func() bool { return !strings.Contains(l.get("config"), "requorum_hold") })
+	begun.Kill(t)
+	l.writer.more(50)
+	l.etcd.Kill(t)
+	for _, n := range l.nodes {
+		n.kill()
+	}
+	l.node("a").start()
+	done := l.restoring()
+	l.alone("a")
+	l.node("b").start()
+	l.reelected()
+	l.letIn("a")
+	done("")
+	l.accounted("b")
+}
