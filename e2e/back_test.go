@@ -348,6 +348,25 @@ func TestMajorityStartedEmpty(t *testing.T) {
 	s.healthy()
 }
 
+// Only the third member has the last writes, so the advice of replace-member names its disk.
+func TestReplacementAdvisesTheFullerDisk(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.putEach("/data/", 30)
+	s.backup()
+	s.putEach("/later/", 10)
+	s.Stop(t)
+	for _, m := range s.Members[:2] {
+		m.Wipe(t)
+		m.Start(t)
+	}
+	for _, m := range s.Members[:2] {
+		m.WaitHealthy(t)
+	}
+	third := s.Members[2].Name
+	s.run("replace-member", "dcs", third, "--yes").Exits(t, command.ExitError, "--from survivor:"+third)
+}
+
 // After a restore, members that start empty have another cluster id than the one that runs on with the data.
 func TestMajorityStartedEmptyAfterRestore(t *testing.T) {
 	t.Parallel()

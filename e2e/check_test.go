@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -106,4 +108,27 @@ func TestIdentityThatDoesNotFit(t *testing.T) {
 	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "does not decrypt")
 	s.file("age.key", "")
 	s.run("expire", "dcs", "--now", "--yes").Exits(t, command.ExitRefused, "does not decrypt")
+}
+
+// Members that start on old copies of their disks would make the cluster go back.
+func TestCheckAdvisesNoStartBehindTheStores(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	m, old := s.Members[0], filepath.Join(t.TempDir(), "old")
+	m.Stop(t)
+	if err := os.CopyFS(old, os.DirFS(m.DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	m.Start(t)
+	m.WaitHealthy(t)
+	s.putEach("/data/", 30)
+	s.backup()
+	m.Stop(t)
+	if err := errors.Join(os.RemoveAll(m.DataDir), os.Rename(old, m.DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	r := s.run("check", "dcs").Exits(t, 2, "its disk is older than what the stores have", "restore dcs --plan")
+	if strings.Contains(r.Stdout, "systemctl start") {
+		t.Errorf("check advises a start:\n%s", r)
+	}
 }

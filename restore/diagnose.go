@@ -42,7 +42,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	r.findMembers(ctx, history, o)
 	lists := r.listVoters(ctx, o)
-	unfit, forked, err := r.findUnfit(ctx, o)
+	unfit, forked, err := r.findUnfit(ctx, history, o)
 	if err != nil {
 		return Diagnosis{}, err
 	}
@@ -133,8 +133,9 @@ func (r *restoration) restartableMembers(o *observation) (names []string) {
 }
 
 // findUnfit returns [Diagnosis].Unfit. A start gives a member the data of the leader, so each disk is compared with
-// that of a member that serves, or else would be elected. forked reports that one has other writes.
-func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[string]string, forked bool, err error) {
+// that of a member that serves, or else would be elected. forked reports that a disk or a store has other writes.
+func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *observation) (unfit map[string]string,
+	forked bool, err error) {
 	disks, _, err := r.survivors(ctx, o.statuses, "") // a host without an answer gets no advice
 	serves := func(s survivor) bool { return slices.Contains(o.healthy, s.ClientURL) }
 	var leader *survivor
@@ -163,7 +164,21 @@ func (r *restoration) findUnfit(ctx context.Context, o *observation) (unfit map[
 	if behind >= majority(len(r.Members)) { // they would elect one of them
 		unfit[leader.Name], forked = "its disk has acknowledged writes that most members lack", true
 	}
+	if leader != nil && !serves(*leader) && leader.maxRevision() < history.endOf(history.lineOf(*leader)) {
+		unfit[leader.Name], forked = "its disk is older than what the stores have", true
+	}
 	return unfit, forked, err
+}
+
+// endOf returns the last stored revision of a line, or 0.
+func (h *storedHistory) endOf(line string) int64 {
+	end := h.captured.End(line, h.snaps).Last
+	for _, b := range h.snaps {
+		if b.Line == line {
+			end = max(end, b.Revision)
+		}
+	}
+	return end
 }
 
 // lacksWritesOf reports whether the revision or the raft log of s shows that it lacks the last change of another

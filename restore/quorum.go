@@ -101,14 +101,10 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 		}
 	}
 	if h := o.history; h.WentBack != "" {
-		flag := h.RestoreFlags(r.Cluster)
-		if o.fuller != nil {
-			flag = survivorFlag(o.fuller.Name) + " --replace-healthy " + r.Cluster
-		}
 		return agents.Refusal{
 			What: fmt.Sprintf("cluster %s serves, but %s", r.Cluster, h.WentBack),
 			Risk: "what was written since it went back is lost; to keep that instead: " + r.acceptCommand(h),
-			Flag: flag,
+			Flag: r.repairFlags(h, o.fuller),
 		}
 	}
 	risk := "everything written since the backup is lost, and its clients are interrupted"
@@ -129,6 +125,14 @@ func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
 		what += fmt.Sprintf("; from here %s could not be asked: %s", strings.Join(o.hidden[why], ", "), why)
 	}
 	return agents.Refusal{What: what, Risk: risk, Flag: "--replace-healthy " + r.Cluster}
+}
+
+// repairFlags returns the flags of the restore that repairs a cluster that went back. fuller can be nil.
+func (r *restoration) repairFlags(h identity.Continuity, fuller *survivor) string {
+	if fuller != nil {
+		return survivorFlag(fuller.Name) + " --replace-healthy " + r.Cluster
+	}
+	return h.RestoreFlags(r.Cluster)
 }
 
 // acceptCommand returns the command that accepts the history of a cluster that went back.

@@ -17,8 +17,13 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 		return []Check{{Name: "data", Status: CheckFailed, Detail: fmt.Sprintf(format, args...)}}, nil
 	}
 	if h := r.compareHistory(ctx, o); h.WentBack != "" {
+		history, err := r.loadStores(ctx)
+		if err != nil {
+			return nil, err
+		}
+		highest, _ := history.highestRevision()
 		return failed("%s. A new member would join this history: %s; or, to keep what runs now: %s", h.WentBack,
-			r.commandLine("restore", h.RestoreFlags(r.Cluster)), r.acceptCommand(h))
+			r.commandLine("restore", r.repairFlags(h, r.findFullerDisk(ctx, o, highest))), r.acceptCommand(h))
 	}
 	c, err := r.Connect(o.healthy)
 	if err != nil {

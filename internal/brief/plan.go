@@ -70,6 +70,9 @@ func (w *Writer) describeSource(p restore.Plan) string {
 		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
 	case s.Captured > 0:
 		what, facts = what+" and its changes up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+		if p.Request.At != "" {
+			facts = append(facts, fmt.Sprint("revision ", s.Revision))
+		}
 	case s.Kind == "store" && !s.Time.IsZero():
 		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
 	}

@@ -68,6 +68,7 @@ func (t Target) cover(ctx context.Context, repo *repository.Repository, at head)
 		isLast := time.Now().After(deadline)
 		c.backups, _ = repo.Snapshots(ctx) // a store that does not answer is reported with the backups
 		lines, _ := repo.Lines(ctx)
+		catalog.Mark(c.backups, lines) // an import shows nothing about what is stored
 		c.newest, _ = health.Stored{Snapshots: c.backups}.Newest()
 		c.listed = repo.Changes().List(ctx, lines, c.newest.Revision)
 		if c.Moment = c.listed.Reach(c.newest); at.line == "" || at.line != c.newest.Line {
