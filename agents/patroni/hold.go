@@ -52,6 +52,8 @@ type hold struct {
 	Seen []string `json:"seen,omitempty"`
 	// Undecided reports that the scope was still in an earlier hold, which had accepted no primary.
 	Undecided bool `json:"undecided,omitempty"`
+	// Overtaken reports that a node has led since etcd opened which the hold has not released.
+	Overtaken bool `json:"overtaken,omitempty"`
 	// Rewritten reports that config was replaced during the hold.
 	Rewritten bool `json:"rewritten,omitempty"`
 	// Released is the name of the node that was last allowed to be promoted, or "".

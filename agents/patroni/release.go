@@ -87,6 +87,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		}
 		return
 	}
+	r.noticeOtherLeader(s.scope, &h)
 	r.noticePromotion(ctx, s, h)
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)

@@ -441,6 +441,32 @@ func TestFailoverBeforeTheHoldEnds(t *testing.T) {
 	}
 }
 
+// The successor of the last primary has died, too, before a process continues. It may have the newest rows.
+func TestSuccessorInTheHoldIsWaitedFor(t *testing.T) {
+	for name, c := range map[string]struct {
+		seconds    int
+		key, value string
+	}{
+		"switchover in the pause":    {0, "status", `{"optime":24576}`},
+		"failover after the release": {1, "sync", `{"leader":"db1"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+			w.pass(c.seconds)
+			w.etcd.Put(dir+c.key, c.value, 0)
+			w.nodes["db1"] = nil
+			for range 2 {
+				w.again()
+				if w.pass(30); w.state() == "db2" || !strings.Contains(w.r.waits, "may be on db1") {
+					t.Fatalf("the scope is %s: %s", w.state(), w.r.waits)
+				}
+			}
+			w.again("main")
+			w.expect(30, "db2")
+		})
+	}
+}
+
 // The keys of a primary that has died stay for a ttl. If the hold ended then, no replica that lags would be promoted.
 func TestLeaderKeyOfALostPrimary(t *testing.T) {
 	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), primaryAt(4, 0x5000))

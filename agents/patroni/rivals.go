@@ -56,6 +56,31 @@ func (b baseline) isElected(primary nodeState) bool {
 	})
 }
 
+// noticeOtherLeader withdraws all proofs if a node that was not released has led in the new etcd, as after a failover
+// or a switchover while no process ended the hold. A leader replaces the unreachable position, and the name in sync.
+func (r *release) noticeOtherLeader(s *scope, h *hold) {
+	if s.keys["leader"] != nil || !r.base.Holds {
+		return
+	}
+	at, _ := optime(s.value("status"))
+	sync, _ := parseSync(s.value("sync"))
+	if h.Released == "" && at != unreachable && !h.Rewritten || h.Released != "" && sync.Leader != h.Released {
+		h.Overtaken, h.Released, h.GivenUp, h.Seen = true, "", "", nil
+	}
+	if !h.Overtaken || h.Released != "" {
+		return
+	}
+	if last := lastPromotion(s.history()); last.Timeline > r.base.Then.Timeline {
+		r.base.Then = last
+	}
+	for i := range r.base.Agents {
+		r.base.Agents[i].Led, r.base.Agents[i].Seen = "", 0
+	}
+	for url, e := range r.evidence {
+		r.evidence[url] = min(e, primaryData)
+	}
+}
+
 // noticePromotion withdraws the proof of a primary that Patroni has not elected: an earlier hold had not accepted it,
 // or its disk shows that it was promoted after it last saw etcd.
 func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
