@@ -80,6 +80,18 @@ func (x *execution) checkAgain(ctx context.Context) error {
 	return obstacles(x.checkHosts(&observation{states: states, errs: errs}), nil)
 }
 
+// noteInterim adds to the effect of a resumed run that the old cluster has run since the plan.
+func (x *execution) noteInterim(ctx context.Context) {
+	e := x.plan.Effect
+	if !x.resumed || e == nil || e.Later != "" || x.ReplaceHealthy != x.Cluster && !x.DiscardWrites {
+		return // without a flag, later writes put the run back
+	}
+	if states, _, _ := x.inspectHosts(ctx, x.plan.Run, false, false); len(x.plan.writtenSince(states)) > 0 {
+		e.Later = "whatever was written after the plan"
+		e.Summarize()
+	}
+}
+
 // stopUnlessServing stops the members of a restore, unless they have a quorum that no flag has given up.
 func (x *execution) stopUnlessServing(ctx context.Context) error {
 	if x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster || x.Sandbox {

@@ -299,11 +299,69 @@ func TestStoppedAfterTheRelease(t *testing.T) {
 	etcdtest.Put(t, b.Client(t), "/later", "kept")
 	b.Kill(t)
 	report := b.run(again...)
+	if values := b.values(); report.Resumed || values["/app/config"] != "held" || values["/later"] != "kept" {
+		t.Errorf("resumed: %v; want a new hold and the later write: %v", report.Resumed, values)
+	}
+}
+
+// The old data holds no agents, so a rollback does not simply start it.
+func TestEarlyRollbackHoldsTheAgents(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	b.backup()
+	etcdtest.Put(t, b.Client(t), "/later", "kept")
+	again := b.interruptAt("done:exchange", overHealthy)
+	if _, err := b.restorer(nil, again[1:]...).Rollback(t.Context(), ""); err != nil {
+		t.Fatal(err)
+	}
+	if values := b.values(); values["/app/config"] != "held" || values["/later"] != "kept" {
+		t.Errorf("want a hold and the old data: %v", values)
+	}
+}
+
+// A run that is put back starts no etcd that a power failure has stopped.
+func TestPutBackStartsOnlyWhatItStopped(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	again := b.interruptAt("done:stage", overHealthy)
+	etcdtest.Put(t, b.Client(t), "/app/config", "later")
+	b.Kill(t)
+	_, err := b.restorer(nil, again...).Run(t.Context())
+	if !errors.As(err, new(agents.Refusal)) || !b.places("")["etcd1"].Stopped() {
+		t.Errorf("want a refusal, and a stopped etcd: %v", err)
+	}
+}
+
+// The store with the newest backup returns while the run is interrupted.
+func TestNewerBackupAppears(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	b.backup()
+	older := filepath.Join(t.TempDir(), "older")
+	if err := os.CopyFS(older, os.DirFS(b.Store)); err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.Put(t, b.Client(t), "/later", "kept")
+	b.backup()
+	b.Kill(t)
+	b.Wipe(t)
+	whole := b.Store
+	b.Store = older
+	again := b.interruptAt("done:stage")
+	b.Store = whole
+	if b.run(again...); b.values()["/later"] != "kept" {
+		t.Error("the older backup was restored")
+	}
+}
+
+func (b *bed) values() map[string]string {
 	values := map[string]string{}
 	for _, row := range b.rows() {
 		values[row.Key] = row.Value
 	}
-	if report.Resumed || values["/app/config"] != "held" || values["/later"] != "kept" {
-		t.Errorf("resumed: %v; want a new hold and the later write: %v", report.Resumed, values)
-	}
+	return values
 }

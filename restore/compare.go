@@ -352,20 +352,23 @@ func (h *storedHistory) newestBackup(src *databaseSource) catalog.Snapshot {
 }
 
 // laterHistory returns the id of the newest backup with writes of a history that revisions do not show to be later, or
-// "": that of a cluster which was started empty after the current line began, or the current one if it went back.
+// "": that of a cluster which was started empty after the current line began, or the current one if it went back, or
+// if the source is of a line that no one has confirmed.
 func (h *storedHistory) laterHistory(src Source) string {
 	line := src.Line
 	if src.Kind == state.KindStore {
 		line = catalog.HistoryOf(h.lines, catalog.Snapshot{Line: line, Time: src.Time})
 	}
 	current, _ := catalog.Current(h.lines)
+	isUnconfirmed := slices.ContainsFunc(h.lines, func(l catalog.Line) bool { return l.Line == line && l.Unconfirmed() })
 	var last catalog.Snapshot
 	for _, s := range h.snaps {
 		if s.Line != line && h.captured.Reach(s).Revision > 1 && isNewer(s, last) &&
 			slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
 				wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
 					src.Kind == state.KindStore && !s.Time.Before(src.Time)
-				return l.Line == s.Line && (wentBack || l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
+				return l.Line == s.Line && (wentBack || isUnconfirmed && l.Line == current.Line ||
+					l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
 			}) {
 			last = s
 		}

@@ -225,12 +225,18 @@ func mayHaveServed(states map[string]State, lost int) bool {
 	return opened > (len(states)+lost)/2
 }
 
-// revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed.
+// revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed. If the agents must be
+// held before etcd starts, a restore from these dirs follows.
 func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time, resumed bool) (Report, error) {
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	return r.executeRevert(ctx, plan, resumed, begun)
+	report, err := r.executeRevert(ctx, plan, resumed, begun)
+	if err != nil || !r.staysStopped {
+		return report, err
+	}
+	r.chooseAnew()
+	return r.restore(ctx)
 }
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.

@@ -171,6 +171,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 		}
 		return Report{}, x.describeStop(ctx, StepLock, err)
 	}
+	x.noteInterim(ctx)
 	if n := x.narrator(); n != nil {
 		n.Begin(x.plan.shown(), x.resumed)
 	}

@@ -70,6 +70,7 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 func (x *execution) stop(ctx context.Context) error {
 	var running []string
 	targets := x.membersToStop()
+	x.stoppedQuorum = x.stoppedQuorum || x.isMajority(func(m Placed) bool { return !x.states[m.Name].Stopped() })
 	for range intrusions {
 		if err := x.applyTo(ctx, targets, ActInhibit); err != nil {
 			return err
@@ -94,6 +95,11 @@ func (x *execution) stop(ctx context.Context) error {
 	return &HostError{Code: HostRunning, Member: running[0],
 		What:   fmt.Sprintf("somebody else started it again %d times", intrusions),
 		Advice: "find out who does, and run the same command again"}
+}
+
+// isMajority reports whether a condition is true for a majority of the cluster's members.
+func (x *execution) isMajority(f func(Placed) bool) bool {
+	return len(slices.DeleteFunc(x.targets(), func(m Placed) bool { return !f(m) })) >= majority(len(x.Members))
 }
 
 // membersToStop returns all members or, if old dirs are put back, those whose dirs were exchanged: the others are
@@ -185,11 +191,20 @@ func (x *execution) start(ctx context.Context) error {
 	return x.removeSpool(x.plan.Run) // every member has its own; it takes a moment, which the members use
 }
 
-// startAgain starts the members that ran when the undone run began.
+// startAgain starts the members that ran when the undone run began. The old data holds no agents, so it does not open a
+// cluster with agents that was down before this call.
 func (x *execution) startAgain(ctx context.Context) error {
 	ran := func(m Placed) bool {
 		s := x.states[m.Name]
 		return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
+	}
+	runs := func(m Placed) bool { return !x.states[m.Name].Stopped() }
+	if x.plan.holdsAgents() && !x.stoppedQuorum && !x.isMajority(runs) &&
+		x.isMajority(func(m Placed) bool { return ran(m) || runs(m) }) {
+		x.staysStopped = true
+		x.noteEvent("etcd is not started on its old data, because its agents could then promote any node: " +
+			"a restore starts it, and holds them")
+		return nil
 	}
 	var rest []string
 	for _, m := range x.targets() {

@@ -294,6 +294,11 @@ func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[
 		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
 	}
 	c.backup = plan.backedUpSince(history.lastServed(plan.Source.ID))
+	for _, b := range history.snaps { // its store may not have answered the plan
+		if c.backup == "" && b.Revision > plan.Highest && b.Line == plan.Source.Line {
+			c.backup = "backup " + b.ID
+		}
+	}
 	if end := history.captured.End(plan.Source.Line, history.snaps); end.Last > plan.Highest {
 		c.backup = fmt.Sprint("the captured revision ", end.Last)
 	}
@@ -364,10 +369,14 @@ func (r *restoration) refuseOutdated(plan Plan, c interimEvents, healthy []strin
 	if c.exchanged {
 		done = "has exchanged some data dirs"
 	}
+	instead := "to undo it instead: " + r.commandLine("rollback")
+	if !c.serves {
+		instead = "to keep that: " + r.commandLine("rollback") + ", and then restore anew"
+	}
 	return agents.Refusal{
 		What: fmt.Sprintf("restore %s of %s is unfinished and %s, and %s", plan.Run, stamp(plan.Started), done, found),
-		Risk: fmt.Sprintf("if it is resumed, everything written since %s %s is lost; to undo it instead: %s",
-			plan.Source.Kind, plan.Source.ID, r.commandLine("rollback")),
+		Risk: fmt.Sprintf("if it is resumed, everything written since %s %s is lost; %s",
+			plan.Source.Kind, plan.Source.ID, instead),
 		Flag: "--replace-healthy " + r.Cluster,
 	}
 }
