@@ -171,3 +171,14 @@ func TestRPOAfterLostDisks(t *testing.T) {
 		}
 	}
 }
+
+// The last write in a raft log can have the time of the source, although the source lacks it.
+func TestRPOIsNotZeroWithALoss(t *testing.T) {
+	at := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
+	p := Plan{Started: at.Add(time.Minute), Source: Source{Kind: "store", Time: at},
+		LastServed: Moment{Time: at.Add(time.Millisecond), Basis: lastWriteOf + "a"},
+		Effect:     &effect.Finding{Effect: effect.Effect{Users: 1}}}
+	if until, basis := p.lostUntil(); !until.Equal(p.Started) {
+		t.Errorf("RPO %s (%s)", until.Sub(at), basis)
+	}
+}

@@ -278,6 +278,8 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 		until, basis = p.Started, "the start of this run; "+p.Source.Gap
 	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt+p.Effect.Later != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
+	case !p.isComplete() && until.Sub(p.Source.Time) < time.Second/10: // it would be printed as 0
+		until, basis = p.Started, "the start of this run: see the effect"
 	case p.Source.Kind == "survivor" && !p.Source.Past && p.isComplete():
 		until, basis = p.Source.Time, "the freshest raft log on the members' disks, restored to its last entry"
 		isRead := func(name string) bool { return !p.Disks[name].isBlank() }

@@ -36,6 +36,7 @@ func (s *site) someEvent() {
 	event := draw(s.random, slices.Concat(events, captureEvents), func(a action) int { return a.weight(s) })
 	s.note("# meanwhile: %s", event.name)
 	event.do(s)
+	s.observe() // a write without a quorum would stay in a raft log, and in no ledger
 }
 
 // serve runs requorum serve during some writes and events, and then stops or kills it. Often the disks are lost, so

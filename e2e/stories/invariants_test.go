@@ -182,8 +182,9 @@ var (
 // checkReportedLoss compares the report with the newest state that requorum could read.
 func (s *site) checkReportedLoss(c *call, _ view) {
 	got, h := s.installed(c), c.resumed.history
-	newest := h.newest(c.sources(c.resumed))
-	if !c.done() || got == nil || newest < 0 || len(s.unfinished) > 0 || !s.isClear(c.resumed) || h.origin > restored ||
+	newest, readable := h.newest(c.sources(c.resumed)), c.resumed
+	readable.disks = filter(readable.disks, c.includes)
+	if !c.done() || got == nil || newest < 0 || len(s.unfinished) > 0 || !s.isClear(readable) || h.origin > restored ||
 		c.resumed.histories != c.before.histories {
 		return
 	}

@@ -94,9 +94,10 @@ func taken(backups []replica) []replica {
 
 // sources returns the disks and stored states that a restore must consider.
 func (c *call) sources(v view) []replica {
-	included := func(d replica) bool { return d.member != c.value("--without") }
-	return append(v.stored(), filter(v.disks, included)...)
+	return append(v.stored(), filter(v.disks, c.includes)...)
 }
+
+func (c *call) includes(disk replica) bool { return disk.member != c.value("--without") }
 
 // isClear reports whether requorum can know which history is the current one, and which members are right.
 func (s *site) isClear(v view) bool {
