@@ -348,6 +348,22 @@ func TestMajorityStartedEmpty(t *testing.T) {
 	s.healthy()
 }
 
+// The disk has later writes of the shorter history, so it is one of the choices.
+func TestChoiceOfHistoriesOffersTheDisk(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 30)
+	s.backup()
+	s.lose()
+	s.Start(t)
+	s.WaitHealthy(t)
+	s.putEach("/new/", 3)
+	s.run("backup", "dcs")
+	s.putEach("/later/", 7)
+	s.Stop(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "two histories", "--from survivor:etcd1")
+}
+
 // Only the third member has the last writes, so the advice of replace-member names its disk.
 func TestReplacementAdvisesTheFullerDisk(t *testing.T) {
 	t.Parallel()

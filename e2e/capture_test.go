@@ -195,7 +195,7 @@ func TestCapturedDuringTheQuestion(t *testing.T) {
 	tool(t, "mv", last, last+".away")
 	answer := s.ask("restore dcs")
 	tool(t, "mv", last+".away", last)
-	answer().Exits(t, command.ExitRefused, "captured changes")
+	answer().Exits(t, command.ExitRefused, "the capture has new changes")
 }
 
 // etcd is started empty, and then its own disk returns. What follows must be part of the latest state.

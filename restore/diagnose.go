@@ -170,17 +170,6 @@ func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *
 	return unfit, forked, err
 }
 
-// endOf returns the last stored revision of a line, or 0.
-func (h *storedHistory) endOf(line string) int64 {
-	end := h.captured.End(line, h.snaps).Last
-	for _, b := range h.snaps {
-		if b.Line == line {
-			end = max(end, b.Revision)
-		}
-	}
-	return end
-}
-
 // lacksWritesOf reports whether the revision or the raft log of s shows that it lacks the last change of another
 // member. Each request has an id of its own, so two logs with one entry have the same history up to it.
 func (s survivor) lacksWritesOf(ctx context.Context, other survivor) bool {

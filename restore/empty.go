@@ -119,6 +119,7 @@ func (r *restoration) findReadableBackup(ctx context.Context, history *storedHis
 		}}, nil
 	}
 	snaps := slices.Clone(history.snaps)
+	catalog.Mark(snaps, history.lines)
 	slices.SortFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	var problem error // of the newest
 	for _, snap := range snaps {
@@ -127,11 +128,15 @@ func (r *restoration) findReadableBackup(ctx context.Context, history *storedHis
 			return nil, cause
 		}
 		if err == nil {
+			instead := r.commandLine("restore") // which also takes a newer disk
+			if problem != nil || snap.Imported {
+				instead = r.commandLine("restore", "--at "+history.captured.Ref(snap))
+			}
 			return []agents.Refusal{{
 				What: fmt.Sprintf("backup %s of %s can be read", snap.ID, stamp(snap.Time)),
 				Risk: "a new, empty etcd has nothing of what the backup has, and Patroni starts just as safely from " +
 					"the backup",
-				Flag: r.commandLine("restore", "--at "+history.captured.Ref(snap)),
+				Flag: instead,
 			}}, nil
 		}
 		if !repository.IsUnreadable(err) {

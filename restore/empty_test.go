@@ -80,7 +80,7 @@ func TestEmpty(t *testing.T) {
 
 	refused("member etcd1 has data", "restore dcs --from survivor:etcd1", seeds)
 	b.Wipe(t)
-	refused("backup "+taken.ID, "restore dcs --at "+taken.ID, seeds)
+	refused("backup "+taken.ID, "(requorum restore dcs)", seeds)
 	r := b.restorer(nil, seeds, empty)
 	r.Repository = silentStore{r.Repository}
 	if _, err := r.Run(t.Context()); !errors.As(err, new(restore.Refusal)) || !strings.Contains(err.Error(),

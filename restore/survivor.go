@@ -156,6 +156,7 @@ func (r *restoration) chooseFreshest(ctx context.Context, history *storedHistory
 		src.addRival(stored, storedErr)
 		return src, nil
 	}
+	refused = addSurvivorFlags(refused, slices.DeleteFunc(slices.Clone(all), history.hasEndOf))
 	if stored != nil && len(all) > 0 && all[0].revision >= stored.Revision { // the backup may be of the wrong member
 		refused = errors.Join(refused, refuseDisagreement(all))
 	}
@@ -334,6 +335,27 @@ func (h *storedHistory) lineOf(s survivor) (line string) {
 		}
 	}
 	return line
+}
+
+// hasEndOf reports whether the last line with the cluster id of a survivor is stored up to its revision.
+func (h *storedHistory) hasEndOf(s survivor) bool {
+	for _, l := range slices.Backward(h.lines) {
+		if l.Source != catalog.LineImport && l.ClusterID == s.log.ClusterID {
+			return h.endOf(l.Line) >= s.revision
+		}
+	}
+	return true
+}
+
+// endOf returns the last stored revision of a line, or 0.
+func (h *storedHistory) endOf(line string) int64 {
+	end := h.captured.End(line, h.snaps).Last
+	for _, b := range h.snaps {
+		if b.Line == line {
+			end = max(end, b.Revision)
+		}
+	}
+	return end
 }
 
 // recoveredSource returns a source that recovers a survivor's data on a copy.
