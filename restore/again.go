@@ -297,7 +297,9 @@ func (x *execution) addDoubt(doubt string) {
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
 	x.Progress.Say("the plan is outdated, so everything is put back")
-	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); err != nil && !errors.Is(err, ErrPartly) {
+	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); errors.Is(err, ErrPartly) {
+		x.Progress.Say("%s", strings.Join(report.Partly, "; "))
+	} else if err != nil {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
 	}
 	return Report{}, refusal.Refusal

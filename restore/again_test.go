@@ -249,17 +249,19 @@ func (h holding) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, err
 	return append(edits, agents.Edit{Key: "/app/config", Value: []byte("held"), Reason: "a hold"}), err
 }
 
-// interruptAt runs a restore with an agent that opens held, and cancels it at a point.
-func (b *bed) interruptAt(point string, change ...func(*restore.Options)) (again []func(*restore.Options)) {
-	b.t.Helper()
+func (b *bed) withHold(o *restore.Options) {
 	general, err := leased.New(leased.Options{Prefix: "/app/"})
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	again = append(change, func(o *restore.Options) {
-		o.Agents = []agents.Configured{{Name: "app",
-			Agent: holding{answering{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}}}}}
-	})
+	o.Agents = []agents.Configured{{Name: "app",
+		Agent: holding{answering{seeder{general, map[string][]byte{"/app/config": []byte("planned")}}}}}}
+}
+
+// interruptAt runs a restore with an agent that opens held, and cancels it at a point.
+func (b *bed) interruptAt(point string, change ...func(*restore.Options)) (again []func(*restore.Options)) {
+	b.t.Helper()
+	again = append(change, b.withHold)
 	ctx, cancel := context.WithCancel(b.t.Context())
 	defer cancel()
 	if _, err := b.restorer(func(at string) {
@@ -312,9 +314,11 @@ func TestEarlyRollbackHoldsTheAgents(t *testing.T) {
 	b.backup()
 	etcdtest.Put(t, b.Client(t), "/later", "kept")
 	again := b.interruptAt("done:exchange", overHealthy)
-	if _, err := b.restorer(nil, again[1:]...).Rollback(t.Context(), ""); err != nil {
-		t.Fatal(err)
+	_, err := b.restorer(nil, again[1:]...).Rollback(t.Context(), "")
+	if !errors.Is(err, restore.ErrPartly) || !strings.HasSuffix(err.Error(), "restore dcs") {
+		t.Fatalf("want the advice to restore: %v", err)
 	}
+	b.run(again[1:]...)
 	if values := b.values(); values["/app/config"] != "held" || values["/later"] != "kept" {
 		t.Errorf("want a hold and the old data: %v", values)
 	}
@@ -326,10 +330,12 @@ func TestPutBackStartsOnlyWhatItStopped(t *testing.T) {
 	b := newBed(t, etcdtest.Options{Members: 1})
 	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
 	b.backup()
-	again := b.interruptAt("done:stage", overHealthy)
-	etcdtest.Put(t, b.Client(t), "/app/config", "later")
-	b.Kill(t)
-	_, err := b.restorer(nil, again...).Run(t.Context())
+	_, err := b.restorer(func(at string) {
+		if at == "done:stage" {
+			etcdtest.Put(t, b.Client(t), "/app/config", "later")
+			b.Kill(t)
+		}
+	}, overHealthy, b.withHold).Run(t.Context())
 	if !errors.As(err, new(agents.Refusal)) || !b.places("")["etcd1"].Stopped() {
 		t.Errorf("want a refusal, and a stopped etcd: %v", err)
 	}

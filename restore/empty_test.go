@@ -64,7 +64,7 @@ func TestEmpty(t *testing.T) {
 		_, err := b.restorer(nil, append(change, empty)...).Run(t.Context())
 		refusals, _ := agents.SplitRefusals(err)
 		if !slices.ContainsFunc(refusals, func(r agents.Refusal) bool {
-			return strings.Contains(r.What, what) && strings.Contains(r.Flag, answer)
+			return strings.Contains(r.What, what) && strings.Contains(r.Flag+"\n", answer)
 		}) {
 			t.Errorf("want a refusal because %q, with %q: %v", what, answer, err)
 		}
@@ -80,7 +80,7 @@ func TestEmpty(t *testing.T) {
 
 	refused("member etcd1 has data", "restore dcs --from survivor:etcd1", seeds)
 	b.Wipe(t)
-	refused("backup "+taken.ID, "(requorum restore dcs)", seeds)
+	refused("backup "+taken.ID, "restore dcs\n", seeds)
 	r := b.restorer(nil, seeds, empty)
 	r.Repository = silentStore{r.Repository}
 	if _, err := r.Run(t.Context()); !errors.As(err, new(restore.Refusal)) || !strings.Contains(err.Error(),

@@ -109,7 +109,9 @@ func (r *restoration) newPlan(kind PlanKind) (Plan, error) {
 // replaces that of an outdated run, which may be nil.
 func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (Plan, *preparedFile, error) {
 	if outdated != nil && outdated.installed { // the freshest source continues the one that was asked for
-		r.chooseAnew()
+		o := *r.Options
+		o.At, o.From, o.Elsewhere = "", "", nil
+		r.Options = &o
 	}
 	plan, err := r.newPlan(PlanRestore)
 	if err != nil {

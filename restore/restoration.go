@@ -32,9 +32,7 @@ type restoration struct {
 	asked time.Time // when the call began; a relative moment counts from here
 	probe probe
 
-	// stoppedQuorum means that this call has stopped a majority of the members. staysStopped means that it has put old
-	// dirs back and started no member, because the agents must be held first.
-	stoppedQuorum, staysStopped bool
+	stoppedQuorum bool // this call has stopped a majority of the members
 
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
@@ -52,13 +50,6 @@ func newRestoration(o *Options) *restoration {
 		answers: Answers{Fenced: o.Fenced,
 			KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync, OpenPaused: a.OpenPaused,
 			AcceptUnverified: a.AcceptUnverified}}
-}
-
-// chooseAnew makes the call forget which source it was asked for, so that it takes the freshest one of its own cluster.
-func (r *restoration) chooseAnew() {
-	o := *r.Options
-	o.At, o.From, o.Elsewhere, o.Resume = "", "", nil, false
-	r.Options, r.later = &o, o.AgentOptions.Later
 }
 
 // on returns a restoration that touches only the named members.

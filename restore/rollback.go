@@ -93,6 +93,9 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 	switch plan := last.Plan; {
 	case !last.Ended:
 		return nil
+	case plan.reverts() && plan.holdsAgents():
+		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
+			r.adviseHeldStart())
 	case plan.reverts():
 		return fmt.Errorf("%w: run %s has been rolled back already; the data dirs are as they were before it, "+
 			"and etcd may be started on them", ErrNothingToRollBack, plan.Run)
@@ -225,18 +228,12 @@ func mayHaveServed(states map[string]State, lost int) bool {
 	return opened > (len(states)+lost)/2
 }
 
-// revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed. If the agents must be
-// held before etcd starts, a restore from these dirs follows.
+// revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed.
 func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time, resumed bool) (Report, error) {
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	report, err := r.executeRevert(ctx, plan, resumed, begun)
-	if err != nil || !r.staysStopped {
-		return report, err
-	}
-	r.chooseAnew()
-	return r.restore(ctx)
+	return r.executeRevert(ctx, plan, resumed, begun)
 }
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.

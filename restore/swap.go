@@ -70,7 +70,12 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 func (x *execution) stop(ctx context.Context) error {
 	var running []string
 	targets := x.membersToStop()
-	x.stoppedQuorum = x.stoppedQuorum || x.isMajority(func(m Placed) bool { return !x.states[m.Name].Stopped() })
+	if x.plan.holdsAgents() {
+		if err := x.refresh(ctx); err != nil {
+			return err
+		}
+		x.stoppedQuorum = x.stoppedQuorum || x.isMajority(x.runs)
+	}
 	for range intrusions {
 		if err := x.applyTo(ctx, targets, ActInhibit); err != nil {
 			return err
@@ -97,6 +102,9 @@ func (x *execution) stop(ctx context.Context) error {
 		Advice: "find out who does, and run the same command again"}
 }
 
+// runs reports whether a member was not proven stopped when it was last inspected.
+func (x *execution) runs(m Placed) bool { return !x.states[m.Name].Stopped() }
+
 // isMajority reports whether a condition is true for a majority of the cluster's members.
 func (x *execution) isMajority(f func(Placed) bool) bool {
 	return len(slices.DeleteFunc(x.targets(), func(m Placed) bool { return !f(m) })) >= majority(len(x.Members))
@@ -117,10 +125,9 @@ func (x *execution) membersToStop() []Placed {
 // stopAll stops all members, also after an error. It stops running ones one after another: if all etcd servers of a
 // cluster stop at the same time, the leader tries for 7 s to transfer its leadership to a follower that stops as well.
 func (x *execution) stopAll(ctx context.Context, members []Placed) error {
-	runs := func(m Placed) bool { return !x.states[m.Name].Stopped() }
-	err := x.applyTo(ctx, slices.DeleteFunc(slices.Clone(members), runs), ActStop)
+	err := x.applyTo(ctx, slices.DeleteFunc(slices.Clone(members), x.runs), ActStop)
 	for _, m := range members {
-		if runs(m) {
+		if x.runs(m) {
 			err = errors.Join(err, m.On.Apply(ctx, x.request(ActStop, m)))
 		}
 	}
@@ -198,12 +205,12 @@ func (x *execution) startAgain(ctx context.Context) error {
 		s := x.states[m.Name]
 		return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
 	}
-	runs := func(m Placed) bool { return !x.states[m.Name].Stopped() }
-	if x.plan.holdsAgents() && !x.stoppedQuorum && !x.isMajority(runs) &&
-		x.isMajority(func(m Placed) bool { return ran(m) || runs(m) }) {
-		x.staysStopped = true
-		x.noteEvent("etcd is not started on its old data, because its agents could then promote any node: " +
-			"a restore starts it, and holds them")
+	if x.plan.holdsAgents() && !x.stoppedQuorum && !x.isMajority(x.runs) {
+		if x.isMajority(func(m Placed) bool { return ran(m) || x.runs(m) }) {
+			x.partly = append(x.partly, omit("other", "etcd is down; %s", x.adviseHeldStart()))
+		} else {
+			x.noteEvent("etcd is down; %s", x.adviseHeldStart())
+		}
 		return nil
 	}
 	var rest []string
@@ -222,6 +229,11 @@ func (x *execution) startAgain(ctx context.Context) error {
 		}
 		return m.On.Apply(ctx, x.request(ActStart, m))
 	})
+}
+
+// adviseHeldStart returns how to start a cluster with agents on its old data dirs.
+func (r *restoration) adviseHeldStart() string {
+	return "do not start it by hand, because any node could be promoted. This starts it safely: " + r.commandLine("restore")
 }
 
 // revert puts the old dirs of every member back. No member of the new cluster has run.

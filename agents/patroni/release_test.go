@@ -909,3 +909,11 @@ func TestReplicaRestartsDuringTheHold(t *testing.T) {
 		t.Errorf("the replica counts as a former primary: %v", w.r.evidence)
 	}
 }
+
+func TestReleaseDropsARequestedFailover(t *testing.T) {
+	w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+	w.etcd.Put(dir+"failover", `{"member":"db1"}`, 0)
+	if w.expect(1, "db2"); w.scope().value("failover") != nil {
+		t.Error("the request is still there")
+	}
+}
