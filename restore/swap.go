@@ -233,7 +233,8 @@ func (x *execution) startAgain(ctx context.Context) error {
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
 func (r *restoration) adviseHeldStart() string {
-	return "do not start it by hand, because any node could be promoted. This starts it safely: " + r.commandLine("restore")
+	return "do not start it by hand, because any node could be promoted. This starts it safely: " +
+		r.commandLine("restore")
 }
 
 // revert puts the old dirs of every member back. No member of the new cluster has run.
