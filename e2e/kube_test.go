@@ -113,8 +113,11 @@ func TestKubeUndelete(t *testing.T) {
 	s.putObject("configmaps/shop/conf", fmt.Sprintf(owned, false), "")
 	s.putObject("replicasets/shop/web-1", fmt.Sprintf(owned, true), "")
 	s.putObject("jobs/shop/done", "", `,"status":{"conditions":[{"type":"Complete","status":"True"}]}`)
+	s.putObject("pods/shop/once", "", `,"spec":{"restartPolicy":"Never"}`)
 	s.putObject("namespaces/shop", `,"deletionTimestamp":"2026-01-01T00:00:00Z"`, "")
 	s.deleteObject("secrets/shop/db")
+	s.deleteObject("configmaps/shop/conf")
+	s.deleteObject("deployments/shop/web")
 	s.deleteObject("namespaces/shop")
 
 	const system = "/api/v1/namespaces/kube-system"
@@ -127,6 +130,8 @@ func TestKubeUndelete(t *testing.T) {
 	locked := func(f func()) { api.Lock(); defer api.Unlock(); f() }
 	s.run(undelete...).Exits(t, command.ExitRefused, "another uid", "--other-cluster")
 	locked(func() { api.objects[system] = object("") })
+	s.run(slices.Concat(undelete[:3], []string{"deploy/web", "-n", "shop", "--dry-run"}, undelete[4:])...).
+		Exits(t, command.ExitOK, "create  configmap/conf") // which the deletion of the namespace had reached first
 	s.run(undelete...).Exits(t, command.ExitPartly, "deployment/web: it waits for secret/db")
 	locked(func() { api.rejects = "" })
 	s.run(undelete...).Exits(t, command.ExitOK, "namespace/shop is back")
@@ -152,5 +157,9 @@ func TestKubeUndelete(t *testing.T) {
 	etcdtest.Put(t, s.Client(t), "/registry/secrets/default/sealed", "k8s:enc:aescbc:v1:k2:x")
 	s.deleteObject("secrets/default/other")
 	undelete[3] = "secret/other"
+	s.run(undelete...).Exits(t, command.ExitPartly, "secret/sealed", "--encryption-config")
+	locked(func() { // the garbage collector has not reached it yet
+		api.objects["/api/v1/namespaces/default/secrets/sealed"] = `{"metadata":{"ownerReferences":[{"uid":"other"}]}}`
+	})
 	s.run(undelete...).Exits(t, command.ExitPartly, "secret/sealed", "--encryption-config")
 }

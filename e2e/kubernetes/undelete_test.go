@@ -87,6 +87,17 @@ func TestUndelete(t *testing.T) {
 		undelete(t, "crd/widgets.example.com").Exits(t, command.ExitOK, "secret/db")
 		isWhole(t)
 	})
+	t.Run("a StatefulSet whose namespace was created anew", func(t *testing.T) {
+		n.sh(t, `kubectl apply -f `+shared+`/testdata/claims.yaml; kubectl -n db rollout status sts/pg
+			kubectl -n db exec pg-0 -- sh -c 'echo row >/d/rows'`)
+		compareKind(t, n, "statefulsets")
+		n.sh(t, "kubectl -n db delete pvc d-pg-0 --wait=false; kubectl delete ns db; kubectl create ns db")
+		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitOK, "create  persistentvolumeclaim/d-pg-0")
+		n.sh(t, `kubectl -n db exec pg-0 -- cat /d/rows
+			kubectl -n db delete sts,pvc --all; kubectl delete pv -l volume
+			sed 's|/var/pg|/var/other|' `+shared+`/testdata/claims.yaml | kubectl apply -l volume -f -`)
+		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitPartly, "on other storage", "statefulset/pg: it waits")
+	})
 	t.Run("without the right, and then with it", func(t *testing.T) {
 		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf
 			kubectl -n shop create rolebinding viewer --clusterrole view --user viewer
@@ -105,17 +116,24 @@ func compareWithKubectl(t *testing.T, n *node) {
 		if resource == "events.events.k8s.io" { // they are stored as events of v1
 			continue
 		}
-		n.await(t, fmt.Sprintf(`kubectl get %s -A -o yaml >want; %s get none -w json | jq .header.revision >revision
-			kubectl get %[1]s -A -o yaml | cmp - want`, resource, etcdctl))
-		out, err := n.try("requorum -q kube get dcs " + resource + " -A -o yaml --show-secrets --at $(<revision) >got; " +
-			"diff -u want got; sed -n 2p got")
-		if err != nil {
-			t.Errorf("%s: %v:\n%.3000s", resource, err, out)
-		} else if out == "items:" {
+		if compareKind(t, n, resource) {
 			stored++
 		}
 	}
 	if t.Logf("%d kinds have objects", stored); stored < 25 {
 		t.Error("that is too few")
 	}
+}
+
+// compareKind is compareWithKubectl for one kind. It reports whether there are objects.
+func compareKind(t *testing.T, n *node, resource string) bool {
+	t.Helper()
+	n.await(t, fmt.Sprintf(`kubectl get %s -A -o yaml >want; %s get none -w json | jq .header.revision >revision
+		kubectl get %[1]s -A -o yaml | cmp - want`, resource, etcdctl))
+	out, err := n.try("requorum -q kube get dcs " + resource + " -A -o yaml --show-secrets --at $(<revision) >got; " +
+		"diff -u want got; sed -n 2p got")
+	if err != nil {
+		t.Errorf("%s: %v:\n%.3000s", resource, err, out)
+	}
+	return out == "items:"
 }

@@ -8,6 +8,10 @@ func convert(o Object) Object {
 		convertDefinition(o.Part("spec"))
 	case "apiregistration.k8s.io/v1beta1 APIService":
 		o["apiVersion"] = "apiregistration.k8s.io/v1"
+	case "apps/v1 StatefulSet":
+		for _, template := range o.Parts("spec", "volumeClaimTemplates") {
+			template.Set("v1", "apiVersion").Set("PersistentVolumeClaim", "kind")
+		}
 	case "storage.k8s.io/v1 CSINode":
 		if len(o.Part("status")) == 0 { // earlier servers lack the field
 			o.Remove("status")

@@ -18,8 +18,8 @@ import (
 	"github.com/requorum/requorum/internal/state"
 )
 
-// mark is the annotation of an object that was created here, and still lacks its owners, its status or its field
-// managers. Its value is the old uid. Only such an object is changed.
+// mark is the annotation of an object that was created here, and still lacks its owners, its status, its field
+// managers or its default account. Its value is the old uid. Only such an object is changed.
 const mark = "requorum.io/undeleting"
 
 // retryTime is how long errors are waited out: a definition that is not served yet, or a webhook that starts.
@@ -35,7 +35,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 		failed, again := map[*Step]error{}, false
 		var blocking *Step
 		for _, s := range p.Steps {
-			if s.past == nil && s.Problem != "" && s.isNeeded() {
+			if s.Action == Skip && s.Problem != "" && s.isNeeded() {
 				blocking = cmp.Or(blocking, s)
 			}
 			if s.done || s.Action != Create && s.Action != Bind {
@@ -87,6 +87,7 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 	if !complete && p.depth(s, maxDepth) > 0 && p.depth(s, maxDepth) < maxDepth {
 		return errors.New("it waits for its owner")
 	}
+	complete = complete && !p.awaitsAccount(s)
 	if o.Set(owners, "metadata", "ownerReferences"); !complete || s.status() != nil || s.managers() != nil {
 		o.Set(s.past.UID(), "metadata", "annotations", mark)
 	}
@@ -111,13 +112,19 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		}
 		return nil
 	case kubeapi.Code(err) == http.StatusNotFound && s.IsCustom():
-		return fmt.Errorf("%w; first undelete crd/%s, or its namespace", err, s.Kind())
+		return fmt.Errorf("%w; it needs its namespace, and crd/%s must serve %s", err, s.Kind(), o.Text("apiVersion"))
 	case kubeapi.Code(err) == http.StatusNotFound && s.Namespace != "":
 		return fmt.Errorf("%w; undelete namespace/%s", err, s.Namespace)
 	case err == nil && complete:
 		_ = p.finish(ctx, s) // at once, before a controller acts without the status; Apply repeats it
 	}
 	return err
+}
+
+// awaitsAccount reports whether the step is a namespace whose default account still has to get its settings.
+func (p *Plan) awaitsAccount(s *Step) bool {
+	account := p.steps[objects.ID{Dir: objects.Accounts, Namespace: s.Name, Name: "default"}]
+	return s.Dir == objects.Namespaces && account != nil && account.Action == Create && !account.done
 }
 
 // status returns the status of a custom resource, or nil. Nothing else may have what it records.
@@ -184,7 +191,7 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 		}
 	}
 	owners, complete, err := p.findOwners(ctx, s)
-	if err != nil || !complete { // the step of the owner has the problem
+	if err != nil || !complete || p.awaitsAccount(s) { // the other step has the problem
 		return err
 	}
 	patch := same().Set(nil, "metadata", "annotations", mark)

@@ -23,6 +23,8 @@ type Past struct {
 	// Deletion is the beginning of the deletion. It is zero if a person has named the state.
 	Deletion objects.Change
 	Doubts   []string // why another deletion may be meant
+
+	going objects.Stored // what was being deleted in this state, and takes the root with it
 }
 
 // windows are searched one after the other, because most mistakes are noticed soon.
@@ -31,17 +33,34 @@ var windows = []string{"1h ago", "24h ago", "7d ago"}
 // At returns the object that q names in a state that a person has named.
 func At(ctx context.Context, r *objects.Reader, q objects.Query, p state.Point) (Past, error) {
 	root, err := r.Get(ctx, p, q)
+	going := root
+	for _, id := range containersOf(root.ID) {
+		if err == nil && !going.Terminating {
+			going, err = r.Get(ctx, p, objects.Only(id))
+		}
+	}
 	switch {
 	case err != nil:
 	case root.Revision == 0:
 		err = fmt.Errorf("%w: there is no %s at revision %d", catalog.ErrNothingToRestore, q, p.Revision)
 	case root.Unread != nil:
 		err = fmt.Errorf("read %s: %w", root.ID, root.Unread)
-	case root.Terminating:
+	case going.Terminating:
 		err = fmt.Errorf("%w: the deletion of %s had begun before revision %d: leave --at out, or name an earlier state",
-			catalog.ErrNothingToRestore, root.ID, p.Revision)
+			catalog.ErrNothingToRestore, going.ID, p.Revision)
 	}
-	return Past{Point: p, Root: root}, err
+	return Past{Point: p, Root: root, going: going}, err
+}
+
+// containersOf returns the namespace and the definition of an object, if it has these. It is deleted with each.
+func containersOf(id objects.ID) (all []objects.ID) {
+	if id.Namespace != "" {
+		all = append(all, objects.ID{Dir: objects.Namespaces, Name: id.Namespace})
+	}
+	if id.IsCustom() {
+		all = append(all, objects.ID{Dir: objects.Definitions, Name: id.Kind()})
+	}
+	return all
 }
 
 // Find returns the last state before the last deletion of the object that q names began. If only an earlier state is
@@ -132,7 +151,7 @@ func findDeletion(ctx context.Context, r *objects.Reader, q objects.Query, part 
 	return last, nil
 }
 
-// before returns the last state before a deletion in which the object was not terminating.
+// before returns the last state before a deletion in which neither the object nor a container was terminating.
 func before(ctx context.Context, r *objects.Reader, q objects.Query, deletion objects.Change) (Past, error) {
 	for { // the revision falls in each round
 		p, err := resolve(ctx, r, deletion.Revision-1)
@@ -140,8 +159,8 @@ func before(ctx context.Context, r *objects.Reader, q objects.Query, deletion ob
 			return Past{}, err
 		}
 		past, err := At(ctx, r, q, p)
-		if past.Root.Terminating {
-			deletion = objects.Change{What: objects.Deleting, Revision: past.Root.Revision}
+		if past.going.Terminating {
+			deletion = objects.Change{What: objects.Deleting, Revision: past.going.Revision}
 			continue
 		}
 		if past.Deletion = deletion; err == nil && (!p.Exact() || deletion.What == "") {

@@ -86,7 +86,7 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 		}
 	}
 	for _, s := range p.Steps {
-		if s.live != nil && !p.isDoomed(s) {
+		if s.live != nil && !p.isDoomed(s) && !p.lacksSettings(s) {
 			p.keep(s)
 		}
 		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() {
@@ -106,8 +106,8 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
 
 // findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
-// the Endpoints of a Service, the tokens of an account, and all that these own. An object that cannot be read counts
-// unless it is known to exist.
+// the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a StatefulSet count,
+// because it would create empty ones. An object that cannot be read counts unless it exists and has other owners.
 func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
 	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
 	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
@@ -121,9 +121,15 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 			cmp.Or(p.Root.Namespace, s.Namespace) == s.Namespace {
 			p.unread = append(p.unread, s.ID)
 		}
-		above := []any{objects.ID{Dir: objects.Namespaces, Name: s.Namespace}}
-		if s.IsCustom() {
-			above = append(above, objects.ID{Dir: objects.Definitions, Name: s.Kind()})
+		var above []any
+		for _, id := range containersOf(s.ID) {
+			above = append(above, id)
+		}
+		if s.Dir == objects.Claims {
+			above = append(above, templateOf(s.ID))
+		}
+		for _, template := range templatesOf(s) {
+			below[s.ID] = append(below[s.ID], template)
 		}
 		if s.Dir == objects.Endpoints {
 			above = append(above, objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name})
@@ -145,7 +151,10 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 		}
 	}
 	for _, id := range p.unread {
-		if live, _ := p.api.Get(ctx, pathOf(id, "v1")); live == nil { // only kinds of v1 are found without their version
+		live, _ := p.api.Get(ctx, pathOf(id, "v1")) // only kinds of v1 are found without their version
+		if live == nil || slices.ContainsFunc(live.Owners(), func(owner kubeapi.Object) bool {
+			return belongs[p.ids[owner.Text("uid")]]
+		}) {
 			belongs[id] = true
 		}
 	}
@@ -191,11 +200,15 @@ func (p *Plan) decide(s *Step) (action, note string) {
 		return Leave, ""
 	case s.Dir == "minions" || s.Dir == "csinodes":
 		return Skip, "its kubelet registers it at the next start"
+	case o.IsTerminating() && s.Dir == objects.Claims:
+		return Create, "its own deletion had begun, but waited for the pods that used it"
 	case o.IsTerminating():
 		return Skip, "its own deletion had begun before"
 	case s.Dir == objects.Jobs && o.Is("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"),
 		s.Dir == objects.Pods && (phase == "Succeeded" || phase == "Failed"):
 		return Skip, "it has ended, and would run again"
+	case s.Dir == objects.Pods && cmp.Or(o.Text("spec", "restartPolicy"), "Always") != "Always" && s.ID != p.Root.ID:
+		return Skip, "it may have ended since; undelete it by its name to run it anew"
 	case s.Dir == objects.Jobs && o.Field("spec", "suspend") != true:
 		s.fresh.Set(true, "spec", "suspend")
 		return Create, "suspended, because it may have completed since; spec.suspend: false starts it anew"
@@ -239,6 +252,12 @@ func (p *Plan) isDoomed(s *Step) bool {
 }
 
 func (s *Step) isDefaultAccount() bool { return s.Dir == objects.Accounts && s.Name == "default" }
+
+// lacksSettings reports whether the step is the default account of a namespace that an interrupted call has created.
+func (p *Plan) lacksSettings(s *Step) bool {
+	namespace := p.steps[objects.ID{Dir: objects.Namespaces, Name: s.Namespace}]
+	return s.isDefaultAccount() && namespace != nil && namespace.isMarked()
+}
 
 // keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
 func (p *Plan) keep(s *Step) {

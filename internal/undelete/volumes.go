@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
+	"strings"
 
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
@@ -38,6 +40,8 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 		if !retains(past) {
 			claim.Note = gone
 		}
+	case past != nil && live.UID() != past.UID() && !reflect.DeepEqual(sourceOf(live), sourceOf(past)):
+		claim.Action, claim.Problem = Skip, fmt.Sprintf("%s was created anew, on other storage", volume.ID)
 	case holder != nil && (holder.Text("namespace") != claim.Namespace || holder.Text("name") != claim.Name):
 		claim.Problem = fmt.Sprintf("%s belongs to the claim %s/%s now", volume.ID, holder.Text("namespace"),
 			holder.Text("name"))
@@ -54,6 +58,31 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 		}
 	}
 	return nil
+}
+
+// sourceOf returns the fields of a volume that say where its data is.
+func sourceOf(volume kubeapi.Object) kubeapi.Object {
+	source := volume.Part("spec").Clone()
+	source.Remove("claimRef", "capacity", "accessModes", "persistentVolumeReclaimPolicy", "storageClassName",
+		"mountOptions", "volumeAttributesClassName")
+	return source
+}
+
+// templateOf returns a name for all claims that differ only in their last number, as those of a StatefulSet do.
+func templateOf(claim objects.ID) objects.ID {
+	return objects.ID{Namespace: claim.Namespace, Name: strings.TrimRight(claim.Name, "0123456789")}
+}
+
+// templatesOf returns [templateOf] the claims of a StatefulSet.
+func templatesOf(s objects.Stored) (all []objects.ID) {
+	if s.Dir != "statefulsets" {
+		return nil
+	}
+	o, _ := s.Decode() // its step reports the error
+	for _, template := range o.Parts("spec", "volumeClaimTemplates") {
+		all = append(all, objects.ID{Namespace: s.Namespace, Name: template.Name() + "-" + s.Name + "-"})
+	}
+	return all
 }
 
 // bind reserves a released volume for the next claim with the name of its old one.
