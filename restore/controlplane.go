@@ -10,7 +10,6 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kube"
 	"github.com/requorum/requorum/internal/kubeadm"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
@@ -46,14 +45,28 @@ func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *gr
 		plan.Checks = append(plan.Checks, Check{Name: "files", Status: CheckUnknown, Detail: err.Error()})
 	}
 	if r.Sandbox {
-		plan.Checks = append(plan.Checks, checkStoredKeys(s, c.Stored.Keys(), nearest.ID)...)
+		plan.Checks = append(plan.Checks, checkStoredKeys(s, c.Stored, nearest.ID)...)
 		return nil, nil
 	}
 	if r.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
 		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
 	}
-	c.Command = r.Command + " " + printed.Command("restore-files", r.Cluster, "--at", nearest.ID)
+	c.Command = r.filesCommand(nearest)
+	c.Fitting = func() string {
+		const most = 200 // backups whose files are fetched
+		for _, snap := range slices.Backward(g.history.snaps[max(0, len(g.history.snaps)-most):]) {
+			if stored, _ := r.loadFiles(ctx, snap); s.Try(stored.Keys()).Failure == "" {
+				return r.filesCommand(snap)
+			}
+		}
+		return ""
+	}
 	return c.Refuse(s), nil
+}
+
+// filesCommand returns the command that writes the files of a backup.
+func (r *restoration) filesCommand(snap catalog.Snapshot) string {
+	return r.Command + " " + printed.Command("restore-files", r.Cluster, "--at", snap.ID)
 }
 
 // inspectControlPlanes returns the control planes on the hosts that have answered before.
@@ -68,7 +81,8 @@ func (r *restoration) inspectControlPlanes(ctx context.Context, plan *Plan, o *o
 		}
 		if m.Service.StaticPod != "" && (h == nil || h.CA == nil || h.ServiceAccount == nil || h.Encryption == nil) {
 			plan.Checks = append(plan.Checks, Check{Name: "files", Member: m.Name, Status: CheckUnknown,
-				Detail: "not all certificates and keys of an API server can be read there, so they are not compared"})
+				Detail: "not all certificates and keys of an API server can be read there, so they are not compared; " +
+					"restore-files writes those that are missing"})
 		}
 	}
 	return hosts
@@ -87,10 +101,12 @@ func (r *restoration) loadFiles(ctx context.Context, snap catalog.Snapshot) (fil
 }
 
 // checkStoredKeys checks that the keys which are stored with a backup decrypt a state.
-func checkStoredKeys(s *kubeadm.State, keys kube.Keys, backup string) []Check {
+func checkStoredKeys(s *kubeadm.State, stored files.Set, backup string) []Check {
+	keys := stored.Keys()
+	hasEmptyFile := slices.ContainsFunc(slices.Collect(maps.Values(stored)), func(b []byte) bool { return len(b) == 0 })
 	c := Check{Name: kubeadm.KeysCheck, Status: CheckWarning}
 	switch t := s.Try(keys); {
-	case t.Failure != "" && len(keys) == 0:
+	case t.Failure != "" && len(keys) == 0 && !hasEmptyFile:
 		c.Detail = "backup " + backup + " has no keys for " + t.Failure + ": add the encryption configuration to files"
 	case t.Failure != "":
 		c.Status, c.Detail = CheckFailed, "the keys in backup "+backup+" cannot decrypt "+t.Failure+

@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/putfiles"
 	"github.com/requorum/requorum/internal/setting"
 	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/trust"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -153,6 +154,9 @@ func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
 	words, on := []string{"restore", t.cluster.Name}, strings.Join(machines, ", ")
 	if f.at != "" {
 		words = append(words, "--at", f.at)
+	}
+	if t.allowUnsigned {
+		words = append(words, trust.Flag)
 	}
 	for _, name := range f.without {
 		words = append(words, "--without", name)

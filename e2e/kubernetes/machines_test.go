@@ -154,4 +154,12 @@ func TestRotatedKey(t *testing.T) {
 	n.requorum(t, restore...).Exits(t, command.ExitOK, "RECONNECTED")
 	n.kubectl(t, "get", "secret", "old")
 	n.sh(t, "grep k2 /etc/kubernetes/pki/.keys.yaml.before-*")
+
+	n.sh(t, ": >/etc/kubernetes/pki/keys.yaml; requorum backup dcs")
+	if r := n.requorum(t, "drill", "dcs"); r.Code == command.ExitOK {
+		t.Errorf("a drill passes with an empty encryption configuration:\n%s", r)
+	}
+	n.encryptWith(t, "k3")
+	n.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--plan").
+		Exits(t, command.ExitRefused, "Another backup has the keys")
 }

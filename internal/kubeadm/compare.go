@@ -43,6 +43,8 @@ type Comparison struct {
 	Hosts   map[string]Host // by member
 	Stored  files.Set       // of the nearest backup
 	Command string          // that writes these files
+	// Fitting returns the command that writes the files of another backup, whose keys decrypt the state, or "".
+	Fitting func() string
 }
 
 // Refuse returns a refusal for each thing that is known to differ.
@@ -73,13 +75,16 @@ func (c Comparison) Refuse(s *State) (refusals []agents.Refusal) {
 			keyless, failure = append(keyless, name), trials[id].Failure
 		}
 	}
-	advice := "Put the old files there from your own copy"
+	advice := "Put the old files there; those that restore-files has replaced are beside the new ones, as .NAME.before-RUN"
 	switch {
 	case len(c.Stored) == 0:
 	case len(otherCA) > 0 && !c.OtherCA:
 		advice = StartOver(c.Command)
 	case len(keyless) > 0 && s.Try(c.Stored.Keys()).Failure != "":
 		advice = "The backup lacks a key, too: add it to the encryption configuration from your own copy"
+		if command := c.Fitting(); command != "" {
+			advice = "Another backup has the keys: " + command
+		}
 	default:
 		advice = "To put the old files back: " + c.Command
 	}

@@ -55,7 +55,8 @@ func TestRefusals(t *testing.T) {
 		"all answers":   {other, keys("old"), Answers{true, true, true}, ""},
 	} {
 		got := ""
-		for _, r := range (Comparison{Answers: c.answers, Hosts: map[string]Host{"a": c.host}, Stored: c.stored}).Refuse(s) {
+		for _, r := range (Comparison{Answers: c.answers, Hosts: map[string]Host{"a": c.host}, Stored: c.stored,
+			Fitting: func() string { return "" }}).Refuse(s) {
 			got += r.Flag
 		}
 		if got != c.want {
