@@ -207,7 +207,7 @@ func (x *execution) startAgain(ctx context.Context) error {
 	}
 	if x.plan.holdsAgents() && !x.stoppedQuorum && !x.isMajority(x.runs) {
 		if x.isMajority(func(m Placed) bool { return ran(m) || x.runs(m) }) {
-			x.partly = append(x.partly, omit("other", "etcd is down; %s", x.adviseHeldStart()))
+			x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
 		} else {
 			x.noteEvent("etcd is down; %s", x.adviseHeldStart())
 		}

@@ -142,9 +142,6 @@ func (s *scope) admit(h hold, name string, at position) []agents.Change {
 		"config": h.mark(config), "sync": sync, "status": s.statusAt(at.LSN),
 		"failsafe": nil, // Patroni promotes no node that is missing there
 	}
-	if name != noNode {
-		keys["failover"] = nil // a request that Patroni could not follow would replace the released node
-	}
 	if at.Timeline > 0 && at.Timeline < lastPromotion(s.history()).Timeline {
 		keys["history"] = nil // with check_timeline, it would exclude the node
 	}

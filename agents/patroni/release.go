@@ -93,7 +93,9 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	r.noticeWriters(ctx, s)
 	r.noticeForks(ctx, s)
 	var changes []agents.Change
-	if changes, r.waits = r.next(s, h); len(changes) == 0 {
+	changes, r.waits = r.next(s, h)
+	// A request that Patroni could not follow yet would replace the released node later.
+	if changes = append(changes, s.scope.changesTo(map[string][]byte{"failover": nil})...); len(changes) == 0 {
 		return
 	}
 	// If another program has changed a key first, the next sample shows it.

@@ -441,6 +441,17 @@ func TestFailoverBeforeTheHoldEnds(t *testing.T) {
 	}
 }
 
+func TestNoFailoverRequestWaitsInTheHold(t *testing.T) {
+	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), demotedAt(4, 0x5000))
+	w.expect(1, "db2")
+	w.nodes["db2"] = nil
+	w.etcd.Put(dir+"failover", `{"member":"db1"}`, 0)
+	w.again()
+	if w.pass(1); w.scope().keys["failover"] != nil {
+		t.Error("the request is still there")
+	}
+}
+
 // The successor of the last primary has died, too, before a process continues. It may have the newest rows.
 func TestSuccessorInTheHoldIsWaitedFor(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -20,6 +20,7 @@ const (
 	otherOmission  omissionKind = "other"    // only an acknowledgement ends it
 	membersLeftOut omissionKind = "left_out" // those of Report.Without
 	noFirstBackup  omissionKind = "no_first_backup"
+	leftDown       omissionKind = "down" // only a serving cluster has a later backup
 )
 
 // readOmissions decodes [restore.Report].Partly. Records of earlier versions have sentences without kinds, so the

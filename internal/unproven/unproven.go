@@ -52,7 +52,7 @@ func Of(r catalog.Run, others []catalog.Run, backups []catalog.Snapshot) string 
 	for _, o := range readOmissions(report) {
 		switch {
 		case o.kind == membersLeftOut && areReplaced(report.Without, r, others):
-		case o.kind == noFirstBackup && hasBackupSince(r.Ended, backups):
+		case (o.kind == noFirstBackup || o.kind == leftDown) && hasBackupSince(r.Ended, backups):
 		default:
 			open = append(open, o.what)
 		}
