@@ -93,7 +93,13 @@ func TestUndelete(t *testing.T) {
 		compareKind(t, n, "statefulsets")
 		n.sh(t, "kubectl -n db delete pvc d-pg-0 --wait=false; kubectl delete ns db; kubectl create ns db")
 		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitOK, "create  persistentvolumeclaim/d-pg-0")
-		n.sh(t, `kubectl -n db exec pg-0 -- cat /d/rows
+		n.sh(t, `kubectl -n db exec pg-0 -- cat /d/rows; kubectl -n db scale sts pg --replicas 0
+			kubectl -n db delete pvc --all; kubectl -n db delete sts pg`)
+		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitPartly, "first undelete persistentvolumeclaim/d-pg-0")
+		undelete(t, "pvc/d-pg-0", "-n", "db").Exits(t, command.ExitOK)
+		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitOK)
+		n.sh(t, `kubectl -n db scale sts pg --replicas 1; kubectl -n db rollout status sts/pg
+			kubectl -n db exec pg-0 -- cat /d/rows
 			kubectl -n db delete sts,pvc --all; kubectl delete pv -l volume
 			sed 's|/var/pg|/var/other|' `+shared+`/testdata/claims.yaml | kubectl apply -l volume -f -`)
 		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitPartly, "on other storage", "statefulset/pg: it waits")

@@ -35,7 +35,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 		failed, again := map[*Step]error{}, false
 		var blocking *Step
 		for _, s := range p.Steps {
-			if s.Action == Skip && s.Problem != "" && s.isNeeded() {
+			if s.Problem != "" && s.isNeeded() {
 				blocking = cmp.Or(blocking, s)
 			}
 			if s.done || s.Action != Create && s.Action != Bind {
@@ -78,6 +78,9 @@ func mayPass(s *Step, err error) bool {
 func (p *Plan) write(ctx context.Context, s *Step) error {
 	if s.Action == Bind {
 		return p.bind(ctx, s)
+	}
+	if s.volume != nil && !s.volume.done {
+		return fmt.Errorf("it waits for %s", s.volume.ID)
 	}
 	o := s.fresh.Clone()
 	owners, complete, err := p.findOwners(ctx, s)

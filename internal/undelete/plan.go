@@ -30,11 +30,12 @@ type Step struct {
 	Note    string // what does not come back, or ""
 	Problem string // why the result is not complete, or ""
 
-	past  kubeapi.Object // nil if it cannot be read
-	fresh kubeapi.Object // what is created
-	live  kubeapi.Object // nil if it does not exist
-	done  bool
-	shown string // the Note in the plan
+	past   kubeapi.Object // nil if it cannot be read
+	fresh  kubeapi.Object // what is created
+	live   kubeapi.Object // nil if it does not exist
+	volume *Step          // that binds the volume of a claim
+	done   bool
+	shown  string // the Note in the plan
 }
 
 func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
@@ -44,16 +45,18 @@ type Plan struct {
 	Past
 	Steps []*Step // in the order of their creation
 
-	api    API
-	ids    map[string]objects.ID // of all objects in the past state, by uid
-	steps  map[objects.ID]*Step
-	unread []objects.ID // beside the root; their owners are unknown
+	api      API
+	ids      map[string]objects.ID // of all objects in the past state, by uid
+	steps    map[objects.ID]*Step
+	unread   []objects.ID              // beside the root; their owners are unknown
+	reserved map[objects.ID]objects.ID // by claim, the volume that names it
 }
 
 // NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
 // skip selects do not return.
 func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []objects.Query) (*Plan, error) {
-	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
+	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{},
+		reserved: map[objects.ID]objects.ID{}}
 	belongs, err := p.findMembers(ctx, r)
 	if err != nil {
 		return nil, err
@@ -74,9 +77,12 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 			volumes[s.Name] = s
 		}
 	}
+	p.addEarlierClaims(ctx, belongs)
 	for _, s := range p.Steps {
 		if s.past != nil {
 			s.Action, s.Note = p.decide(s)
+		} else if slices.Contains(p.unread, s.ID) && s.ID != p.Root.ID {
+			s.Problem = "it may belong to " + p.Root.Ref() + ": " + s.Problem
 		}
 		if slices.ContainsFunc(skip, func(q objects.Query) bool { return q.Selects(s.ID) }) {
 			s.Action, s.Note, s.Problem = Skip, "as --skip asks", ""
@@ -127,6 +133,9 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 		}
 		if s.Dir == objects.Claims {
 			above = append(above, templateOf(s.ID))
+		}
+		if claim, ok := claimOf(s); ok {
+			p.reserved[claim], below[templateOf(claim)] = s.ID, append(below[templateOf(claim)], claim)
 		}
 		for _, template := range templatesOf(s) {
 			below[s.ID] = append(below[s.ID], template)
@@ -208,7 +217,7 @@ func (p *Plan) decide(s *Step) (action, note string) {
 		s.Dir == objects.Pods && (phase == "Succeeded" || phase == "Failed"):
 		return Skip, "it has ended, and would run again"
 	case s.Dir == objects.Pods && cmp.Or(o.Text("spec", "restartPolicy"), "Always") != "Always" && s.ID != p.Root.ID:
-		return Skip, "it may have ended since; undelete it by its name to run it anew"
+		return Skip, "it may have ended since; to run it anew, undelete it by its name with --at " + p.Ref()
 	case s.Dir == objects.Jobs && o.Field("spec", "suspend") != true:
 		s.fresh.Set(true, "spec", "suspend")
 		return Create, "suspended, because it may have completed since; spec.suspend: false starts it anew"

@@ -84,6 +84,9 @@ func (p *Plan) Report(w io.Writer) error {
 	if len(p.Doubts) > 0 {
 		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
 	}
+	if i := slices.IndexFunc(p.Steps, func(s *Step) bool { return strings.Contains(s.Note, "was DELETED") }); i >= 0 {
+		remark = ", but without the data of " + p.Steps[i].Ref() + ": see the remarks above"
+	}
 	switch root := p.steps[p.Root.ID]; {
 	case problems > 0:
 		return fmt.Errorf("%w: %s not back or not ready; when the cause is removed, repeat the command with --at %s",

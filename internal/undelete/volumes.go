@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/kubeapi"
@@ -54,7 +56,7 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 		}
 		if holder.Text("uid") != "" {
 			s := p.add(volume)
-			s.Action, s.past, s.live = Bind, live, live
+			s.Action, s.past, s.live, claim.volume = Bind, live, live, s
 		}
 	}
 	return nil
@@ -66,6 +68,36 @@ func sourceOf(volume kubeapi.Object) kubeapi.Object {
 	source.Remove("claimRef", "capacity", "accessModes", "persistentVolumeReclaimPolicy", "storageClassName",
 		"mountOptions", "volumeAttributesClassName")
 	return source
+}
+
+// addEarlierClaims adds the claims of StatefulSets that were deleted before the past state, and whose volumes still
+// wait for them. A StatefulSet would take other volumes.
+func (p *Plan) addEarlierClaims(ctx context.Context, belongs map[objects.ID]bool) {
+	byName := func(a, b objects.ID) int { return strings.Compare(a.String(), b.String()) }
+	for _, claim := range slices.SortedFunc(maps.Keys(p.reserved), byName) {
+		if !belongs[claim] || p.steps[claim] != nil {
+			continue
+		}
+		volume := p.reserved[claim]
+		if live, err := p.api.Get(ctx, pathOf(volume, "v1")); err == nil && live.Text("status", "phase") != "Released" {
+			continue
+		}
+		if live, _ := p.api.Get(ctx, pathOf(claim, "v1")); live.Text("spec", "volumeName") != volume.Name {
+			p.steps[claim] = &Step{ID: claim, Action: Skip, Problem: fmt.Sprintf(
+				"it was deleted earlier, and its data is on %s: first undelete %s", volume, claim)}
+			p.Steps = append(p.Steps, p.steps[claim])
+		}
+	}
+}
+
+// claimOf returns the claim that an object names, if it is a volume.
+func claimOf(s objects.Stored) (claim objects.ID, ok bool) {
+	if s.Dir != objects.Volumes {
+		return claim, false
+	}
+	o, _ := s.Decode() // without it, less is known
+	holder := o.Part("spec", "claimRef")
+	return objects.ID{Dir: objects.Claims, Namespace: holder.Text("namespace"), Name: holder.Text("name")}, holder != nil
 }
 
 // templateOf returns a name for all claims that differ only in their last number, as those of a StatefulSet do.
