@@ -64,7 +64,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 
 // isNeeded reports whether workloads wait for the object. Without its volume, a claim keeps them waiting by itself.
 func (s *Step) isNeeded() bool {
-	return rank(s.Dir) <= rank("networkpolicies") && s.Dir != objects.Volumes
+	return rank(s.Dir) <= rank(policies) && s.Dir != objects.Volumes
 }
 
 func mayPass(s *Step, err error) bool {
@@ -112,6 +112,9 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		p.keep(s)
 		if own := s.fresh.Text("spec", "volumeName"); own != "" && own != s.live.Text("spec", "volumeName") {
 			s.Problem = "it was created anew meanwhile, without its volume " + own
+		}
+		if s.Problem != "" {
+			return errors.New(s.Problem)
 		}
 		return nil
 	case kubeapi.Code(err) == http.StatusNotFound && s.IsCustom():

@@ -45,26 +45,19 @@ type Plan struct {
 	Past
 	Steps []*Step // in the order of their creation
 
-	api      API
-	ids      map[string]objects.ID // of all objects in the past state, by uid
-	steps    map[objects.ID]*Step
-	unread   []objects.ID              // beside the root; their owners are unknown
-	reserved map[objects.ID]objects.ID // by claim, the volume that names it
+	api    API
+	ids    map[string]objects.ID // of all objects in the past state, by uid
+	steps  map[objects.ID]*Step
+	unread []objects.ID // beside the root; their owners are unknown
 }
 
 // NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
 // skip selects do not return.
 func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []objects.Query) (*Plan, error) {
-	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{},
-		reserved: map[objects.ID]objects.ID{}}
+	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
 	belongs, err := p.findMembers(ctx, r)
 	if err != nil {
 		return nil, err
-	}
-	for _, q := range skip {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(belongs)), q.Selects) {
-			return nil, fmt.Errorf("--skip: %s has no %s", past.Root.ID, q)
-		}
 	}
 	volumes := map[string]objects.Stored{}
 	for s, err := range r.List(ctx, past.Point, objects.Query{}) {
@@ -77,7 +70,12 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 			volumes[s.Name] = s
 		}
 	}
-	p.addEarlierClaims(ctx, belongs)
+	p.addEarlierClaims(ctx, volumes)
+	for _, q := range skip {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(p.steps)), q.Selects) {
+			return nil, fmt.Errorf("--skip: %s has no %s", past.Root.ID, q)
+		}
+	}
 	for _, s := range p.Steps {
 		if s.past != nil {
 			s.Action, s.Note = p.decide(s)
@@ -95,7 +93,8 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 		if s.live != nil && !p.isDoomed(s) && !p.lacksSettings(s) {
 			p.keep(s)
 		}
-		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() {
+		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() &&
+			(s.Action != Exists || s.live.UID() != s.past.UID()) {
 			if err := p.planVolume(ctx, s, v); err != nil {
 				return nil, err
 			}
@@ -112,10 +111,11 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
 
 // findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
-// the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a StatefulSet count,
-// because it would create empty ones. An object that cannot be read counts unless it exists and has other owners.
+// the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a workload count,
+// so that it gets no empty ones. An object that cannot be read counts unless it exists and has other owners.
 func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
 	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
+	var claims []objects.ID
 	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
 		if err != nil {
 			return nil, err
@@ -132,13 +132,7 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 			above = append(above, id)
 		}
 		if s.Dir == objects.Claims {
-			above = append(above, templateOf(s.ID))
-		}
-		if claim, ok := claimOf(s); ok {
-			p.reserved[claim], below[templateOf(claim)] = s.ID, append(below[templateOf(claim)], claim)
-		}
-		for _, template := range templatesOf(s) {
-			below[s.ID] = append(below[s.ID], template)
+			claims = append(claims, s.ID)
 		}
 		if s.Dir == objects.Endpoints {
 			above = append(above, objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name})
@@ -153,7 +147,9 @@ func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.
 			below[key] = append(below[key], s.ID)
 		}
 	}
+	root, _ := p.Root.Decode() // its step reports the error
 	belongs := map[objects.ID]bool{}
+	below[p.Root.ID] = append(below[p.Root.ID], claimsOf(p.Root.ID, root, claims)...)
 	for queue := []objects.ID{p.Root.ID}; len(queue) > 0; queue = queue[1:] {
 		if id := queue[0]; !belongs[id] {
 			belongs[id], queue = true, append(append(queue, below[id]...), below[uids[id]]...)
@@ -271,13 +267,19 @@ func (p *Plan) lacksSettings(s *Step) bool {
 // keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
 func (p *Plan) keep(s *Step) {
 	s.Action, s.Note = Exists, ""
-	if missing := s.findMissing(); len(missing) > 0 && s.live.UID() != s.past.UID() {
+	missing := s.findMissing()
+	differs := s.Dir == policies && !reflect.DeepEqual(s.past["spec"], s.live["spec"]) || // more fields can allow more
+		s.Dir == objects.Volumes && !reflect.DeepEqual(sourceOf(s.past), sourceOf(s.live))
+	if differs && !slices.Contains(missing, "spec") {
+		missing = append(missing, "spec")
+	}
+	if len(missing) > 0 && s.live.UID() != s.past.UID() {
 		s.Note = fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean",
 			strings.Join(missing, ", "), s.ID, p.Ref())
 		if s.Dir == objects.Secrets {
 			s.Note += " --show-secrets"
 		}
-		if slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") || s.Dir == objects.Accounts {
+		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") || s.Dir == objects.Accounts {
 			s.Note, s.Problem = "", s.Note
 		}
 	}
@@ -306,9 +308,11 @@ func contains(whole, part any) bool {
 	return isObject || part == nil || reflect.DeepEqual(whole, part)
 }
 
+const policies = "networkpolicies"
+
 // order lists the kinds that others need. Workloads and custom kinds follow them.
 var order = []string{objects.Definitions, objects.Namespaces, objects.Accounts, objects.Volumes, objects.Claims,
-	objects.Secrets, objects.ConfigMaps, "networkpolicies", "limitranges", "roles", "rolebindings", objects.Endpoints,
+	objects.Secrets, objects.ConfigMaps, policies, "limitranges", "roles", "rolebindings", objects.Endpoints,
 	objects.Services}
 
 func rank(dir string) int {

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"reflect"
-	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/kubeapi"
 	"github.com/requorum/requorum/internal/objects"
@@ -37,7 +34,7 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 		claim.Note = gone + "; it gets a new volume"
 	case live == nil:
 		if s := p.add(volume); s.past != nil {
-			s.Action = Create
+			s.Action, claim.volume = Create, s
 		}
 		if !retains(past) {
 			claim.Note = gone
@@ -68,53 +65,6 @@ func sourceOf(volume kubeapi.Object) kubeapi.Object {
 	source.Remove("claimRef", "capacity", "accessModes", "persistentVolumeReclaimPolicy", "storageClassName",
 		"mountOptions", "volumeAttributesClassName")
 	return source
-}
-
-// addEarlierClaims adds the claims of StatefulSets that were deleted before the past state, and whose volumes still
-// wait for them. A StatefulSet would take other volumes.
-func (p *Plan) addEarlierClaims(ctx context.Context, belongs map[objects.ID]bool) {
-	byName := func(a, b objects.ID) int { return strings.Compare(a.String(), b.String()) }
-	for _, claim := range slices.SortedFunc(maps.Keys(p.reserved), byName) {
-		if !belongs[claim] || p.steps[claim] != nil {
-			continue
-		}
-		volume := p.reserved[claim]
-		if live, err := p.api.Get(ctx, pathOf(volume, "v1")); err == nil && live.Text("status", "phase") != "Released" {
-			continue
-		}
-		if live, _ := p.api.Get(ctx, pathOf(claim, "v1")); live.Text("spec", "volumeName") != volume.Name {
-			p.steps[claim] = &Step{ID: claim, Action: Skip, Problem: fmt.Sprintf(
-				"it was deleted earlier, and its data is on %s: first undelete %s", volume, claim)}
-			p.Steps = append(p.Steps, p.steps[claim])
-		}
-	}
-}
-
-// claimOf returns the claim that an object names, if it is a volume.
-func claimOf(s objects.Stored) (claim objects.ID, ok bool) {
-	if s.Dir != objects.Volumes {
-		return claim, false
-	}
-	o, _ := s.Decode() // without it, less is known
-	holder := o.Part("spec", "claimRef")
-	return objects.ID{Dir: objects.Claims, Namespace: holder.Text("namespace"), Name: holder.Text("name")}, holder != nil
-}
-
-// templateOf returns a name for all claims that differ only in their last number, as those of a StatefulSet do.
-func templateOf(claim objects.ID) objects.ID {
-	return objects.ID{Namespace: claim.Namespace, Name: strings.TrimRight(claim.Name, "0123456789")}
-}
-
-// templatesOf returns [templateOf] the claims of a StatefulSet.
-func templatesOf(s objects.Stored) (all []objects.ID) {
-	if s.Dir != "statefulsets" {
-		return nil
-	}
-	o, _ := s.Decode() // its step reports the error
-	for _, template := range o.Parts("spec", "volumeClaimTemplates") {
-		all = append(all, objects.ID{Namespace: s.Namespace, Name: template.Name() + "-" + s.Name + "-"})
-	}
-	return all
 }
 
 // bind reserves a released volume for the next claim with the name of its old one.
