@@ -253,16 +253,33 @@ const day = 24 * time.Hour
 
 // Decide applies a policy as the signed manifests describe the backups, whatever lines state. snaps are sorted by time.
 func (s *Survey) Decide(p catalog.Policy, now time.Time, snaps []catalog.Snapshot) []catalog.Decision {
-	snaps, current := slices.Clone(snaps), ""
+	snaps = slices.Clone(snaps)
+	var last catalog.Snapshot
+	lines := map[string]string{} // the line that each one continues, or itself
 	for i, b := range snaps {
 		if r := s.signed[b.Prefix]; r.signed {
 			snaps[i].Imported, snaps[i].SavedUntil = r.imported, r.savedUntil
 		}
-		if !snaps[i].Imported {
-			current = b.Line
+		if snaps[i].Imported {
+			continue
 		}
+		if lines[b.Line] == "" {
+			if lines[b.Line] = b.Line; s.continues(b, last) {
+				lines[b.Line] = last.Line
+			}
+		}
+		snaps[i].Line = lines[b.Line]
+		last = snaps[i]
 	}
-	return p.Decide(now, current, snaps)
+	return p.Decide(now, last.Line, snaps)
+}
+
+// continues reports whether the signed manifests show no new history between two backups. A signer takes a planted line
+// for the current one. A restore changes the id of the cluster, or raises the revision by a billion.
+func (s *Survey) continues(b, earlier catalog.Snapshot) bool {
+	const raised = 500_000_000
+	return s.IsSigned(b) && s.ClusterID(b) == s.ClusterID(earlier) && b.Revision >= earlier.Revision &&
+		b.Revision-earlier.Revision < raised
 }
 
 // expected returns the backups that must still exist. Without a retention, a lifecycle rule may remove the oldest ones,

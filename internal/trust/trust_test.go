@@ -166,6 +166,18 @@ func TestUnsignedObjectsDeleteNothing(t *testing.T) {
 	}
 }
 
+// The signer takes its next backup in the planted line, which must not end the true one.
+func TestPlantedLineEndsNoHistory(t *testing.T) {
+	s := newSite(t, memory.New(time.Now))
+	a := s.take(s.own())
+	s.settings.Retention.OldLines = time.Minute
+	s.line = s.openLine(catalog.Line{Parent: s.line.Line})
+	b := s.take(s.own())
+	s.now = s.now.Add(time.Hour)
+	s.expire(s.own(), 2)
+	s.lists(s.own(), a, b)
+}
+
 func TestUnsignedBackupsExpire(t *testing.T) {
 	s := newSite(t, memory.New(time.Now))
 	old, a, _, b := s.take(s.other()), s.take(s.own()), s.take(s.other()), s.take(s.own())
