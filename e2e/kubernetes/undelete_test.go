@@ -104,6 +104,13 @@ func TestUndelete(t *testing.T) {
 			sed 's|/var/pg|/var/other|' `+shared+`/testdata/claims.yaml | kubectl apply -l volume -f -`)
 		undelete(t, "sts/pg", "-n", "db").Exits(t, command.ExitPartly, "on other storage", "statefulset/pg: it waits")
 	})
+	t.Run("a field that the definition has lost", func(t *testing.T) {
+		n.sh(t, `echo '--- {apiVersion: example.com/v1, kind: Widget, metadata: {name: w2}, spec: {gone: 1}}' |
+				sed 's/^--- /---\n/' | kubectl -n shop create -f -; kubectl -n shop delete widget w2
+			kubectl patch crd widgets.example.com --type json -p '[{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties,
+				value: {spec: {type: object}}}]'; sleep 5`)
+		undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
+	})
 	t.Run("without the right, and then with it", func(t *testing.T) {
 		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf
 			kubectl -n shop create rolebinding viewer --clusterrole view --user viewer

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"reflect"
@@ -121,10 +122,33 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		return fmt.Errorf("%w; it needs its namespace, and crd/%s must serve %s", err, s.Kind(), o.Text("apiVersion"))
 	case kubeapi.Code(err) == http.StatusNotFound && s.Namespace != "":
 		return fmt.Errorf("%w; undelete namespace/%s", err, s.Namespace)
-	case err == nil && complete:
+	case err == nil && s.IsCustom():
+		s.reportDropped(map[string]any(s.live), map[string]any(s.fresh), "")
+	}
+	if err == nil && complete {
 		_ = p.finish(ctx, s) // at once, before a controller acts without the status; Apply repeats it
 	}
 	return err
+}
+
+// reportDropped makes it a problem if the API server has not stored a field that it was sent.
+func (s *Step) reportDropped(stored, sent any, at string) {
+	if stored == nil && sent != nil && s.Problem == "" {
+		s.Problem = fmt.Sprintf("it is back without %s, which its definition no longer has; kube get shows the old one", at)
+	}
+	fields, _ := sent.(map[string]any)
+	own, _ := stored.(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if at+name != "metadata" {
+			s.reportDropped(own[name], fields[name], at+"."+name)
+		}
+	}
+	items, _ := sent.([]any)
+	if list, _ := stored.([]any); len(list) == len(items) {
+		for i := range items {
+			s.reportDropped(list[i], items[i], fmt.Sprintf("%s[%d]", at, i))
+		}
+	}
 }
 
 // awaitsAccount reports whether the step is a namespace whose default account still has to get its settings.
@@ -191,10 +215,13 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 	}
 	same := func() kubeapi.Object { return kubeapi.Object{}.Set(s.live.UID(), "metadata", "uid") }
 	if status := s.status(); status != nil && !reflect.DeepEqual(status, s.live["status"]) {
-		_, err := p.api.Patch(ctx, s.path()+"/status", same().Set(status, "status"))
-		if err != nil && kubeapi.Code(err) != http.StatusNotFound {
+		stored, err := p.api.Patch(ctx, s.path()+"/status", same().Set(status, "status"))
+		if kubeapi.Code(err) == http.StatusNotFound { // the status was a part of its creation
+			stored = s.live
+		} else if err != nil {
 			return fmt.Errorf("write its status: %w", err)
 		}
+		s.reportDropped(stored["status"], status, ".status")
 	}
 	owners, complete, err := p.findOwners(ctx, s)
 	if err != nil || !complete || p.awaitsAccount(s) { // the other step has the problem

@@ -280,7 +280,7 @@ func (p *Plan) keep(s *Step) {
 			s.Note += " --show-secrets"
 		}
 		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") || s.Dir == objects.Accounts {
-			s.Note, s.Problem = "", s.Note
+			s.Note, s.Problem = "", s.Note+"; to get that back, delete the new one and repeat this"
 		}
 	}
 }

@@ -16,7 +16,8 @@ import (
 func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Stored) error {
 	live, err := p.api.Get(ctx, pathOf(volume.ID, "v1"))
 	if kubeapi.Code(err) == http.StatusForbidden {
-		claim.Note = fmt.Sprintf("you may not read %s: if it stays pending, an administrator must repeat this", volume.ID)
+		claim.Note = fmt.Sprintf("it is NOT checked that %s still has its data, because you may not read it: an "+
+			"administrator must repeat this", volume.ID)
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("ask %s for %s: %w", p.api.Server(), volume.ID, err)
