@@ -109,7 +109,9 @@ func TestUndelete(t *testing.T) {
 				sed 's/^--- /---\n/' | kubectl -n shop create -f -; kubectl -n shop delete widget w2
 			kubectl patch crd widgets.example.com --type json -p '[{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties,
 				value: {spec: {type: object}}}]'; sleep 5`)
-		undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
+		for range 2 {
+			undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
+		}
 	})
 	t.Run("without the right, and then with it", func(t *testing.T) {
 		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf

@@ -20,7 +20,7 @@ import (
 )
 
 // mark is the annotation of an object that was created here, and still lacks its owners, its status, its field
-// managers or its default account. Its value is the old uid. Only such an object is changed.
+// managers, its default account or a field. Its value is the old uid. Only such an object is changed.
 const mark = "requorum.io/undeleting"
 
 // retryTime is how long errors are waited out: a definition that is not served yet, or a webhook that starts.
@@ -92,7 +92,7 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		return errors.New("it waits for its owner")
 	}
 	complete = complete && !p.awaitsAccount(s)
-	if o.Set(owners, "metadata", "ownerReferences"); !complete || s.status() != nil || s.managers() != nil {
+	if o.Set(owners, "metadata", "ownerReferences"); !complete || s.IsCustom() || s.managers() != nil {
 		o.Set(s.past.UID(), "metadata", "annotations", mark)
 	}
 	if status := s.status(); status != nil {
@@ -122,33 +122,31 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		return fmt.Errorf("%w; it needs its namespace, and crd/%s must serve %s", err, s.Kind(), o.Text("apiVersion"))
 	case kubeapi.Code(err) == http.StatusNotFound && s.Namespace != "":
 		return fmt.Errorf("%w; undelete namespace/%s", err, s.Namespace)
-	case err == nil && s.IsCustom():
-		s.reportDropped(map[string]any(s.live), map[string]any(s.fresh), "")
-	}
-	if err == nil && complete {
+	case err == nil && complete:
 		_ = p.finish(ctx, s) // at once, before a controller acts without the status; Apply repeats it
 	}
 	return err
 }
 
-// reportDropped makes it a problem if the API server has not stored a field that it was sent.
-func (s *Step) reportDropped(stored, sent any, at string) {
-	if stored == nil && sent != nil && s.Problem == "" {
-		s.Problem = fmt.Sprintf("it is back without %s, which its definition no longer has; kube get shows the old one", at)
+// findDropped returns the paths of the fields that the API server was sent, and has not stored.
+func findDropped(stored, sent any, at string) (paths []string) {
+	if stored == nil && sent != nil {
+		return []string{at}
 	}
 	fields, _ := sent.(map[string]any)
 	own, _ := stored.(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if at+name != "metadata" {
-			s.reportDropped(own[name], fields[name], at+"."+name)
+			paths = append(paths, findDropped(own[name], fields[name], at+"."+name)...)
 		}
 	}
 	items, _ := sent.([]any)
 	if list, _ := stored.([]any); len(list) == len(items) {
 		for i := range items {
-			s.reportDropped(list[i], items[i], fmt.Sprintf("%s[%d]", at, i))
+			paths = append(paths, findDropped(list[i], items[i], fmt.Sprintf("%s[%d]", at, i))...)
 		}
 	}
+	return paths
 }
 
 // awaitsAccount reports whether the step is a namespace whose default account still has to get its settings.
@@ -193,7 +191,7 @@ func (p *Plan) findOwners(ctx context.Context, s *Step) (references []any, compl
 				return nil, false, fmt.Errorf("ask for its owner: %w", err)
 			}
 		}
-		note := fmt.Sprintf("without its owner %s/%s, which does not exist", reference.Text("kind"), reference.Text("name"))
+		note := fmt.Sprintf("without its owner %s/%s, which was deleted", reference.Text("kind"), reference.Text("name"))
 		if owner != nil && !owner.IsTerminating() {
 			references = append(references, map[string]any(reference.Clone().Set(owner.UID(), "uid")))
 		} else if !strings.Contains(s.Note, note) {
@@ -214,6 +212,7 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 		return nil
 	}
 	same := func() kubeapi.Object { return kubeapi.Object{}.Set(s.live.UID(), "metadata", "uid") }
+	dropped := findDropped(map[string]any(s.live), map[string]any(s.fresh), "")
 	if status := s.status(); status != nil && !reflect.DeepEqual(status, s.live["status"]) {
 		stored, err := p.api.Patch(ctx, s.path()+"/status", same().Set(status, "status"))
 		if kubeapi.Code(err) == http.StatusNotFound { // the status was a part of its creation
@@ -221,7 +220,11 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 		} else if err != nil {
 			return fmt.Errorf("write its status: %w", err)
 		}
-		s.reportDropped(stored["status"], status, ".status")
+		dropped = append(dropped, findDropped(stored["status"], status, ".status")...)
+	}
+	if s.IsCustom() && dropped != nil { // it stays marked, so that a repeated call reports that, too
+		return fmt.Errorf("it is back without %s: give its definition these fields, and delete it again",
+			strings.Join(dropped, ", "))
 	}
 	owners, complete, err := p.findOwners(ctx, s)
 	if err != nil || !complete || p.awaitsAccount(s) { // the other step has the problem

@@ -273,7 +273,7 @@ func (p *Plan) keep(s *Step) {
 	if differs && !slices.Contains(missing, "spec") {
 		missing = append(missing, "spec")
 	}
-	if len(missing) > 0 && s.live.UID() != s.past.UID() {
+	if len(missing) > 0 && s.live.UID() != s.past.UID() && !s.isMarked() {
 		s.Note = fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean",
 			strings.Join(missing, ", "), s.ID, p.Ref())
 		if s.Dir == objects.Secrets {

@@ -75,6 +75,8 @@ func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what s
 func (s *Step) describeUnready(live kubeapi.Object) string {
 	status, want, ready := live.Part("status"), live.Number("spec", "replicas"), live.Number("status", "readyReplicas")
 	switch phase := status.Text("phase"); {
+	case live == nil && s.Action == Leave:
+		return "its " + s.controller() + " has not created it; if it never does, undelete it by its name"
 	case live == nil:
 		return "it does not exist"
 	case live.IsTerminating():
