@@ -253,6 +253,11 @@ func TestCopy(t *testing.T) {
 	if c, err := f.read(f.In("b").List(t.Context(), lines, 0), 2); c.Last != 6 || err != nil {
 		t.Errorf("the copy has %s: %v", c.Span, err)
 	}
+	f.fill("a", 7, 7)
+	f.must(f.Mark(t.Context(), f.stream, Object{Label: f.label(7, 7), Store: "a"}, true))
+	if _, err := (Retention{Listing: f.list(), Keep: Forever}).Copy(t.Context(), "b", false); !errors.Is(err, ErrMarked) {
+		t.Errorf("a marked object is left out with %v", err)
+	}
 }
 
 // For a month, the policy keeps only the newest backup. The last week stays restorable, and not much more.

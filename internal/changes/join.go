@@ -3,6 +3,7 @@ package changes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -95,14 +96,21 @@ func (a *Archive) remove(ctx context.Context, s *Stream, objects []Object) error
 	return group.Wait()
 }
 
+// ErrMarked means that a copy has a gap.
+var ErrMarked = errors.New("captured changes that are marked as failed are not copied")
+
 // Copy copies to a store what only others have and keep, and returns the number of objects.
 func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied int, err error) {
 	for _, s := range r.Streams {
 		own := Stream{Objects: slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Store != store })}
 		has, done := own.Spans(), int64(0)
 		_, kept := r.split(s)
+		good, marked := s.Spans(), 0
 		for _, o := range kept {
 			covers := func(span Span) bool { return span.First <= o.First && o.Last <= span.Last }
+			if o.Store != store && o.Failed && !slices.ContainsFunc(good, covers) {
+				marked++
+			}
 			if o.Store == store || o.Failed || o.Last <= done || slices.ContainsFunc(has, covers) {
 				continue
 			}
@@ -115,6 +123,9 @@ func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied 
 			} else if !errors.Is(failure, ErrDamaged) {
 				return copied, err
 			}
+		}
+		if marked > 0 { // anyone can write a mark
+			err = errors.Join(err, fmt.Errorf("%w (objects: %d); verify --all removes wrong marks", ErrMarked, marked))
 		}
 	}
 	return copied, err

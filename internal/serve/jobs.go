@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/copies"
 	"github.com/requorum/requorum/internal/dbfile"
@@ -109,7 +110,8 @@ func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (serv
 		if err == nil {
 			var objects int
 			objects, err = copies.Changes(ctx, c.Repository, store, c.Config.ChangesFor(), false)
-			if copied += objects; errors.Is(err, storage.ErrDenied) { // capture has taken a backup for the gap
+			if copied += objects; errors.Is(err, storage.ErrDenied) || // capture has taken a backup for the gap
+				errors.Is(err, changes.ErrMarked) { // that is an alert of its own
 				err = nil
 			}
 		}
