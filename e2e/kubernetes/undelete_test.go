@@ -106,12 +106,15 @@ func TestUndelete(t *testing.T) {
 	})
 	t.Run("a field that the definition has lost", func(t *testing.T) {
 		n.sh(t, `echo '--- {apiVersion: example.com/v1, kind: Widget, metadata: {name: w2}, spec: {gone: 1}}' |
-				sed 's/^--- /---\n/' | kubectl -n shop create -f -; kubectl -n shop delete widget w2
-			kubectl patch crd widgets.example.com --type json -p '[{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties,
-				value: {spec: {type: object}}}]'; sleep 5`)
-		for range 2 {
-			undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
-		}
+				sed 's/^--- /---\n/' | kubectl -n shop create -f -
+			kubectl -n shop patch widget w2 --subresource status --type merge -p 'status: {serial: 1}'
+			kubectl -n shop delete widget w2
+			kubectl patch crd widgets.example.com --type json -p '[{"op": "add", "value": {"spec": {"type": "object"}},
+				"path": "/spec/versions/0/schema/openAPIV3Schema/properties"}]'; sleep 5`)
+		undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
+		n.sh(t, "kubectl -n shop patch widget w2 --subresource status --type merge -p 'status: {serial: 2}'")
+		undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
+		n.sh(t, "[ $(kubectl -n shop get widget w2 -o 'jsonpath={.status.serial}') = 2 ]")
 	})
 	t.Run("without the right, and then with it", func(t *testing.T) {
 		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf

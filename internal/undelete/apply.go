@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -212,19 +211,20 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 		return nil
 	}
 	same := func() kubeapi.Object { return kubeapi.Object{}.Set(s.live.UID(), "metadata", "uid") }
-	dropped := findDropped(map[string]any(s.live), map[string]any(s.fresh), "")
-	if status := s.status(); status != nil && !reflect.DeepEqual(status, s.live["status"]) {
+	// A status that it has got since an earlier call is newer.
+	if status := s.status(); status != nil && (s.Action == Create && !s.hasStatus || len(s.live.Part("status")) == 0) {
 		stored, err := p.api.Patch(ctx, s.path()+"/status", same().Set(status, "status"))
-		if kubeapi.Code(err) == http.StatusNotFound { // the status was a part of its creation
-			stored = s.live
-		} else if err != nil {
+		if err == nil {
+			s.live = stored
+		} else if kubeapi.Code(err) != http.StatusNotFound { // else the status was a part of its creation
 			return fmt.Errorf("write its status: %w", err)
 		}
-		dropped = append(dropped, findDropped(stored["status"], status, ".status")...)
+		s.hasStatus = true
 	}
-	if s.IsCustom() && dropped != nil { // it stays marked, so that a repeated call reports that, too
-		return fmt.Errorf("it is back without %s: give its definition these fields, and delete it again",
-			strings.Join(dropped, ", "))
+	sent := map[string]any(s.fresh.Clone().Set(s.status(), "status"))
+	if dropped := findDropped(map[string]any(s.live), sent, ""); s.IsCustom() && dropped != nil { // it stays marked
+		return fmt.Errorf("it is back without %s: give its definition these fields, and copy them from kube get --at %s; "+
+			"--skip %s gives them up", strings.Join(dropped, ", "), p.Ref(), s.Ref())
 	}
 	owners, complete, err := p.findOwners(ctx, s)
 	if err != nil || !complete || p.awaitsAccount(s) { // the other step has the problem

@@ -30,12 +30,13 @@ type Step struct {
 	Note    string // what does not come back, or ""
 	Problem string // why the result is not complete, or ""
 
-	past   kubeapi.Object // nil if it cannot be read
-	fresh  kubeapi.Object // what is created
-	live   kubeapi.Object // nil if it does not exist
-	volume *Step          // that binds the volume of a claim
-	done   bool
-	shown  string // the Note in the plan
+	past      kubeapi.Object // nil if it cannot be read
+	fresh     kubeapi.Object // what is created
+	live      kubeapi.Object // nil if it does not exist
+	volume    *Step          // that binds the volume of a claim
+	done      bool
+	hasStatus bool   // this call has written it
+	shown     string // the Note in the plan
 }
 
 func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
@@ -264,16 +265,21 @@ func (p *Plan) lacksSettings(s *Step) bool {
 	return s.isDefaultAccount() && namespace != nil && namespace.isMarked()
 }
 
+const unfinished = "an earlier undelete has created it; it gets its owners, and its status if it has none"
+
 // keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
 func (p *Plan) keep(s *Step) {
-	s.Action, s.Note = Exists, ""
+	if s.Action, s.Note = Exists, ""; s.isMarked() {
+		s.Note = unfinished
+		return
+	}
 	missing := s.findMissing()
 	differs := s.Dir == policies && !reflect.DeepEqual(s.past["spec"], s.live["spec"]) || // more fields can allow more
 		s.Dir == objects.Volumes && !reflect.DeepEqual(sourceOf(s.past), sourceOf(s.live))
 	if differs && !slices.Contains(missing, "spec") {
 		missing = append(missing, "spec")
 	}
-	if len(missing) > 0 && s.live.UID() != s.past.UID() && !s.isMarked() {
+	if len(missing) > 0 && s.live.UID() != s.past.UID() {
 		s.Note = fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean",
 			strings.Join(missing, ", "), s.ID, p.Ref())
 		if s.Dir == objects.Secrets {
@@ -288,7 +294,7 @@ func (p *Plan) keep(s *Step) {
 // findMissing returns the fields of the past object that the existing one does not contain.
 func (s *Step) findMissing() (fields []string) {
 	want, have := s.fresh.Clone(), maps.Collect(maps.All(s.live))
-	want.Annotations().Remove(objects.LastApplied, "deployment.kubernetes.io/revision")
+	want.Annotations().Remove(mark, objects.LastApplied, "deployment.kubernetes.io/revision")
 	for _, field := range []string{"labels", "annotations"} {
 		want[field], have[field] = want.Field("metadata", field), s.live.Field("metadata", field)
 	}

@@ -23,7 +23,7 @@ var ErrPartly = errors.New("partly done")
 // Writes returns the number of objects that the plan creates or changes.
 func (p *Plan) Writes() (n int) {
 	for _, s := range p.Steps {
-		if s.Action == Create || s.Action == Bind || s.isMarked() {
+		if s.Action == Create || s.Action == Bind || s.Note == unfinished {
 			n++
 		}
 	}
@@ -71,7 +71,7 @@ func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
 func (p *Plan) Report(w io.Writer) error {
 	problems, remark := 0, ""
 	for _, s := range p.Steps {
-		if s.Note != "" && (s.Dir == objects.Claims || s.Action == Exists || s.Action == Leave) {
+		if s.Note != "" && s.Note != unfinished && (s.Dir == objects.Claims || s.Action == Exists || s.Action == Leave) {
 			remark = ", but see the remarks above"
 		}
 		if s.Problem != "" {
