@@ -10,6 +10,8 @@ import (
 	"time"
 
 	gossh "golang.org/x/crypto/ssh"
+
+	"github.com/requorum/requorum/internal/remote"
 )
 
 const (
@@ -27,8 +29,17 @@ type LostError struct {
 	Err  error
 }
 
-func (e *LostError) Error() string { return fmt.Sprintf("host %s: %v", e.Host, e.Err) }
+func (e *LostError) Error() string { return (*remote.LostError)(e).Error() }
 func (e *LostError) Unwrap() error { return e.Err }
+
+// As lets the protocol recognize the error.
+func (e *LostError) As(target any) bool {
+	lost, ok := target.(**remote.LostError)
+	if ok {
+		*lost = (*remote.LostError)(e)
+	}
+	return ok
+}
 
 // connect logs in to a machine, through its jump hosts if it has some. A connection whose other end does not answer is
 // closed after keepAliveInterval and keepAliveTimeout.
@@ -40,8 +51,8 @@ func connect(ctx context.Context, s settings) (*chain, error) {
 			continue
 		}
 		c.close()
-		wasLost := isLost(err)
-		err = hop.config.mention(stripLost(err))
+		wasLost := remote.IsLost(err)
+		err = hop.config.mention(remote.StripLost(err))
 		if i < len(s.jumps) {
 			err = fmt.Errorf("jump host %s: %w", hop.name, err)
 		}

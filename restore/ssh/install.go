@@ -1,7 +1,6 @@
 package ssh
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -22,6 +21,8 @@ import (
 
 	gossh "golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/remote"
 )
 
 // probeScript is the first command on a host. It prints the user's ID, the platform, whether sudo works (if SUDO is
@@ -227,7 +228,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, name string, siz
 	switch {
 	case !complete:
 		return m, fmt.Errorf("inspect host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
-			h.url, shorten(out))
+			h.url, remote.Shorten(out))
 	case sudo == "yes" && m.uid != "0" && m.sudo != "ok":
 		return m, fmt.Errorf("host %s: user %s may not become root by sudo without a password and a terminal "+
 			"(%s): log in as root, or allow it there with a line such as %q in /etc/sudoers.d%s, or, if etcd belongs "+
@@ -354,34 +355,9 @@ func runCommand(ctx context.Context, client *gossh.Client, command string, in io
 	var exit *gossh.ExitError
 	switch {
 	case errors.As(err, &exit):
-		return nil, fmt.Errorf("it ended with code %d: %s", exit.ExitStatus(), shorten(stderr.Bytes()))
+		return nil, fmt.Errorf("it ended with code %d: %s", exit.ExitStatus(), remote.Shorten(stderr.Bytes()))
 	case err != nil:
 		return nil, &LostError{Host: client.RemoteAddr().String(), Err: err}
 	}
 	return out.Bytes(), nil
-}
-
-// shorten returns the end of a program's output on one line.
-func shorten(b []byte) string {
-	const most = 400
-	b = bytes.TrimSpace(b)
-	if len(b) > most {
-		b = b[len(b)-most:]
-	}
-	return strings.Join(strings.Fields(string(b)), " ")
-}
-
-// skipToGreeting reads the agent's greeting and everything that a login shell prints before it.
-func skipToGreeting(r *bufio.Reader) error {
-	for read := 0; read < 64<<10; {
-		line, err := r.ReadString('\n')
-		read += len(line)
-		if line == greeting {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return errors.New("it prints something else")
 }

@@ -2,23 +2,21 @@ package ssh
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/restore"
 )
 
 // staleAfter is the age from which a partly copied program is one that no coordinator is still copying.
 const staleAfter = time.Hour
-
-// errReplaced reports that a program was removed by its last user just before another one started it.
-var errReplaced = errors.New("the program was removed meanwhile")
 
 // Keep protects the program that a coordinator copied to this host from removal while the coordinator sends heartbeats.
 // Then it removes the program, unless another coordinator uses it, and returns. It runs on the host. When it starts, it
@@ -37,35 +35,14 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, version string) erro
 		return fmt.Errorf("hold %s: %w", self, err)
 	}
 	if now, err := os.Stat(self); err != nil {
-		return errReplaced
+		return remote.ErrReplaced
 	} else if held, err := f.Stat(); err != nil || !os.SameFile(now, held) {
-		return errReplaced
+		return remote.ErrReplaced
 	}
 	removeUnused(filepath.Dir(self), self)
-	if _, err := io.WriteString(out, "\n"+greeting); err != nil {
+	if err := remote.Attend(ctx, in, out, version); err != nil {
 		return err
 	}
-	about := hello{Version: version, OS: runtime.GOOS, Arch: runtime.GOARCH}
-	if err := (&frameWriter{w: out}).writeJSON(frameHello, about); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	heartbeats := make(chan struct{}, 1)
-	go watchHeartbeats(ctx, heartbeats, cancel)
-	go func() {
-		for {
-			if _, _, err := readFrame(in, nil); err != nil {
-				cancel(err)
-				return
-			}
-			select {
-			case heartbeats <- struct{}{}:
-			default:
-			}
-		}
-	}()
-	<-ctx.Done()
 	if filepath.Base(filepath.Dir(self)) != fmt.Sprintf("requorum-%d", os.Getuid()) {
 		return nil // no coordinator copied it here
 	}
@@ -75,6 +52,15 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, version string) erro
 	}
 	return nil
 }
+
+// Serve runs an agent, which is the other end of [Host]: it reads a coordinator's requests from in, executes them on
+// host, and writes the results to out. It returns when in ends or no heartbeat arrives.
+func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, version string) error {
+	return remote.Serve(ctx, in, out, host, version)
+}
+
+// ExitCode returns the exit code of an agent's process for the error of [Keep] or [Serve].
+func ExitCode(err error) int { return remote.ExitCode(err) }
 
 // removeUnused removes the programs in dir that no Keep has locked, except self.
 func removeUnused(dir, self string) {

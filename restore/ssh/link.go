@@ -1,58 +1,44 @@
 package ssh
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"strings"
-	"sync"
-	"time"
 
-	"github.com/klauspost/compress/zstd"
 	gossh "golang.org/x/crypto/ssh"
+
+	"github.com/requorum/requorum/internal/remote"
 )
 
-// endTimeout is how long an agent may take to end after its input was closed.
-const endTimeout = 10 * time.Second
-
 // A link is a connection to a machine on which the program is installed. Its keeper, an agent that runs [Keep], removes
-// the program when the link ends.
+// the program when the link ends. It implements [remote.Transport].
 type link struct {
-	host         *Host
 	chain        *chain
 	installation installation
-	keeper       *agentSession
-	closed       chan struct{} // closed when the connection has ended
-	closeOnce    sync.Once
-
-	mu   sync.Mutex
-	idle []*agentSession // can take another request
+	closed       chan struct{}
 }
 
 // establish connects and installs the program. If another coordinator's keeper removes the program at the same time,
 // establish installs it again.
-func (h *Host) establish(ctx context.Context) (*link, error) {
+func (h *Host) establish(ctx context.Context) (*remote.Link, error) {
 	c, err := connect(ctx, h.settings)
 	if err != nil {
 		return nil, err
 	}
-	l := &link{host: h, chain: c, closed: make(chan struct{})}
+	l := &link{chain: c, closed: make(chan struct{})}
+	agents := h.agents.NewLink(l)
 	go func() {
 		_ = c.client().Wait() // the users of the connection get the reason
 		close(l.closed)
 	}()
 	const attempts = 3
 	for i := 1; ; i++ {
-		if err = l.prepare(ctx); err == nil {
-			return l, nil
+		if err = h.prepare(ctx, l, agents); err == nil {
+			return agents, nil
 		}
 		var installErr *installError
-		if i == attempts || isLost(err) || !errors.Is(err, errReplaced) && !errors.As(err, &installErr) {
+		if i == attempts || remote.IsLost(err) || !errors.Is(err, remote.ErrReplaced) && !errors.As(err, &installErr) {
 			c.close()
 			return nil, err
 		}
@@ -60,14 +46,12 @@ func (h *Host) establish(ctx context.Context) (*link, error) {
 }
 
 // prepare installs the program and starts its keeper.
-func (l *link) prepare(ctx context.Context) (err error) {
-	if l.installation, err = l.host.ensureInstalled(ctx, l.chain.client()); err != nil {
+func (h *Host) prepare(ctx context.Context, l *link, agents *remote.Link) (err error) {
+	if l.installation, err = h.ensureInstalled(ctx, l.chain.client()); err != nil {
 		return err
 	}
-	keep := l.installation
-	keep.sudo = false // the program's file belongs to the login user
-	l.keeper, err = l.newSession(ctx, keep.command("keep"))
-	if err == nil || isLost(err) || errors.Is(err, errReplaced) || ctx.Err() != nil {
+	err = agents.Keep(ctx)
+	if err == nil || remote.IsLost(err) || errors.Is(err, remote.ErrReplaced) || ctx.Err() != nil {
 		return err
 	}
 	// The program does not run there, so no keeper removes it.
@@ -76,399 +60,37 @@ func (l *link) prepare(ctx context.Context) (err error) {
 	return errors.Join(fmt.Errorf("run %s, brought to %s: %w", l.installation.from, l.installation.dir, err), removeErr)
 }
 
-// isClosed reports whether the connection has ended.
-func (l *link) isClosed() bool {
-	select {
-	case <-l.closed:
-		return true
-	default:
-		return false
-	}
-}
-
-// close closes the connection. It first waits for the keeper, which removes the program.
-func (l *link) close() {
-	l.closeOnce.Do(func() {
-		if l.keeper != nil && !l.isClosed() {
-			l.keeper.finish()
-		}
-		l.chain.close()
-	})
-}
-
-// startRequest sends a request, in an idle session or in a new one. The caller reads the result and calls release.
-func (l *link) startRequest(ctx context.Context, req request) (*agentSession, error) {
-	l.mu.Lock()
-	var c *agentSession
-	if n := len(l.idle); n > 0 {
-		c, l.idle = l.idle[n-1], l.idle[:n-1]
-		c.reused = true
-	}
-	l.mu.Unlock()
-	if c == nil {
-		var err error
-		if c, err = l.newSession(ctx, l.installation.command("serve")); err != nil {
-			return nil, err
-		}
-	}
-	c.closeWhenDone(ctx)
-	if err := c.out.writeJSON(frameRequest, req); err != nil {
-		defer c.close()
-		return nil, c.sessionError(err)
-	}
-	return c, nil
-}
-
-// An agentSession is an SSH session in which an agent runs. It sends heartbeats until it is closed. When the context of
-// a request ends, the agent gets endTimeout to end, too.
-type agentSession struct {
-	link         *link
-	session      *gossh.Session
-	in           *bufio.Reader
-	out          *frameWriter
-	stdin        io.Closer
-	stderr       outputTail
-	stopWatching func() bool // undoes closeWhenDone; returns false if the context has ended
-	reused       bool        // the current request is not the first one
-	reusable     bool        // the last request has ended, and all its frames have been read
-	closing      chan struct{}
-	heartbeats   sync.WaitGroup
-	closeOnce    sync.Once
-}
-
-// newSession starts an agent with a command and checks its version.
-func (l *link) newSession(ctx context.Context, command string) (*agentSession, error) {
+// Start implements [remote.Transport].
+func (l *link) Start(command string, stderr io.Writer) (p remote.Process, _ error) {
 	session, err := l.chain.client().NewSession()
 	if err != nil {
-		return nil, &LostError{Host: l.host.url, Err: fmt.Errorf("open a session: %w", err)}
+		return p, fmt.Errorf("open a session: %w", err)
 	}
-	c := &agentSession{link: l, session: session, closing: make(chan struct{})}
-	session.Stderr = &c.stderr
-	stdin, err := session.StdinPipe()
-	if err == nil {
-		var stdout io.Reader
-		stdout, err = session.StdoutPipe()
-		c.stdin, c.out, c.in = stdin, &frameWriter{w: stdin}, bufio.NewReaderSize(stdout, 256<<10)
-	}
-	if err == nil {
-		err = session.Start(command)
-	}
-	if err != nil {
-		_ = session.Close() // nothing was sent
-		return nil, &LostError{Host: l.host.url, Err: fmt.Errorf("run the program: %w", err)}
-	}
-	c.heartbeats.Go(c.sendHeartbeats)
-	c.closeWhenDone(ctx)
-	err = c.handshake()
-	if !c.stopWatching() {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		c.close()
-		return nil, err
-	}
-	return c, nil
-}
-
-// closeWhenDone closes the session when the context of a request ends, unless stopWatching is called before.
-func (c *agentSession) closeWhenDone(ctx context.Context) {
-	c.reusable = false
-	c.stopWatching = context.AfterFunc(ctx, func() {
-		timer := time.AfterFunc(endTimeout, func() { _ = c.session.Close() })
-		defer timer.Stop()
-		c.closeInput() // so the agent cancels the request
-		<-c.closing
-	})
-}
-
-// closeInput closes the agent's input. Then the agent ends.
-func (c *agentSession) closeInput() { c.out.close(c.stdin) }
-
-// release ends a request. It keeps the session for another request if possible, and closes it otherwise.
-func (c *agentSession) release() {
-	if !c.stopWatching() || !c.reusable {
-		c.close()
-		return
-	}
-	c.link.mu.Lock()
-	defer c.link.mu.Unlock()
-	c.link.idle = append(c.link.idle, c)
-}
-
-// sendHeartbeats sends heartbeats until the session is closed.
-func (c *agentSession) sendHeartbeats() {
-	ticker := time.NewTicker(heartbeatInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-c.closing:
-			return
-		case <-ticker.C:
-			if c.out.write(frameHeartbeat, nil) != nil {
-				return // the reader gets an error, too
-			}
+	p.Kill = func() { _ = session.Close() } // it may have ended before
+	p.Wait = func() int {
+		if exit, ok := errors.AsType[*gossh.ExitError](session.Wait()); ok {
+			return exit.ExitStatus()
 		}
-	}
-}
-
-// handshake returns an error if the agent's version is not the expected one.
-func (c *agentSession) handshake() error {
-	if err := skipToGreeting(c.in); err != nil {
-		return c.sessionError(err)
-	}
-	var h hello
-	if err := c.expect(frameHello, &h); err != nil {
-		return err
-	}
-	if want := c.link.host.hosts.opt.Version; h.Version != want {
-		return fmt.Errorf("the program for %s/%s is requorum %s, this one is %s: name one of the same version in "+
-			"ssh.binaries", h.OS, h.Arch, h.Version, want)
-	}
-	return nil
-}
-
-// expect reads the next frame into v. A frame of another kind is an error.
-func (c *agentSession) expect(want frame, v any) error {
-	kind, payload, err := readFrame(c.in, nil)
-	if err != nil {
-		return c.sessionError(err)
-	}
-	if kind != want {
-		return fmt.Errorf("its agent answered with %q where %q was expected", kind, want)
-	}
-	if err := json.Unmarshal(payload, v); err != nil {
-		return fmt.Errorf("read its agent's answer: %w", err)
-	}
-	return nil
-}
-
-// sessionError returns the error of a session that ended during a request, because the connection or the agent ended.
-// err is the error of the read or write that failed.
-func (c *agentSession) sessionError(err error) error {
-	if c.link.isClosed() {
-		return &LostError{Host: c.link.host.url, Err: fmt.Errorf("the connection was lost: %w", err)}
-	}
-	timer := time.AfterFunc(endTimeout, func() { _ = c.session.Close() })
-	defer timer.Stop()
-	c.closeInput()
-	exitErr := c.session.Wait()
-	stderr := c.stderr.String()
-	var exit *gossh.ExitError
-	switch {
-	case errors.As(exitErr, &exit) &&
-		(exit.ExitStatus() == exitReplaced || exit.ExitStatus() == 127 && !strings.Contains(stderr, "sudo")):
-		return fmt.Errorf("%w: %s", errReplaced, stderr)
-	case errors.As(exitErr, &exit) && !c.reused:
-		return fmt.Errorf("its agent ended with code %d: %s", exit.ExitStatus(), stderr)
-	}
-	return &LostError{Host: c.link.host.url, Err: fmt.Errorf("its agent ended: %w %s", err, stderr)}
-}
-
-// exitReplaced is the exit code of a keeper whose program was removed.
-const exitReplaced = 75
-
-// ExitCode returns the exit code of an agent's process for the error of [Keep] or [Serve].
-func ExitCode(err error) int {
-	switch {
-	case err == nil:
 		return 0
-	case errors.Is(err, errReplaced):
-		return exitReplaced
 	}
-	return 1
-}
-
-// readResult reads the result of a request that sends no database.
-func (c *agentSession) readResult(ctx context.Context) (result, error) {
-	var r result
-	if err := c.expect(frameResult, &r); err != nil {
-		return r, err
-	}
-	c.reusable = !r.Canceled
-	return r, r.err(ctx, c.link.host.url)
-}
-
-// err returns the error in a result, or nil.
-func (r result) err(ctx context.Context, host string) error {
-	switch {
-	case r.Canceled && ctx.Err() != nil:
-		return context.Cause(ctx)
-	case r.Canceled:
-		return &LostError{Host: host, Err: errors.New(r.Error)}
-	case r.Host != nil:
-		return r.Host
-	case r.Missing:
-		return fmt.Errorf("%s: %w", r.Error, fs.ErrNotExist)
-	case r.Error != "":
-		return errors.New(r.Error)
-	}
-	return nil
-}
-
-// receiveDatabase writes the database that the agent sends to w, and reads the result of the request.
-func (c *agentSession) receiveDatabase(ctx context.Context, w io.Writer) error {
-	decoder, err := newDecoder()
-	if err != nil {
-		return err
-	}
-	defer decoder.Close()
-	var packed, raw []byte
-	started, complete := false, false
-	for {
-		var kind frame
-		if kind, packed, err = readFrame(c.in, packed); err != nil {
-			err = c.sessionError(err)
-			if started { // not a LostError: a retry would write to w twice
-				err = fmt.Errorf("in the middle of a database: %s", err.Error())
-			}
-			return err
-		}
-		switch kind {
-		case frameData:
-			if raw, err = unpack(decoder, packed, raw); err != nil {
-				return err
-			}
-			started = true
-			if _, err := w.Write(raw); err != nil {
-				return err
-			}
-		case frameEnd:
-			complete = true
-		case frameResult:
-			var r result
-			if err := json.Unmarshal(packed, &r); err != nil {
-				return fmt.Errorf("read its agent's answer: %w", err)
-			}
-			c.reusable = !r.Canceled
-			if err := r.err(ctx, c.link.host.url); err != nil || complete {
-				return err
-			}
-			return errors.New("its agent did not send the end of the database")
-		default:
-			return fmt.Errorf("its agent answered with %q in a database", kind)
-		}
-	}
-}
-
-// unpack returns an unpacked piece. It uses buf if that is large enough.
-func unpack(decoder *zstd.Decoder, packed, buf []byte) ([]byte, error) {
-	raw, err := decoder.DecodeAll(packed, buf[:0])
-	if err != nil {
-		return nil, fmt.Errorf("unpack the database: %w", err)
-	}
-	return raw, nil
-}
-
-// readPart returns the part of the database that the agent already has. needed is false if the agent needs no database;
-// then the request has ended.
-func (c *agentSession) readPart(ctx context.Context) (p part, needed bool, err error) {
-	kind, payload, err := readFrame(c.in, nil)
-	if err != nil {
-		return p, false, c.sessionError(err)
-	}
-	switch kind {
-	case framePart:
-		if err := json.Unmarshal(payload, &p); err != nil {
-			return p, false, fmt.Errorf("read its agent's answer: %w", err)
-		}
-		return p, true, nil
-	case frameResult:
-		var r result
-		if err := json.Unmarshal(payload, &r); err != nil {
-			return p, false, fmt.Errorf("read its agent's answer: %w", err)
-		}
-		c.reusable = !r.Canceled
-		return p, false, r.err(ctx, c.link.host.url)
-	}
-	return p, false, fmt.Errorf("its agent answered with %q", kind)
-}
-
-// sendDatabase sends a database from an offset to its end and waits for the result. If the agent stops before the end,
-// its error is returned.
-func (c *agentSession) sendDatabase(ctx context.Context, a *archive, from int64, sent func(n int64)) error {
-	if err := c.out.writeJSON(frameOffset, part{Size: from}); err != nil {
-		return c.sessionError(err)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan error, 1)
-	go func() {
-		_, err := c.readResult(ctx)
-		results <- err
-		cancel() // the agent reads no more data
-	}()
-	var writeErr error
-	write := func(kind frame, packed []byte) error {
-		writeErr = c.out.write(kind, packed)
-		return writeErr
-	}
-	err := a.send(ctx, from, func(packed []byte) error { return write(frameData, packed) }, sent)
-	if err == nil {
-		err = write(frameEnd, nil)
+	program := l.installation
+	program.sudo = program.sudo && command != "keep" // the program's file belongs to the login user
+	session.Stderr = stderr
+	if p.In, err = session.StdinPipe(); err == nil {
+		p.Out, err = session.StdoutPipe()
 	}
 	if err == nil {
-		outcome := <-results
-		c.reusable = outcome == nil // after an error there may be pieces that the agent has not read
-		return outcome
+		err = session.Start(program.command(command))
 	}
-	defer func() { c.reusable = false }()
-	localError := writeErr == nil && ctx.Err() == nil // the error is neither the agent's nor the connection's
-	c.closeInput()
-	timer := time.AfterFunc(endTimeout, func() { _ = c.session.Close() })
-	defer timer.Stop()
-	outcome := <-results
-	if localError {
-		return err
+	if err != nil {
+		p.Kill()
+		return p, fmt.Errorf("run the program: %w", err)
 	}
-	return outcome
+	return p, nil
 }
 
-// finish ends the agent and waits for its end.
-func (c *agentSession) finish() {
-	c.closeInput()
-	done := make(chan struct{})
-	go func() {
-		_ = c.session.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-c.link.closed:
-	case <-time.After(endTimeout):
-	}
-	c.close()
-}
+// Done implements [remote.Transport].
+func (l *link) Done() <-chan struct{} { return l.closed }
 
-// close closes the session and waits for its goroutine.
-func (c *agentSession) close() {
-	c.closeOnce.Do(func() {
-		close(c.closing)
-		_ = c.session.Close() // it may have ended before
-		c.heartbeats.Wait()
-	})
-}
-
-// An outputTail keeps the end of a program's error output.
-type outputTail struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (w *outputTail) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.buf.Len() > 64<<10 {
-		w.buf.Reset()
-	}
-	return w.buf.Write(b)
-}
-
-// String returns the end of the output on one line.
-func (w *outputTail) String() string { return shorten([]byte(w.text())) }
-
-// text returns all lines that are kept.
-func (w *outputTail) text() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.buf.String()
-}
+// Close implements [remote.Transport].
+func (l *link) Close() { l.chain.close() }

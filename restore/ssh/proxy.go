@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 	"unicode"
+
+	"github.com/requorum/requorum/internal/remote"
 )
 
 // expandProxy expands the tokens that ssh_config(5) allows in ProxyCommand and ProxyJump. It refuses a name that has a
@@ -57,7 +59,7 @@ type proxyConn struct {
 	in      io.WriteCloser
 	out     io.ReadCloser
 	stderr  io.Closer
-	errors  outputTail
+	errors  remote.Tail
 	logged  chan struct{} // closed when errors is complete
 	state   string        // how the program ended, set before ended is closed
 	ended   chan struct{} // closed when the program has ended
@@ -179,12 +181,12 @@ func (p *proxyConn) explain(err error) error {
 // consequence in the next.
 func (p *proxyConn) lastLines() string {
 	var lines []string
-	for line := range strings.Lines(p.errors.text()) {
+	for line := range strings.Lines(p.errors.Text()) {
 		if line = strings.TrimSpace(line); line != "" {
 			lines = append(lines, line)
 		}
 	}
-	return shorten([]byte(strings.Join(lines[max(0, len(lines)-2):], "; ")))
+	return remote.Shorten([]byte(strings.Join(lines[max(0, len(lines)-2):], "; ")))
 }
 
 // The addresses are unknown: only the program has them.

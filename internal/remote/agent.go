@@ -1,4 +1,4 @@
-package ssh
+package remote
 
 import (
 	"bufio"
@@ -36,10 +36,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a := &agent{host: host, out: &frameWriter{w: out}, jobs: make(chan *job), heartbeats: make(chan struct{}, 1)}
-	if _, err := io.WriteString(out, "\n"+greeting); err != nil {
-		return err
-	}
-	if err := a.out.writeJSON(frameHello, hello{Version: version, OS: runtime.GOOS, Arch: runtime.GOARCH}); err != nil {
+	if err := greet(a.out, version); err != nil {
 		return err
 	}
 	go func() { cancel(a.readRequests(ctx, bufio.NewReaderSize(in, 256<<10))) }() // returns when in or the process ends
@@ -59,6 +56,39 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, 
 			return nil
 		}
 	}
+}
+
+// greet writes the beginning of an agent's output.
+func greet(out *frameWriter, version string) error {
+	if _, err := io.WriteString(out.w, "\n"+greeting); err != nil {
+		return err
+	}
+	return out.writeJSON(frameHello, hello{Version: version, OS: runtime.GOOS, Arch: runtime.GOARCH})
+}
+
+// Attend is the other end of [Link.Keep]. It returns when the coordinator is gone.
+func Attend(ctx context.Context, in io.Reader, out io.Writer, version string) error {
+	if err := greet(&frameWriter{w: out}, version); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	heartbeats := make(chan struct{}, 1)
+	go watchHeartbeats(ctx, heartbeats, cancel)
+	go func() {
+		for {
+			if _, _, err := readFrame(in, nil); err != nil {
+				cancel(err)
+				return
+			}
+			select {
+			case heartbeats <- struct{}{}:
+			default:
+			}
+		}
+	}()
+	<-ctx.Done()
+	return nil
 }
 
 // watchHeartbeats calls cancel when no heartbeat arrives for heartbeatTimeout.

@@ -1,4 +1,4 @@
-package ssh
+package remote
 
 import (
 	"encoding/binary"

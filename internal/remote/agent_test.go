@@ -1,4 +1,4 @@
-package ssh
+package remote
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 
 // waitingHost is a host whose Apply returns when its context ends.
 type waitingHost struct {
-	fakeHost
+	restore.Host
 	started chan struct{}
 	ended   chan error
 }
