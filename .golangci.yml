@@ -110,6 +110,7 @@ linters:
           files: ["${base-path}/restore/*.go", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/podstate$
             - github.com/requorum/requorum/internal/files$
             - github.com/requorum/requorum/internal/kube$
             - github.com/requorum/requorum/internal/kubeadm$
@@ -141,6 +142,8 @@ linters:
           files: ["${base-path}/restore/*/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/podstate$
+            - github.com/requorum/requorum/internal/remote$
             - github.com/requorum/requorum/internal/files$
             - github.com/requorum/requorum/internal/kube$
             - github.com/requorum/requorum/internal/kubeadm$
@@ -154,7 +157,6 @@ linters:
             - github.com/requorum/requorum/internal/dbfile$
             - go.yaml.in/yaml
             - golang.org/x/crypto/ssh
-            - github.com/klauspost/compress/zstd
             - github.com/requorum/requorum/internal/clock$
             - github.com/requorum/requorum/internal/disk$
         storage:
@@ -319,6 +321,8 @@ linters:
           files: ["${base-path}/internal/config/**", "!$test"]
           allow:
             - $gostd
+            - github.com/requorum/requorum/internal/kubeapi$
+            - github.com/requorum/requorum/internal/statefulset$
             - github.com/requorum/requorum/internal/files$
             - github.com/requorum/requorum/internal/trust$
             - github.com/requorum/requorum/drills$
@@ -629,9 +633,37 @@ linters:
           files: ["${base-path}/internal/kubeapi/**", "!$test"]
           allow:
             - $gostd
+            - k8s.io/klog
+            - k8s.io/streaming
             - k8s.io/api
             - k8s.io/client-go
             - go.yaml.in/yaml/v2
+        podstate:
+          list-mode: strict
+          files: ["${base-path}/internal/podstate/**", "!$test"]
+          allow:
+            - $gostd
+        remote:
+          list-mode: strict
+          files: ["${base-path}/internal/remote/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/internal/clock$
+            - golang.org/x/sys/unix
+            - github.com/klauspost/compress/zstd
+        statefulset:
+          list-mode: strict
+          files: ["${base-path}/internal/statefulset/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/requorum/requorum/restore$
+            - github.com/requorum/requorum/internal/clock$
+            - github.com/requorum/requorum/internal/disk$
+            - github.com/requorum/requorum/internal/etcdflags$
+            - github.com/requorum/requorum/internal/kubeapi$
+            - github.com/requorum/requorum/internal/podstate$
+            - github.com/requorum/requorum/internal/remote$
         objects:
           list-mode: strict
           files: ["${base-path}/internal/objects/**", "!$test"]

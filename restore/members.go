@@ -12,13 +12,14 @@ import (
 	"unicode"
 
 	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/podstate"
 	"github.com/requorum/requorum/internal/setting"
 )
 
 // A Member is one place where a restore builds a member.
 type Member struct {
 	Name      string  `json:"name"`
-	Host      string  `json:"host"` // as configured: HostLocal, or ssh://…
+	Host      string  `json:"host"` // as configured: HostLocal, ssh://… or pod://…
 	PeerURL   string  `json:"peer_url"`
 	ClientURL string  `json:"client_url"`
 	DataDir   string  `json:"data_dir"`
@@ -57,6 +58,8 @@ type Service struct {
 	Allow   string `json:"allow,omitempty"`
 	// Timeout bounds each command; 0 means [DefaultCommandTimeout].
 	Timeout time.Duration `json:"timeout,omitempty"`
+	// Pod is set by the host of a member in a StatefulSet, which has none of the other fields, for one request.
+	Pod *podstate.Pod `json:"pod,omitempty"`
 }
 
 // DefaultCommandTimeout bounds a service command that has no timeout of its own.
@@ -82,7 +85,9 @@ func CheckMembers(s setting.Section, key string, members []Member) {
 	}
 	for i, m := range members {
 		m.check(s, at(i))
-		m.Service.check(s, at(i)+".service")
+		if !strings.HasPrefix(m.Host, podstate.Scheme) {
+			m.Service.check(s, at(i)+".service")
+		}
 		for j, other := range members[:i] {
 			if m.Host == other.Host {
 				checkDirs(s, at(i), at(j), m, other)

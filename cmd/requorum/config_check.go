@@ -46,6 +46,10 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 			PrepareHosts: func() error { return a.prepareHosts(cfg, nil) },
 			Cluster: func(cl *config.Cluster) configcheck.Cluster {
 				t := &target{app: a, cfg: cfg, cluster: cl}
+				if !offline && t.withPods().noPods != nil {
+					a.printNote("warning: %s cannot be restored from here: %v", cl.Name, t.noPods)
+				}
+				*cl = *t.cluster // so that its pods are checked
 				return configcheck.Cluster{Target: t.checkTarget(), ProbeDrills: t.probeDrills,
 					Host: func(m config.Member) (restore.Host, error) { return t.host(m, nil) }}
 			},

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"errors"
 	"slices"
 	"sync"
 
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/statefulset"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -13,6 +16,9 @@ import (
 
 // host returns the host on which a member runs.
 func (t *target) host(m config.Member, reporter *progress.Reporter) (restore.Host, error) {
+	if s := t.cluster.StatefulSet; s != nil {
+		return t.podHost(s.Open(), m, reporter), nil
+	}
 	if m.Host.Local() {
 		return local.Among(config.Restored(t.cluster.Members)), nil
 	}
@@ -24,6 +30,39 @@ func (t *target) host(m config.Member, reporter *progress.Reporter) (restore.Hos
 		return nil, usage("member %s of cluster %s: %v", m.Name, t.cluster.Name, err)
 	}
 	return h, nil
+}
+
+// pods are the StatefulSets in which this process may have started helpers.
+type pods struct {
+	mu   sync.Mutex
+	sets map[*statefulset.Set]*remote.Pool
+}
+
+func (t *target) podHost(set *statefulset.Set, m config.Member, reporter *progress.Reporter) restore.Host {
+	p := &t.tunnels.pods
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sets == nil {
+		p.sets = map[*statefulset.Set]*remote.Pool{}
+	}
+	if p.sets[set] == nil {
+		p.sets[set] = &remote.Pool{Version: version, Setting: "statefulset.image", SpoolDir: string(t.cfg.SpoolDir),
+			Dead: local.Dead, Log: t.log()}
+		if reporter != nil {
+			p.sets[set].Progress = reporter
+		}
+	}
+	return set.Host(string(m.Host), p.sets[set])
+}
+
+func (p *pods) close() (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for set, pool := range p.sets {
+		err = errors.Join(err, set.Close(), pool.Close())
+	}
+	p.sets = nil
+	return err
 }
 
 // hosts returns the hosts of all members. ssh(1) evaluates their settings at the same time. It opens no connection.
@@ -77,6 +116,7 @@ type tunnels struct {
 	mu        sync.Mutex
 	of        map[*config.Config]*ssh.Tunnel
 	sshConfig ssh.ConfigCache // for restores, too
+	pods      pods
 }
 
 // sshTunnel returns the tunnel for the target's configuration. It opens no connection.
@@ -105,6 +145,9 @@ func (ts *tunnels) close() {
 // disconnectHosts ends the SSH connections. The hosts then remove the program that requorum copied there.
 func (a *app) disconnectHosts() {
 	a.tunnels.close()
+	if err := a.tunnels.pods.close(); err != nil {
+		a.log().Warn("remove the helper pods", "error", err)
+	}
 	if a.ssh == nil {
 		return
 	}

@@ -6,14 +6,16 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/statefulset"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
-// newHostAgentCommand returns the hidden command that requorum runs on hosts over SSH.
+// newHostAgentCommand returns the hidden command that requorum runs on hosts over SSH, and in pods.
 func newHostAgentCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:    "host-agent",
@@ -21,7 +23,21 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		Hidden: true,
 	}
 	groupCommand(cmd)
-	cmd.AddCommand(
+	var idle time.Duration
+	wait := &cobra.Command{
+		Use:   "wait",
+		Short: "Keep a pod running while other commands run in it",
+		Args:  a.exactArgs(),
+		Run:   func(cmd *cobra.Command, _ []string) { statefulset.Wait(cmd.Context(), idle) },
+	}
+	wait.Flags().DurationVar(&idle, "idle", time.Minute, "end after this `DURATION` without another process")
+	cmd.AddCommand(wait,
+		&cobra.Command{
+			Use:   "install FILE",
+			Short: "Copy this program, for a helper pod",
+			Args:  a.exactArgs("FILE"),
+			RunE:  func(_ *cobra.Command, args []string) error { return statefulset.Install(args[0]) },
+		},
 		&cobra.Command{
 			Use:   "serve",
 			Short: "Carry out one request that comes on stdin",

@@ -24,10 +24,11 @@ import (
 type initFlags struct {
 	sourceFlags
 	encrypt, unencrypted bool
+	pods                 *config.StatefulSet
 }
 
 func newInitCommand(a *app) *cobra.Command {
-	var f initFlags
+	f := initFlags{pods: &config.StatefulSet{}}
 	cmd := &cobra.Command{
 		Use:   "init [CLUSTER]",
 		Short: "Write the configuration for the etcd here, and take the first backup",
@@ -40,6 +41,7 @@ the next steps. Backups are signed with a new key, requorum-signing.key.
 It overwrites no file, and changes nothing in etcd. The cluster is called etcd unless you give another name.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
+  requorum init dcs --statefulset apisix/etcd --image registry.example/requorum:1
   requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,6 +61,7 @@ It overwrites no file, and changes nothing in etcd. The cluster is called etcd u
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
 	flags.BoolVar(&f.encrypt, "encrypt", false, "create a key, requorum.key, and encrypt backups with it")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
+	f.addStatefulSet(cmd)
 	return cmd
 }
 
@@ -84,7 +87,14 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	if err := errors.Join(a.readEtcdctl(&f.sourceFlags, name), f.completeURLs()); err != nil {
 		return err
 	}
-	found, err := a.inspectCluster(ctx, f.configFlags(name))
+	undo, err := a.readStatefulSet(ctx, &f)
+	defer undo()
+	if err != nil {
+		return err
+	}
+	asked := f.configFlags(name)
+	asked.StatefulSet = f.pods
+	found, err := a.inspectCluster(ctx, asked)
 	if err != nil {
 		return err
 	}

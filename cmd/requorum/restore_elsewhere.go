@@ -42,7 +42,8 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 		}
 		f.elsewhere.Flags = append(f.elsewhere.Flags, printed.Command("--members", file))
 	}
-	return &target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}, nil
+	other := (&target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
+	return other, other.noPods
 }
 
 // memberHosts returns the members of the cluster with their hosts. It opens no connection.

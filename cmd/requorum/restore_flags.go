@@ -112,8 +112,8 @@ func (t *target) validateRestore(f restoreFlags) error {
 
 // refuseWithoutMembers returns an error if the configuration does not have the members of the cluster.
 func (t *target) refuseWithoutMembers() error {
-	if t.restorable() {
-		return nil
+	if t.restorable() || t.noPods != nil {
+		return t.noPods
 	}
 	return usage("cluster %s has no members in the configuration: a restore must know where to rebuild them; add "+
 		"clusters.%[1]s.members, or complete those that requorum init has written as a comment", t.cluster.Name)

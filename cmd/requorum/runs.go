@@ -103,7 +103,7 @@ func (t *target) runs(ctx context.Context, from time.Time, last int) (clusterRun
 // unfinishedRun returns the restore that the hosts remember as unfinished, or nil.
 func (t *target) unfinishedRun(ctx context.Context) (*restore.HostRun, error) {
 	if !t.restorable() {
-		return nil, nil
+		return nil, t.noPods
 	}
 	r, err := t.restorer(ctx, restoreFlags{})
 	if err != nil {

@@ -33,6 +33,7 @@ type target struct {
 	// That are open already, by name, for several targets; nil: each repository opens its own.
 	stores map[string]storage.Store
 	urls   []string // of the stores, where flags describe the cluster; nil: a configuration does
+	noPods error    // why the members of a StatefulSet are unknown
 
 	identity *seal.IdentityFile // if it was read already
 	progress restore.Progress   // of restores, if it is not the reporter
@@ -75,7 +76,13 @@ func (a *app) targetIn(cfg *config.Config, name string) (*target, error) {
 	if err != nil {
 		return nil, usage("%v", err)
 	}
-	return &target{app: a, cfg: cfg, cluster: cl}, nil
+	return (&target{app: a, cfg: cfg, cluster: cl}).withPods(), nil
+}
+
+// withPods adds the members of a StatefulSet. Backups work without them.
+func (t *target) withPods() *target {
+	t.cluster, t.noPods = t.cluster.WithPods(context.Background()) // which has a short limit
+	return t
 }
 
 // waitWhileBusy returns a context in which a busy store is asked again for as long as a scheduled run may take. A

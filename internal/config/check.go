@@ -126,6 +126,7 @@ func (k *checker) cluster(key string, cl *Cluster) {
 			"write more than any run takes, such as 7d")
 	}
 	k.members(key+".members", cl.Members)
+	k.statefulSet(key, cl)
 	k.agents(key, cl)
 	k.Private(key+".identity_file", cl.IdentityFile)
 	k.Private(key+".signing_key_file", cl.SigningKey)

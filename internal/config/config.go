@@ -53,28 +53,29 @@ type Cluster struct {
 	Name string `yaml:"-"`
 
 	Connection    `yaml:",inline"`
-	Stores        []string    `yaml:"stores" required:"true"`
-	Path          string      `yaml:"path" default:"(the cluster's name)"`
-	Recipients    []Recipient `yaml:"recipients"`
-	IdentityFile  File        `yaml:"identity_file"`
-	Files         []HostPath  `yaml:"files"`
-	SigningKey    File        `yaml:"signing_key_file"`
-	Signers       []Signer    `yaml:"signers"`
-	Schedules     Schedules   `yaml:"schedules"`
-	Snapshot      Snapshot    `yaml:"snapshot"`
-	Capture       Duration    `yaml:"capture"`
-	Retention     *Retention  `yaml:"retention"`
-	SweepAfter    Duration    `yaml:"sweep_after" default:"7d"`
-	Objectives    Objectives  `yaml:"objectives"`
-	Thresholds    Thresholds  `yaml:"thresholds"`
-	Heartbeat     *SecretURL  `yaml:"heartbeat"`
-	KeepLeased    []KeyPrefix `yaml:"keep_leased" default:"[/registry/events/]"`
-	LiveDrills    Permission  `yaml:"live_drills" default:"refused"`
-	DrillSigning  File        `yaml:"drill_signing_key_file"`
-	EtcdBinary    File        `yaml:"etcd_binary" default:"(embedded)"`
-	TargetVersion Version     `yaml:"target_version" default:"(as found)"`
-	Members       []Member    `yaml:"members"`
-	Agents        []Agent     `yaml:"agents"`
+	Stores        []string     `yaml:"stores" required:"true"`
+	Path          string       `yaml:"path" default:"(the cluster's name)"`
+	Recipients    []Recipient  `yaml:"recipients"`
+	IdentityFile  File         `yaml:"identity_file"`
+	Files         []HostPath   `yaml:"files"`
+	SigningKey    File         `yaml:"signing_key_file"`
+	Signers       []Signer     `yaml:"signers"`
+	Schedules     Schedules    `yaml:"schedules"`
+	Snapshot      Snapshot     `yaml:"snapshot"`
+	Capture       Duration     `yaml:"capture"`
+	Retention     *Retention   `yaml:"retention"`
+	SweepAfter    Duration     `yaml:"sweep_after" default:"7d"`
+	Objectives    Objectives   `yaml:"objectives"`
+	Thresholds    Thresholds   `yaml:"thresholds"`
+	Heartbeat     *SecretURL   `yaml:"heartbeat"`
+	KeepLeased    []KeyPrefix  `yaml:"keep_leased" default:"[/registry/events/]"`
+	LiveDrills    Permission   `yaml:"live_drills" default:"refused"`
+	DrillSigning  File         `yaml:"drill_signing_key_file"`
+	EtcdBinary    File         `yaml:"etcd_binary" default:"(embedded)"`
+	TargetVersion Version      `yaml:"target_version" default:"(as found)"`
+	Members       []Member     `yaml:"members"`
+	StatefulSet   *StatefulSet `yaml:"statefulset"`
+	Agents        []Agent      `yaml:"agents"`
 }
 
 // Schedules are the times at which serve does something by itself.

@@ -15,6 +15,9 @@ type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 // EtcdDialer returns the dialer for etcd. It connects directly or, if a member is behind jump hosts, from the member's
 // own machine.
 func (c *Cluster) EtcdDialer(through *ssh.Tunnel) Dialer {
+	if c.StatefulSet != nil {
+		return c.StatefulSet.Open().Dial
+	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		for _, m := range c.Members {
 			if u, err := url.Parse(string(m.ClientURL)); err == nil && !m.Host.Local() && u.Host == addr {
@@ -32,7 +35,7 @@ func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
 	shared := map[string][]string{} // by the names of machines
 	for _, m := range c.Members {
 		host := string(m.Host)
-		if m.Host.Local() || !through.Leads(host) {
+		if m.Host.Local() || c.StatefulSet != nil || !through.Leads(host) {
 			continue
 		}
 		if !slices.Contains(hosts, host) {
@@ -61,7 +64,7 @@ func (c *Cluster) AgentDialer(through *ssh.Tunnel) Dialer {
 func (c *Cluster) PodDialer(through *ssh.Tunnel) Dialer {
 	var hosts []string
 	for _, m := range c.Members {
-		if m.Host.Local() {
+		if m.Host.Local() || c.StatefulSet != nil {
 			return nil
 		}
 		hosts = append(hosts, string(m.Host))

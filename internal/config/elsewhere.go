@@ -22,7 +22,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 		case file != "":
 			return nil, fmt.Errorf("--as %s: that cluster is configured, with members of its own: leave --members "+
 				"away, or choose another name", name)
-		case len(configured.Members) == 0:
+		case len(configured.Members) == 0 && configured.StatefulSet == nil:
 			return nil, fmt.Errorf("--as %s: that cluster has no members in the configuration", name)
 		}
 		return configured, nil
@@ -45,6 +45,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 	}
 	to := *of
 	to.Name, to.Path, to.Members, to.Agents, to.Endpoints, to.Files = name, name, members, nil, nil, nil
+	to.StatefulSet = nil
 	for _, m := range members {
 		to.Endpoints = append(to.Endpoints, m.ClientURL)
 	}

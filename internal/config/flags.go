@@ -29,6 +29,7 @@ type Flags struct {
 	IdentityFile    string
 	SpoolDir        string // default as in a file for root, else in the user's cache directory
 	AllowTmpfsSpool bool
+	StatefulSet     *StatefulSet
 }
 
 // CommandLine is the name of the file in a configuration from [FromFlags].
@@ -68,6 +69,7 @@ func FromFlags(f Flags) (*Config, error) {
 	r := &reader{file: CommandLine, dir: dir, lookup: func(string) (string, bool) { return "", false }}
 	c, err := decode(r, root)
 	if err == nil {
+		c.Clusters[f.Cluster].StatefulSet = f.StatefulSet
 		return c, nil
 	}
 	problems, _ = errors.AsType[Problems](err)

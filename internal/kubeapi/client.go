@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"path"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 )
 
 // A Login is kubectl's --kubeconfig and --context. Empty values have kubectl's defaults.
@@ -37,14 +40,24 @@ func (l Login) Namespace() (string, error) {
 	return cmp.Or(namespace, "default"), nil
 }
 
+// CurrentContext returns the context that the login uses, or "" inside a cluster.
+func (l Login) CurrentContext() string {
+	raw, _ := l.load().RawConfig() // Connect reports the error
+	return cmp.Or(l.Context, raw.CurrentContext)
+}
+
 // A Client sends requests to an API server. It is safe for concurrent use.
 type Client struct {
 	config *rest.Config
 	rest   *rest.RESTClient
 }
 
+// quiet ends the log of the library, which reports the end of each stream as an error.
+var quiet = sync.OnceFunc(func() { klog.SetSlogLogger(slog.New(slog.DiscardHandler)) })
+
 // Connect returns a client. Nothing is sent yet.
 func (l Login) Connect() (*Client, error) {
+	quiet()
 	config, err := l.load().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("no kubeconfig names an API server: give --kubeconfig, or set KUBECONFIG")
@@ -92,6 +105,16 @@ func (c *Client) Create(ctx context.Context, path string, o Object) (Object, err
 // Patch applies a JSON merge patch. With metadata.resourceVersion or uid in it, it applies only to that object.
 func (c *Client) Patch(ctx context.Context, path string, patch Object) (Object, error) {
 	return send(ctx, c.rest.Patch(types.MergePatchType), path, patch)
+}
+
+// Delete deletes the object at a path if it has a uid. It is no error if there is none.
+func (c *Client) Delete(ctx context.Context, path, uid string) error {
+	options := Object{}.Set(uid, "preconditions", "uid")
+	_, err := send(ctx, c.rest.Delete().SetHeader("Content-Type", "application/json"), path, options)
+	if Code(err) == http.StatusNotFound {
+		return nil
+	}
+	return err
 }
 
 func send(ctx context.Context, r *rest.Request, path string, body Object) (Object, error) {

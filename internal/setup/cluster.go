@@ -68,7 +68,8 @@ type foundScope struct {
 }
 
 func (c *Cluster) complete() bool {
-	return c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
+	return c.reached.StatefulSet != nil ||
+		c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
 }
 
 // checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
@@ -162,6 +163,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if f.StatefulSet != nil {
+		return found, nil
 	}
 	endsWithServer := func(file config.File) bool { return strings.HasPrefix(string(file), "/proc/") }
 	if tls := found.reached.TLS; slices.ContainsFunc([]config.File{tls.CA, tls.Cert, tls.Key}, endsWithServer) {

@@ -43,7 +43,7 @@ func (d Draft) Text() string {
 	switch {
 	case !d.Complete():
 		line("    endpoints: %s", inlineList(d.allEndpoints()))
-	case !d.reachedAsListed():
+	case !d.reachedAsListed() || d.found.reached.StatefulSet != nil:
 		line("    endpoints: %s", inlineList(d.Endpoints))
 	}
 	if tls := inlineMap("ca", absolute(d.TLS.CA), "cert", absolute(d.TLS.Cert), "key", absolute(d.TLS.Key),
@@ -133,6 +133,19 @@ func (m foundMember) isAt(endpoint string) bool { return findURL(m.ClientURLs, e
 // writeMembers writes the members. If something about them is unknown, all are a comment, because a restore rebuilds
 // exactly those that are listed.
 func (d Draft) writeMembers(line func(string, ...any)) {
+	if s := d.found.reached.StatefulSet; s != nil {
+		line("    statefulset:\n      name: %s\n      image: %s # of this version of requorum, for the pods of a restore",
+			setting.Scalar(s.Name), setting.Scalar(s.Image))
+		for _, key := range [][2]string{{"kubeconfig", absolute(s.Kubeconfig)}, {"context", s.Context}} {
+			if key[1] != "" {
+				line("      %s: %s", key[0], setting.Scalar(key[1]))
+			}
+		}
+		if len(s.Flags) > 0 {
+			line("      flags: %s", inlineList(s.Flags))
+		}
+		return
+	}
 	comment := ""
 	if !d.Complete() {
 		what := "init could not see all of them: replace each ?"

@@ -285,7 +285,8 @@ func (p *Plan) keep(s *Step) {
 		if s.Dir == objects.Secrets {
 			s.Note += " --show-secrets"
 		}
-		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") || s.Dir == objects.Accounts {
+		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") ||
+			s.Dir == objects.Accounts {
 			s.Note, s.Problem = "", s.Note+"; to get that back, delete the new one and repeat this"
 		}
 	}

@@ -21,13 +21,18 @@ import (
 const askTimeout = 4 * time.Second
 
 // askQuorum asks the member's running etcd whether it has a quorum, at its listen addresses and with its own
-// certificates, which only this host has. It returns nil if no etcd runs.
+// certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet reports that.
 func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *restore.HostAnswer {
+	if pod := p.member.Service.Pod; pod != nil && pod.Active && !pod.Runs {
+		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: "no etcd runs in " + pod.Status}
+	}
 	if len(running) == 0 {
 		return nil
 	}
 	flags, user := p.readProcessFlags(ctx, running)
-	if flags == nil {
+	if s, ok := p.service().(sharedPod); ok {
+		flags, user = s.listeners(ctx)
+	} else if flags == nil {
 		flags = &restore.Flags{}
 	}
 	urls := localURLs(flags.ListenClient)

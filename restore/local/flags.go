@@ -34,6 +34,9 @@ func (p *memberDirs) isUserOf(ctx context.Context, proc process) bool {
 
 // readProcessFlags returns the settings of the member's running etcd and its account, or nil.
 func (p *memberDirs) readProcessFlags(ctx context.Context, running []restore.Process) (*restore.Flags, account) {
+	if p.member.Service.Pod != nil { // its processes cannot be seen
+		return nil, account{}
+	}
 	for _, found := range running {
 		proc, ok := readProcess(found.PID, func(proc process) bool { return p.isUserOf(ctx, proc) })
 		if !ok {

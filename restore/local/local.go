@@ -14,7 +14,8 @@
 //	D.before-RUN               the old one after it
 //
 // A data dir that is a mount point, or that has other files than the member's, keeps its place: D/member is exchanged
-// inside it. A WAL dir outside what is exchanged has its own .staged-RUN and .before-RUN beside it.
+// inside it. A WAL dir outside what is exchanged has its own .staged-RUN and .before-RUN beside it. In a pod
+// whose volume is D, the state is in D/.requorum.
 package local
 
 import (

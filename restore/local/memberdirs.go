@@ -37,6 +37,11 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 		return nil, fmt.Errorf("%s: data_dir %s: %w", m.Name, m.DataDir, err)
 	}
 	p.state = p.data + ".requorum"
+	if m.Service.Pod != nil {
+		if whole, _ := isMountPoint(p.data); whole { // nothing else in a pod lasts
+			p.state = filepath.Join(p.data, podState)
+		}
+	}
 	if info, err := os.Lstat(p.state); err == nil && os.Geteuid() == 0 && (ownerOfFile(info).uid != 0 || !info.IsDir()) {
 		return nil, fmt.Errorf("%s: %s is no directory of root, so user %d decides what a restore finds there: run "+
 			"requorum as this user, or remove it if no restore is unfinished", m.Name, p.state, ownerOfFile(info).uid)
@@ -83,7 +88,8 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 		return nil, nil // the checks report what is wrong with it
 	}
 	for _, e := range entries {
-		if e.Name() != "member" && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
+		isOwn := p.member.Service.Pod != nil && slices.Contains([]string{podState, idFile, joinFile}, e.Name())
+		if e.Name() != "member" && !isOwn && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
 			others = append(others, e)
 		}
 	}

@@ -57,6 +57,9 @@ func (p *memberDirs) findUse(ctx context.Context) (placeUse, error) {
 
 // findProcesses asks the process table and the ports.
 func (p *memberDirs) findProcesses(ctx context.Context) (u placeUse, err error) {
+	if s, ok := p.service().(sharedPod); ok {
+		return placeUse{processes: s.processes()}, nil
+	}
 	if u.processes, err = p.processes(); err != nil {
 		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
 	}

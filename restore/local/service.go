@@ -77,6 +77,8 @@ func (p *memberDirs) service() service {
 	switch {
 	case p.child != nil:
 		return child{p, p.child}
+	case s.Pod != nil:
+		return sharedPod{p, s.Pod}
 	case s.Systemd != "":
 		return systemd{p, unitName(s.Systemd)}
 	case s.StaticPod != "":

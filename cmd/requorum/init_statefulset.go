@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/kubeapi"
+	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/statefulset"
+)
+
+func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.pods.Name, "statefulset", "", "the members are the pods of the StatefulSet `NAMESPACE/NAME`")
+	flags.StringVar(&f.pods.Image, "image", "requorum:latest", "with --statefulset: `IMAGE` of this requorum")
+	flags.StringVar((*string)(&f.pods.Kubeconfig), "kubeconfig", "", "with --statefulset: `FILE`, as for kubectl")
+	flags.StringVar(&f.pods.Context, "context", "", "with --statefulset: `NAME`, as for kubectl")
+	flags.StringArrayVar(&f.pods.Flags, "etcd-flag", nil,
+		"with --statefulset: a `FLAG` of etcd that its template does not show; may be repeated")
+}
+
+// readStatefulSet adds the endpoints and the credentials of the pods to the flags. It writes the certificates beside
+// the configuration; undo removes them unless that was written, too.
+func (a *app) readStatefulSet(ctx context.Context, f *initFlags) (undo func(), err error) {
+	var written []string
+	undo = func() {
+		if _, err := os.Stat(a.configFile); err != nil {
+			for _, path := range written {
+				_ = os.Remove(path) // the next init names what is left
+			}
+		}
+	}
+	pods := f.pods
+	if pods.Name == "" {
+		f.pods = nil
+		return undo, nil
+	}
+	login := kubeapi.Login{Kubeconfig: string(pods.Kubeconfig), Context: pods.Context}
+	if !strings.Contains(pods.Name, "/") {
+		namespace, err := login.Namespace()
+		if err != nil {
+			return undo, err
+		}
+		pods.Name = namespace + "/" + pods.Name
+	}
+	pods.Context = login.CurrentContext() // so that a later change of it leads no restore to another cluster
+	members, err := pods.Open().Members(ctx)
+	if err != nil {
+		return undo, err
+	}
+	f.endpoints = nil
+	for _, m := range members {
+		f.endpoints = append(f.endpoints, m.ClientURL)
+	}
+	var found statefulset.Credentials
+	if f.ca+f.crt+f.username == "" {
+		if found, err = pods.Open().Credentials(ctx); err != nil {
+			return undo, err
+		}
+	}
+	if len(found.RootPassword) > 0 {
+		f.username, f.password = "root", strings.TrimSuffix(string(found.RootPassword), "\n")
+	}
+	for _, file := range []struct {
+		flag *string
+		name string
+		data []byte
+	}{{&f.ca, "ca.crt", found.CA}, {&f.crt, "tls.crt", found.Cert}, {&f.key, "tls.key", found.Key}} {
+		if len(file.data) == 0 {
+			continue
+		}
+		*file.flag = filepath.Join(filepath.Dir(a.configFile), "requorum-etcd-"+file.name)
+		if err := refuseExisting(*file.flag, "to use it again, give --ca, --cert and --key"); err != nil {
+			return undo, err
+		}
+		if err := owner.WriteNew(*file.flag, file.data); err != nil {
+			return undo, err
+		}
+		written = append(written, *file.flag)
+	}
+	return undo, nil
+}

@@ -1,0 +1,106 @@
+package local
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/podstate"
+	"github.com/requorum/requorum/restore"
+)
+
+// Files of the start scripts of charts. They describe the member that the data dir had before.
+const (
+	idFile      = "member_id"
+	joinFile    = "new_member_envs"
+	removalFile = "member_removal.log" // beside the data dir; the script deletes the data of a member that it names
+	// podState is the state directory inside a data dir that is a whole volume.
+	podState = ".requorum"
+)
+
+// sharedPod is the service of a member whose volume this process shares. The coordinator stops and starts the pod, and
+// describes it with each request.
+type sharedPod struct {
+	*memberDirs
+	*podstate.Pod
+}
+
+func (p sharedPod) status(context.Context) (serviceStatus, error) {
+	s := serviceStatus{active: p.Active, output: p.Status, exits: p.Exits, waits: p.Active && !p.Runs}
+	if !p.Held {
+		s.open = "its pod is not held"
+	}
+	return s, nil
+}
+
+// apply prepares the start of a new member.
+func (p sharedPod) apply(_ context.Context, a restore.Action) error {
+	if a != restore.ActStart {
+		return nil
+	}
+	if j, err := p.ownJournal(); err != nil || j.Here.StartBegun.IsZero() {
+		return err
+	}
+	for _, path := range []string{filepath.Join(filepath.Dir(p.data), removalFile), filepath.Join(p.data, joinFile)} {
+		if _, err := os.Lstat(path); err == nil {
+			if err := os.Remove(path); err != nil {
+				return fmt.Errorf("%s: %w", p.member.Name, err)
+			}
+			if err := dbfile.Sync(filepath.Dir(path)); err != nil {
+				return err
+			}
+		}
+	}
+	path := filepath.Join(p.data, idFile)
+	if _, err := os.Stat(path); isMissing(err) && !p.KeepsID {
+		return nil
+	}
+	_, id, err := dbfile.ReadLogIDs(p.wal)
+	if err != nil {
+		return fmt.Errorf("%s: read its id: %w", p.member.Name, err)
+	}
+	return writeFile(path, []byte(strconv.FormatUint(id, 16)+"\n"))
+}
+
+func (p sharedPod) forecast(context.Context) (o startForecast) {
+	program, _ := exec.LookPath("etcd") // this process runs in etcd's image
+	o.flags, _ = p.flagsOf(p.Settings, settingsOrigin{from: "the StatefulSet", program: program, complete: p.Complete,
+		account: p.self()}) // an init container may write the config file, and the certificates
+	o.flags.TLSFiles = slices.DeleteFunc(o.flags.TLSFiles, func(path string) bool {
+		_, err := os.Stat(path)
+		return isMissing(err)
+	})
+	return o
+}
+
+func (sharedPod) self() account { return account{owner: owner{os.Geteuid(), os.Getegid()}} }
+
+// processes returns etcd if it runs. Its number is that in its container.
+func (p sharedPod) processes() []restore.Process {
+	if !p.Runs {
+		return nil
+	}
+	return []restore.Process{{PID: 1, Command: "etcd", How: "runs in its pod"}}
+}
+
+// listeners returns etcd's settings, with the pod's address in all URLs.
+func (p sharedPod) listeners(ctx context.Context) (*restore.Flags, account) {
+	at := func(urls ...string) (all []string) {
+		for _, raw := range urls {
+			if u, err := url.Parse(raw); err == nil {
+				all = append(all, u.Scheme+"://"+net.JoinHostPort(p.IP, u.Port()))
+			}
+		}
+		return all
+	}
+	f := p.forecast(ctx).flags
+	f.ListenClient, f.ListenPeer, f.MetricsURLs = at(p.member.ClientURL), at(p.member.PeerURL), at(f.MetricsURLs...)
+	return f, p.self()
+}
