@@ -60,6 +60,8 @@ KUBE_VERSION  := 1.34.3
 KUBE          := $(CACHE)/kubeadm-$(KUBE_VERSION)
 NODE_PACKAGES := containerd runc containernetworking-plugins busybox-static tini
 NODE          := $(CACHE)/node-1
+HELM_VERSION  := 4.2.0
+HELM          := $(CACHE)/helm-$(HELM_VERSION)/bin/helm
 RUN           := .
 
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
@@ -183,14 +185,23 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 	REQUORUM_LAB=danger REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
 	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
 
-lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes (root, Debian, micromamba; RUN=regexp)
-	REQUORUM_LAB=kubernetes REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
+lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
+	REQUORUM_LAB=kubernetes REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
 	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
 
 .PHONY: kubernetes
 kubernetes: # fails if this machine cannot run or install lab-kubernetes
 	@e2e/kubernetes/lab.sh possible
 	@$(MAKE) --no-print-directory -s -j 2 $(KUBE) $(NODE)
+	@$(MAKE) --no-print-directory -s $(HELM)
+
+.PHONY: manifests
+manifests: $(HELM) ## write deploy/kubernetes from the Helm chart (needs micromamba)
+	deploy/helm/manifests.sh $(HELM) deploy/kubernetes
+
+$(HELM):
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Helm from conda-forge"; exit 1; }
+	micromamba create -y -q -p $(CACHE)/helm-$(HELM_VERSION) --override-channels -c conda-forge kubernetes-helm=$(HELM_VERSION)
 
 $(KUBE):
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Kubernetes from conda-forge"; exit 1; }

@@ -48,6 +48,13 @@ func documents(t *testing.T, path string) (all []map[string]any) {
 	}
 }
 
+// workload is the last document of a file. Helm puts what has pods there.
+func workload(t *testing.T, path string) map[string]any {
+	t.Helper()
+	all := documents(t, path)
+	return all[len(all)-1]
+}
+
 // at follows keys, and indexes of lists, through a document.
 func at(doc any, keys ...any) any {
 	for _, k := range keys {
@@ -127,7 +134,7 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	end := time.Duration(config.Default().Serve.Grace) + time.Minute
-	pods := documents(t, "kubernetes/deployment.yaml")[0]
+	pods := workload(t, "kubernetes/deployment.yaml")
 	if s, _ := at(pods, "spec", "template", "spec", "terminationGracePeriodSeconds").(int); time.Duration(
 		s)*time.Second != end {
 		t.Errorf("the pods are killed after %d s; serve may take %s", s, end)
@@ -174,7 +181,7 @@ func TestPods(t *testing.T) {
 		"kubernetes/deployment.yaml": {"spec", "template", "spec"},
 		"kubernetes/cronjob.yaml":    {"spec", "jobTemplate", "spec", "template", "spec"},
 	} {
-		pod := at(documents(t, path)[0], keys...)
+		pod := at(workload(t, path), keys...)
 		box := at(pod, "containers", 0, "securityContext")
 		if at(pod, "automountServiceAccountToken") != false || at(pod, "securityContext", "runAsNonRoot") != true ||
 			at(pod, "securityContext", "seccompProfile", "type") != "RuntimeDefault" ||

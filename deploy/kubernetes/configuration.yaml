@@ -1,6 +1,11 @@
+# Written by make manifests, from deploy/helm.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: requorum, namespace: requorum}
+metadata:
+  name: requorum
+  namespace: requorum
+  labels:
+    app.kubernetes.io/name: requorum
 data:
   requorum.yaml: |
     clusters:

@@ -1,8 +1,13 @@
-# Instead of the Deployment, where a backup now and then is all that is wanted: no watching, no metrics, no made-up runs, and retention and
-# verification by jobs of their own. A run that fails shows as a failed job. kubectl apply -f cronjob.yaml, beside namespace.yaml and configuration.yaml.
+# Written by make manifests, from deploy/helm.
+# Instead of the Deployment, where a backup now and then is enough: no watching, no metrics, no retention and no
+# verification. A run that fails shows as a failed job.
 apiVersion: batch/v1
 kind: CronJob
-metadata: {name: requorum-backup-dcs, namespace: requorum}
+metadata:
+  name: requorum-backup-dcs
+  namespace: requorum
+  labels:
+    app.kubernetes.io/name: requorum
 spec:
   schedule: "*/15 * * * *"
   timeZone: Etc/UTC
@@ -16,7 +21,9 @@ spec:
       activeDeadlineSeconds: 3600
       template:
         metadata:
-          labels: {app.kubernetes.io/name: requorum, app.kubernetes.io/component: backup}
+          labels:
+            app.kubernetes.io/component: backup
+            app.kubernetes.io/name: requorum
         spec:
           restartPolicy: Never
           serviceAccountName: requorum
@@ -27,15 +34,21 @@ spec:
             runAsUser: 65532
             runAsGroup: 65532
             fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
             seccompProfile: {type: RuntimeDefault}
+          volumes:
+            - {name: configuration, configMap: {name: requorum}}
+            - {name: spool, emptyDir: {sizeLimit: 40Gi}} # on the node's disk, not in memory
+            - {name: etcd, secret: {secretName: "requorum-etcd", defaultMode: 0440}}
+            - {name: serve, secret: {secretName: "requorum-serve", defaultMode: 0440}}
+            - {name: token, secret: {secretName: "requorum-token", defaultMode: 0440}}
           containers:
             - name: backup
-              image: requorum
-              args: [-c, /etc/requorum/requorum.yaml, -o, json, backup, dcs, --refuse-held]
-              envFrom: [{secretRef: {name: requorum-environment}}]
-              resources:
-                requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 1Gi}
-                limits: {memory: 1Gi}
+              args: [-c, /etc/requorum/requorum.yaml, -o, json, backup, "dcs", --refuse-held]
+              image: "requorum"
+              imagePullPolicy: IfNotPresent
+              envFrom: [{secretRef: {name: "requorum-environment"}}]
+              resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"100m","ephemeral-storage":"1Gi","memory":"128Mi"}}
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
@@ -46,10 +59,3 @@ spec:
                 - {name: etcd, mountPath: /run/requorum/etcd, readOnly: true}
                 - {name: serve, mountPath: /run/requorum/serve, readOnly: true}
                 - {name: token, mountPath: /run/requorum/token, readOnly: true}
-          volumes:
-            - {name: configuration, configMap: {name: requorum}}
-            - {name: spool, emptyDir: {sizeLimit: 10Gi}}
-            - {name: etcd, secret: {secretName: requorum-etcd, defaultMode: 0440}}
-            # The configuration is checked whole, also what only serve uses.
-            - {name: serve, secret: {secretName: requorum-serve, defaultMode: 0440}}
-            - {name: token, secret: {secretName: requorum-token, defaultMode: 0440}}

@@ -1,7 +1,12 @@
-# In: only the port of metrics and API, from namespaces that are labelled for it (and from the node, for probes). Out: DNS, etcd, and HTTPS to stores.
+# Written by make manifests, from deploy/helm.
+# In: the port of metrics and API, from namespaces that are labelled for it. Out: DNS, etcd, and HTTPS to stores.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {name: requorum, namespace: requorum}
+metadata:
+  name: requorum
+  namespace: requorum
+  labels:
+    app.kubernetes.io/name: requorum
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: requorum}}
   policyTypes: [Ingress, Egress]

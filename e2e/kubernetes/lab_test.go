@@ -27,6 +27,9 @@ var program string
 func inLab() bool { return os.Getenv("REQUORUM_LAB") == "kubernetes" }
 
 func TestMain(m *testing.M) {
+	if what := os.Getenv(toolVariable); what != "" {
+		runTool(what)
+	}
 	if !inLab() {
 		os.Exit(m.Run())
 	}
@@ -68,7 +71,8 @@ func newMachines(t *testing.T, count int) *lab {
 	l := &lab{dir: t.TempDir()}
 	network := etcdtest.NewProgram(t, filepath.Join(l.dir, "lab.log"))
 	network.Start(t, "./lab.sh", "up", l.dir, os.Getenv("REQUORUM_LAB_KUBE"), os.Getenv("REQUORUM_LAB_NODE"), program,
-		etcdtest.Binary(t, "etcd", etcdtest.V36), etcdtest.Binary(t, "etcdutl", etcdtest.Latest))
+		etcdtest.Binary(t, "etcd", etcdtest.V36), etcdtest.Binary(t, "etcdutl", etcdtest.Latest),
+		etcdtest.Binary(t, "etcdctl", etcdtest.Latest))
 	t.Cleanup(func() {
 		if t.Failed() {
 			l.logTails(t)

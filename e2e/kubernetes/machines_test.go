@@ -68,7 +68,7 @@ const backUpFromPod = `cd ` + shared + `; mkdir store; requorum keygen -f requor
 	sed -i 's/deployment.yaml/cronjob.yaml/; $a components: [kubeadm]' kustomization.yaml
 	sed -i 's|\[https://10.0.0.1.*|[https://10.77.0.11:2379]|; s|s3: .*|file: {path: "${STORE}"}|
 		s/# \(files\|  - \)/\1/' configuration.yaml
-	sed -i 's|^\( *\)image: requorum|&\n\1imagePullPolicy: Never|; s|^  timeZone|  suspend: true\n&|
+	sed -i 's|^  timeZone|  suspend: true\n&|
 		s|^\( *\)volumeMounts:|&\n\1  - {name: store, mountPath: /store}|
 		s|^\( *\)volumes:|&\n\1  - {name: store, hostPath: {path: ` + shared + `/store}}|' cronjob.yaml
 	kubectl apply -k .

@@ -5,11 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-const etcdctl = shared + "/etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt " +
+const etcdctl = "etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt " +
 	"--cert /etc/kubernetes/pki/etcd/peer.crt --key /etc/kubernetes/pki/etcd/peer.key "
 
 // newShop returns a node that captures its changes, and runs an application that came after the last backup.
@@ -18,7 +17,6 @@ func newShop(t *testing.T) *node {
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	l.share(t, "testdata", "testdata")
-	l.share(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "etcdctl")
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
 	n.sh(t, `setsid requorum serve >serve.log 2>&1 &
 		cd `+shared+`/testdata; kubectl apply -f crd.yaml; kubectl wait crd --all --for condition=Established

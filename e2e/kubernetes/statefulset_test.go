@@ -1,0 +1,225 @@
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// setUpPods gives the node DNS, nine volumes for etcd and one for backups, and the restricted namespace db.
+const setUpPods = `ip addr add 10.96.0.1 dev lo; ip addr add 10.96.0.10 dev lo; echo nameserver 10.96.0.10 >/etc/resolv.conf
+	` + toolVariable + `=services setsid ` + shared + `/tool >tool.log 2>&1 &
+	volume() {
+		install -d -o $3 /var/volumes/$1
+		echo "--- {apiVersion: v1, kind: PersistentVolume, metadata: {name: $1}, spec: {storageClassName: $2,
+			capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /var/volumes/$1}}}" | sed 's/^--- /---\n/'
+	}
+	{ for i in $(seq 9); do volume etcd$i etcd 1001; done; volume store store 65532; } | tr -d '\t' | kubectl create -f -
+	kubectl create ns db; kubectl label ns db pod-security.kubernetes.io/enforce=restricted
+	kubectl config set-context --current --namespace db; kubectl wait --for create sa/default --timeout 2m`
+
+// podsLab is a node with an etcd in the StatefulSet db/etcd.
+type podsLab struct {
+	*node
+	etcdctl string
+	rows    int // the ledger: /rows/1 up to this one were acknowledged
+}
+
+// newPodsLab runs a script, and applies a file of testdata.
+func newPodsLab(t *testing.T, script, file, etcdctl string) *podsLab {
+	t.Helper()
+	l := newLab(t, 1, 0)
+	p := &podsLab{node: l.cp[0], etcdctl: "etcdctl --endpoints " + etcdctl + " "}
+	l.share(t, "testdata", "testdata")
+	l.share(t, must(os.Executable()), "tool")
+	p.sh(t, setUpPods+"\n"+script+"\nkubectl apply -f "+shared+"/testdata/"+file)
+	p.await(t, "kubectl wait sts etcd --for 'jsonpath={.status.readyReplicas}'=3;"+p.etcdctl+"get none")
+	return p
+}
+
+func (p *podsLab) put(t *testing.T, count int) {
+	t.Helper()
+	p.await(t, fmt.Sprintf("for i in $(seq %d %d); do %s put /rows/$i x; done", p.rows+1, p.rows+count, p.etcdctl))
+	p.rows += count
+}
+
+// isWhole checks the ledger, and that nothing of a restore is left in Kubernetes but helpers.
+func (p *podsLab) isWhole(t *testing.T, policy string) {
+	t.Helper()
+	if got := p.sh(t, p.etcdctl+"get --prefix --keys-only /rows/ | grep -c ."); got != fmt.Sprint(p.rows) {
+		t.Errorf("etcd has %s of %d rows", got, p.rows)
+	}
+	p.await(t, "kubectl wait sts etcd --for 'jsonpath={.status.readyReplicas}'=3")
+	got := p.kubectl(t, "get", "sts/etcd", "pod/etcd-0", "pod/etcd-1", "pod/etcd-2", "-o", "json")
+	if strings.Contains(got, "requorum.io") || !strings.Contains(got, `"whenScaled": "`+policy) ||
+		strings.Count(got, `"controller": true`) != 3 {
+		t.Errorf("the StatefulSet is not as it was:\n%s", got)
+	}
+}
+
+// wipe empties all volumes under their running members.
+func (p *podsLab) wipe(t *testing.T) {
+	t.Helper()
+	p.sh(t, `all=$(pgrep -u 1001 -x etcd); kill -STOP $all
+		find /var/volumes/etcd* -mindepth 1 -maxdepth 1 ! -name strict -exec rm -r {} +; kill -KILL $all`)
+}
+
+// killAfter runs requorum until a step is done.
+func (p *podsLab) killAfter(t *testing.T, step, args string) {
+	t.Helper()
+	p.sh(t, fmt.Sprintf(`REQUORUM_DETAIL=1 requorum %s >log 2>&1 & pid=$!
+		until grep -q '^%s ' log; do kill -0 $pid || { cat log; exit 1; }; sleep 0.02; done; kill -KILL $pid`, args, step))
+}
+
+func (l *lab) shareChart(t *testing.T) {
+	t.Helper()
+	l.share(t, os.Getenv("REQUORUM_LAB_HELM"), "helm")
+	l.share(t, "../../deploy", "deploy")
+}
+
+const (
+	helm      = shared + "/helm "
+	chart     = shared + "/deploy/helm/requorum"
+	plainURL  = "http://etcd-1.etcd.db.svc.cluster.local:2379"
+	needStore = `printf -- '---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: store}, spec: {
+		storageClassName: store, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}' |
+		tr -d '\t' | kubectl create -f -`
+)
+
+func TestHelm(t *testing.T) {
+	p := newPodsLab(t, needStore, "etcd-plain.yaml", plainURL)
+	p.lab.shareChart(t)
+	p.sh(t, `mkdir made; cd made; ../..`+shared+`/deploy/helm/manifests.sh `+helm+`.
+		for f in *; do diff $f `+shared+`/deploy/kubernetes/$f; done`)
+	p.sh(t, toolVariable+"="+plainURL+" setsid "+shared+"/tool >client.log 2>&1 &")
+	p.await(t, p.etcdctl+"get /clients/one | grep .")
+	p.sh(t, `requorum keygen -f requorum.key; kubectl create secret generic key --from-file requorum.key
+		`+helm+`install requorum `+chart+` --wait --set statefulSet=etcd,storeClaim=store,restore.enabled=true \
+			--set "identitySecret=key,recipients={$(grep -o 'age1\w*' requorum.key)}" \
+			--set-json 'settings.agents=[{"leased": {"prefix": "/clients/", "count": 1}}]'
+		`+helm+`test requorum --logs
+		kubectl auth can-i --as system:serviceaccount:db:requorum --list | { ! grep -E 'pods|statefulsets'; }
+		kubectl scale deploy/requorum-restore --replicas 1; kubectl rollout status deploy/requorum-restore`)
+	const requorum = "kubectl exec deploy/requorum-restore -- /requorum "
+	p.put(t, 20)
+	p.await(t, "kubectl exec deploy/requorum -- /requorum get etcd --store /backups --identity-file "+
+		"/run/requorum/identity/requorum.key --spool-dir /var/lib/requorum/spool /rows/20")
+	p.wipe(t)
+	p.await(t, "[ -z \"$("+p.etcdctl+"get /rows/1 || echo down)\" ]") // the pods have formed an empty cluster
+	advice := p.sh(t, requorum+"check etcd --wait 1s | grep -o 'restore etcd --at .*healthy etcd' | tail -1")
+	r := p.run(t, "bash", "-c", requorum+advice+" --yes -v")
+	t.Log(r.Exits(t, command.ExitOK, "RECONNECTED"))
+	p.isWhole(t, "Delete")
+}
+
+func TestHelmForKubeadm(t *testing.T) {
+	l := newLab(t, 1, 0)
+	l.shareChart(t)
+	l.cp[0].sh(t, setUpPods+"\n"+needStore+`
+		kubectl label --overwrite ns db pod-security.kubernetes.io/enforce=privileged; chown 0 /var/volumes/store
+		requorum keygen -f requorum.key; kubectl -n kube-system wait --for create pod/etcd-cp1 --timeout 2m
+		`+helm+`install requorum `+chart+` --wait --set kubeadm=true,storeClaim=store \
+			--set "recipients={$(grep -o 'age1\w*' requorum.key)}"
+		`+helm+`test requorum --logs
+		requorum show etcd latest --store /var/volumes/store | grep sa.key`)
+}
+
+func TestStatefulSet(t *testing.T) {
+	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
+	p.put(t, 5)
+	p.requorum(t, "init", "dcs", "--statefulset", "db/etcd", "--store", "store", "--encrypt").Exits(t, command.ExitOK)
+	const restore = "restore dcs --replace-healthy dcs --yes"
+	run := func(t *testing.T, line string) command.Result { return p.requorum(t, strings.Fields(line)...) }
+
+	t.Run("killed at each step, while others scale it up", func(t *testing.T) {
+		claims := p.sh(t, "kubectl get pvc -o 'jsonpath={..uid}'")
+		for _, step := range []string{"stage", "stop", "gate", "exchange", "allow", "start", "prove"} {
+			p.killAfter(t, step, restore)
+			if step != "stop" {
+				continue
+			}
+			p.sh(t, `[ "$(kubectl get sts etcd -o 'jsonpath={.spec.replicas} {..whenScaled}')" = "0 Retain" ]
+				kubectl apply -f `+shared+`/testdata/etcd-plain.yaml; sleep 10; ! pgrep -u 1001 -x etcd`)
+		}
+		run(t, restore).Exits(t, command.ExitOK)
+		p.isWhole(t, "Delete")
+		if now := p.sh(t, "kubectl get pvc -o 'jsonpath={..uid}'"); now != claims {
+			t.Errorf("the claims were %s, and are %s", claims, now)
+		}
+	})
+	t.Run("rollbacks", func(t *testing.T) {
+		p.put(t, 5) // which no backup has
+		p.killAfter(t, "stop", restore)
+		run(t, "rollback dcs --yes").Exits(t, command.ExitOK)
+		p.await(t, p.etcdctl+"get none")
+		p.isWhole(t, "Delete")
+		run(t, restore).Exits(t, command.ExitOK, "removes 5 keys")
+		run(t, "rollback dcs --yes").Exits(t, command.ExitOK)
+		p.isWhole(t, "Delete")
+	})
+	t.Run("a member is replaced", func(t *testing.T) {
+		generation := p.kubectl(t, "get", "sts/etcd", "-o", "jsonpath={.metadata.generation}")
+		p.sh(t, `kubectl delete pvc data-etcd-2 --wait=false
+			kubectl delete pod -l requorum.io/helps; kubectl delete pod etcd-2`)
+		p.await(t, "kubectl get pod etcd-2 | grep -E 'Running|CrashLoop|Error'")
+		run(t, "replace-member dcs etcd-2 --yes").Exits(t, command.ExitOK)
+		p.isWhole(t, "Delete")
+		if now := p.kubectl(t, "get", "sts/etcd", "-o", "jsonpath={.metadata.generation}"); now != generation {
+			t.Error("the StatefulSet was scaled")
+		}
+	})
+	t.Run("the claims are lost", func(t *testing.T) {
+		p.sh(t, "requorum backup dcs; kubectl scale sts etcd --replicas 0")
+		p.await(t, `[ -z "$(kubectl get pvc,pods -o name)" ]`)
+		run(t, "restore dcs --plan").Exits(t, command.ExitOK, "data-etcd-1 does not exist", "whenScaled is Delete")
+		p.sh(t, `[ -z "$(kubectl get pvc -o name)" ]`)
+		if r := run(t, "restore dcs --yes").Exits(t, command.ExitOK); strings.Contains(r.Stderr, "UnhandledError") {
+			t.Errorf("a library writes its log:\n%s", r)
+		}
+		p.isWhole(t, "Delete")
+		p.await(t, `[ -z "$(kubectl get pods -l requorum.io/helps -o name)" ]`)
+	})
+}
+
+func TestStatefulSetWithScripts(t *testing.T) {
+	p := newPodsLab(t, `openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /O=lab \
+			-addext 'subjectAltName=DNS:*.etcd.db.svc.cluster.local'
+		kubectl create secret generic certs --from-file={tls.key,tls.crt,ca.crt=tls.crt}
+		kubectl create secret generic password --from-literal etcd-root-password=hunter2`, "etcd-scripts.yaml",
+		"https://etcd-1.etcd.db.svc.cluster.local:2379 --cacert tls.crt --cert tls.crt --key tls.key --user root:hunter2")
+	p.await(t, "[ $(cat /var/volumes/*/data/member_id | wc -l) = 3 ]")
+	p.sh(t, p.etcdctl+"user add root:hunter2;"+p.etcdctl+"user grant-role root root;"+p.etcdctl+`auth enable
+		for d in /var/volumes/etcd*; do touch $d/strict; done`)
+	p.put(t, 5)
+	p.requorum(t, "init", "dcs", "--statefulset", "etcd", "--store", "store", "--unencrypted").Exits(t, command.ExitOK)
+	hasIDs := func(t *testing.T) {
+		t.Helper()
+		p.isWhole(t, "Retain")
+		p.sh(t, "diff <(sort /var/volumes/*/data/member_id) <("+p.etcdctl+"member list | cut -d , -f 1 | sort)")
+	}
+	t.Run("its hooks remove members", func(t *testing.T) {
+		p.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--plan").Exits(t, command.ExitOK, "preStop")
+		p.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitOK)
+		hasIDs(t)
+	})
+	t.Run("a member is replaced", func(t *testing.T) {
+		p.kubectl(t, "delete", "pod", "etcd-2")
+		p.await(t, "kubectl logs etcd-2 | grep 'was removed'")
+		t.Log(p.requorum(t, "replace-member", "dcs", "etcd-2", "--yes").Exits(t, command.ExitOK))
+		hasIDs(t)
+	})
+	t.Run("only one member starts", func(t *testing.T) {
+		p.put(t, 5)
+		p.sh(t, `all=$(pgrep -u 1001 -x etcd); kill -STOP $all
+			for i in 0 2; do
+				rm /var/volumes/$(kubectl get pvc data-etcd-$i -o 'jsonpath={.spec.volumeName}')/data/member_id
+			done
+			kill -KILL $all`)
+		p.await(t, "kubectl get pod etcd-1 | grep '0/1 *Running'")
+		t.Log(p.requorum(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "survivor"))
+		hasIDs(t)
+	})
+}
