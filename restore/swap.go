@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/podstate"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -212,6 +213,13 @@ func (x *execution) startAgain(ctx context.Context) error {
 			x.noteEvent("etcd is down; %s", x.adviseHeldStart())
 		}
 		return nil
+	}
+	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
+	if hasHook && !x.all(func(s State) bool {
+		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
+	}) {
+		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
+			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
 	}
 	var rest []string
 	for _, m := range x.targets() {

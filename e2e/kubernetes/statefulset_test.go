@@ -134,6 +134,14 @@ func TestStatefulSet(t *testing.T) {
 	const restore = "restore dcs --replace-healthy dcs --yes"
 	run := func(t *testing.T, line string) command.Result { return p.requorum(t, strings.Fields(line)...) }
 
+	t.Run("without the right to scale", func(t *testing.T) {
+		p.sh(t, `kubeadm kubeconfig user --client-name dev >dev.conf
+			kubectl create role dev --verb get,list,create,patch,delete \
+				--resource pods,pods/exec,pods/portforward,persistentvolumeclaims
+			kubectl create rolebinding dev --role dev --user dev; kubectl create rolebinding view --clusterrole view --user dev
+			sed 's/context: .*/kubeconfig: dev.conf/' requorum.yaml >dev.yaml`)
+		run(t, "-c dev.yaml "+restore).Exits(t, 1, "nothing was changed", "you may not patch statefulsets/etcd")
+	})
 	t.Run("killed at each step, while others scale it up", func(t *testing.T) {
 		claims := p.sh(t, "kubectl get pvc -o 'jsonpath={..uid}'")
 		for _, step := range []string{"stage", "stop", "gate", "exchange", "allow", "start", "prove"} {
@@ -152,6 +160,11 @@ func TestStatefulSet(t *testing.T) {
 	})
 	t.Run("rollbacks", func(t *testing.T) {
 		p.put(t, 5) // which no backup has
+		p.killAfter(t, "stage", restore)
+		p.sh(t, "kubectl scale sts etcd --replicas 0; kubectl wait --for delete pod -l app=etcd --timeout 2m")
+		run(t, "rollback dcs --yes").Exits(t, command.ExitOK)
+		p.await(t, p.etcdctl+"get none")
+		p.isWhole(t, "Delete")
 		p.killAfter(t, "stop", restore)
 		run(t, "rollback dcs --yes").Exits(t, command.ExitOK)
 		p.await(t, p.etcdctl+"get none")
@@ -161,14 +174,15 @@ func TestStatefulSet(t *testing.T) {
 		p.isWhole(t, "Delete")
 	})
 	t.Run("a member is replaced", func(t *testing.T) {
-		generation := p.kubectl(t, "get", "sts/etcd", "-o", "jsonpath={.metadata.generation}")
+		const others = "kubectl get pod etcd-0 etcd-1 -o 'jsonpath={..uid}'"
+		before := p.sh(t, others)
 		p.sh(t, `kubectl delete pvc data-etcd-2 --wait=false
 			kubectl delete pod -l requorum.io/helps; kubectl delete pod etcd-2`)
 		p.await(t, "kubectl get pod etcd-2 | grep -E 'Running|CrashLoop|Error'")
 		run(t, "replace-member dcs etcd-2 --yes").Exits(t, command.ExitOK)
 		p.isWhole(t, "Delete")
-		if now := p.kubectl(t, "get", "sts/etcd", "-o", "jsonpath={.metadata.generation}"); now != generation {
-			t.Error("the StatefulSet was scaled")
+		if p.sh(t, others) != before {
+			t.Error("other pods were stopped")
 		}
 	})
 	t.Run("the claims are lost", func(t *testing.T) {
@@ -209,6 +223,15 @@ func TestStatefulSetWithScripts(t *testing.T) {
 		p.kubectl(t, "delete", "pod", "etcd-2")
 		p.await(t, "kubectl logs etcd-2 | grep 'was removed'")
 		t.Log(p.requorum(t, "replace-member", "dcs", "etcd-2", "--yes").Exits(t, command.ExitOK))
+		hasIDs(t)
+	})
+	t.Run("an early rollback", func(t *testing.T) {
+		p.killAfter(t, "stop", "restore dcs --replace-healthy dcs --yes")
+		p.requorum(t, "rollback", "dcs", "--yes").Exits(t, command.ExitPartly, "preStop hook", "replace-member")
+		p.await(t, "kubectl logs etcd-0 | grep 'was removed'; kubectl logs etcd-1 | grep 'was removed'")
+		for _, member := range []string{"etcd-0", "etcd-1"} {
+			p.requorum(t, "replace-member", "dcs", member, "--yes").Exits(t, command.ExitOK)
+		}
 		hasIDs(t)
 	})
 	t.Run("only one member starts", func(t *testing.T) {

@@ -4,6 +4,9 @@ package podstate
 // Scheme begins the host of a member that is a pod: pod://NAMESPACE/NAME.
 const Scheme = "pod://"
 
+// HookCheck is the name of the warning of a hook that runs when a pod stops.
+const HookCheck = "preStop hook"
+
 // A Pod is what the API server knows of a member's pod.
 type Pod struct {
 	Active bool   `json:"active"` // etcd runs, or a kubelet will start it

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -116,8 +117,8 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		s.Problems = []restore.Problem{{Check: "statefulset", Warn: true,
 			Detail: "claim " + lost[0].Name() + " does not exist, and is created with a new volume"}}
 	}
-	if s.Host = h.pod; req.Deep {
-		s.Problems = append(s.Problems, t.problems()...)
+	if s.Host = h.pod; req.Deep && err == nil {
+		s.Problems = slices.Concat(s.Problems, t.problems(), t.missingRights(ctx))
 	}
 	return s, err
 }
@@ -126,26 +127,53 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 // and the journal has the intent.
 func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	t, err := h.prepare(ctx, &req.Member)
+	if err == nil && req.Action == restore.ActLock {
+		err = t.createClaims(ctx)
+	}
+	if err == nil {
+		err = h.agents.Apply(ctx, req)
+	}
 	if err != nil {
 		return err
 	}
 	switch req.Action {
 	case restore.ActLock:
-		err = t.createClaims(ctx)
-	case restore.ActStop, restore.ActAllow: // the agent records that these are done
-		err = h.changePodFirst(ctx, t, &req)
-	}
-	if err == nil {
-		err = h.agents.Apply(ctx, req)
-	}
-	switch {
-	case err != nil:
-	case req.Action == restore.ActInhibit:
-		err = t.hold(ctx)
-	case req.Action == restore.ActStart:
-		err = t.release(ctx, true)
+		return t.protect(ctx)
+	case restore.ActInhibit:
+		return t.hold(ctx)
+	case restore.ActStop:
+		if err = t.stop(ctx); err == nil {
+			_, err = h.prepare(ctx, &req.Member)
+		}
+		if err == nil {
+			err = h.agents.Apply(ctx, req) // which now records the end
+		}
+	case restore.ActAllow: // a new member stays held until its start
+		var s restore.State
+		s, err = h.agents.Inspect(ctx, restore.InspectRequest{Member: req.Member, Run: req.Run})
+		if err == nil && s.Place == restore.PlaceOld {
+			err = t.release(ctx, false)
+		}
+	case restore.ActStart:
+		return t.release(ctx, true)
+	case restore.ActUnlock:
+		return t.scaleUp(ctx, false)
 	}
 	return err
+}
+
+// missingRights returns what a restore needs after the plan, and this user may not do.
+func (t template) missingRights(ctx context.Context) (problems []restore.Problem) {
+	for _, right := range []kubeapi.Object{{"verb": "patch", "group": "apps", "resource": "statefulsets", "name": t.Name},
+		{"verb": "patch", "resource": "pods", "name": t.pod}, {"verb": "delete", "resource": "pods", "name": t.pod}} {
+		review, _ := t.api.Create(ctx, kubeapi.Path("authorization.k8s.io/v1", "selfsubjectaccessreviews", "", ""),
+			kubeapi.Object{}.Set(right.Set(t.Namespace, "namespace"), "spec", "resourceAttributes")) // else it is unknown
+		if review.Field("status", "allowed") == false {
+			problems = append(problems, restore.Problem{Check: "rights", Detail: fmt.Sprintf(
+				"you may not %s %s/%s; the Helm chart has a Role for restores", right["verb"], right["resource"], right["name"])})
+		}
+	}
+	return problems
 }
 
 func (t template) createClaims(ctx context.Context) error {
@@ -155,27 +183,6 @@ func (t template) createClaims(ctx context.Context) error {
 			kubeapi.Code(err) != http.StatusConflict {
 			return fmt.Errorf("create claim %s: %w", claim.Name(), err)
 		}
-	}
-	return err
-}
-
-// changePodFirst stops the pod, or gives the pod of an old member back. A new member stays held until its start.
-func (h *Host) changePodFirst(ctx context.Context, t template, req *restore.ApplyRequest) error {
-	beat := *req
-	beat.Action = restore.ActBeat
-	s, err := h.agents.Inspect(ctx, restore.InspectRequest{Member: req.Member, Run: req.Run})
-	if err == nil {
-		err = h.agents.Apply(ctx, beat) // which needs the lock
-	}
-	switch {
-	case err != nil:
-	case req.Action == restore.ActStop:
-		err = t.stop(ctx)
-	case s.Place == restore.PlaceOld:
-		err = t.release(ctx, false)
-	}
-	if err == nil {
-		_, err = h.prepare(ctx, &req.Member)
 	}
 	return err
 }

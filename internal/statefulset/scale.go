@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// scaleNote is the annotation of a StatefulSet that a restore has scaled to zero. It has a [scale].
+	// scaleNote is the annotation of a StatefulSet during a run. It has a [scale].
 	scaleNote = "requorum.io/scaled-from"
 	retention = "persistentVolumeClaimRetentionPolicy"
 )
@@ -26,8 +26,7 @@ func (v view) saved() (s scale) {
 	return s
 }
 
-// scaleDown scales the set to zero once all members are stopped. The same change keeps the volumes, and notes
-// the old values.
+// scaleDown scales the set to zero once all members are stopped.
 func (s *Set) scaleDown(ctx context.Context) error {
 	s.scaling.Lock()
 	defer s.scaling.Unlock()
@@ -41,20 +40,43 @@ func (s *Set) scaleDown(ctx context.Context) error {
 			return err
 		}
 	}
-	note, _ := json.Marshal(cmp.Or(v.saved(),
-		scale{v.object.Number("spec", "replicas"), v.object.Text("spec", retention, "whenScaled")})) // it is plain
-	return v.rescale(ctx, scale{0, "Retain"}, string(note))
+	return v.keepVolumes(ctx, 0)
 }
 
-// scaleUp undoes scaleDown. With start, it also raises a set that had no replicas.
+// protect notes the scale for the time of a run, and keeps the volumes if anyone scales the set down meanwhile.
+func (s *Set) protect(ctx context.Context) error {
+	s.scaling.Lock()
+	defer s.scaling.Unlock()
+	v, err := s.read(ctx)
+	if err != nil {
+		return err
+	}
+	return v.keepVolumes(ctx, v.object.Number("spec", "replicas"))
+}
+
+// keepVolumes sets the replicas and the policy Retain. The same change notes the old values, unless it is not the first.
+func (v view) keepVolumes(ctx context.Context, replicas int64) error {
+	note, _ := json.Marshal(cmp.Or(v.saved(),
+		scale{v.object.Number("spec", "replicas"), v.object.Text("spec", retention, "whenScaled")})) // it is plain
+	return v.rescale(ctx, scale{replicas, "Retain"}, string(note))
+}
+
+// scaleUp puts the noted scale back. With start, it also raises a set that had no replicas.
 func (s *Set) scaleUp(ctx context.Context, start bool) error {
 	s.scaling.Lock()
 	defer s.scaling.Unlock()
 	v, err := s.read(ctx)
-	if err != nil || v.saved() == (scale{}) && (!start || v.object.Number("spec", "replicas") > 0) {
+	if err != nil {
 		return err
 	}
-	return v.rescale(ctx, scale{int64(len(v.pods())), v.saved().WhenScaled}, nil)
+	now, to := v.object.Number("spec", "replicas"), v.saved()
+	if start {
+		to.Replicas = int64(len(v.pods()))
+	}
+	if to.Replicas <= now && v.object.Annotations()[scaleNote] == nil {
+		return nil
+	}
+	return v.rescale(ctx, scale{max(now, to.Replicas), to.WhenScaled}, nil)
 }
 
 func (v view) rescale(ctx context.Context, to scale, note any) error {

@@ -2,6 +2,7 @@
 package statefulset
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -61,7 +62,9 @@ type view struct {
 }
 
 func (s *Set) read(ctx context.Context) (v view, err error) {
-	v.Set = s
+	if v.Set = s; s.Namespace == "" || s.Name == "" {
+		return v, fmt.Errorf("%q names no StatefulSet: write NAMESPACE/NAME", s)
+	}
 	if v.api, err = s.connect(); err == nil {
 		v.object, err = v.api.Get(ctx, s.path())
 	}
@@ -74,10 +77,10 @@ func (s *Set) read(ctx context.Context) (v view, err error) {
 	return v, nil
 }
 
-// pods returns the names of the members' pods, also while the set is scaled to zero.
+// pods returns the names of the members' pods, however the set is scaled during a run.
 func (v view) pods() (names []string) {
 	first, count := v.object.Number("spec", "ordinals", "start"), v.object.Number("spec", "replicas")
-	if count = max(count, v.saved().Replicas); count == 0 {
+	if count = cmp.Or(v.saved().Replicas, count); count == 0 {
 		count = int64(len(v.template(v.podName(first)).settings.List("initial-cluster")))
 	}
 	for i := range count {

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/disk"
 	"github.com/requorum/requorum/internal/etcdflags"
 	"github.com/requorum/requorum/internal/kubeapi"
+	"github.com/requorum/requorum/internal/podstate"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -176,10 +177,11 @@ func (t template) problems() (all []restore.Problem) {
 		return all
 	}
 	if t.object.Text("spec", retention, "whenScaled") == "Delete" {
-		add(true, "whenScaled is Delete; it is set to Retain while the StatefulSet is scaled to zero")
+		add(true, "whenScaled is Delete; it is set to Retain meanwhile")
 	}
 	if t.container.Field("lifecycle", "preStop") != nil {
-		add(true, "its preStop hook may remove members from the old cluster when they stop")
+		all = append(all, restore.Problem{Check: podstate.HookCheck, Warn: true,
+			Detail: "it may remove members from the old cluster when they stop, which a rollback does not undo"})
 	}
 	return all
 }

@@ -85,6 +85,9 @@ func (p *memberDirs) stop(ctx context.Context) error {
 	if err := p.noteStopping(ctx); err != nil {
 		return err
 	}
+	if pod := p.member.Service.Pod; pod != nil && pod.Active { // the coordinator stops it, and asks again
+		return nil
+	}
 	// Even if nothing runs: a service manager may be about to start it again.
 	if err := p.service().apply(ctx, restore.ActStop); err != nil {
 		return err
