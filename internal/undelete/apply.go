@@ -200,6 +200,23 @@ func (p *Plan) findOwners(ctx context.Context, s *Step) (references []any, compl
 	return references, complete, nil
 }
 
+// addOwners returns the owners of an object with more. Those that others have given it stay, also as its controller.
+func addOwners(o kubeapi.Object, more []any) (all []any) {
+	has, isControlled := map[any]bool{}, false
+	for _, owner := range o.Owners() {
+		all, has[owner["uid"]] = append(all, map[string]any(owner)), true
+		isControlled = isControlled || owner["controller"] == true
+	}
+	for _, reference := range more {
+		if owner := reference.(map[string]any); !has[owner["uid"]] {
+			if all = append(all, owner); isControlled {
+				delete(owner, "controller")
+			}
+		}
+	}
+	return all
+}
+
 // isMarked reports whether the object was created for this step, and is not finished.
 func (s *Step) isMarked() bool {
 	return s.live != nil && s.live.Annotations().Text(mark) == s.past.UID()
@@ -221,18 +238,26 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 		}
 		s.hasStatus = true
 	}
-	sent := map[string]any(s.fresh.Clone().Set(s.status(), "status"))
+	sent := map[string]any(s.fresh.Clone())
+	if s.hasStatus {
+		sent["status"] = s.status()
+	} else if !contains(s.live["status"], s.status()) {
+		s.Note = state.JoinNotes(s.Note, "it keeps its present status; the old one is shown by "+p.getCommand(s))
+	}
 	if dropped := findDropped(map[string]any(s.live), sent, ""); s.IsCustom() && dropped != nil { // it stays marked
-		return fmt.Errorf("it is back without %s: give its definition these fields, and copy them from kube get --at %s; "+
-			"--skip %s gives them up", strings.Join(dropped, ", "), p.Ref(), s.Ref())
+		return fmt.Errorf("it is back without %s: give its definition these fields, and copy them from %s; "+
+			"--skip %s gives them up", strings.Join(dropped, ", "), p.getCommand(s), s.Ref())
 	}
 	owners, complete, err := p.findOwners(ctx, s)
 	if err != nil || !complete || p.awaitsAccount(s) { // the other step has the problem
 		return err
 	}
+	if s.live, err = p.api.Get(ctx, s.path()); err != nil || !s.isMarked() { // with its present owners
+		return err
+	}
 	patch := same().Set(nil, "metadata", "annotations", mark)
 	if owners != nil {
-		patch.Set(owners, "metadata", "ownerReferences")
+		patch.Set(addOwners(s.live, owners), "metadata", "ownerReferences")
 	}
 	if managers := s.managers(); managers != nil {
 		patch.Set(managers, "metadata", "managedFields")

@@ -30,13 +30,14 @@ type Step struct {
 	Note    string // what does not come back, or ""
 	Problem string // why the result is not complete, or ""
 
-	past      kubeapi.Object // nil if it cannot be read
-	fresh     kubeapi.Object // what is created
-	live      kubeapi.Object // nil if it does not exist
-	volume    *Step          // that binds the volume of a claim
-	done      bool
-	hasStatus bool   // this call has written it
-	shown     string // the Note in the plan
+	past         kubeapi.Object // nil if it cannot be read
+	fresh        kubeapi.Object // what is created
+	live         kubeapi.Object // nil if it does not exist
+	volume       *Step          // that binds the volume of a claim
+	done         bool
+	hasStatus    bool   // this call has written it
+	isUnfinished bool   // an earlier call has left it marked
+	shown        string // the Note in the plan
 }
 
 func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
@@ -270,8 +271,9 @@ const unfinished = "an earlier undelete has created it; it gets its owners, and 
 // keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
 func (p *Plan) keep(s *Step) {
 	if s.Action, s.Note = Exists, ""; s.isMarked() {
-		s.Note = unfinished
-		return
+		if s.Note, s.isUnfinished = unfinished, true; s.IsCustom() { // finish compares it
+			return
+		}
 	}
 	missing := s.findMissing()
 	differs := s.Dir == policies && !reflect.DeepEqual(s.past["spec"], s.live["spec"]) || // more fields can allow more
@@ -280,8 +282,8 @@ func (p *Plan) keep(s *Step) {
 		missing = append(missing, "spec")
 	}
 	if len(missing) > 0 && s.live.UID() != s.past.UID() {
-		s.Note = fmt.Sprintf("it was created anew, with other %s; kube get shows the old one with: %s --at %s --clean",
-			strings.Join(missing, ", "), s.ID, p.Ref())
+		s.Note = fmt.Sprintf("it was created anew, with other %s; the old one is shown by %s --clean",
+			strings.Join(missing, ", "), p.getCommand(s))
 		if s.Dir == objects.Secrets {
 			s.Note += " --show-secrets"
 		}
@@ -290,6 +292,11 @@ func (p *Plan) keep(s *Step) {
 			s.Note, s.Problem = "", s.Note+"; to get that back, delete the new one and repeat this"
 		}
 	}
+}
+
+// getCommand returns the command that shows the past object, without the program.
+func (p *Plan) getCommand(s *Step) string {
+	return fmt.Sprintf("kube get CLUSTER %s --at %s -o yaml", s.ID, p.Ref())
 }
 
 // findMissing returns the fields of the past object that the existing one does not contain.

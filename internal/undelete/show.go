@@ -23,7 +23,7 @@ var ErrPartly = errors.New("partly done")
 // Writes returns the number of objects that the plan creates or changes.
 func (p *Plan) Writes() (n int) {
 	for _, s := range p.Steps {
-		if s.Action == Create || s.Action == Bind || s.Note == unfinished {
+		if s.Action == Create || s.Action == Bind || s.isUnfinished {
 			n++
 		}
 	}
