@@ -101,6 +101,7 @@ func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete
 			return nil, err
 		}
 	}
+	past.Cluster = k.cluster.Name
 	return undelete.NewPlan(ctx, k.reader, api, past, skip)
 }
 

@@ -242,7 +242,7 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 	if s.hasStatus {
 		sent["status"] = s.status()
 	} else if !contains(s.live["status"], s.status()) {
-		s.Note = state.JoinNotes(s.Note, "it keeps its present status; the old one is shown by "+p.getCommand(s))
+		s.Note = "it keeps its present status; the old one is shown by " + p.getCommand(s)
 	}
 	if dropped := findDropped(map[string]any(s.live), sent, ""); s.IsCustom() && dropped != nil { // it stays marked
 		return fmt.Errorf("it is back without %s: give its definition these fields, and copy them from %s; "+

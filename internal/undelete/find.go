@@ -19,7 +19,8 @@ import (
 // A Past is an object in the state from which it returns.
 type Past struct {
 	state.Point
-	Root objects.Stored
+	Cluster string // its name in commands; the caller sets it
+	Root    objects.Stored
 	// Deletion is the beginning of the deletion. It is zero if a person has named the state.
 	Deletion objects.Change
 	Doubts   []string // why another deletion may be meant

@@ -294,9 +294,9 @@ func (p *Plan) keep(s *Step) {
 	}
 }
 
-// getCommand returns the command that shows the past object, without the program.
+// getCommand returns the command that shows the past object.
 func (p *Plan) getCommand(s *Step) string {
-	return fmt.Sprintf("kube get CLUSTER %s --at %s -o yaml", s.ID, p.Ref())
+	return fmt.Sprintf("requorum kube get %s %s --at %s -o yaml", p.Cluster, s.ID, p.Ref())
 }
 
 // findMissing returns the fields of the past object that the existing one does not contain.
