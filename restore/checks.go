@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/podstate"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -41,6 +42,23 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 			checks = append(checks, Check{Name: p.Check, Member: m.Name, Status: status, Detail: p.Detail})
 		}
 		checks = append(checks, checkFlags(m.Member, s)...)
+	}
+	return checks
+}
+
+// checkHooks finds left-out members that become a quorum of their own if hooks remove the others when they stop.
+func (r *restoration) checkHooks(o *observation) (checks []Check) {
+	if !slices.ContainsFunc(r.targets(), func(m Placed) bool {
+		return slices.ContainsFunc(o.states[m.Name].Problems, func(p Problem) bool { return p.Check == podstate.HookCheck })
+	}) {
+		return nil
+	}
+	for _, m := range r.Members {
+		if slices.Contains(r.without, m.Name) && r.voterOf(m, o).quorum != QuorumNo && len(o.healthy) > 0 {
+			checks = append(checks, Check{Name: podstate.HookCheck, Member: m.Name, Status: CheckFailed,
+				Detail: "it would serve alone when the others have left the cluster: restore it, too, or, if it is surely " +
+					"powered off, add " + printed.Command("--fenced", m.Name)})
+		}
 	}
 	return checks
 }

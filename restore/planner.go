@@ -206,7 +206,7 @@ func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser
 	if err := r.checkFenced(o); err != nil {
 		return nil, err
 	}
-	plan.Checks = slices.Concat(r.checkUnconfigured(ctx, o), r.checkHosts(o), r.checkOldCluster(ctx))
+	plan.Checks = slices.Concat(r.checkUnconfigured(ctx, o), r.checkHosts(o), r.checkHooks(o), r.checkOldCluster(ctx))
 	for _, c := range plan.Checks {
 		if c.Name == "service" && c.Status == CheckWarning {
 			r.warnIfUnseen(c.Member + ": " + c.Detail)

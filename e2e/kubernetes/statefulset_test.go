@@ -146,6 +146,7 @@ func TestStatefulSet(t *testing.T) {
 		claims := p.sh(t, "kubectl get pvc -o 'jsonpath={..uid}'")
 		for _, step := range []string{"stage", "stop", "gate", "exchange", "allow", "start", "prove"} {
 			p.killAfter(t, step, restore)
+			p.sh(t, "kubectl get sts etcd -o 'jsonpath={..whenScaled}' | grep Retain")
 			if step != "stop" {
 				continue
 			}
@@ -218,6 +219,9 @@ func TestStatefulSetWithScripts(t *testing.T) {
 		p.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--plan").Exits(t, command.ExitOK, "preStop")
 		p.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--yes").Exits(t, command.ExitOK)
 		hasIDs(t)
+		p.requorum(t, "runs", "prune", "dcs").Exits(t, command.ExitOK)
+		p.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--without", "etcd-2", "--yes").
+			Exits(t, 1, "it would serve alone")
 	})
 	t.Run("a member is replaced", func(t *testing.T) {
 		p.kubectl(t, "delete", "pod", "etcd-2")

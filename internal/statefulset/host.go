@@ -157,7 +157,7 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	case restore.ActStart:
 		return t.release(ctx, true)
 	case restore.ActUnlock:
-		return t.scaleUp(ctx, false)
+		return t.unprotect(ctx)
 	}
 	return err
 }

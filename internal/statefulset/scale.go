@@ -54,14 +54,14 @@ func (s *Set) protect(ctx context.Context) error {
 	return v.keepVolumes(ctx, v.object.Number("spec", "replicas"))
 }
 
-// keepVolumes sets the replicas and the policy Retain. The same change notes the old values, unless it is not the first.
+// keepVolumes sets the replicas and the policy Retain. The first such change also notes the old values.
 func (v view) keepVolumes(ctx context.Context, replicas int64) error {
 	note, _ := json.Marshal(cmp.Or(v.saved(),
 		scale{v.object.Number("spec", "replicas"), v.object.Text("spec", retention, "whenScaled")})) // it is plain
 	return v.rescale(ctx, scale{replicas, "Retain"}, string(note))
 }
 
-// scaleUp puts the noted scale back. With start, it also raises a set that had no replicas.
+// scaleUp puts the noted replicas back. With start, it also raises a set that had none. It takes no pod away.
 func (s *Set) scaleUp(ctx context.Context, start bool) error {
 	s.scaling.Lock()
 	defer s.scaling.Unlock()
@@ -69,14 +69,26 @@ func (s *Set) scaleUp(ctx context.Context, start bool) error {
 	if err != nil {
 		return err
 	}
-	now, to := v.object.Number("spec", "replicas"), v.saved()
+	replicas := v.saved().Replicas
 	if start {
-		to.Replicas = int64(len(v.pods()))
+		replicas = int64(len(v.pods()))
 	}
-	if to.Replicas <= now && v.object.Annotations()[scaleNote] == nil {
+	if replicas <= v.object.Number("spec", "replicas") {
 		return nil
 	}
-	return v.rescale(ctx, scale{max(now, to.Replicas), to.WhenScaled}, nil)
+	return v.keepVolumes(ctx, replicas)
+}
+
+// unprotect undoes protect.
+func (s *Set) unprotect(ctx context.Context) error {
+	s.scaling.Lock()
+	defer s.scaling.Unlock()
+	v, err := s.read(ctx)
+	if err != nil || v.object.Annotations()[scaleNote] == nil {
+		return err
+	}
+	to := v.saved()
+	return v.rescale(ctx, scale{max(v.object.Number("spec", "replicas"), to.Replicas), to.WhenScaled}, nil)
 }
 
 func (v view) rescale(ctx context.Context, to scale, note any) error {

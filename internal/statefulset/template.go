@@ -173,15 +173,12 @@ func (t template) problems() (all []restore.Problem) {
 	if slices.Contains([]string{"yes", "true", "1"}, strings.ToLower(t.env["ETCD_DISASTER_RECOVERY"])) {
 		add(false, "with ETCD_DISASTER_RECOVERY, its start script would replace the restored data: switch that off")
 	}
-	if t.pod != t.pods()[0] { // once is enough
-		return all
-	}
-	if t.object.Text("spec", retention, "whenScaled") == "Delete" {
+	if t.pod == t.pods()[0] && t.object.Text("spec", retention, "whenScaled") == "Delete" { // once is enough
 		add(true, "whenScaled is Delete; it is set to Retain meanwhile")
 	}
 	if t.container.Field("lifecycle", "preStop") != nil {
 		all = append(all, restore.Problem{Check: podstate.HookCheck, Warn: true,
-			Detail: "it may remove members from the old cluster when they stop, which a rollback does not undo"})
+			Detail: "it may remove the member from the old cluster, which a rollback does not undo"})
 	}
 	return all
 }
