@@ -236,7 +236,7 @@ var (
 		// Always done: the service of an earlier version may forbid starts without a marker.
 		kind:    StepAllow,
 		does:    allowStep.does,
-		run:     onEveryMember(ActAllow),
+		run:     withoutDetail((*execution).allowAgain),
 		changes: true,
 	}
 	startAgainStep = stepDefinition{

@@ -199,6 +199,23 @@ func (x *execution) start(ctx context.Context) error {
 	return x.removeSpool(x.plan.Run) // every member has its own; it takes a moment, which the members use
 }
 
+// allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
+func (x *execution) allowAgain(ctx context.Context) error {
+	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
+	if hasHook {
+		if err := x.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	if hasHook && !x.all(func(s State) bool {
+		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
+	}) {
+		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
+			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
+	}
+	return x.applyAll(ctx, ActAllow)
+}
+
 // startAgain starts the members that ran when the undone run began. The old data holds no agents, so it does not open a
 // cluster with agents that was down before this call.
 func (x *execution) startAgain(ctx context.Context) error {
@@ -213,13 +230,6 @@ func (x *execution) startAgain(ctx context.Context) error {
 			x.noteEvent("etcd is down; %s", x.adviseHeldStart())
 		}
 		return nil
-	}
-	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
-	if hasHook && !x.all(func(s State) bool {
-		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
-	}) {
-		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
-			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
 	}
 	var rest []string
 	for _, m := range x.targets() {
