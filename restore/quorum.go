@@ -182,9 +182,6 @@ func refuseUnfenced(lists []voterList) []agents.Refusal {
 		if len(names) < majority(len(l.voters)) {
 			continue
 		}
-		if slices.ContainsFunc(l.voters, func(v voter) bool { return !v.reached && v.quorum == QuorumYes }) {
-			flags = []string{"repair the access to their hosts, or power them off: they serve"}
-		}
 		for _, list := range [][]string{names, found, flags} { // a manifest has members in the order of their ids
 			slices.Sort(list)
 		}
