@@ -232,8 +232,12 @@ func TestStatefulSetWithScripts(t *testing.T) {
 	t.Run("an early rollback", func(t *testing.T) {
 		p.killAfter(t, "stop", "restore dcs --replace-healthy dcs --yes")
 		p.requorum(t, "rollback", "dcs", "--yes").Exits(t, command.ExitPartly, "preStop hook", "replace-member")
-		p.await(t, "kubectl logs etcd-0 | grep 'was removed'; kubectl logs etcd-1 | grep 'was removed'")
+		list := strings.Replace(p.etcdctl, "etcd-1", "etcd-2", 1) + "member list" // the last one cannot be removed
+		p.await(t, list)
 		for _, member := range []string{"etcd-0", "etcd-1"} {
+			if strings.Contains(p.sh(t, list), member) { // its hook has failed
+				continue
+			}
 			p.requorum(t, "replace-member", "dcs", member, "--yes").Exits(t, command.ExitOK)
 		}
 		hasIDs(t)
