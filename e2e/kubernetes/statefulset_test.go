@@ -10,7 +10,8 @@ import (
 )
 
 // setUpPods gives the node DNS, nine volumes for etcd and one for backups, and the restricted namespace db.
-const setUpPods = `ip addr add 10.96.0.1 dev lo; ip addr add 10.96.0.10 dev lo; echo nameserver 10.96.0.10 >/etc/resolv.conf
+const setUpPods = `ip addr add 10.96.0.1 dev lo; ip addr add 10.96.0.10 dev lo
+	echo nameserver 10.96.0.10 >/etc/resolv.conf
 	` + toolVariable + `=services setsid ` + shared + `/tool >tool.log 2>&1 &
 	volume() {
 		install -d -o $3 /var/volumes/$1
