@@ -281,6 +281,8 @@ func (x *execution) proveContent(ctx context.Context, c *cluster.Client, statuse
 			}
 		}
 		switch {
+		case errors.Is(err, cluster.ErrCompacted) && minor(s.Version) == "3.4":
+			m.Detail = "a client has written already, and this etcd then has no hash of the opened revision"
 		case errors.Is(err, cluster.ErrCompacted):
 			m.Detail = "compacted meanwhile, so its content at the opened revision is unknown"
 		case errors.Is(err, cluster.ErrNeedsRoot):

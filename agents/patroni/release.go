@@ -422,6 +422,8 @@ func (s *sample) identify(accepted bool) (changes []agents.Change, waits string)
 func (r *release) check() result {
 	c := result{name: "hold ended", ok: r.waits == "", detail: r.waits}
 	switch {
+	case !c.ok && r.done.Change == nil:
+		c.detail = "no, " + r.waits
 	case !c.ok:
 	case r.last.Split+r.last.GivenUp != "":
 		c.detail = fmt.Sprintf("%s leads, although %s", r.primary, cmp.Or(r.last.Split, r.last.GivenUp))
