@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -92,33 +93,72 @@ func (x *execution) noteInterim(ctx context.Context) {
 	}
 }
 
-// stopUnlessServing stops the members of a restore, unless they have a quorum that no flag has given up.
-func (x *execution) stopUnlessServing(ctx context.Context) error {
-	if x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster || x.Sandbox {
+// stopUnlessOutdated stops the members, unless those that still run show that the plan is outdated. What is found only
+// after the stop leaves a cluster with agents down.
+func (x *execution) stopUnlessOutdated(ctx context.Context) error {
+	mayServe := x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster
+	if x.Sandbox || mayServe && len(x.plan.Source.Keys) == 0 {
 		return x.stop(ctx)
 	}
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
-	running := slices.DeleteFunc(x.targets(), func(m Placed) bool {
-		return x.states[m.Name].Stopped() || isNew(x.states[m.Name])
-	})
+	o, err := x.askOldMembers(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(o.healthy) == 0:
+	case !mayServe:
+		return overtakenError{x.refuseHealthy(o)}
+	default:
+		if where := x.findChangedSettings(ctx, o.healthy); where != "" {
+			return refuseChangedSettings(where)
+		}
+	}
+	return x.stop(ctx)
+}
+
+// askOldMembers asks the members for a quorum that ran on their old dirs when they were last inspected.
+func (x *execution) askOldMembers(ctx context.Context) (*observation, error) {
+	o := &observation{states: x.states, pids: map[string][]int{}}
+	running := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.runs(m) || isNew(x.states[m.Name]) })
 	if len(running) == 0 {
-		return x.stop(ctx)
+		return o, nil
 	}
 	c, err := x.Connect(clientURLs(running))
 	if err != nil {
-		return fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+		return nil, fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
-	o := &observation{states: x.states, pids: map[string][]int{}}
-	if err := x.askQuorum(ctx, c, x.plan.Run, o); err != nil {
-		return err
+	return o, x.askQuorum(ctx, c, x.plan.Run, o)
+}
+
+// findChangedSettings returns a key or an agent whose settings have changed since the plan, or "". Errors are ignored,
+// because the disks and the gate decide after the stop.
+func (x *execution) findChangedSettings(ctx context.Context, serving []string) string {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if c, err := x.Connect(serving); err == nil {
+		defer func() { _ = c.Close() }() // only reads
+		planned := x.plan.diskRevision()
+		for key := range x.plan.Source.Keys {
+			if kv, _ := c.GetKey(ctx, key); planned > 0 && kv.GetModRevision() > planned {
+				return key
+			}
+		}
 	}
-	if len(o.healthy) > 0 {
-		return overtakenError{x.refuseHealthy(o)}
+	answers, _ := agents.Gate(ctx, x.heldAgents(x.plan), nil, x.plan.Gate)
+	for name, b := range answers {
+		if b.Outdated {
+			return name
+		}
 	}
-	return x.stop(ctx)
+	return ""
+}
+
+func refuseChangedSettings(where string) error {
+	return overtakenError{agents.Refusal{What: "the settings in " + where + " have changed since the plan",
+		Risk: olderSettingsRisk, Flag: sameCommand}}
 }
 
 // refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
@@ -193,8 +233,7 @@ func (x *execution) refuseOutdatedKeys(ctx context.Context, disks []survivor) er
 	} else if changed == "" {
 		return x.refuseUnseenKeys(err.Error())
 	}
-	return overtakenError{agents.Refusal{What: "the settings in " + changed + " have changed since the plan",
-		Risk: olderSettingsRisk, Flag: sameCommand}}
+	return refuseChangedSettings(changed)
 }
 
 // refuseUnseenKeys returns an overtakenError because the keys of the agents may have changed since the plan. If the
@@ -297,10 +336,20 @@ func (x *execution) addDoubt(doubt string) {
 // putBack undoes a run that the old cluster has overtaken, and returns the refusal.
 func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
 	x.Progress.Say("the plan is outdated, so everything is put back")
-	if report, err := x.executeRevert(ctx, *x.plan, true, x.begun); errors.Is(err, ErrPartly) {
-		x.Progress.Say("%s", strings.Join(report.Partly, "; "))
-	} else if err != nil {
+	report, err := x.executeRevert(ctx, *x.plan, true, x.begun)
+	if err != nil && !errors.Is(err, ErrPartly) {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
+	}
+	for i, kind := range report.PartlyKinds {
+		if kind != "down" {
+			x.Progress.Say("%s", report.Partly[i])
+			continue
+		}
+		refusal.What += ". etcd is DOWN now: do not start it by hand, because any node could be promoted"
+		// Of a stopped cluster, the same command would prefer the disks.
+		if q := x.plan.Request; q.ReplaceHealthy && q.At+q.From == "" && x.plan.Source.Kind == state.KindStore {
+			refusal.Flag = "--at " + x.plan.Source.ref() + " for the same state, or the same command for the newest data"
+		}
 	}
 	return Report{}, refusal.Refusal
 }

@@ -325,7 +325,7 @@ func TestEarlyRollbackHoldsTheAgents(t *testing.T) {
 }
 
 // A run that is put back starts no etcd that a power failure has stopped.
-func TestPutBackStartsOnlyWhatItStopped(t *testing.T) {
+func TestPutBackAfterPowerFailure(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
 	etcdtest.Put(t, b.fill(3), "/app/config", "planned")

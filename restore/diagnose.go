@@ -17,7 +17,7 @@ type DiagnosisState string
 const (
 	StateServing DiagnosisState = "serving" // clients are served
 	StateStopped DiagnosisState = "stopped" // a quorum of members is stopped, and their data is there: start them
-	StateLost    DiagnosisState = "lost"    // it was proven that no quorum can serve
+	StateLost    DiagnosisState = "lost"    // no quorum can serve, or only a restore may start one
 	StateUnknown DiagnosisState = "unknown" // too many members could not be asked
 )
 
@@ -55,6 +55,10 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	if d.Advice = startAdvice(fit, r.countLeaderless(o), majority(len(r.Members))); d.Advice != "" && !forked {
 		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
 			r.cautionAgainstStart()
+		if last := latest(o.states); last != nil && last.Ended && last.Plan.reverts() && last.Plan.holdsAgents() {
+			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" was undone",
+				r.adviseHeldStart()
+		}
 		return d, nil
 	}
 	if refused := r.refuseQuorum(o, lists); len(refused) > 0 {

@@ -162,6 +162,9 @@ func (x *execution) createHolds(ctx context.Context) {
 		hold.Member = x.plan.Replace.Member
 	}
 	for _, repo := range x.repositories() {
+		if x.plan.reverts() { // the run's hold names the command that would have continued it
+			_ = repo.ReleaseHold(ctx, hold.Run) // if it stays, that command names the rollback
+		}
 		if err := repo.CreateHold(ctx, hold); err != nil && ctx.Err() == nil {
 			x.addNote("scheduled backups and expiry are not paused during this run: %v", err)
 		}

@@ -32,8 +32,6 @@ type restoration struct {
 	asked time.Time // when the call began; a relative moment counts from here
 	probe probe
 
-	stoppedQuorum bool // this call has stopped a majority of the members
-
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 

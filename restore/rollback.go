@@ -28,7 +28,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	}
 	if err := r.refuseUndone(last, run); err != nil {
 		if plan.reverts() && !plan.retires() && !r.DryRun {
-			r.allowAgain(ctx, plan)
+			r.repeatAllow(ctx, plan)
 		}
 		return Report{}, err
 	}
@@ -151,13 +151,13 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 	return r.refuseDiscard(now, of.Plan)
 }
 
-// allowAgain allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
-func (r *restoration) allowAgain(ctx context.Context, plan Plan) {
+// repeatAllow allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
+func (r *restoration) repeatAllow(ctx context.Context, plan Plan) {
 	r.without = slices.Concat(r.without, plan.Without) // a lock would begin a journal there, which nothing ends
 	x := &execution{restoration: r, plan: &plan}
 	err := x.lockAll(ctx)
 	if err == nil {
-		err = x.applyAll(ctx, ActAllow)
+		err = x.allowAgain(ctx)
 		x.releaseLocks(ctx, x.targets())
 	}
 	if err != nil {

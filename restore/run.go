@@ -26,6 +26,7 @@ type execution struct {
 	supersedes *Plan
 	states     map[string]State // as last inspected, with Verify; nil after a step that changed something
 	step       *Step            // that is being done
+	staysDown  bool             // the old dirs are back, and a start would open etcd without a hold
 
 	healthyAt time.Time
 	members   []ReportMember

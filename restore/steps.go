@@ -113,7 +113,7 @@ var (
 	stopStep = stepDefinition{
 		kind: StepStop,
 		does: "forbid starts, stop every member, wait until processes are gone and ports are closed",
-		run:  withoutDetail((*execution).stopUnlessServing),
+		run:  withoutDetail((*execution).stopUnlessOutdated),
 		done: (*execution).isExchanged,
 	}
 	gateStep = stepDefinition{
@@ -154,7 +154,7 @@ var (
 		kind:    StepResume,
 		does:    "give the Kubernetes control planes back that were stopped with etcd",
 		planned: (*restoration).stopsControlPlane,
-		run:     onEveryMember(ActResume),
+		run:     withoutDetail((*execution).resumeControlPlanes),
 	}
 	agentsStep = stepDefinition{
 		kind:    StepAgents,
@@ -348,5 +348,7 @@ func (x *execution) isReverted() bool {
 }
 
 func (x *execution) isRunning() bool {
-	return x.all(func(s State) bool { return !s.Stopped() && (s.Journal == nil || !s.Journal.Here.Stopping) })
+	return x.all(func(s State) bool {
+		return !s.Stopped() && !s.Inhibited && (s.Journal == nil || !s.Journal.Here.Stopping)
+	})
 }

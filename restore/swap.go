@@ -7,10 +7,8 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/podstate"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -71,12 +69,6 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 func (x *execution) stop(ctx context.Context) error {
 	var running []string
 	targets := x.membersToStop()
-	if x.plan.holdsAgents() {
-		if err := x.refresh(ctx); err != nil {
-			return err
-		}
-		x.stoppedQuorum = x.stoppedQuorum || x.isMajority(x.runs)
-	}
 	for range intrusions {
 		if err := x.applyTo(ctx, targets, ActInhibit); err != nil {
 			return err
@@ -105,11 +97,6 @@ func (x *execution) stop(ctx context.Context) error {
 
 // runs reports whether a member was not proven stopped when it was last inspected.
 func (x *execution) runs(m Placed) bool { return !x.states[m.Name].Stopped() }
-
-// isMajority reports whether a condition is true for a majority of the cluster's members.
-func (x *execution) isMajority(f func(Placed) bool) bool {
-	return len(slices.DeleteFunc(x.targets(), func(m Placed) bool { return !f(m) })) >= majority(len(x.Members))
-}
 
 // membersToStop returns all members or, if old dirs are put back, those whose dirs were exchanged: the others are
 // stopped already, or may continue to run.
@@ -197,62 +184,6 @@ func (x *execution) start(ctx context.Context) error {
 		return err
 	}
 	return x.removeSpool(x.plan.Run) // every member has its own; it takes a moment, which the members use
-}
-
-// allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
-func (x *execution) allowAgain(ctx context.Context) error {
-	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
-	if hasHook {
-		if err := x.refresh(ctx); err != nil {
-			return err
-		}
-	}
-	if hasHook && !x.all(func(s State) bool {
-		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
-	}) {
-		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
-			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
-	}
-	return x.applyAll(ctx, ActAllow)
-}
-
-// startAgain starts the members that ran when the undone run began. The old data holds no agents, so it does not open a
-// cluster with agents that was down before this call.
-func (x *execution) startAgain(ctx context.Context) error {
-	ran := func(m Placed) bool {
-		s := x.states[m.Name]
-		return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
-	}
-	if x.plan.holdsAgents() && !x.stoppedQuorum && !x.isMajority(x.runs) {
-		if x.isMajority(func(m Placed) bool { return ran(m) || x.runs(m) }) {
-			x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
-		} else {
-			x.noteEvent("etcd is down; %s", x.adviseHeldStart())
-		}
-		return nil
-	}
-	var rest []string
-	for _, m := range x.targets() {
-		if !ran(m) {
-			rest = append(rest, m.Name)
-		}
-	}
-	if len(rest) > 0 {
-		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
-			"if its data is what you want, start it as usual", strings.Join(rest, ", "))
-	}
-	return each(ctx, x.targets(), func(ctx context.Context, _ int, m Placed) error {
-		if !ran(m) {
-			return nil
-		}
-		return m.On.Apply(ctx, x.request(ActStart, m))
-	})
-}
-
-// adviseHeldStart returns how to start a cluster with agents on its old data dirs.
-func (r *restoration) adviseHeldStart() string {
-	return "do not start it by hand, because any node could be promoted. This starts it safely: " +
-		r.commandLine("restore")
 }
 
 // revert puts the old dirs of every member back. No member of the new cluster has run.

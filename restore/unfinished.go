@@ -464,6 +464,8 @@ func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
 func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 	x := &execution{restoration: r, plan: &plan, begun: r.Now()}
 	if plan.mayHold() {
+		r.Progress.Say("first, run %s waits for the agents that it holds. To restore without that, add --replace-healthy %s",
+			plan.Run, r.Cluster)
 		continued, later := *r, r.agentOptions()
 		continued.later = &later
 		release := &execution{restoration: &continued, plan: &plan, healthyAt: r.Now()}

@@ -140,3 +140,26 @@ func TestPatroni(t *testing.T) {
 		n.sh(t, "! kubectl get endpoints,configmaps -o yaml | grep -E 'requorum_hold|\"pause\"|synchronous_mode'")
 	}
 }
+
+// A kubelet starts etcd as soon as its manifest is back, so an early rollback leaves that to a restore, which holds.
+func TestPatroniEarlyRollback(t *testing.T) {
+	n := newLab(t, 1, 0).cp[0]
+	databases := newDatabases(t, n)
+	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
+	for _, d := range databases {
+		d.awaitReplica(t)
+		d.failOver(t)
+	}
+	n.killAfter(t, "stop", "restore dcs --yes --replace-healthy dcs")
+	n.requorum(t, "rollback", "dcs", "--yes").Exits(t, command.ExitPartly, "etcd is down", "restore dcs")
+	n.sh(t, `requorum rollback dcs --yes || true; [ -z "$(ls /etc/kubernetes/manifests)" ]`)
+	restore := n.start(t, "requorum", "restore", "dcs", "--yes", "--agent-deadline", "4m")
+	for _, d := range databases {
+		last := d.primary
+		if d.findPrimary(t); d.lostRows(t) != "0" || d.primary != last {
+			t.Errorf("%s leads after %s, or lacks rows", d.primary, last)
+		}
+		d.editAccess(t, "/reject$/d")
+	}
+	restore.Wait(t).Exits(t, command.ExitOK)
+}

@@ -69,9 +69,9 @@ func (p *podsLab) wipe(t *testing.T) {
 }
 
 // killAfter runs requorum until a step is done.
-func (p *podsLab) killAfter(t *testing.T, step, args string) {
+func (n *node) killAfter(t *testing.T, step, args string) {
 	t.Helper()
-	p.sh(t, fmt.Sprintf(`REQUORUM_DETAIL=1 requorum %s >log 2>&1 & pid=$!
+	n.sh(t, fmt.Sprintf(`REQUORUM_DETAIL=1 requorum %s >log 2>&1 & pid=$!
 		until grep -q '^%s ' log; do kill -0 $pid || { cat log; exit 1; }; sleep 0.02; done; kill -KILL $pid`, args, step))
 }
 
@@ -173,6 +173,16 @@ func TestStatefulSet(t *testing.T) {
 		p.isWhole(t, "Delete")
 		run(t, restore).Exits(t, command.ExitOK, "removes 5 keys")
 		run(t, "rollback dcs --yes").Exits(t, command.ExitOK)
+		p.isWhole(t, "Delete")
+	})
+	t.Run("an early rollback starts no pod under Patroni", func(t *testing.T) {
+		p.sh(t, p.etcdctl+`put /service/main/config '{"ttl": 30, "loop_wait": 1}'; requorum backup dcs
+			sed '/^  dcs:/a\    agents: [{patroni: {scope: main}}]' requorum.yaml >held.yaml`)
+		p.put(t, 5)
+		p.killAfter(t, "stop", "-c held.yaml "+restore)
+		run(t, "-c held.yaml rollback dcs --yes").Exits(t, command.ExitPartly, "etcd is down")
+		p.sh(t, "requorum -c held.yaml rollback dcs --yes || true; sleep 10; ! pgrep -u 1001 -x etcd")
+		run(t, "-c held.yaml restore dcs --yes").Exits(t, command.ExitOK)
 		p.isWhole(t, "Delete")
 	})
 	t.Run("a member is replaced", func(t *testing.T) {

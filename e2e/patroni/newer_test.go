@@ -187,8 +187,8 @@ func TestStatusIsAhead(t *testing.T) {
 	}
 }
 
-// The settings change while the members of a healthy etcd are stopped. The restore puts everything back, and its
-// repetition keeps them.
+// The settings change while the members of a healthy etcd are stopped, and then the primary loses power. The restore
+// puts everything back. A start of the old etcd would promote the replica, which lags; the repetition does not.
 func TestSettingsChangeAfterThePlan(t *testing.T) {
 	inLab(t)
 	t.Parallel()
@@ -200,12 +200,22 @@ func TestSettingsChangeAfterThePlan(t *testing.T) {
 	settings := l.changed(l.get("config"), "slots", feedSlot)
 	l.put("config", settings)
 	l.awaitSlot(l.node("a"))
+	l.awaitSlot(l.node("b"))
+	l.shutOut("b")
 	l.writer.more(unreadChanges)
 	l.unblock(planned)
-	begun.Wait(t).Exits(t, command.ExitRefused, "have changed since the plan")
-	l.etcd.WaitHealthy(t)
-	l.restore(agents.NoLoss, "--replace-healthy", "dcs")
-	if wrong := l.leftovers(settings); wrong != "" {
+	begun.Wait(t).Exits(t, command.ExitRefused, "have changed since the plan", "etcd is DOWN")
+	l.node("a").kill()
+	if l.etcd.Members[0].Running() {
+		t.Fatal("etcd was started without a hold")
+	}
+	done := l.restoring("--replace-healthy", "dcs")
+	l.alone("b")
+	l.node("a").start()
+	l.reelected()
+	l.letIn("b")
+	done(agents.NoLoss)
+	if wrong := l.leftovers(l.protected(settings)); wrong != "" {
 		t.Error(wrong)
 	}
 	l.keepsSlot("a")

@@ -1,0 +1,82 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/podstate"
+)
+
+// This file starts members again whose old data dirs are back. That data holds no agents, so a cluster with agents is
+// never opened here: its members may only join a quorum that still serves.
+
+// allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
+func (x *execution) allowAgain(ctx context.Context) error {
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
+	if hasHook && !x.all(func(s State) bool {
+		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
+	}) {
+		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
+			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
+	}
+	if x.plan.holdsAgents() {
+		o, err := x.askOldMembers(ctx)
+		if err != nil {
+			return err
+		}
+		x.staysDown = len(o.healthy) == 0
+	}
+	return x.applyTo(ctx, slices.DeleteFunc(x.targets(), x.staysInhibited), ActAllow)
+}
+
+// staysInhibited reports whether a member must stay down, and a kubelet would start it as soon as that is allowed.
+func (x *execution) staysInhibited(m Placed) bool {
+	return x.staysDown && m.Service.Systemd == "" && m.Service.Start == ""
+}
+
+// ranBefore reports whether a member ran when the undone run began, and still has its data.
+func (x *execution) ranBefore(m Placed) bool {
+	s := x.states[m.Name]
+	return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
+}
+
+// startAgain starts the members that ran when the undone run began.
+func (x *execution) startAgain(ctx context.Context) error {
+	var ran []Placed
+	var rest []string
+	isHeld := false
+	for _, m := range x.targets() {
+		if isHeld = isHeld || x.states[m.Name].Inhibited; x.ranBefore(m) {
+			ran = append(ran, m)
+		} else {
+			rest = append(rest, m.Name)
+		}
+	}
+	switch {
+	case x.staysDown && (isHeld || len(ran) >= majority(len(x.Members))):
+		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
+		return nil
+	case x.staysDown:
+		x.noteEvent("etcd is down; %s", x.adviseHeldStart())
+		return nil
+	case len(rest) > 0:
+		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
+			"if its data is what you want, start it as usual", strings.Join(rest, ", "))
+	}
+	return x.applyTo(ctx, ran, ActStart)
+}
+
+// resumeControlPlanes starts what was stopped together with etcd.
+func (x *execution) resumeControlPlanes(ctx context.Context) error {
+	return x.applyTo(ctx, slices.DeleteFunc(x.targets(), x.staysInhibited), ActResume)
+}
+
+// adviseHeldStart returns how to start a cluster with agents on its old data dirs.
+func (r *restoration) adviseHeldStart() string {
+	return "do not start it by hand, because any node could be promoted. This starts it safely: " +
+		r.commandLine("restore")
+}

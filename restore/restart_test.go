@@ -1,0 +1,101 @@
+package restore_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/restore"
+)
+
+// A watchedHost calls a function before an action.
+type watchedHost struct {
+	restore.Host
+	action restore.Action
+	before func()
+}
+
+func (h watchedHost) Apply(ctx context.Context, req restore.ApplyRequest) error {
+	if req.Action == h.action {
+		h.before()
+	}
+	return h.Host.Apply(ctx, req)
+}
+
+// before returns a restorer that calls f before an action on the first member.
+func (b *bed) before(action restore.Action, f func(), change ...func(*restore.Options)) *restore.Restorer {
+	r := b.restorer(nil, change...)
+	r.Members[0].On = &watchedHost{r.Members[0].On, action, f}
+	return r
+}
+
+// Settings that have changed while the question was open are found before etcd is stopped.
+func TestChangedSettingsStopNothing(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	for where, change := range map[string]func(*restore.Options){
+		"/app/config": func(o *restore.Options) {
+			o.Confirm = func(context.Context, restore.Plan) (bool, error) {
+				etcdtest.Put(t, b.Client(t), "/app/config", "later")
+				return true, nil
+			}
+		},
+		"app": func(o *restore.Options) {
+			o.Agents[0].Agent = witness{o.Agents[0].Agent.(holding).seeder, agents.Baseline{Outdated: true}}
+		},
+	} {
+		_, err := b.before(restore.ActStop, func() { t.Errorf("%s: etcd is stopped", where) },
+			overHealthy, b.withHold, change).Run(t.Context())
+		if refusal, _ := errors.AsType[agents.Refusal](err); !strings.Contains(refusal.What, "settings in "+where) {
+			t.Errorf("%s: want a refusal: %v", where, err)
+		}
+	}
+}
+
+// The settings change in the moment of the stop. The run is put back, and only a restore starts etcd again.
+func TestPutBackOpensNothing(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	id := b.backup().ID
+	_, err := b.before(restore.ActStop, func() { etcdtest.Put(t, b.Client(t), "/app/config", "later") },
+		overHealthy, b.withHold).Run(t.Context())
+	refusal, _ := errors.AsType[agents.Refusal](err)
+	if !strings.Contains(refusal.What, "etcd is DOWN") || !strings.HasPrefix(refusal.Flag, "--at "+id) ||
+		!b.places("")["etcd1"].Stopped() {
+		t.Fatalf("want a stopped etcd, and a refusal that reports it and names the backup: %v", err)
+	}
+	if d, err := b.restorer(nil).Diagnose(t.Context()); err != nil || !strings.HasSuffix(d.Advice, "restore dcs") {
+		t.Errorf("want the advice to restore: %+v, %v", d, err)
+	}
+	if b.run(b.withHold); b.values()["/app/config"] != "held" {
+		t.Error("etcd has opened without a hold")
+	}
+}
+
+// A member may join a quorum that still serves. Until the rollback has ended, the store names it as the next command.
+func TestRollbackRejoinsTheQuorum(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 3})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:stage", overHealthy)
+	b.Members()[0].Stop(t)
+	repo, err := b.repository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = b.before(restore.ActStart, func() {
+		if holds, err := repo.Holds(t.Context()); len(holds) != 1 || !strings.HasSuffix(holds[0].Command, "rollback dcs") {
+			t.Errorf("want a hold that names the rollback: %+v, %v", holds, err)
+		}
+	}, b.withHold).Rollback(t.Context(), "")
+	if err != nil || b.places("")["etcd1"].Stopped() {
+		t.Errorf("want a member that runs again: %v", err)
+	}
+}
