@@ -55,7 +55,12 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	if d.Advice = startAdvice(fit, r.countLeaderless(o), majority(len(r.Members))); d.Advice != "" && !forked {
 		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
 			r.cautionAgainstStart()
-		if last := latest(o.states); last != nil && last.Ended && last.Plan.reverts() && last.Plan.holdsAgents() {
+		switch last := latest(o.states); {
+		case last == nil || !last.Plan.holdsAgents():
+		case !last.Ended:
+			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" is unfinished",
+				"do not start it by hand; if the run is dead, finish it: "+r.resumeCommand(last.Plan)
+		case last.Plan.reverts():
 			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" was undone",
 				r.adviseHeldStart()
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/printed"
 )
 
@@ -16,6 +17,8 @@ import (
 func (x *execution) outcome() (Report, error) {
 	report := x.report(nil)
 	switch {
+	case slices.ContainsFunc(x.verdicts, func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }):
+		return report, fmt.Errorf("%w: %s", ErrAgents, agents.DataLossSuspected)
 	case !x.areAgentsBack():
 		return report, ErrAgents
 	case len(report.Partly) > 0:
@@ -134,6 +137,9 @@ func (x *execution) nextOfRestore(begun bool) []string {
 	}
 	if x.opened() {
 		return []string{on, back + "  (restores what was there before; it says first which writes that would discard)"}
+	}
+	if x.plan.holdsAgents() {
+		return []string{on, back + "  (puts the old data dirs back; a stopped etcd stays down until a restore)"}
 	}
 	return []string{on, back + "  (puts everything back as it was; no new member has run)"}
 }

@@ -54,7 +54,11 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 		if outdated == nil {
 			return r.resume(ctx, last, begun)
 		}
-		r.Progress.Say("%s", outdated.note())
+		if outdated.opened && outdated.serves && outdated.plan.mayHold() && r.ReplaceHealthy != r.Cluster {
+			r.Progress.Say("%s, but run %s must first release the agents that it holds", outdated.why, outdated.plan.Run)
+		} else {
+			r.Progress.Say("%s", outdated.note())
+		}
 	}
 	if r.Resume {
 		return Report{}, fmt.Errorf("--resume: cluster %s has no unfinished run to continue", r.Cluster)

@@ -464,13 +464,12 @@ func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
 func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 	x := &execution{restoration: r, plan: &plan, begun: r.Now()}
 	if plan.mayHold() {
-		r.Progress.Say("first, run %s waits for the agents that it holds. To restore without that, add --replace-healthy %s",
-			plan.Run, r.Cluster)
 		continued, later := *r, r.agentOptions()
 		continued.later = &later
 		release := &execution{restoration: &continued, plan: &plan, healthyAt: r.Now()}
 		if _, err := release.askAgents(ctx); err != nil {
-			return x.describeStop(ctx, StepAgents, err)
+			return x.describeStop(ctx, StepAgents, fmt.Errorf("nothing that this command asks for was done; repeat it "+
+				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err))
 		}
 		for _, v := range release.verdicts { // this run gets no report
 			r.Progress.Say("%s is released: %s", v.Name, state.JoinNotes(v.Verdict, v.Next))

@@ -2,6 +2,7 @@ package patroni
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -150,5 +151,30 @@ func TestAdviceAfterAFork(t *testing.T) {
 	if slices.ContainsFunc([]string{"db1 had WAL", "may contain", "Start PostgreSQL on the copy"},
 		func(want string) bool { return !strings.Contains(got, want) }) {
 		t.Errorf("next: %s", got)
+	}
+}
+
+// In synchronous mode, Patroni does not replace a primary that was lost before it had a standby.
+func TestAdviceWithoutASynchronousStandby(t *testing.T) {
+	keys := agentstest.NewBackup().Put(dir+"config", `{"synchronous_mode": true}`, 0)
+	p := &proof{Scope: &Scope{dir: dir}, release: &release{furthest: position{Timeline: 4}},
+		now: &sample{scope: readScope(dir, keys.Keys(dir)), answers: []answer{
+			{endpoint: &endpoint{}, name: "db1", err: errors.New("off")},
+			{endpoint: &endpoint{}, name: "db2", status: *replicaAt(3, 0x4000)}}}}
+	got := p.next(agents.Verdict{Verdict: agents.NotBack})
+	if !strings.Contains(got, "start Patroni on db1, or") || !strings.Contains(got, "patronictl failover main") {
+		t.Errorf("want to start only db1, or to give it up: %s", got)
+	}
+}
+
+// One sample shows neither progress nor its lack.
+func TestAdviceAfterOneSample(t *testing.T) {
+	l := newLab(t, 2, "4.1.4")
+	p := &proof{Scope: l.agent(Options{}), done: l.restored(), release: &release{}, first: map[string]float64{},
+		written: map[int64]nodeState{}}
+	p.addSample(p.takeSample(t.Context(), p.done))
+	if v := p.verdict(); v.OK || !strings.Contains(v.Next, "the time ran out") ||
+		slices.ContainsFunc(v.Checks, func(c agents.Check) bool { return !c.OK }) {
+		t.Errorf("next: %s\n%s", v.Next, list(v))
 	}
 }

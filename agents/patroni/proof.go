@@ -221,7 +221,9 @@ func (p *proof) addSample(s *sample, err error) {
 			p.held[l] = s
 		}
 		moved := p.checkProgress(p.held[l], s, l)
-		p.results = append(p.results, moved...)
+		if p.held[l] != s { // one sample shows no progress
+			p.results = append(p.results, moved...)
+		}
 		apart := s.at.Sub(p.held[l].at) >= wait
 		for _, r := range moved {
 			apart = apart && r.ok

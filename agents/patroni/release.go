@@ -81,7 +81,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	}
 	r.wasHeld = true
 	if r.done.Change == nil {
-		r.waits = "the scope is held by a restore that has not ended, so Patroni promotes no node by itself"
+		r.waits = "the scope is held by a restore that has not ended, so Patroni's own failover may not work"
 		if s.scope.config.isPaused() && !h.Pauses && s.scope.keys["leader"] == nil {
 			r.waits += "; " + r.describePause()
 		}
