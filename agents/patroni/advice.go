@@ -77,11 +77,7 @@ func (p *proof) next(v agents.Verdict) string {
 			"it already. Start PostgreSQL on the copy, with another port and archive_mode=off, and compare its newest "+
 			"rows with the primary's", cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case len(p.now.silent()) > 0:
-		var silent []string
-		for _, w := range p.now.silent() {
-			silent = append(silent, cmp.Or(w.name, p.base.Names[w.base], w.base))
-		}
-		advice := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(silent, ", ") +
+		advice := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"
 		if s.keys["leader"] == nil && s.config.isSynchronous() {
 			advice += ". Patroni promotes only a synchronous standby. If the primary is lost for good, give up the rows " +

@@ -162,8 +162,8 @@ func TestAdviceWithoutASynchronousStandby(t *testing.T) {
 			{endpoint: &endpoint{}, name: "db1", err: errors.New("off")},
 			{endpoint: &endpoint{}, name: "db2", status: *replicaAt(3, 0x4000)}}}}
 	got := p.next(agents.Verdict{Verdict: agents.NotBack})
-	if !strings.Contains(got, "start Patroni on db1, or") || !strings.Contains(got, "patronictl failover main") {
-		t.Errorf("want to start only db1, or to give it up: %s", got)
+	if !strings.Contains(got, "start Patroni on db1, db2, or") || !strings.Contains(got, "patronictl failover main") {
+		t.Errorf("want to start all nodes that were copied, or to give db1 up: %s", got)
 	}
 }
 
