@@ -166,6 +166,10 @@ func (r *restoration) refuseLeftBehind(ctx context.Context, last *HostRun) error
 
 // execute locks every member, does the steps that are not done, and returns the report.
 func (x *execution) execute(ctx context.Context) (Report, error) {
+	if x.DryRun && x.resumed && x.Confirm != nil { // a run that continues has asked no question
+		_, err := x.Confirm(ctx, x.plan.shown())
+		return Report{}, errors.Join(err, ErrDeclined)
+	}
 	if x.resumed {
 		x.before = x.plan.seconds()
 	}
