@@ -340,6 +340,13 @@ func (x *execution) putBack(ctx context.Context, refusal overtakenError) (Report
 	if err != nil && !errors.Is(err, ErrPartly) {
 		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
 	}
+	if key, ok := strings.CutPrefix(x.plan.Request.At, BeforeKey); ok && refusal.Flag == sameCommand {
+		refusal.Risk += "; and --before may now mean a later change of " + key
+		refusal.Flag = fmt.Sprintf("--at %d for the same state, with the present settings", x.plan.Source.Revision)
+		if x.plan.Source.Keys[key] != nil {
+			refusal.Flag += ", which you then correct by hand"
+		}
+	}
 	for i, kind := range report.PartlyKinds {
 		if kind != "down" {
 			x.Progress.Say("%s", report.Partly[i])

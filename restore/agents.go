@@ -128,23 +128,24 @@ func (r *restoration) heldAgents(plan *Plan) []agents.Configured {
 func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source agents.Reader) {
 	p.Source.Keys = map[string][]byte{}
 	noted := map[string][]string{}
+	before, undoes := strings.CutPrefix(p.Request.At, BeforeKey)
 	for i, seed := range seeds {
 		maps.Copy(p.Source.Keys, seed.Keys)
+		if undoes && seed.Keys[before] != nil {
+			for kv := range source.Keys(before) {
+				if string(kv.Key) == before {
+					p.Source.Keys[before], seed.Note = kv.Value, "" // the note is about the other value
+					p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the agents may delete what "+
+						"only the present one names, such as a replication slot")
+				}
+			}
+		}
 		if seed.Note != "" {
 			noted[seed.Note] = append(noted[seed.Note], held[i].Name)
 		}
 	}
 	for _, note := range slices.Sorted(maps.Keys(noted)) {
 		p.Notes = append(p.Notes, nameSome(noted[note])+": "+note)
-	}
-	if key, ok := strings.CutPrefix(p.Request.At, BeforeKey); ok && p.Source.Keys[key] != nil {
-		for kv := range source.Keys(key) {
-			if string(kv.Key) == key {
-				p.Source.Keys[key] = kv.Value
-				p.Notes = append(p.Notes, key+" gets its earlier value, as --before asks: the agents may delete what only "+
-					"the present one names, such as a replication slot")
-			}
-		}
 	}
 }
 

@@ -32,6 +32,7 @@ type Options struct {
 	OtherCluster   bool     // another cluster's data may be installed
 	DiscardBackups bool     // with FromEmpty: backups that exist and cannot be read are given up
 	DiscardWrites  bool     // a rollback may give up what clients wrote since, and Prune what no backup has
+	WithoutHold    bool     // a rollback may open etcd on the old data dirs, which hold no agents
 	PruneUnproven  bool     // Prune may remove what runs kept that did not end well
 	DryRun         bool     // a rollback changes nothing; its plan is what Confirm is given, and answers with no
 	Resume         bool     // there must be an unfinished run to resume

@@ -9,7 +9,8 @@ import (
 )
 
 // This file starts members again whose old data dirs are back. That data holds no agents, so a cluster with agents is
-// never opened here: its members may only join a quorum that still serves.
+// not opened here: its members may only join a quorum that still serves. Otherwise starts stay forbidden, because a
+// reboot or a kubelet would open it.
 
 // allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
 func (x *execution) allowAgain(ctx context.Context) error {
@@ -23,19 +24,22 @@ func (x *execution) allowAgain(ctx context.Context) error {
 		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
 			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
 	}
-	if x.plan.holdsAgents() {
+	if x.plan.holdsAgents() && !x.WithoutHold {
 		o, err := x.askOldMembers(ctx)
 		if err != nil {
 			return err
 		}
 		x.staysDown = len(o.healthy) == 0
 	}
-	return x.applyTo(ctx, slices.DeleteFunc(x.targets(), x.staysInhibited), ActAllow)
+	return x.applyUnlessDown(ctx, ActAllow)
 }
 
-// staysInhibited reports whether a member must stay down, and a kubelet would start it as soon as that is allowed.
-func (x *execution) staysInhibited(m Placed) bool {
-	return x.staysDown && m.Service.Systemd == "" && m.Service.Start == ""
+// applyUnlessDown does an action on every member, unless the cluster must stay down.
+func (x *execution) applyUnlessDown(ctx context.Context, a Action) error {
+	if x.staysDown {
+		return nil
+	}
+	return x.applyAll(ctx, a)
 }
 
 // ranBefore reports whether a member ran when the undone run began, and still has its data.
@@ -48,20 +52,19 @@ func (x *execution) ranBefore(m Placed) bool {
 func (x *execution) startAgain(ctx context.Context) error {
 	var ran []Placed
 	var rest []string
-	isHeld := false
 	for _, m := range x.targets() {
-		if isHeld = isHeld || x.states[m.Name].Inhibited; x.ranBefore(m) {
+		if x.ranBefore(m) {
 			ran = append(ran, m)
 		} else {
 			rest = append(rest, m.Name)
 		}
 	}
 	switch {
-	case x.staysDown && (isHeld || len(ran) >= majority(len(x.Members))):
-		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
+	case x.staysDown && len(ran) >= majority(len(x.Members)):
+		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart(x.plan.Run)))
 		return nil
 	case x.staysDown:
-		x.noteEvent("etcd is down; %s", x.adviseHeldStart())
+		x.noteEvent("etcd is down; %s", x.adviseHeldStart(x.plan.Run))
 		return nil
 	case len(rest) > 0:
 		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
@@ -72,11 +75,22 @@ func (x *execution) startAgain(ctx context.Context) error {
 
 // resumeControlPlanes starts what was stopped together with etcd.
 func (x *execution) resumeControlPlanes(ctx context.Context) error {
-	return x.applyTo(ctx, slices.DeleteFunc(x.targets(), x.staysInhibited), ActResume)
+	return x.applyUnlessDown(ctx, ActResume)
 }
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
-func (r *restoration) adviseHeldStart() string {
-	return "do not start it by hand, because any node could be promoted. This starts it safely: " +
+func (r *restoration) adviseHeldStart(run string) string {
+	return "do not start it by hand, because any node could be promoted (only `" +
+		r.commandLine("rollback", run, "--without-hold") + "` allows that). This starts it safely: " +
 		r.commandLine("restore")
+}
+
+// startsWithoutHold reports whether this call opens the old data that an undone run has left stopped. After a later
+// run, the members have other data.
+func (r *restoration) startsWithoutHold(ctx context.Context, undone Plan) bool {
+	if !r.WithoutHold || !undone.reverts() || undone.retires() || !undone.holdsAgents() {
+		return false
+	}
+	last, err := r.latest(ctx)
+	return err == nil && last != nil && last.Plan.Run == undone.Run
 }

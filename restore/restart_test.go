@@ -3,6 +3,7 @@ package restore_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -97,5 +98,74 @@ func TestRollbackRejoinsTheQuorum(t *testing.T) {
 	}, b.withHold).Rollback(t.Context(), "")
 	if err != nil || b.places("")["etcd1"].Stopped() {
 		t.Errorf("want a member that runs again: %v", err)
+	}
+}
+
+// A reboot must not open the old data either, so starts stay forbidden until a flag allows them.
+func TestRollbackWithoutHold(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "planned")
+	b.backup()
+	b.interruptAt("done:exchange", overHealthy)
+	for range 2 {
+		_, err := b.restorer(nil, b.withHold).Rollback(t.Context(), "")
+		if err == nil || !strings.Contains(err.Error(), "--without-hold") || !b.places("")["etcd1"].Inhibited {
+			t.Fatalf("want forbidden starts, and the flag: %v", err)
+		}
+	}
+	withoutHold := b.restorer(nil, func(o *restore.Options) { o.WithoutHold = true })
+	report, err := withoutHold.Rollback(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.WaitHealthy(t)
+	if b.values()["/app/config"] != "planned" || b.places("")["etcd1"].Inhibited {
+		t.Error("want the old data, and allowed starts")
+	}
+	b.run(overHealthy, b.withHold)
+	if _, err := withoutHold.Rollback(t.Context(), report.Run); !errors.Is(err, restore.ErrNothingToRollBack) {
+		t.Errorf("after a later restore: %v", err)
+	}
+}
+
+// A dry run does not continue a rollback that was interrupted.
+func TestDryRunOfInterruptedRollback(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:exchange", overHealthy)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if _, err := b.before(restore.ActRevert, cancel).Rollback(ctx, ""); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the rollback was not interrupted: %v", err)
+	}
+	_, err := b.before(restore.ActLock, func() { t.Error("it continues") }, func(o *restore.Options) {
+		o.DryRun, o.Confirm = true, func(context.Context, restore.Plan) (bool, error) { return false, nil }
+	}).Rollback(t.Context(), "")
+	if !errors.Is(err, restore.ErrDeclined) {
+		t.Errorf("want only the plan: %v", err)
+	}
+}
+
+// After another change of the key, the same --before would undo this change, and keep the mistake.
+func TestPutBackNamesThePoint(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	etcdtest.Put(t, b.fill(3), "/app/config", "right")
+	etcdtest.Put(t, b.Client(t), "/app/config", "wrong")
+	b.backup()
+	var want string
+	_, err := b.restorer(nil, overHealthy, b.withHold, func(o *restore.Options) {
+		o.At = restore.BeforeKey + "/app/config"
+		o.Confirm = func(_ context.Context, p restore.Plan) (bool, error) {
+			want = fmt.Sprintf("--at %d ", p.Source.Revision)
+			etcdtest.Put(t, b.Client(t), "/app/config", "later")
+			return true, nil
+		}
+	}).Run(t.Context())
+	if refusal, _ := errors.AsType[agents.Refusal](err); want == "" || !strings.HasPrefix(refusal.Flag, want) {
+		t.Errorf("want the answer %q: %v", want, err)
 	}
 }

@@ -34,8 +34,9 @@ func (r *Restorer) Plan(ctx context.Context) (Plan, error) { return r.begin().pl
 // of [Restorer.Run].
 //
 // Until a member of the new cluster was started, Rollback renames the old data dirs back and starts the members that
-// ran before. Afterwards clients may have seen what the new cluster served. Then a rollback is a restore from the old
-// dirs, and refuses to discard writes until DiscardWrites allows it.
+// ran before; a stopped cluster with held agents needs WithoutHold for that. Afterwards clients may have seen what the
+// new cluster served. Then a rollback is a restore from the old dirs, and refuses to discard writes until DiscardWrites
+// allows it.
 //
 // A member in Without that took part in the run is lost: the others are rolled back without it. Once it is reachable,
 // the same call without it in Without rolls it back. After renames it rejoins its cluster. After a restore from the old

@@ -26,7 +26,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	if left != nil {
 		return r.retireOrphans(ctx, left, begun)
 	}
-	if err := r.refuseUndone(last, run); err != nil {
+	if err := r.refuseUndone(last, run); err != nil && !r.startsWithoutHold(ctx, plan) {
 		if plan.reverts() && !plan.retires() && !r.DryRun {
 			r.repeatAllow(ctx, plan)
 		}
@@ -44,8 +44,8 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 		}
 	}
 	switch {
-	case !last.Ended && plan.reverts():
-		return r.revertDirs(ctx, plan, begun, true)
+	case plan.reverts():
+		return r.revertDirs(ctx, plan, begun, !last.Ended)
 	case !last.Ended && plan.Kind == PlanRollback && run == "":
 		if err := r.adopt(plan); err != nil {
 			return Report{}, err
@@ -95,7 +95,7 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 		return nil
 	case plan.reverts() && plan.holdsAgents():
 		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
-			r.adviseHeldStart())
+			r.adviseHeldStart(plan.Run))
 	case plan.reverts():
 		return fmt.Errorf("%w: run %s has been rolled back already; the data dirs are as they were before it, "+
 			"and etcd may be started on them", ErrNothingToRollBack, plan.Run)

@@ -25,6 +25,7 @@ type restoreFlags struct {
 	otherCluster      bool
 	controlPlane      kubeadm.Answers
 	discardWrites     bool
+	withoutHold       bool
 	targetVersion     string
 	patroniSync       string
 	patroniConfig     []string

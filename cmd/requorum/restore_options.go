@@ -50,6 +50,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 
 		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced, ControlPlane: f.controlPlane,
 		ReplaceHealthy: f.replaceHealthy, OtherCluster: f.otherCluster, DiscardWrites: f.discardWrites,
+		WithoutHold:    f.withoutHold,
 		DiscardBackups: f.discardBackups, Resume: f.resume, TakeOver: f.takeOver,
 		TargetVersion: cmp.Or(f.targetVersion, string(t.cluster.TargetVersion)),
 

@@ -34,6 +34,8 @@ If there is nothing to undo, the exit code is 10. To undo a rollback, give its R
 	flags.BoolVar(&f.plan, "dry-run", false, "show what would be done and change nothing")
 	flags.BoolVar(&f.plan, "plan", false, "the same as --dry-run")
 	flags.BoolVar(&f.discardWrites, "discard-writes", false, "give up what clients wrote to the new cluster")
+	flags.BoolVar(&f.withoutHold, "without-hold", false,
+		"let etcd start on the old data dirs, although a replica that lacks rows may be promoted")
 	flags.StringVar(&f.as, "as", "", "undo the restore that built the cluster `NAME` from the backups of CLUSTER")
 	f.add(cmd)
 	return cmd
