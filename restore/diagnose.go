@@ -62,7 +62,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 				"do not start it by hand; if the run is dead, finish it: "+r.resumeCommand(last.Plan)
 		case last.Plan.reverts():
 			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" was undone",
-				r.adviseHeldStart(last.Plan.Run)
+				r.adviseHeldStart()
 		}
 		return d, nil
 	}

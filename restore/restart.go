@@ -61,10 +61,10 @@ func (x *execution) startAgain(ctx context.Context) error {
 	}
 	switch {
 	case x.staysDown && len(ran) >= majority(len(x.Members)):
-		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart(x.plan.Run)))
+		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
 		return nil
 	case x.staysDown:
-		x.noteEvent("etcd is down; %s", x.adviseHeldStart(x.plan.Run))
+		x.noteEvent("etcd is down; %s", x.adviseHeldStart())
 		return nil
 	case len(rest) > 0:
 		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
@@ -79,11 +79,14 @@ func (x *execution) resumeControlPlanes(ctx context.Context) error {
 }
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
-func (r *restoration) adviseHeldStart(run string) string {
-	return "do not start it by hand, because any node could be promoted (only `" +
-		r.commandLine("rollback", run, "--without-hold") + "` allows that). This starts it safely: " +
+func (r *restoration) adviseHeldStart() string {
+	return "do not start it by hand, or with --without-hold, because any node could be promoted. This starts it safely: " +
 		r.commandLine("restore")
 }
+
+// withoutHoldNote is what a person must know before a rollback with WithoutHold.
+const withoutHoldNote = "--without-hold lets etcd start, and any node can then be promoted: committed rows can be " +
+	"LOST, above all if the last primary is down, or if etcd starts without its data. Only a restore prevents that"
 
 // startsWithoutHold reports whether this call opens the old data that an undone run has left stopped. After a later
 // run, the members have other data.

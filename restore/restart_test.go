@@ -119,6 +119,9 @@ func TestRollbackWithoutHold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "rows can be LOST") {
+		t.Errorf("want only the warning: %q", report.Notes)
+	}
 	b.WaitHealthy(t)
 	if b.values()["/app/config"] != "planned" || b.places("")["etcd1"].Inhibited {
 		t.Error("want the old data, and allowed starts")

@@ -95,7 +95,7 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 		return nil
 	case plan.reverts() && plan.holdsAgents():
 		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
-			r.adviseHeldStart(plan.Run))
+			r.adviseHeldStart())
 	case plan.reverts():
 		return fmt.Errorf("%w: run %s has been rolled back already; the data dirs are as they were before it, "+
 			"and etcd may be started on them", ErrNothingToRollBack, plan.Run)
@@ -190,7 +190,7 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 			return nil, err
 		}
 	}
-	if last != nil && last.Ended && last.Plan.wasPutBack() && (run == "" || run == last.Plan.Of) {
+	if last != nil && last.Ended && last.Plan.wasPutBack() && (run == "" && !r.WithoutHold || run == last.Plan.Of) {
 		run, last = last.Plan.Of, nil
 	}
 	if last != nil && (run == "" || run == last.Plan.Run || last.Ended && run == last.Plan.Of) {
@@ -232,6 +232,9 @@ func mayHaveServed(states map[string]State, lost int) bool {
 func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time, resumed bool) (Report, error) {
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
+	}
+	if r.WithoutHold && plan.holdsAgents() && !plan.retires() { // the earlier notes are no longer true
+		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), []string{withoutHoldNote}
 	}
 	return r.executeRevert(ctx, plan, resumed, begun)
 }
