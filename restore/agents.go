@@ -129,16 +129,16 @@ func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source ag
 	p.Source.Keys = map[string][]byte{}
 	noted := map[string][]string{}
 	before, undoes := strings.CutPrefix(p.Request.At, BeforeKey)
+	var earlier []byte
+	if undoes {
+		earlier = valueOf(source, before)
+	}
 	for i, seed := range seeds {
 		maps.Copy(p.Source.Keys, seed.Keys)
-		if undoes && seed.Keys[before] != nil {
-			for kv := range source.Keys(before) {
-				if string(kv.Key) == before {
-					p.Source.Keys[before], seed.Note = kv.Value, "" // the note is about the other value
-					p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the agents may delete what "+
-						"only the present one names, such as a replication slot")
-				}
-			}
+		if earlier != nil && seed.Keys[before] != nil {
+			p.Source.Keys[before], seed.Note = earlier, "" // the note is about the other value
+			p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the agents may delete what "+
+				"only the present one names, such as a replication slot")
 		}
 		if seed.Note != "" {
 			noted[seed.Note] = append(noted[seed.Note], held[i].Name)
@@ -147,6 +147,16 @@ func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source ag
 	for _, note := range slices.Sorted(maps.Keys(noted)) {
 		p.Notes = append(p.Notes, nameSome(noted[note])+": "+note)
 	}
+}
+
+// valueOf returns the value of a key, or nil.
+func valueOf(source agents.Reader, key string) []byte {
+	for kv := range source.Keys(key) {
+		if string(kv.Key) == key {
+			return kv.Value
+		}
+	}
+	return nil
 }
 
 // noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.

@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/podstate"
 )
@@ -24,22 +23,47 @@ func (x *execution) allowAgain(ctx context.Context) error {
 		x.partly = append(x.partly, omit("other", "a preStop hook may have removed members from the cluster, and their "+
 			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
 	}
-	if x.plan.holdsAgents() && !x.WithoutHold {
-		o, err := x.askOldMembers(ctx)
-		if err != nil {
-			return err
-		}
-		x.staysDown = len(o.healthy) == 0
+	serving, err := x.decideStart(ctx)
+	if err != nil || x.staysDown {
+		return err
 	}
-	return x.applyUnlessDown(ctx, ActAllow)
+	if x.needsHold() {
+		return x.rejoin(ctx, serving)
+	}
+	return x.applyAll(ctx, ActAllow)
 }
 
-// applyUnlessDown does an action on every member, unless the cluster must stay down.
-func (x *execution) applyUnlessDown(ctx context.Context, a Action) error {
-	if x.staysDown {
-		return nil
+// needsHold reports whether etcd must not be opened on the old data.
+func (x *execution) needsHold() bool { return x.plan.holdsAgents() && !x.WithoutHold }
+
+// decideStart sets staysDown. If the cluster needs a hold, it returns the URLs at which the old members serve.
+func (x *execution) decideStart(ctx context.Context) (serving []string, err error) {
+	if !x.needsHold() {
+		return nil, nil
 	}
-	return x.applyAll(ctx, a)
+	o, err := x.askOldMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x.staysDown = len(o.healthy) == 0
+	return o.healthy, nil
+}
+
+// repeatAllow allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
+func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
+	r.without = slices.Concat(r.without, plan.Without) // a lock would begin a journal there, which nothing ends
+	x := &execution{restoration: r, plan: &plan}
+	if err := x.lockAll(ctx); err != nil {
+		return err
+	}
+	defer x.releaseLocks(ctx, x.targets())
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	if _, err := x.decideStart(ctx); err != nil || x.staysDown {
+		return err
+	}
+	return x.applyAll(ctx, ActAllow)
 }
 
 // ranBefore reports whether a member ran when the undone run began, and still has its data.
@@ -48,34 +72,35 @@ func (x *execution) ranBefore(m Placed) bool {
 	return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
 }
 
-// startAgain starts the members that ran when the undone run began.
+// startAgain starts the members that ran when the undone run began, unless rejoin has done that.
 func (x *execution) startAgain(ctx context.Context) error {
-	var ran []Placed
-	var rest []string
-	for _, m := range x.targets() {
-		if x.ranBefore(m) {
-			ran = append(ran, m)
-		} else {
-			rest = append(rest, m.Name)
-		}
+	ran := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.ranBefore(m) })
+	rest := slices.DeleteFunc(x.targets(), x.ranBefore)
+	down := "etcd is down"
+	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= majority(len(x.Members)) {
+		down = "etcd does not answer"
 	}
 	switch {
 	case x.staysDown && len(ran) >= majority(len(x.Members)):
-		x.partly = append(x.partly, omit("down", "etcd is down; %s", x.adviseHeldStart()))
-		return nil
+		x.partly = append(x.partly, omit("down", "%s; %s", down, x.adviseHeldStart()))
 	case x.staysDown:
-		x.noteEvent("etcd is down; %s", x.adviseHeldStart())
-		return nil
+		x.noteEvent("%s; %s", down, x.adviseHeldStart())
 	case len(rest) > 0:
 		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
-			"if its data is what you want, start it as usual", strings.Join(rest, ", "))
+			"if its data is what you want, start it as usual", joinNames(rest))
+	}
+	if x.needsHold() {
+		return nil
 	}
 	return x.applyTo(ctx, ran, ActStart)
 }
 
 // resumeControlPlanes starts what was stopped together with etcd.
 func (x *execution) resumeControlPlanes(ctx context.Context) error {
-	return x.applyUnlessDown(ctx, ActResume)
+	if x.staysDown {
+		return nil
+	}
+	return x.applyAll(ctx, ActResume)
 }
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.

@@ -101,6 +101,26 @@ func TestRollbackRejoinsTheQuorum(t *testing.T) {
 	}
 }
 
+// The others lose their quorum while a member starts. With it, etcd would open without a hold.
+func TestRollbackWithdrawsAStart(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 3})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:stage", overHealthy)
+	b.Members()[0].Kill(t)
+	_, err := b.before(restore.ActAllow, func() { b.Members()[1].Kill(t) }, b.withHold).Rollback(t.Context(), "")
+	places := b.places("")
+	if err == nil || !strings.Contains(err.Error(), "the start of etcd1 is withdrawn") ||
+		!places["etcd1"].Stopped() || !places["etcd1"].Inhibited || !places["etcd2"].Stopped() {
+		t.Fatalf("want an error, and two members that stay stopped: %v", err)
+	}
+	_, err = b.restorer(nil, b.withHold).Rollback(t.Context(), "")
+	if !errors.Is(err, restore.ErrPartly) || !strings.HasSuffix(err.Error(), "restore dcs") {
+		t.Errorf("want the advice to restore: %v", err)
+	}
+}
+
 // A reboot must not open the old data either, so starts stay forbidden until a flag allows them.
 func TestRollbackWithoutHold(t *testing.T) {
 	t.Parallel()

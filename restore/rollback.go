@@ -28,7 +28,9 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	}
 	if err := r.refuseUndone(last, run); err != nil && !r.startsWithoutHold(ctx, plan) {
 		if plan.reverts() && !plan.retires() && !r.DryRun {
-			r.repeatAllow(ctx, plan)
+			if err := r.repeatAllow(ctx, plan); err != nil {
+				r.Log.Warn("allow starts once more", "run", plan.Run, "error", err)
+			}
 		}
 		return Report{}, err
 	}
@@ -151,20 +153,6 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 	return r.refuseDiscard(now, of.Plan)
 }
 
-// repeatAllow allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
-func (r *restoration) repeatAllow(ctx context.Context, plan Plan) {
-	r.without = slices.Concat(r.without, plan.Without) // a lock would begin a journal there, which nothing ends
-	x := &execution{restoration: r, plan: &plan}
-	err := x.lockAll(ctx)
-	if err == nil {
-		err = x.allowAgain(ctx)
-		x.releaseLocks(ctx, x.targets())
-	}
-	if err != nil {
-		r.Log.Warn("allow starts once more", "run", plan.Run, "error", err)
-	}
-}
-
 // participants returns those of the named members that take part in the run.
 func (p *Plan) participants(names []string) (part []string) {
 	for _, m := range p.Members {
@@ -233,16 +221,17 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	if r.WithoutHold && plan.holdsAgents() && !plan.retires() { // the earlier notes are no longer true
-		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), []string{withoutHoldNote}
-	}
 	return r.executeRevert(ctx, plan, resumed, begun)
 }
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
 func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	if !plan.reverts() {
-		plan.Abandoned, plan.Steps = true, r.planSteps(&revertRun)
+	opens := r.WithoutHold && plan.holdsAgents() && !plan.retires()
+	if opens || !plan.reverts() { // the notes are about what is no longer done
+		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), nil
+	}
+	if opens {
+		plan.Notes = []string{withoutHoldNote}
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {

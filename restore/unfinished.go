@@ -375,8 +375,8 @@ func (r *restoration) refuseOutdated(plan Plan, c interimEvents, healthy []strin
 	}
 	return agents.Refusal{
 		What: fmt.Sprintf("restore %s of %s is unfinished and %s, and %s", plan.Run, stamp(plan.Started), done, found),
-		Risk: fmt.Sprintf("if it is resumed, everything written since %s %s is lost; %s",
-			plan.Source.Kind, plan.Source.ID, instead),
+		Risk: fmt.Sprintf("if it is resumed, everything written after revision %d is lost; %s",
+			plan.Source.Revision, instead),
 		Flag: "--replace-healthy " + r.Cluster,
 	}
 }
