@@ -81,7 +81,7 @@ func (p *proof) next(v agents.Verdict) string {
 			", or see why it cannot be asked: `systemctl status patroni` there"
 		if s.keys["leader"] == nil && s.config.isSynchronous() {
 			advice += ". Patroni promotes only a synchronous standby. If the primary is lost for good, give up the rows " +
-				"that only it has: `patronictl failover " + ctlWord(p.dir) + "` to the most advanced node"
+				"that only it has: `patronictl failover " + ctlWord(p.dir) + " --candidate NODE`, with the most advanced one"
 		}
 		return advice
 	case p.held[converged] != nil && p.now.at.Sub(p.held[converged].at) < s.config.loopWait():

@@ -257,7 +257,7 @@ func hasSameNodes(then, now *sample) bool {
 }
 
 // checkProgress compares two samples with the same nodes: for each level, something must progress between them.
-func (p *proof) checkProgress(then, now *sample, l level) []result {
+func (p *proof) checkProgress(then, now *sample, l level) result {
 	var wrong findings
 	if l == reconnected {
 		seen := map[string]int64{}
@@ -270,7 +270,7 @@ func (p *proof) checkProgress(then, now *sample, l level) []result {
 					time.Unix(w.DCSLastSeen, 0).UTC().Format(time.RFC3339))
 			}
 		}
-		return []result{wrong.result(l, "agents keep seeing etcd", fmt.Sprintf("all %d", len(now.answers)))}
+		return wrong.result(l, "agents keep seeing etcd", fmt.Sprintf("all %d", len(now.answers)))
 	}
 	leader := string(now.scope.value("leader"))
 	replicas := 0
@@ -288,5 +288,5 @@ func (p *proof) checkProgress(then, now *sample, l level) []result {
 		}
 	}
 	slices.Sort(wrong.wrong)
-	return []result{wrong.result(l, "WAL moves on every replica", fmt.Sprintf("all %d", replicas))}
+	return wrong.result(l, "WAL moves on every replica", fmt.Sprintf("all %d", replicas))
 }

@@ -17,9 +17,7 @@ type scopeEdits struct {
 	refusals []agents.Refusal
 }
 
-func (t *scopeEdits) remove(rel, format string, args ...any) {
-	t.edits = append(t.edits, agents.Edit{Key: t.dir + rel, Reason: fmt.Sprintf(format, args...), Group: t.dir})
-}
+func (t *scopeEdits) remove(rel, format string, args ...any) { t.write(rel, nil, format, args...) }
 
 func (t *scopeEdits) keep(rel, format string, args ...any) {
 	t.edits = append(t.edits, agents.Edit{Key: t.dir + rel, Keep: true, Reason: fmt.Sprintf(format, args...),

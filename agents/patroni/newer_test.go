@@ -27,6 +27,7 @@ func TestNewerSettings(t *testing.T) {
 		slot      string // the source is older than the disks, and has a slot under this name that they lack
 		undoes    bool   // the source is not the newest state
 		outdated  bool   // the first node has other settings, from an earlier time
+		demotes   bool   // the primary still stops, so that no node is proven
 		missing   bool   // a replica does not answer
 		latest    bool   // the source is proven to be the last state
 		sync      bool   // the source is older than the nodes, and has synchronous mode on
@@ -50,6 +51,8 @@ func TestNewerSettings(t *testing.T) {
 		{name: "a missing replica has the same", remembers: saved, missing: true, disks: 2, ttl: "32"},
 		{name: "unless etcd's last state is known", remembers: told, missing: true, latest: true, ttl: "31"},
 		{name: "the nodes lack synchronous mode", remembers: told, sync: true, ttl: "31", protected: true},
+		{name: "all nodes, while the primary stops", demotes: true, disks: 2, ttl: "32"},
+		{name: "one node, while the primary stops", demotes: true, disks: 1, ttl: "32", protected: true},
 		{name: "no disk", ttl: "30", protected: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -66,6 +69,9 @@ func TestNewerSettings(t *testing.T) {
 					disks = append(disks, agents.PatroniNode{Scope: "main", REST: n.server.Listener.Addr().String(),
 						Saved: time.Unix(1, 0), Config: []byte(saved)})
 				}
+			}
+			if test.demotes {
+				l.nodes[0].role, l.nodes[0].state = "demoted", "stopping"
 			}
 			if test.slot != "" {
 				kv.Put(dir+"config", `{"ttl":30,"`+test.slot+`":{"feed":{"type":"physical"}}}`, 0)

@@ -209,11 +209,7 @@ func (p *proof) addSample(s *sample, err error) {
 	p.reached = notBack
 	wait := s.scope.config.loopWait()
 	for l := reconnected; l <= converged; l++ {
-		holds := true
-		for _, r := range alone {
-			holds = holds && (r.level > l || r.ok)
-		}
-		if !holds {
+		if slices.ContainsFunc(alone, func(r result) bool { return r.level <= l && !r.ok }) {
 			p.held[l] = nil
 			continue
 		}
@@ -222,13 +218,9 @@ func (p *proof) addSample(s *sample, err error) {
 		}
 		moved := p.checkProgress(p.held[l], s, l)
 		if p.held[l] != s { // one sample shows no progress
-			p.results = append(p.results, moved...)
+			p.results = append(p.results, moved)
 		}
-		apart := s.at.Sub(p.held[l].at) >= wait
-		for _, r := range moved {
-			apart = apart && r.ok
-		}
-		if apart && p.reached == l-1 {
+		if s.at.Sub(p.held[l].at) >= wait && moved.ok && p.reached == l-1 {
 			p.reached = l
 		}
 	}

@@ -109,11 +109,8 @@ func (s *sample) tags(name string) tags {
 	if w, ok := s.names[name]; ok {
 		return w.Tags
 	}
-	if k := s.scope.members[name]; k != nil {
-		m, _ := parseMember(k.Value)
-		return m.Tags
-	}
-	return nil
+	m, _ := parseMember(s.scope.members[name].GetValue())
+	return m.Tags
 }
 
 // isArchived reports whether a member gets its WAL from the archive: it has the tag nostream, or the node has it from

@@ -90,12 +90,7 @@ func (s *scope) add(k *mvccpb.KeyValue) {
 
 func (s *scope) isEmpty() bool { return len(s.keys) == 0 && len(s.members) == 0 }
 
-func (s *scope) value(rel string) []byte {
-	if k := s.keys[rel]; k != nil {
-		return k.Value
-	}
-	return nil
-}
+func (s *scope) value(rel string) []byte { return s.keys[rel].GetValue() }
 
 // systemID returns the identifier in the key initialize, or "".
 func (s *scope) systemID() string {
@@ -178,35 +173,14 @@ func (s *scope) looksLikePatroni() bool {
 			return true
 		}
 	}
-	shaped := 0
-	own := s.config.looksDynamic() // initialize or config: every scope that ever ran has them
-	if s.config != nil {
-		shaped++
-	}
-	if s.systemID() != "" {
-		shaped++
-		own = true
-	}
-	if _, ok := parseHistory(s.value("history")); ok {
-		shaped++
-	}
-	if _, ok := parseSync(s.value("sync")); ok {
-		shaped++
-	}
-	for _, rel := range []string{"status", "optime/leader"} {
-		if _, ok := optime(s.value(rel)); ok {
-			shaped++
-		}
-	}
-	for _, rel := range []string{"failover", "failsafe"} {
-		if parseConfig(s.value(rel)) != nil {
-			shaped++
-		}
-	}
-	if k := s.keys["leader"]; k != nil && k.Lease != 0 {
-		shaped++
-	}
-	return own && shaped >= 2
+	_, history := parseHistory(s.value("history"))
+	_, sync := parseSync(s.value("sync"))
+	_, status := optime(s.value("status"))
+	_, position := optime(s.value("optime/leader"))
+	shaped := slices.DeleteFunc([]bool{s.config != nil, s.systemID() != "", history, sync, status, position,
+		parseConfig(s.value("failover")) != nil, parseConfig(s.value("failsafe")) != nil,
+		s.keys["leader"].GetLease() != 0}, func(ok bool) bool { return !ok })
+	return len(shaped) >= 2 && (s.config.looksDynamic() || s.systemID() != "")
 }
 
 // citusOf returns the directory of the Citus cluster if a scope's directory is a group of it: <scope>/<group number>/.

@@ -31,11 +31,13 @@ func (u *Unconfigured) Seed(context.Context, agents.Options) (agents.Seed, error
 func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed, err error) {
 	name := strings.TrimSuffix(a.dir, "/")
 	config, err := givenConfig(opt, name)
-	if err != nil {
+	switch {
+	case err != nil:
 		return seed, err
-	}
-	if opt.Baseline != nil {
-		return a.newerSettings(ctx, config, opt)
+	case opt.Baseline != nil && config != nil:
+		return agents.Seed{Keys: map[string][]byte{a.dir + "config": config}}, nil
+	case opt.Baseline != nil:
+		return a.newerSettings(ctx, opt)
 	}
 	refuse := func(what, risk, answer string) error {
 		return agents.JoinRefusals([]agents.Refusal{{What: "Patroni scope " + name + ": " + what, Risk: risk,
@@ -50,7 +52,7 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	answers := a.ask(ctx)
 	var disks []disk
 	if config == nil {
-		var known baseline
+		known := baseline{Remembers: true}
 		for _, w := range answers {
 			if w.err == nil {
 				known.Agents = append(known.Agents, nodeState{URL: w.base, Seen: w.DCSLastSeen})
@@ -116,48 +118,17 @@ const unreadNote = "the settings cannot be read from every node, or differ, so o
 const protectedNote = "The restore sets ignore_slots, so that Patroni keeps the replication slots that they do not " +
 	"name: check the settings with `patronictl edit-config`, and remove it there"
 
-// newerSettings returns the settings that the nodes have now, which are newer than those of the backup. config are the
-// operator's, or nil.
-func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Options) (seed agents.Seed, err error) {
+// newerSettings returns the settings that the nodes have now, which are newer than those of the backup.
+func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed agents.Seed, err error) {
 	known, err := parseBaseline(*opt.Baseline)
-	if err != nil || config == nil && known.Unused && !known.Keyless && !opt.OpenPaused {
+	if err != nil || known.Unused && !known.Keyless && !opt.OpenPaused {
 		return seed, err
 	}
-	all, own := a.withAgentsOf(known), a.versionInEtcd(ctx, opt)
-	nodes, missing := all.only(func(url string) bool { return len(known.Agents) == 0 || known.node(url).URL != "" }),
-		all.only(func(url string) bool { return len(known.Agents) > 0 && known.node(url).URL == "" })
-	var versions []version
-	if config != nil {
-		versions = []version{{config: config}}
-	} else if known.Remembers {
-		versions = nodes.askVersions(ctx, known)
-	}
-	remembered := len(versions) > 0
-	if config == nil {
-		reading, cancel := context.WithTimeout(ctx, diskTime)
-		defer cancel()
-		disks := nodes.only(func(url string) bool { return !hasVersion(versions, url) }).readDisks(reading, opt.PatroniNodes)
-		if len(known.Agents) == 0 && slices.ContainsFunc(disks, func(d disk) bool { return d.node.Config == nil }) {
-			// The readable ones may have been off for long. A member of the backup has at least the backup's settings.
-			disks = slices.DeleteFunc(disks, func(d disk) bool { return known.Names[d.base] == "" && !known.Keyless })
-			seed.Note = unreadNote
-		}
-		versions = append(versions, versionsOn(disks)...)
-	}
-	if primary, _ := known.primary(); config == nil && len(known.Agents) > 0 && !hasVersion(versions, primary.URL) {
-		seed.Note = unreadNote // a replica's Patroni may have hung while they were changed
-	}
-	if len(versions) > 0 && config == nil && own.node == "" && !opt.Latest { // only they may have seen the last edit
-		reading, cancel := context.WithTimeout(ctx, missingDiskTime)
-		defer cancel()
-		read := versionsOn(missing.readDisks(reading, opt.PatroniNodes))
-		if versions = append(versions, read...); len(read) < len(missing.rest) || !remembered && opt.Undoes {
-			seed.Note = unreadNote
-		}
-	}
+	own := a.versionInEtcd(ctx, opt)
+	opt.Latest = opt.Latest || own.node != ""
+	versions, unread := a.withAgentsOf(known).readVersions(ctx, known, opt)
 	last, differ := newest(versions)
 	switch inEtcd, onNodes := settingsOf(own.config), settingsOf(last.config); {
-	case config != nil:
 	case own.at.After(last.at) && (last.config != nil || own.node != "") && !maps.Equal(inEtcd, onNodes):
 		versions, last, differ = append(versions, own), own, true // they can be changed while no Patroni runs
 	case inEtcd.protectsMore(onNodes): // neither the time of a file nor that of a node which has hung excludes that
@@ -168,11 +139,42 @@ func (a *Scope) newerSettings(ctx context.Context, config []byte, opt agents.Opt
 		return agents.Seed{}, ctx.Err()
 	case last.config == nil:
 		return agents.Seed{Note: unreadNote}, ctx.Err()
-	case seed.Note != "" || differ:
+	case unread || differ:
 		last.config, seed.Note = protect(last.config, versions), unreadNote
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": last.config}
 	return seed, ctx.Err()
+}
+
+// readVersions returns the settings of the nodes, from their memory or their disks. unread reports that there may be
+// newer ones.
+func (a *Scope) readVersions(ctx context.Context, known baseline, opt agents.Options) (all []version, unread bool) {
+	isMissing := func(url string) bool { return len(known.Agents) > 0 && known.node(url).URL == "" }
+	readDisks := func(patience time.Duration, of *Scope) []disk {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return of.readDisks(ctx, opt.PatroniNodes)
+	}
+	all = a.askVersions(ctx, known)
+	remembered := len(all) > 0
+	disks := readDisks(diskTime, a.only(func(url string) bool { return !isMissing(url) && !hasVersion(all, url) }))
+	if len(known.Agents) == 0 && slices.ContainsFunc(disks, func(d disk) bool { return d.node.Config == nil }) {
+		// The readable ones may have been off for long. A member of the backup has at least the backup's settings.
+		isNew := func(d disk) bool { return known.Names[d.base] == "" && !known.Keyless }
+		return versionsOn(slices.DeleteFunc(disks, isNew)), true
+	}
+	all = append(all, versionsOn(disks)...)
+	// A replica's Patroni may have hung while they were changed. Without a proof, any node may be the primary.
+	primary, isProven := known.primary()
+	unread = slices.ContainsFunc(known.Asked, func(url string) bool {
+		return (!isProven || url == primary.URL) && !hasVersion(all, url)
+	})
+	if len(all) == 0 || opt.Latest {
+		return all, unread
+	}
+	missing := a.only(isMissing) // only they may have seen the last edit
+	read := versionsOn(readDisks(missingDiskTime, missing))
+	return append(all, read...), unread || len(read) < len(missing.rest) || !remembered && opt.Undoes
 }
 
 // versionInEtcd returns the settings in the cluster that still serves, or else those of the source, which have no node.

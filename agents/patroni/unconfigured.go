@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/setting"
 )
@@ -187,8 +188,6 @@ func (u *Unconfigured) Verify(ctx context.Context, _ agents.Baseline, done agent
 	}
 	waiting, cancel := context.WithTimeout(ctx, u.patience)
 	defer cancel()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
 	checks := make([]agents.Check, len(scopes))
 	for {
 		for i, s := range scopes {
@@ -196,15 +195,10 @@ func (u *Unconfigured) Verify(ctx context.Context, _ agents.Baseline, done agent
 				checks[i] = s.registeredAnew(waiting, done, checks[i])
 			}
 		}
-		if !slices.ContainsFunc(checks, func(c agents.Check) bool { return !c.OK }) {
+		waits := slices.ContainsFunc(checks, func(c agents.Check) bool { return !c.OK })
+		if !waits || clock.Sleep(waiting, 250*time.Millisecond) != nil {
 			break
 		}
-		select {
-		case <-tick.C:
-			continue
-		case <-waiting.Done():
-		}
-		break
 	}
 	if err := ctx.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return agents.Verdict{}, err
