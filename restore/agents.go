@@ -1,17 +1,19 @@
 package restore
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -159,17 +161,6 @@ func valueOf(source agents.Reader, key string) []byte {
 	return nil
 }
 
-// noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
-func (x *execution) noteLateSettings() {
-	planned := slices.Collect(maps.Values(x.plan.Source.Keys))
-	for scope, given := range x.AgentOptions.PatroniConfig {
-		if !slices.ContainsFunc(planned, func(value []byte) bool { return bytes.Equal(value, given) }) {
-			x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
-				"with `patronictl edit-config --replace`", scope)
-		}
-	}
-}
-
 // shown returns the plan without the keys of the agents, because their settings can contain secrets.
 func (p Plan) shown() Plan {
 	p.Source.Keys = nil
@@ -223,6 +214,68 @@ func (x *execution) gate(ctx context.Context) error {
 	}
 	x.plan.Gate = answers
 	return nil
+}
+
+// askAgents waits for the verdict of every agent. An agent that is not back is no error here: the cluster is proven,
+// and the remaining steps are done.
+func (x *execution) askAgents(ctx context.Context) (string, error) {
+	x.verdicts = nil
+	if len(x.agentsOf(x.plan)) == 0 {
+		return "none configured", nil
+	}
+	c, err := x.Connect(clientURLs(x.targets()))
+	if err != nil {
+		return "", fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads and confirmed writes
+	done := agents.Restored{Revision: x.plan.Prepared.Revision, Leases: map[int64]bool{},
+		HealthyAt: x.healthyAt, Live: c, Later: x.later, PatroniNodes: x.AgentOptions.PatroniNodes,
+		KeysInDoubt: x.plan.Source.KeysInDoubt}
+	for _, id := range x.plan.Prepared.Leases {
+		done.Leases[id] = true
+	}
+	if x.prepared != nil && x.prepared.index != nil {
+		done.Backup = x.prepared.index
+	}
+	for _, m := range except(x.Members, x.plan.memberNames()) {
+		if u, err := url.Parse(m.PeerURL); err == nil {
+			done.LeftOut = append(done.LeftOut, m.Name, u.Hostname())
+		}
+	}
+	done.Written = map[string]bool{}
+	for _, e := range x.plan.Edits {
+		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"
+	}
+	done.Change = func(ctx context.Context, changes ...agents.Change) (bool, error) {
+		var swaps []cluster.Swap
+		for _, ch := range changes {
+			swaps = append(swaps, cluster.Swap(ch))
+		}
+		ok, _, err := c.Swap(ctx, swaps...)
+		return ok, err
+	}
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.agentsOf(x.plan)) > fewAgents+1}
+	if done.Tell = watch.report; x.narrator() != nil {
+		done.Tell = x.narrator().Waiting
+	}
+	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
+	defer cancel()
+	if x.verdicts, err = agents.Verify(ctx, x.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+		return "", err
+	}
+	back, unfinished := 0, ""
+	for _, v := range x.verdicts {
+		if v.OK {
+			back++
+		}
+		if v.Unfinished != "" {
+			unfinished += "\n  " + printed.Line(v.Name+": "+v.Unfinished)
+		}
+	}
+	if unfinished != "" {
+		return "", fmt.Errorf("%w. The same command continues to wait for:%s", ErrAgents, unfinished)
+	}
+	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
 }
 
 // fewAgents is the number of agents up to which plans and progress describe each of them in full.
@@ -296,4 +349,16 @@ func (p *Plan) needsNewHold(states map[string]State) bool {
 	proof := p.step(StepProve)
 	return p.holdsAgents() && proof != nil && !proof.Done.IsZero() &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
+}
+
+// cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
+func (r *restoration) cautionAgainstStart() string {
+	if !slices.ContainsFunc(r.Agents, func(c agents.Configured) bool {
+		_, isConfigured := c.Agent.(agents.Reporter)
+		return isConfigured && c.Kind == "patroni"
+	}) {
+		return ""
+	}
+	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +
+		"If in doubt, restore, which waits for the primary"
 }

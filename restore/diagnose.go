@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/requorum/requorum/agents"
 )
 
 // DiagnosisState is what is known of a cluster that does not answer as it should.
@@ -83,18 +81,6 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	d.State, d.What = StateLost, "the quorum is lost: "+strings.Join(found, "; ")
 	d.Advice = r.commandLine("restore", "--plan")
 	return d, nil
-}
-
-// cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
-func (r *restoration) cautionAgainstStart() string {
-	if !slices.ContainsFunc(r.Agents, func(c agents.Configured) bool {
-		_, isConfigured := c.Agent.(agents.Reporter)
-		return isConfigured && c.Kind == "patroni"
-	}) {
-		return ""
-	}
-	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +
-		"If in doubt, restore, which waits for the primary"
 }
 
 // countLeaderless counts the members that run and have no quorum.

@@ -97,16 +97,6 @@ type Request struct {
 	ReplaceHealthy bool `json:"replace_healthy,omitempty"`
 }
 
-// Answers are the operator's answers to refusals. A resumed run takes them from its plan.
-type Answers struct {
-	Fenced           []string `json:"fenced,omitempty"`
-	KeepLeased       []string `json:"keep_leased,omitempty"`
-	DropLeased       []string `json:"drop_leased,omitempty"`
-	PatroniSync      string   `json:"patroni_sync,omitempty"`
-	OpenPaused       bool     `json:"open_paused,omitempty"`
-	AcceptUnverified []string `json:"accept_unverified,omitempty"`
-}
-
 // A Source is where the database comes from.
 type Source struct {
 	// Store, file, empty, survivor: a member's own data, before: the dirs that an earlier run kept, or cluster: the

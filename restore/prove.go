@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -319,68 +317,6 @@ func rank(s cluster.MemberStatus) int {
 		return 1
 	}
 	return 0
-}
-
-// askAgents waits for the verdict of every agent. An agent that is not back is no error here: the cluster is proven,
-// and the remaining steps are done.
-func (x *execution) askAgents(ctx context.Context) (string, error) {
-	x.verdicts = nil
-	if len(x.agentsOf(x.plan)) == 0 {
-		return "none configured", nil
-	}
-	c, err := x.Connect(clientURLs(x.targets()))
-	if err != nil {
-		return "", fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
-	}
-	defer func() { _ = c.Close() }() // only reads and confirmed writes
-	done := agents.Restored{Revision: x.plan.Prepared.Revision, Leases: map[int64]bool{},
-		HealthyAt: x.healthyAt, Live: c, Later: x.later, PatroniNodes: x.AgentOptions.PatroniNodes,
-		KeysInDoubt: x.plan.Source.KeysInDoubt}
-	for _, id := range x.plan.Prepared.Leases {
-		done.Leases[id] = true
-	}
-	if x.prepared != nil && x.prepared.index != nil {
-		done.Backup = x.prepared.index
-	}
-	for _, m := range except(x.Members, x.plan.memberNames()) {
-		if u, err := url.Parse(m.PeerURL); err == nil {
-			done.LeftOut = append(done.LeftOut, m.Name, u.Hostname())
-		}
-	}
-	done.Written = map[string]bool{}
-	for _, e := range x.plan.Edits {
-		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"
-	}
-	done.Change = func(ctx context.Context, changes ...agents.Change) (bool, error) {
-		var swaps []cluster.Swap
-		for _, ch := range changes {
-			swaps = append(swaps, cluster.Swap(ch))
-		}
-		ok, _, err := c.Swap(ctx, swaps...)
-		return ok, err
-	}
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.agentsOf(x.plan)) > fewAgents+1}
-	if done.Tell = watch.report; x.narrator() != nil {
-		done.Tell = x.narrator().Waiting
-	}
-	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
-	defer cancel()
-	if x.verdicts, err = agents.Verify(ctx, x.agentsOf(x.plan), x.plan.Gate, done); err != nil {
-		return "", err
-	}
-	back, unfinished := 0, ""
-	for _, v := range x.verdicts {
-		if v.OK {
-			back++
-		}
-		if v.Unfinished != "" {
-			unfinished += "\n  " + printed.Line(v.Name+": "+v.Unfinished)
-		}
-	}
-	if unfinished != "" {
-		return "", fmt.Errorf("%w. The same command continues to wait for:%s", ErrAgents, unfinished)
-	}
-	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
 }
 
 // NoFirstBackup begins the entry of [Report].Partly about a first backup that failed.

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
 )
 
 // A restoration is one call of a [Restorer]. It never changes the options. What is decided for the run, by them or by
@@ -42,12 +40,9 @@ func (r *Restorer) begin() *restoration {
 }
 
 func newRestoration(o *Options) *restoration {
-	a := o.AgentOptions
 	clock := &stageClock{Progress: o.Progress, now: o.Now}
-	return &restoration{Options: o, Progress: clock, without: o.Without, later: a.Later,
-		answers: Answers{Fenced: o.Fenced,
-			KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync, OpenPaused: a.OpenPaused,
-			AcceptUnverified: a.AcceptUnverified}}
+	return &restoration{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later,
+		answers: answersOf(o)}
 }
 
 // on returns a restoration that touches only the named members.
@@ -95,32 +90,6 @@ func (r *restoration) fit(plan Plan) (without []string, err error) {
 			plan.Run, r.Cluster, r.commandLine("rollback"))
 	}
 	return without, nil
-}
-
-// or returns the answers, and those of b that a lacks.
-func (a Answers) or(b Answers) Answers {
-	first := func(a, b []string) []string {
-		if len(a) > 0 {
-			return a
-		}
-		return b
-	}
-	return Answers{
-		Fenced:           first(a.Fenced, b.Fenced),
-		KeepLeased:       first(a.KeepLeased, b.KeepLeased),
-		DropLeased:       first(a.DropLeased, b.DropLeased),
-		PatroniSync:      cmp.Or(a.PatroniSync, b.PatroniSync),
-		OpenPaused:       a.OpenPaused || b.OpenPaused,
-		AcceptUnverified: first(a.AcceptUnverified, b.AcceptUnverified),
-	}
-}
-
-// agentOptions returns the options of the agents, with the run's answers.
-func (r *restoration) agentOptions() agents.Options {
-	o, a := r.AgentOptions, r.answers
-	o.KeepLeased, o.DropLeased, o.AcceptUnverified = a.KeepLeased, a.DropLeased, a.AcceptUnverified
-	o.PatroniSync, o.OpenPaused, o.Later = a.PatroniSync, a.OpenPaused, r.later
-	return o
 }
 
 // targets returns the members that the run works on.
@@ -182,32 +151,6 @@ func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (
 		}
 	}
 	return found, failed, nil
-}
-
-// repeatFlags returns the answers as flags, for commands that are printed.
-func (r *restoration) repeatFlags() []string {
-	a := r.answers
-	flags := r.ControlPlane.Flags()
-	add := func(flag string, values ...string) {
-		for _, v := range values {
-			flags = append(flags, printed.Command(flag, v))
-		}
-	}
-	add("--without", r.without...)
-	add("--fenced", a.Fenced...)
-	if r.OtherCluster {
-		flags = append(flags, "--other-cluster")
-	}
-	if a.PatroniSync != "" {
-		add("--patroni-sync", a.PatroniSync)
-	}
-	if a.OpenPaused {
-		flags = append(flags, "--open-paused")
-	}
-	add("--keep-leased", a.KeepLeased...)
-	add("--drop-leased", a.DropLeased...)
-	add("--accept-unverified", a.AcceptUnverified...)
-	return flags
 }
 
 func joinMap(errs map[string]error) error {

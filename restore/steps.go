@@ -118,7 +118,7 @@ var (
 	}
 	gateStep = stepDefinition{
 		kind: StepGate,
-		does: "record the last state of the agents, such as Patroni's WAL positions",
+		does: "record the last state of the agents, such as which node is the primary",
 		run:  withoutDetail((*execution).gate),
 		done: (*execution).isExchangeBegun,
 	}

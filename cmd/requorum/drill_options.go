@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"strings"
 	"time"
 
 	apiversion "go.etcd.io/etcd/api/v3/version"
@@ -110,25 +109,13 @@ func (t *target) drillAgents() ([]drills.Rehearsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	expect := map[string][]string{} // by prefix
+	expect := map[string][]string{} // by the agent's name
 	for _, c := range t.cluster.Agents {
-		switch {
-		case c.Leased != nil:
-			expect["leased "+string(c.Leased.Prefix)] = c.Leased.Expect
-		case c.Patroni != nil:
-			dir := "/" + strings.Trim(strings.TrimSuffix(c.Patroni.Namespace, "/")+"/"+c.Patroni.Scope, "/")
-			expect["patroni "+dir] = []string{dir + "/leader"}
-		}
+		expect[c.Kind()+" "+c.Name()] = c.ExpectedKeys()
 	}
 	var all []drills.Rehearsed
 	for _, c := range configured {
-		r := drills.Rehearsed{Configured: c, Expect: expect[c.Name]}
-		if c.Kind == "patroni" {
-			r.Elects = func(key string) bool {
-				return strings.HasSuffix(key, "/leader") && !strings.HasSuffix(key, "/optime/leader")
-			}
-		}
-		all = append(all, r)
+		all = append(all, drills.Rehearsed{Configured: c, Expect: expect[c.Name], Elects: config.ElectionKeys(c.Kind)})
 	}
 	return all, nil
 }

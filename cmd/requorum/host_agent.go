@@ -55,31 +55,25 @@ func newHostAgentCommand(a *app) *cobra.Command {
 				return agentError(ssh.Keep(hostContext(cmd.Context()), os.Stdin, os.Stdout, version))
 			},
 		},
-		&cobra.Command{
-			Use:   "servers",
-			Short: "Describe the etcd servers on this machine, for init",
-			Args:  a.exactArgs(),
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				servers, err := local.Servers(cmd.Context())
-				if err != nil {
-					return agentError(err)
-				}
-				return json.NewEncoder(os.Stdout).Encode(servers)
-			},
-		},
-		&cobra.Command{
-			Use:   "patroni",
-			Short: "Describe the Patroni nodes on this machine, for a restore",
-			Args:  a.exactArgs(),
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				nodes, err := local.PatroniNodes(cmd.Context())
-				if err != nil {
-					return agentError(err)
-				}
-				return json.NewEncoder(os.Stdout).Encode(nodes)
-			},
-		})
+		newDescribeCommand(a, "servers", "Describe the etcd servers on this machine, for init", local.Servers),
+		newDescribeNodesCommand(a))
 	return cmd
+}
+
+// newDescribeCommand returns a command that prints what it finds on this machine, in JSON.
+func newDescribeCommand[T any](a *app, name, short string, find func(context.Context) (T, error)) *cobra.Command {
+	return &cobra.Command{
+		Use:   name,
+		Short: short,
+		Args:  a.exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			found, err := find(cmd.Context())
+			if err != nil {
+				return agentError(err)
+			}
+			return json.NewEncoder(os.Stdout).Encode(found)
+		},
+	}
 }
 
 // hostContext prepares a process that must complete its change even if the SSH connection breaks. It notices that by

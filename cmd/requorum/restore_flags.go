@@ -27,14 +27,11 @@ type restoreFlags struct {
 	discardWrites     bool
 	withoutHold       bool
 	targetVersion     string
-	patroniSync       string
-	patroniConfig     []string
-	openPaused        bool
 	keepLeased        []string
 	dropLeased        []string
-	acceptUnverified  []string
 	agentDeadline     time.Duration
 
+	scopeFlags
 	emptyFlags
 
 	as, members string // the new cluster's name and the file with its members
@@ -53,12 +50,7 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.fenced, "fenced", nil, "the member `NAME` is powered off and stays so; may be repeated")
 	flags.StringVar(&f.targetVersion, "target-version", "",
 		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default as found)")
-	flags.StringVar(&f.patroniSync, "patroni-sync", "",
-		"what becomes of the sync keys of Patroni scopes that are not configured: `remove|keep`")
-	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
-		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
-	flags.BoolVar(&f.openPaused, "open-paused", false,
-		"pause Patroni scopes that are not configured, until patronictl resume")
+	f.scopeFlags.add(flags)
 	f.addKeyAnswers(flags)
 	flags.BoolVar(&f.controlPlane.OtherCA, "other-ca", false, "allow that Kubernetes has another CA on the hosts")
 	flags.BoolVar(&f.controlPlane.OtherServiceAccountKey, "other-service-account-key", false,
@@ -99,16 +91,12 @@ func (t *target) validateRestore(f restoreFlags) error {
 			strings.Join(t.cluster.Stores, ", "))
 	}
 	switch {
-	case f.patroniSync != "" && f.patroniSync != "remove" && f.patroniSync != "keep":
-		return usage("--patroni-sync %s: expected remove or keep", f.patroniSync)
-	case slices.Contains(f.acceptUnverified, ""):
-		return usage("--accept-unverified: expected the name of a scope, and the value is empty")
 	case f.targetVersion != "" && !serverVersion.MatchString(f.targetVersion):
 		return usage("--target-version %s: expected all three numbers, such as 3.5.35", f.targetVersion)
 	case f.agentDeadline < 0:
 		return usage("--agent-deadline %s: it cannot be negative", f.agentDeadline)
 	}
-	return nil
+	return f.scopeFlags.validate()
 }
 
 // refuseWithoutMembers returns an error if the configuration does not have the members of the cluster.
@@ -141,6 +129,5 @@ func (f *restoreFlags) addKeyAnswers(flags *pflag.FlagSet) {
 		"restore the leased keys below `PREFIX`; may be repeated")
 	flags.StringArrayVar(&f.dropLeased, "drop-leased", nil,
 		"leave out the leased keys below `PREFIX`, such as locks; may be repeated")
-	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
-		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
+	f.addAcceptUnverified(flags)
 }

@@ -130,11 +130,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	r := f.Request
 	r.Cluster, r.Point, r.Ranges = t.cluster.Name, point, putback.Ranges(f.prefixes, f.keys)
 	r.Undo, r.Quota, r.Kubernetes = f.undo != "", int64(t.cluster.Thresholds.Quota), t.cluster.KubernetesPrefixes()
-	for _, agent := range t.cluster.Agents {
-		if agent.Kind() == "patroni" {
-			r.Scopes = append(r.Scopes, agent.Name()+"/")
-		}
-	}
+	r.Scopes = t.cluster.Scopes()
 	steps, unseen, err := putback.Plan(ctx, finder, client, r)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/member"
 	"github.com/requorum/requorum/internal/printed"
@@ -83,16 +82,6 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 	}
 	trial.Sweep(o.SpoolDir)
 	return restore.New(o)
-}
-
-// restoredAgents returns how the keys of agents are restored. With --empty, it also makes the empty cluster the source.
-func (t *target) restoredAgents(f *restoreFlags) (o agents.Options, err error) {
-	o = agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased), KeepLeased: f.keepLeased, DropLeased: f.dropLeased,
-		PatroniSync: f.patroniSync, OpenPaused: f.openPaused, AcceptUnverified: f.acceptUnverified,
-		Elsewhere: f.elsewhere != nil}
-	o.PatroniNodes = t.patroniNodes()
-	o.PatroniConfig, err = f.readEmpty(f)
-	return o, err
 }
 
 // longest returns the longest of the agents' deadlines.

@@ -3,6 +3,7 @@ package config
 import (
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -73,6 +74,37 @@ func (a Agent) Name() string {
 		return s.Name()
 	}
 	return ""
+}
+
+// ExpectedKeys returns the keys that the agent's programs must register.
+func (a Agent) ExpectedKeys() []string {
+	switch {
+	case a.Leased != nil:
+		return a.Leased.Expect
+	case a.Patroni != nil:
+		return []string{a.Name() + "/leader"}
+	}
+	return nil
+}
+
+// ElectionKeys returns a function that reports whether programs of a kind compete for a key, or nil if they never do.
+func ElectionKeys(kind string) func(key string) bool {
+	if kind != "patroni" {
+		return nil
+	}
+	return func(key string) bool {
+		return strings.HasSuffix(key, "/leader") && !strings.HasSuffix(key, "/optime/leader")
+	}
+}
+
+// Scopes returns the directories of the configured Patroni scopes, each with its last slash.
+func (c *Cluster) Scopes() (dirs []string) {
+	for _, a := range c.Agents {
+		if a.Patroni != nil {
+			dirs = append(dirs, a.Name()+"/")
+		}
+	}
+	return dirs
 }
 
 // KubernetesPrefixes returns the prefixes of the configured API servers, and then the usual ones.

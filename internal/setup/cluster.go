@@ -5,15 +5,12 @@ package setup
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"os"
-	"path"
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/cluster"
 	"github.com/requorum/requorum/internal/config"
 	"github.com/requorum/requorum/internal/loopback"
@@ -28,7 +25,7 @@ import (
 type Cluster struct {
 	reached config.Flags // how it answered
 	members []foundMember
-	patroni []foundScope
+	scopes  []foundScope
 	// kubernetes is the prefix of the API servers, or "".
 	kubernetes string
 	// unusable is why a configuration cannot have the members as they run.
@@ -59,12 +56,6 @@ func (m *foundMember) runBy(s local.Server) {
 // complete reports whether a restore could rebuild the member.
 func (m foundMember) complete() bool {
 	return m.flags != nil && m.flags.DataDir != "" && m.service != restore.Service{}
-}
-
-// A foundScope is a Patroni scope with the REST addresses that its nodes registered.
-type foundScope struct {
-	namespace, name string
-	rest            []string
 }
 
 func (c *Cluster) complete() bool {
@@ -113,9 +104,8 @@ func (c *Cluster) String() string {
 	if c.kubernetes != "" {
 		text += "\nfound Kubernetes below " + printed.Line(c.kubernetes)
 	}
-	for _, s := range c.patroni {
-		name := strings.TrimPrefix(path.Join(s.namespace, s.name), patroniNamespace+"/")
-		text += fmt.Sprintf("\nfound the Patroni scope %s with %s", printed.Line(name), catalog.Count(len(s.rest), "node"))
+	for _, s := range c.scopes {
+		text += "\nfound " + s.String()
 	}
 	return text
 }
@@ -256,7 +246,7 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 	return ways
 }
 
-// ask asks for members, and for the keys of Kubernetes and Patroni.
+// ask asks for members, and for the keys of agents.
 func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
 	client, err := o.Dial(cfg)
 	if err != nil {
@@ -276,39 +266,10 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
 		return err
 	}
-	keys, err := client.Get(ctx, patroniNamespace+"/")
+	keys, err := client.Get(ctx, defaultNamespace+"/")
 	if err != nil {
 		return err
 	}
-	c.patroni, err = patroniScopes(ctx, keys)
+	c.scopes, err = findScopes(ctx, keys)
 	return err
-}
-
-// patroniNamespace is Patroni's default, and the only one that init searches.
-const patroniNamespace = "/service"
-
-// patroniScopes returns the scopes and Citus groups in which nodes have registered.
-func patroniScopes(ctx context.Context, keys cluster.KeyList) (scopes []foundScope, err error) {
-	observed, err := patroni.NewUnconfigured().Observe(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
-	var all []patroni.Facts
-	if err := json.Unmarshal(observed, &all); err != nil {
-		return nil, err
-	}
-	for _, facts := range all {
-		s := foundScope{namespace: path.Dir(facts.Scope), name: path.Base(facts.Scope)}
-		for _, m := range facts.Members {
-			if u, err := url.Parse(m.REST); err == nil && u.Host != "" {
-				if rest := u.Scheme + "://" + u.Host; !slices.Contains(s.rest, rest) { // a node may have been renamed
-					s.rest = append(s.rest, rest)
-				}
-			}
-		}
-		if len(s.rest) > 0 {
-			scopes = append(scopes, s)
-		}
-	}
-	return scopes, nil
 }

@@ -93,18 +93,14 @@ func (d Draft) Text() string {
 }
 
 func (d Draft) writeAgents(line func(string, ...any)) {
-	if len(d.found.patroni) > 0 || d.found.kubernetes != "" {
+	if len(d.found.scopes) > 0 || d.found.kubernetes != "" {
 		line("    agents: # clients that a restore waits for")
 	}
 	if d.found.kubernetes != "" {
 		line("      - kubernetes: %s", inlineMap("prefix", d.found.kubernetes))
 	}
-	for _, s := range d.found.patroni {
-		namespace := ""
-		if s.namespace != "" && s.namespace != patroniNamespace {
-			namespace = ", namespace: " + setting.Scalar(s.namespace)
-		}
-		line("      - patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
+	for _, s := range d.found.scopes {
+		line("      - %s", s.entry())
 	}
 }
 

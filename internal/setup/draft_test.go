@@ -23,7 +23,7 @@ func TestDraftOfOtherMachines(t *testing.T) {
 		{Member: member("etcd1", "10.0.0.1"), flags: &restore.Flags{DataDir: "/var/lib/etcd"},
 			service: restore.Service{Systemd: "etcd"}},
 		{Member: member("etcd2", "10.0.0.2")},
-	}, patroni: []foundScope{{name: "main", rest: []string{"http://10.0.1.1:8008"}}}}}
+	}, scopes: []foundScope{{name: "main", rest: []string{"http://10.0.1.1:8008"}}}}}
 	d.Endpoints = []string{"https://10.0.0.1:2379"}
 	d.Stores = []string{"s3://backups/etcd?region=eu-central-1&path_style=true"}
 	load := func(text string) *config.Cluster {
@@ -57,11 +57,11 @@ func TestDraftOfCitus(t *testing.T) {
 		keys = append(keys, &mvccpb.KeyValue{Key: []byte("/service/" + key), Lease: 1,
 			Value: []byte(`{"api_url": "http://u:secret@10.0.0.1:8008/patroni", "conn_url": "postgres://10.0.0.1/db"}`)})
 	}
-	scopes, err := patroniScopes(t.Context(), keys)
+	scopes, err := findScopes(t.Context(), keys)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := Draft{Flags: config.Flags{Cluster: "dcs"}, found: &Cluster{members: []foundMember{{}}, patroni: scopes}}
+	d := Draft{Flags: config.Flags{Cluster: "dcs"}, found: &Cluster{members: []foundMember{{}}, scopes: scopes}}
 	d.Endpoints, d.Stores = []string{"http://10.0.0.1:2379"}, []string{"file:///backups"}
 	text := d.Text()
 	for _, want := range []string{"scope: '0', namespace: /service/citus", "scope: '1', namespace: /service/citus",

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
-
+	"github.com/spf13/pflag"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/requorum/requorum/agents"
@@ -22,6 +22,50 @@ import (
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
+
+// This file has all that the commands know of Patroni: its flags, and how the machines of its nodes are read.
+
+// scopeFlags are the operator's decisions about Patroni scopes.
+type scopeFlags struct {
+	patroniSync      string
+	patroniConfig    []string
+	openPaused       bool
+	acceptUnverified []string
+}
+
+func (f *scopeFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.patroniSync, "patroni-sync", "",
+		"what becomes of the sync keys of Patroni scopes that are not configured: `remove|keep`")
+	flags.StringArrayVar(&f.patroniConfig, "patroni-config", nil,
+		"`SCOPE=FILE` with the settings of a Patroni scope, such as a node's patroni.dynamic.json; may be repeated")
+	flags.BoolVar(&f.openPaused, "open-paused", false,
+		"pause Patroni scopes that are not configured, until patronictl resume")
+}
+
+func (f *scopeFlags) addAcceptUnverified(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.acceptUnverified, "accept-unverified", nil,
+		"give up the nodes of the Patroni `SCOPE` that do not answer, and their rows; may be repeated")
+}
+
+func (f *scopeFlags) validate() error {
+	switch {
+	case f.patroniSync != "" && f.patroniSync != "remove" && f.patroniSync != "keep":
+		return usage("--patroni-sync %s: expected remove or keep", f.patroniSync)
+	case slices.Contains(f.acceptUnverified, ""):
+		return usage("--accept-unverified: expected the name of a scope, and the value is empty")
+	}
+	return nil
+}
+
+// restoredAgents returns how the keys of agents are restored. With --empty, it also makes the empty cluster the source.
+func (t *target) restoredAgents(f *restoreFlags) (o agents.Options, err error) {
+	o = agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased), KeepLeased: f.keepLeased, DropLeased: f.dropLeased,
+		PatroniSync: f.patroniSync, OpenPaused: f.openPaused, AcceptUnverified: f.acceptUnverified,
+		Elsewhere: f.elsewhere != nil}
+	o.PatroniNodes = t.patroniNodes()
+	o.PatroniConfig, err = f.readEmpty(f)
+	return o, err
+}
 
 // emptyFlags are the flags of restore for a new, empty cluster.
 type emptyFlags struct {
@@ -101,6 +145,12 @@ func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare f
 		failed = errors.Join(failed, err)
 	}
 	return nil, failed
+}
+
+// newDescribeNodesCommand returns the command of the host agent that readPatroniNodes runs.
+func newDescribeNodesCommand(a *app) *cobra.Command {
+	return newDescribeCommand(a, "patroni", "Describe the Patroni nodes on this machine, for a restore",
+		local.PatroniNodes)
 }
 
 // hostsOf returns how to reach a machine: as a member's in the configuration, or else by one of the returned SSH URLs.

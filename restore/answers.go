@@ -1,0 +1,91 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/printed"
+)
+
+// Answers are the operator's answers to refusals. A resumed run takes them from its plan.
+type Answers struct {
+	Fenced           []string `json:"fenced,omitempty"`
+	KeepLeased       []string `json:"keep_leased,omitempty"`
+	DropLeased       []string `json:"drop_leased,omitempty"`
+	PatroniSync      string   `json:"patroni_sync,omitempty"`
+	OpenPaused       bool     `json:"open_paused,omitempty"`
+	AcceptUnverified []string `json:"accept_unverified,omitempty"`
+}
+
+// answersOf returns the answers in the options of a call.
+func answersOf(o *Options) Answers {
+	a := o.AgentOptions
+	return Answers{Fenced: o.Fenced, KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync,
+		OpenPaused: a.OpenPaused, AcceptUnverified: a.AcceptUnverified}
+}
+
+// or returns the answers, and those of b that a lacks.
+func (a Answers) or(b Answers) Answers {
+	first := func(a, b []string) []string {
+		if len(a) > 0 {
+			return a
+		}
+		return b
+	}
+	return Answers{
+		Fenced:           first(a.Fenced, b.Fenced),
+		KeepLeased:       first(a.KeepLeased, b.KeepLeased),
+		DropLeased:       first(a.DropLeased, b.DropLeased),
+		PatroniSync:      cmp.Or(a.PatroniSync, b.PatroniSync),
+		OpenPaused:       a.OpenPaused || b.OpenPaused,
+		AcceptUnverified: first(a.AcceptUnverified, b.AcceptUnverified),
+	}
+}
+
+// agentOptions returns the options of the agents, with the run's answers.
+func (r *restoration) agentOptions() agents.Options {
+	o, a := r.AgentOptions, r.answers
+	o.KeepLeased, o.DropLeased, o.AcceptUnverified = a.KeepLeased, a.DropLeased, a.AcceptUnverified
+	o.PatroniSync, o.OpenPaused, o.Later = a.PatroniSync, a.OpenPaused, r.later
+	return o
+}
+
+// repeatFlags returns the answers as flags, for commands that are printed.
+func (r *restoration) repeatFlags() []string {
+	a := r.answers
+	flags := r.ControlPlane.Flags()
+	add := func(flag string, values ...string) {
+		for _, v := range values {
+			flags = append(flags, printed.Command(flag, v))
+		}
+	}
+	add("--without", r.without...)
+	add("--fenced", a.Fenced...)
+	if r.OtherCluster {
+		flags = append(flags, "--other-cluster")
+	}
+	if a.PatroniSync != "" {
+		add("--patroni-sync", a.PatroniSync)
+	}
+	if a.OpenPaused {
+		flags = append(flags, "--open-paused")
+	}
+	add("--keep-leased", a.KeepLeased...)
+	add("--drop-leased", a.DropLeased...)
+	add("--accept-unverified", a.AcceptUnverified...)
+	return flags
+}
+
+// noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
+func (x *execution) noteLateSettings() {
+	planned := slices.Collect(maps.Values(x.plan.Source.Keys))
+	for scope, given := range x.AgentOptions.PatroniConfig {
+		if !slices.ContainsFunc(planned, func(value []byte) bool { return bytes.Equal(value, given) }) {
+			x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
+				"with `patronictl edit-config --replace`", scope)
+		}
+	}
+}
