@@ -109,9 +109,17 @@ func (r *restoration) adviseHeldStart() string {
 		r.commandLine("restore")
 }
 
-// withoutHoldNote is what a person must know before a rollback with WithoutHold.
-const withoutHoldNote = "--without-hold lets etcd start, and any node can then be promoted: committed rows can be " +
-	"LOST, above all if the last primary is down, or if etcd starts without its data. Only a restore prevents that"
+// revertNotes returns what a person must know before a run is undone. They replace the notes of its plan.
+func (r *restoration) revertNotes(undone Plan) []string {
+	switch {
+	case !undone.holdsAgents():
+		return nil
+	case r.WithoutHold:
+		return []string{"--without-hold lets etcd start, and any node can then be promoted: committed rows can be LOST, " +
+			"above all if the last primary is down, or if etcd starts without its data. Only a restore prevents that"}
+	}
+	return []string{"if etcd has no quorum now, it stays down until a restore, which protects the primary"}
+}
 
 // startsWithoutHold reports whether this call opens the old data that an undone run has left stopped. After a later
 // run, the members have other data.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -115,10 +116,39 @@ func TestRollbackWithdrawsAStart(t *testing.T) {
 		!places["etcd1"].Stopped() || !places["etcd1"].Inhibited || !places["etcd2"].Stopped() {
 		t.Fatalf("want an error, and two members that stay stopped: %v", err)
 	}
-	_, err = b.restorer(nil, b.withHold).Rollback(t.Context(), "")
+	report, err := b.restorer(nil, b.withHold).Rollback(t.Context(), "")
 	if !errors.Is(err, restore.ErrPartly) || !strings.HasSuffix(err.Error(), "restore dcs") {
-		t.Errorf("want the advice to restore: %v", err)
+		t.Fatalf("want the advice to restore: %v", err)
 	}
+	if !strings.Contains(report.Notes[0], "stays down until a restore") {
+		t.Errorf("the plan has not announced that: %q", report.Notes)
+	}
+}
+
+// A member that is started and never serves is no success.
+func TestRollbackReportsAMemberThatDoesNotJoin(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 3})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:stage", overHealthy)
+	b.Members()[0].Stop(t)
+	r := b.restorer(nil, b.withHold, func(o *restore.Options) { o.HealthDeadline = time.Millisecond })
+	r.Members[0].On = &neverStarts{r.Members[0].On}
+	_, err := r.Rollback(t.Context(), "")
+	if !errors.Is(err, restore.ErrPartly) || !strings.Contains(err.Error(), "etcd1 was started, and does not serve") {
+		t.Errorf("want the member's name: %v", err)
+	}
+}
+
+// neverStarts is a host whose start command succeeds, and starts nothing.
+type neverStarts struct{ restore.Host }
+
+func (h neverStarts) Apply(ctx context.Context, req restore.ApplyRequest) error {
+	if req.Action == restore.ActStart {
+		return nil
+	}
+	return h.Host.Apply(ctx, req)
 }
 
 // A reboot must not open the old data either, so starts stay forbidden until a flag allows them.

@@ -226,12 +226,8 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
 func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	opens := r.WithoutHold && plan.holdsAgents() && !plan.retires()
-	if opens || !plan.reverts() { // the notes are about what is no longer done
-		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), nil
-	}
-	if opens {
-		plan.Notes = []string{withoutHoldNote}
+	if !plan.reverts() || r.WithoutHold && plan.holdsAgents() && !plan.retires() {
+		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.revertNotes(plan)
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {
