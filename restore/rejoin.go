@@ -21,10 +21,11 @@ import (
 // do not lose their leader in this time.
 const electionTime = 4 * time.Second
 
-var errOthersLeft = errors.New("too few of the other members answer")
+var errOthersLeft = errors.New("too few of the other members answer. Do not start etcd by hand, because any node " +
+	"could be promoted")
 
-// rejoin allows starts, and starts the members that ran before, beside those that serve at the given URLs. If these
-// lose their quorum meanwhile, it stops what it has started, and returns an error, so that the next call decides anew.
+// rejoin allows starts, and starts the members that ran before, beside those that serve at the given URLs. After any
+// error it stops what it has started, because no one would watch it. The next call decides anew.
 func (x *execution) rejoin(ctx context.Context, serving []string) error {
 	var joining, pods []Placed
 	for _, m := range x.targets() {
@@ -32,13 +33,14 @@ func (x *execution) rejoin(ctx context.Context, serving []string) error {
 		case !x.ranBefore(m):
 		case !x.runs(m) || x.states[m.Name].Journal.Here.Stopping:
 			joining = append(joining, m)
-		case m.Service.Start+m.Service.Systemd == "": // only a start gives a running pod back to Kubernetes
+		case isPod(m): // only a start gives a running pod back to Kubernetes
 			pods = append(pods, m)
 		}
 	}
 	var started atomic.Bool
 	group, watched := errgroup.WithContext(ctx)
 	if len(joining) > 0 {
+		x.Progress.Say("etcd serves; waiting for %s to join it", joinNames(joining))
 		group.Go(func() error { return x.watchJoin(watched, serving, joining, started.Load) })
 	}
 	group.Go(func() error {
@@ -49,16 +51,37 @@ func (x *execution) rejoin(ctx context.Context, serving []string) error {
 		return x.applyTo(watched, slices.Concat(joining, pods), ActStart)
 	})
 	err := group.Wait()
-	if !errors.Is(err, errOthersLeft) {
+	if err == nil || len(joining) == 0 {
 		return err
 	}
-	err = fmt.Errorf("%w, so the start of %s is withdrawn. Do not start etcd by hand, because any node could be promoted",
-		err, joinNames(joining))
-	return errors.Join(err, x.applyTo(ctx, joining, ActInhibit), x.applyTo(ctx, joining, ActStop))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultCommandTimeout)
+	defer cancel()
+	failed := errors.Join(x.applyTo(ctx, joining, ActInhibit), x.applyTo(ctx, joining, ActStop))
+	if failed == nil {
+		x.Progress.Say("the start of %s is withdrawn", joinNames(joining))
+	}
+	if errors.Is(err, errOthersLeft) {
+		failed = errors.Join(failed, x.keepDown(ctx))
+	}
+	return errors.Join(err, failed)
 }
 
-// watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that served
-// before are no longer a quorum by themselves.
+// keepDown forbids starts, and ends those that have not led to an etcd yet. It stops no etcd, which may serve unseen.
+// So it leaves running pods alone.
+func (x *execution) keepDown(ctx context.Context) error {
+	members := slices.DeleteFunc(x.targets(), func(m Placed) bool { return isPod(m) && x.runs(m) })
+	if err := x.applyTo(ctx, members, ActInhibit); err != nil {
+		return err
+	}
+	return x.applyTo(ctx, slices.DeleteFunc(members, func(m Placed) bool {
+		return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0
+	}), ActStop)
+}
+
+func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd == "" }
+
+// watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
+// served before, or have joined them, are no longer a quorum by themselves.
 func (x *execution) watchJoin(ctx context.Context, serving []string, joining []Placed, started func() bool) error {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
@@ -86,7 +109,7 @@ func (x *execution) watchJoin(ctx context.Context, serving []string, joining []P
 				joinNames(late), x.commandLine("check")))
 			return nil
 		default:
-			seen = time.Now()
+			serving, seen = slices.Compact(slices.Sorted(slices.Values(slices.Concat(serving, healthy)))), time.Now()
 		}
 		if err := clock.Sleep(ctx, provePoll); err != nil {
 			return err

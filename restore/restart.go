@@ -24,10 +24,12 @@ func (x *execution) allowAgain(ctx context.Context) error {
 			"scripts then delete their data; replace-member rebuilds each that this finds missing: %s", x.commandLine("check")))
 	}
 	serving, err := x.decideStart(ctx)
-	if err != nil || x.staysDown {
+	switch {
+	case err != nil:
 		return err
-	}
-	if x.needsHold() {
+	case x.staysDown:
+		return x.keepDown(ctx)
+	case x.needsHold():
 		return x.rejoin(ctx, serving)
 	}
 	return x.applyAll(ctx, ActAllow)
@@ -75,24 +77,42 @@ func (x *execution) ranBefore(m Placed) bool {
 // startAgain starts the members that ran when the undone run began, unless rejoin has done that.
 func (x *execution) startAgain(ctx context.Context) error {
 	ran := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.ranBefore(m) })
-	rest := slices.DeleteFunc(x.targets(), x.ranBefore)
 	down := "etcd is down"
 	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= majority(len(x.Members)) {
-		down = "etcd does not answer"
+		down = "etcd does not answer, and starts are forbidden: if it serves again, repeat the rollback. If not, it is down"
 	}
 	switch {
 	case x.staysDown && len(ran) >= majority(len(x.Members)):
 		x.partly = append(x.partly, omit("down", "%s; %s", down, x.adviseHeldStart()))
 	case x.staysDown:
 		x.noteEvent("%s; %s", down, x.adviseHeldStart())
-	case len(rest) > 0:
-		x.noteEvent("%s did not run when the run began, or has no data any more, so it is not started now: "+
-			"if its data is what you want, start it as usual", joinNames(rest))
+	default:
+		x.noteUnstarted()
 	}
 	if x.needsHold() {
 		return nil
 	}
 	return x.applyTo(ctx, ran, ActStart)
+}
+
+// noteUnstarted adds a note on the members that startAgain leaves alone.
+func (x *execution) noteUnstarted() {
+	var stopped, empty []Placed
+	for _, m := range slices.DeleteFunc(x.targets(), x.ranBefore) {
+		if x.states[m.Name].Exists {
+			stopped = append(stopped, m)
+		} else {
+			empty = append(empty, m)
+		}
+	}
+	if len(stopped) > 0 {
+		x.noteEvent("%s did not run when the run began, so it is not started now: if its data is what you want, start it "+
+			"as usual", joinNames(stopped))
+	}
+	if len(empty) > 0 {
+		x.noteEvent("%s has no data, so it is not started now: do NOT start it. This names the repair: %s",
+			joinNames(empty), x.commandLine("check"))
+	}
 }
 
 // resumeControlPlanes starts what was stopped together with etcd.
@@ -121,12 +141,22 @@ func (r *restoration) revertNotes(undone Plan) []string {
 	return []string{"if etcd has no quorum now, it stays down until a restore, which protects the primary"}
 }
 
-// startsWithoutHold reports whether this call opens the old data that an undone run has left stopped. After a later
-// run, the members have other data.
-func (r *restoration) startsWithoutHold(ctx context.Context, undone Plan) bool {
-	if !r.WithoutHold || !undone.reverts() || undone.retires() || !undone.holdsAgents() {
+// canStartAfter reports whether this call starts members that an undone run has left stopped: with WithoutHold, or
+// because their quorum has come back. After a later run, the members have other data.
+func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
+	if !undone.reverts() || undone.retires() || !undone.holdsAgents() {
 		return false
 	}
-	last, err := r.latest(ctx)
-	return err == nil && last != nil && last.Plan.Run == undone.Run
+	if last, err := r.latest(ctx); err != nil || last == nil || last.Plan.Run != undone.Run {
+		return false
+	}
+	if r.WithoutHold {
+		return true
+	}
+	x := &execution{restoration: r.on(undone.memberNames()...), plan: &undone}
+	if x.refresh(ctx) != nil || x.all(func(s State) bool { return !s.Inhibited }) {
+		return false
+	}
+	serving, _ := x.decideStart(ctx) // after an error, nothing is started
+	return len(serving) > 0
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,10 +28,10 @@ func (h watchedHost) Apply(ctx context.Context, req restore.ApplyRequest) error 
 	return h.Host.Apply(ctx, req)
 }
 
-// before returns a restorer that calls f before an action on the first member.
+// before returns a restorer that calls f once, before an action on the first member.
 func (b *bed) before(action restore.Action, f func(), change ...func(*restore.Options)) *restore.Restorer {
 	r := b.restorer(nil, change...)
-	r.Members[0].On = &watchedHost{r.Members[0].On, action, f}
+	r.Members[0].On = &watchedHost{r.Members[0].On, action, sync.OnceFunc(f)}
 	return r
 }
 
@@ -112,8 +113,9 @@ func TestRollbackWithdrawsAStart(t *testing.T) {
 	b.Members()[0].Kill(t)
 	_, err := b.before(restore.ActAllow, func() { b.Members()[1].Kill(t) }, b.withHold).Rollback(t.Context(), "")
 	places := b.places("")
-	if err == nil || !strings.Contains(err.Error(), "the start of etcd1 is withdrawn") ||
-		!places["etcd1"].Stopped() || !places["etcd1"].Inhibited || !places["etcd2"].Stopped() {
+	if err == nil || !strings.Contains(err.Error(), "too few of the other members") ||
+		!places["etcd1"].Stopped() || !places["etcd1"].Inhibited ||
+		!places["etcd2"].Stopped() || !places["etcd2"].Inhibited {
 		t.Fatalf("want an error, and two members that stay stopped: %v", err)
 	}
 	report, err := b.restorer(nil, b.withHold).Rollback(t.Context(), "")
@@ -122,6 +124,34 @@ func TestRollbackWithdrawsAStart(t *testing.T) {
 	}
 	if !strings.Contains(report.Notes[0], "stays down until a restore") {
 		t.Errorf("the plan has not announced that: %q", report.Notes)
+	}
+}
+
+// A member hangs during the rollback, so starts are forbidden. When it wakes, the same command completes the cluster.
+func TestRollbackAfterTheQuorumReturns(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 3})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:stage", overHealthy)
+	b.Members()[0].Kill(t)
+	b.Members()[1].Pause(t)
+	_, err := b.restorer(nil, b.withHold).Rollback(t.Context(), "")
+	if err == nil || !strings.Contains(err.Error(), "repeat the rollback") || !b.places("")["etcd1"].Inhibited {
+		t.Fatalf("want forbidden starts, and the advice: %v", err)
+	}
+	b.Members()[1].Resume(t)
+	b.Members()[1].WaitHealthy(t)
+
+	// An interrupted start is withdrawn, and the others stay as they are.
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err = b.before(restore.ActStart, cancel, b.withHold).Rollback(ctx, "")
+	if s := b.places(""); !errors.Is(err, context.Canceled) || !s["etcd1"].Inhibited || s["etcd2"].Inhibited {
+		t.Fatalf("want only the first member's start forbidden: %v", err)
+	}
+	if _, err := b.restorer(nil, b.withHold).Rollback(t.Context(), ""); err != nil || b.places("")["etcd1"].Stopped() {
+		t.Errorf("want a member that runs again: %v", err)
 	}
 }
 

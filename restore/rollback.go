@@ -26,7 +26,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	if left != nil {
 		return r.retireOrphans(ctx, left, begun)
 	}
-	if err := r.refuseUndone(last, run); err != nil && !r.startsWithoutHold(ctx, plan) {
+	if err := r.refuseUndone(last, run); err != nil && !r.canStartAfter(ctx, plan) {
 		if plan.reverts() && !plan.retires() && !r.DryRun {
 			if err := r.repeatAllow(ctx, plan); err != nil {
 				r.Log.Warn("allow starts once more", "run", plan.Run, "error", err)
@@ -226,7 +226,7 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
 func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	if !plan.reverts() || r.WithoutHold && plan.holdsAgents() && !plan.retires() {
+	if !plan.reverts() || (r.WithoutHold || !resumed) && plan.holdsAgents() && !plan.retires() {
 		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.revertNotes(plan)
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
