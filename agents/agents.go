@@ -167,6 +167,9 @@ type Known struct {
 	Keys func(prefix string) iter.Seq[*mvccpb.KeyValue]
 	// Before is the agent's previous Baseline in the same run, or nil at the first call.
 	Before *Baseline
+	// Recent returns the results of [Agent.Observe] in some recent backups, the newest first. complete is false if they
+	// cannot all be read. It can be nil.
+	Recent func() (observed []json.RawMessage, complete bool)
 }
 
 // Baseline is the state of one agent's programs before the restore.

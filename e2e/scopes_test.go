@@ -132,6 +132,26 @@ func TestManyScopes(t *testing.T) {
 	}
 }
 
+// The nodes fail before etcd does, so the newest backup has no member. An earlier one shows that the scope is in use.
+func TestExpiredScopeStaysHeld(t *testing.T) {
+	t.Parallel()
+	s, nodes := siteWithScopes(t, 1, 1, 0)
+	nodes[0].on.Store(false)
+	for _, key := range []string{"members/a", "leader"} {
+		if _, err := s.Client(t).Delete(t.Context(), "/service/db0/"+key); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.backup()
+	s.lose()
+	s.run("restore", "dcs", "--yes", "--patroni-config", "bd0="+s.file("settings.json", `{"ttl":30,"loop_wait":1}`)).
+		Exits(t, command.ExitError, "--patroni-config bd0 would not be used", "patroni /service/db0")
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "12s").Exits(t, command.ExitAgents, "the newest rows may be on a")
+	if s.heldScopes() != 1 {
+		t.Error("the first node to return would be promoted")
+	}
+}
+
 // A run that cannot be resumed is not ended while it holds a scope, because no command could end the hold afterwards.
 func TestHoldOutlivesALostMember(t *testing.T) {
 	t.Parallel()

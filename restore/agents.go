@@ -50,8 +50,8 @@ func (r *restoration) agentsOf(plan *Plan) []agents.Configured {
 
 // planAgents asks the agents for their state, and for the keys that they know better than the source does.
 func (r *restoration) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
-	index := p.index
-	if plan.Gate, err = agents.Gate(ctx, slices.Concat(r.Agents, p.found), index.Keys, nil); err != nil {
+	index, asked := p.index, slices.Concat(r.remindAgents(ctx, plan.Source), p.found)
+	if plan.Gate, err = agents.Gate(ctx, asked, index.Keys, nil); err != nil {
 		return err
 	}
 	for _, warning := range p.warnings {

@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -79,13 +80,36 @@ func (r *restoration) repeatFlags() []string {
 	return flags
 }
 
+// unusedSettings returns the scopes for which the operator gives settings that the plan does not have.
+func (r *restoration) unusedSettings(plan *Plan) []string {
+	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), r.AgentOptions.PatroniConfig
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(scope string) bool {
+		i := slices.IndexFunc(planned, func(value []byte) bool { return bytes.Equal(value, given[scope]) })
+		if i >= 0 {
+			planned = slices.Delete(planned, i, i+1) // two scopes can have the same file
+		}
+		return i >= 0
+	})
+}
+
+// checkSettings fails a new plan that would ignore settings of the operator.
+func (r *restoration) checkSettings(plan *Plan) (checks []Check) {
+	var held []string
+	for _, c := range r.heldAgents(plan) {
+		held = append(held, c.Name)
+	}
+	for _, scope := range r.unusedSettings(plan) {
+		checks = append(checks, Check{Name: "settings", Status: CheckFailed, Detail: fmt.Sprintf("--patroni-config %s "+
+			"would not be used: correct the scope, or leave the flag out. The restore holds %s", scope,
+			cmp.Or(nameSome(held), "no scope"))})
+	}
+	return checks
+}
+
 // noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
 func (x *execution) noteLateSettings() {
-	planned := slices.Collect(maps.Values(x.plan.Source.Keys))
-	for scope, given := range x.AgentOptions.PatroniConfig {
-		if !slices.ContainsFunc(planned, func(value []byte) bool { return bytes.Equal(value, given) }) {
-			x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
-				"with `patronictl edit-config --replace`", scope)
-		}
+	for _, scope := range x.unusedSettings(x.plan) {
+		x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
+			"with `patronictl edit-config --replace`", scope)
 	}
 }

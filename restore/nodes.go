@@ -9,7 +9,6 @@ import (
 
 	"github.com/requorum/requorum/internal/dbfile"
 	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // noteLaterNodes names the nodes of Kubernetes that a newer state has, and the installed one lacks. A kubelet registers
@@ -50,14 +49,10 @@ func readNames(ctx context.Context, s dbfile.State, dir string) (names []string)
 // readBackedUpNodes returns the nodes in the facts of the newest backup, if that is after a revision and can be read.
 func (c comparison) readBackedUpNodes(ctx context.Context, agent string, revision int64) []string {
 	last := c.history.newestBackup(c.src)
-	repo, hasFacts := c.backupRepository().(interface {
-		Facts(context.Context, catalog.Snapshot, catalog.Manifest) (catalog.Facts, error)
-	})
-	if !hasFacts || last.Revision <= revision {
+	if last.Revision <= revision {
 		return nil
 	}
-	m, _ := c.backupRepository().Manifest(ctx, last) // without it, there are no facts
-	facts, _ := repo.Facts(ctx, last, m)
+	facts, _ := c.readFacts(ctx, last) // without them, no node is named
 	var observed struct{ Nodes struct{ Names []string } }
 	for _, a := range facts.Agents {
 		if a.Name == agent && json.Unmarshal(a.Data, &observed) == nil {

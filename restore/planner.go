@@ -297,6 +297,7 @@ func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwor
 	if err := r.planAgents(ctx, plan, p); err != nil {
 		return err
 	}
+	plan.Checks = append(plan.Checks, r.checkSettings(plan)...)
 	unfit, err := r.compareControlPlane(ctx, plan, g, p.path, report)
 	if err != nil {
 		return err

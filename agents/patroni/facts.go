@@ -1,11 +1,16 @@
 package patroni
 
 import (
+	"encoding/json"
 	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/agents"
 )
 
 // Facts describe one scope in a backup.
@@ -74,6 +79,26 @@ func (s *scope) facts() Facts {
 		f.Members = append(f.Members, one)
 	}
 	return f
+}
+
+// recallMembers adds the names and addresses of the members that a recent backup has. It reports whether the scope may
+// be in use.
+func (s *scope) recallMembers(where agents.Known) bool {
+	if where.Recent == nil {
+		return false
+	}
+	observed, complete := where.Recent()
+	for _, data := range observed {
+		var f Facts
+		if json.Unmarshal(data, &f) != nil || s.isInUse() {
+			continue
+		}
+		for _, m := range f.Members {
+			value, _ := json.Marshal(member{APIURL: m.REST, Version: m.Version}) // strings always marshal
+			s.members[m.Name] = &mvccpb.KeyValue{Value: value}
+		}
+	}
+	return s.isInUse() || !complete && s.systemID() != ""
 }
 
 func (s syncState) standbys() []string {

@@ -85,7 +85,7 @@ type baseline struct {
 
 	Holds     bool              `json:"holds,omitempty"`     // the run marks its hold in config
 	Names     map[string]string `json:"names,omitempty"`     // of the nodes, by URL
-	Unused    bool              `json:"unused,omitempty"`    // the backup has no member, and no node answered
+	Unused    bool              `json:"unused,omitempty"`    // no recent backup has a member, and no node answered
 	Keyless   bool              `json:"keyless,omitempty"`   // the backup has no settings
 	Remembers bool              `json:"remembers,omitempty"` // a node still answered with its settings
 	Settings  string            `json:"settings,omitempty"`  // their digest
@@ -226,7 +226,9 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
+		mayBeUsed := s.isInUse() || s.recallMembers(where)
 		known, answers, leader = a.findNodes(ctx, s)
+		known.Unused = !mayBeUsed && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })
 	}
 	if err := ctx.Err(); err != nil {
 		return base, err
@@ -277,8 +279,7 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	answers = a.ask(ctx)
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
-		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{},
-		Unused: !s.isInUse() && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })}
+		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}}
 	known.Nameless = findNameless(now.history, known.Then.Timeline, now.then.Timeline)
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then

@@ -1,0 +1,57 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// hourlyBackups has a backup for each hour. Its ID and its facts name its age.
+type hourlyBackups struct {
+	Repository
+	hours int
+	err   error // of reading facts
+}
+
+func (h hourlyBackups) Snapshots(context.Context) (all []catalog.Snapshot, _ error) {
+	for age := h.hours - 1; age >= 0; age-- {
+		all = append(all, catalog.Snapshot{ID: fmt.Sprint(age), Time: time.Unix(int64(-age*3600), 0)})
+	}
+	return all, nil
+}
+
+func (hourlyBackups) Manifest(context.Context, catalog.Snapshot) (m catalog.Manifest, _ error) {
+	return m, nil
+}
+
+func (h hourlyBackups) Facts(_ context.Context, s catalog.Snapshot, _ catalog.Manifest) (catalog.Facts, error) {
+	return catalog.Facts{Agents: []catalog.AgentFacts{{Name: s.ID}}}, h.err
+}
+
+// A few backups cover the last day. What cannot be read must not show that an agent is abandoned.
+func TestRecentFacts(t *testing.T) {
+	for _, test := range []struct {
+		backups      hourlyBackups
+		source, want string
+	}{
+		{hourlyBackups{hours: 100}, "store", "[0 1 3 7 15 24] true"},
+		{hourlyBackups{hours: 2}, "store", "[0 1] true"},
+		{hourlyBackups{hours: 1, err: errors.New("no key")}, "survivor", "[0] false"},
+		{hourlyBackups{}, "survivor", "[] false"},
+		{hourlyBackups{}, "file", "[] true"},
+	} {
+		r := newRestoration(&Options{Repository: test.backups})
+		facts, complete := r.readRecentFacts(t.Context(), Source{Kind: test.source})
+		var ages []string
+		for _, f := range facts {
+			ages = append(ages, f.Name)
+		}
+		if got := fmt.Sprint(ages, complete); got != test.want {
+			t.Errorf("%+v: got %s", test, got)
+		}
+	}
+}
