@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/printed"
 	"github.com/requorum/requorum/internal/setting"
 )
@@ -195,9 +194,12 @@ func (u *Unconfigured) Verify(ctx context.Context, _ agents.Baseline, done agent
 				checks[i] = s.registeredAnew(waiting, done, checks[i])
 			}
 		}
-		waits := slices.ContainsFunc(checks, func(c agents.Check) bool { return !c.OK })
-		if !waits || clock.Sleep(waiting, 250*time.Millisecond) != nil {
+		if waiting.Err() != nil || !slices.ContainsFunc(checks, func(c agents.Check) bool { return !c.OK }) {
 			break
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-waiting.Done():
 		}
 	}
 	if err := ctx.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
