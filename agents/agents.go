@@ -168,7 +168,7 @@ type Known struct {
 	// Before is the agent's previous Baseline in the same run, or nil at the first call.
 	Before *Baseline
 	// Recent returns the results of [Agent.Observe] in some recent backups, the newest first. complete is false if they
-	// cannot all be read. It can be nil.
+	// cannot all be read, or if there is none. It can be nil.
 	Recent func() (observed []json.RawMessage, complete bool)
 }
 

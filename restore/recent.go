@@ -34,7 +34,7 @@ func (r *restoration) remindAgents(ctx context.Context, source Source) []agents.
 	if source.Kind == FromEmpty { // no backup can be read, and every agent is waited for
 		return r.Agents
 	}
-	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return r.readRecentFacts(ctx, source) })
+	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return r.readRecentFacts(ctx) })
 	all := slices.Clone(r.Agents)
 	for i, c := range all {
 		all[i].Agent = remindedAgent{c.Agent, func() (own []json.RawMessage, complete bool) {
@@ -51,11 +51,11 @@ func (r *restoration) remindAgents(ctx context.Context, source Source) []agents.
 }
 
 // readRecentFacts returns the facts of the newest backup, of the 2nd, the 4th and so on, and of the oldest recent one.
-// complete is false if they cannot be read, or if the source is a disk and no backup exists.
-func (r *restoration) readRecentFacts(ctx context.Context, source Source) (all []catalog.AgentFacts, complete bool) {
-	snaps, err := r.backupRepository().Snapshots(ctx)
+// complete is false if they cannot be read, or if there is no backup.
+func (r *restoration) readRecentFacts(ctx context.Context) (all []catalog.AgentFacts, complete bool) {
+	snaps, _ := r.backupRepository().Snapshots(ctx) // the plan names a store that does not answer
 	if len(snaps) == 0 {
-		return nil, err == nil && source.Kind != "survivor"
+		return nil, false
 	}
 	snaps = slices.SortedFunc(slices.Values(snaps), func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	since := snaps[0].Time.Add(-recentTime)

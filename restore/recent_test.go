@@ -35,17 +35,16 @@ func (h hourlyBackups) Facts(_ context.Context, s catalog.Snapshot, _ catalog.Ma
 // A few backups cover the last day. What cannot be read must not show that an agent is abandoned.
 func TestRecentFacts(t *testing.T) {
 	for _, test := range []struct {
-		backups      hourlyBackups
-		source, want string
+		backups hourlyBackups
+		want    string
 	}{
-		{hourlyBackups{hours: 100}, "store", "[0 1 3 7 15 24] true"},
-		{hourlyBackups{hours: 2}, "store", "[0 1] true"},
-		{hourlyBackups{hours: 1, err: errors.New("no key")}, "survivor", "[0] false"},
-		{hourlyBackups{}, "survivor", "[] false"},
-		{hourlyBackups{}, "file", "[] true"},
+		{hourlyBackups{hours: 100}, "[0 1 3 7 15 24] true"},
+		{hourlyBackups{hours: 2}, "[0 1] true"},
+		{hourlyBackups{hours: 1, err: errors.New("no key")}, "[0] false"},
+		{hourlyBackups{}, "[] false"},
 	} {
 		r := newRestoration(&Options{Repository: test.backups})
-		facts, complete := r.readRecentFacts(t.Context(), Source{Kind: test.source})
+		facts, complete := r.readRecentFacts(t.Context())
 		var ages []string
 		for _, f := range facts {
 			ages = append(ages, f.Name)

@@ -79,7 +79,9 @@ func (p *proof) next(v agents.Verdict) string {
 	case len(p.now.silent()) > 0:
 		advice := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"
-		if s.keys["leader"] == nil && s.config.isSynchronous() {
+		if s.keys["leader"] == nil && s.config.isPaused() {
+			advice += ". " + p.adviseResume()
+		} else if s.keys["leader"] == nil && s.config.isSynchronous() {
 			advice += ". Patroni promotes only a synchronous standby. If the primary is lost for good, give up the rows " +
 				"that only it has: `patronictl failover " + ctlWord(p.dir) + " --candidate NODE`, with the most advanced one"
 		}
@@ -87,7 +89,13 @@ func (p *proof) next(v agents.Verdict) string {
 	case p.held[converged] != nil && p.now.at.Sub(p.held[converged].at) < s.config.loopWait():
 		return "the time ran out before the checks had passed twice: check again"
 	case s.keys["leader"] == nil && s.config.isPaused():
-		return "`patronictl resume`, when PostgreSQL runs on every node"
+		return p.adviseResume()
 	}
 	return fmt.Sprintf("`patronictl list %s`, and Patroni's log on the nodes that the checks name", ctlWord(p.dir))
+}
+
+// adviseResume returns how a scope gets its primary back that is paused, and not held.
+func (p *proof) adviseResume() string {
+	return "The scope is paused: start PostgreSQL on the last primary with `patronictl restart " + ctlWord(p.dir) +
+		" NODE`, and `patronictl resume` only when it runs on every node"
 }

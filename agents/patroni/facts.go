@@ -98,7 +98,8 @@ func (s *scope) recallMembers(where agents.Known) bool {
 			s.members[m.Name] = &mvccpb.KeyValue{Value: value}
 		}
 	}
-	return s.isInUse() || !complete && s.systemID() != ""
+	h, held := holdOf(s.value("config")) // an earlier restore has waited for its nodes
+	return s.isInUse() || held && !h.Unused || !complete && s.systemID() != ""
 }
 
 func (s syncState) standbys() []string {

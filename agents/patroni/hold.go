@@ -173,6 +173,15 @@ func (s *scope) endHold(h hold, lsn uint64) []agents.Change {
 	return s.changesTo(keys)
 }
 
+// abandon returns the next changes that end a hold without a node. A scope that was in use stays paused, because the
+// first node to return would be promoted.
+func (s *scope) abandon(h hold) []agents.Change {
+	if h.Pauses = h.Pauses && h.Unused; !h.Unused && s.config != nil && !s.config.isPaused() {
+		return s.changesTo(map[string][]byte{"config": with(s.value("config"), "pause", []byte("true"))})
+	}
+	return s.endHold(h, h.Optime)
+}
+
 // remember returns the change that stores a hold in config, if it differs. Such a change also wakes every Patroni.
 func (s *scope) remember(h hold) []agents.Change {
 	return s.changesTo(map[string][]byte{"config": h.mark(s.value("config"))})

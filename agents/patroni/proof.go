@@ -61,7 +61,8 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 			if p.now.scope.isEmpty() {
 				c.Detail = a.keyless()
 			} else if len(p.rest) > 0 {
-				c.Detail = "the backup has no member of it, and no node answers"
+				c.Detail = "the backup has no member of it, and no node answers, so it is not held. If it is in use, start " +
+					"its last primary FIRST: the first node to return is promoted"
 			}
 			return agents.Verdict{Verdict: agents.Unknown, OK: true, Checks: []agents.Check{c}}, nil
 		}

@@ -111,7 +111,7 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	r.givesUp = later || h.Accepted && r.done.Later == nil
 	nodes := r.contenders(s, h, accepted)
 	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !s.isAnswered() || later) {
-		return s.scope.endHold(h, h.Optime), "no node has registered"
+		return s.scope.abandon(h), "no node has registered"
 	}
 	if changes, waits = s.identify(accepted); waits != "" {
 		return changes, waits
@@ -260,6 +260,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 			"wal_sender_timeout"
 	case c.barred && (r.givesUp || len(c.missing) == 0):
 		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
+	case len(s.scope.members) == 0 && !s.isAnswered():
+		waits = h.GivenUp + ". Start the nodes, or correct their addresses in rest. If all are gone for good, continue " +
+			"with --accept-unverified " + s.scope.word() + ", which then ends the hold, and leaves the scope paused"
 	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
 		waits = h.GivenUp + ". No node that answers has data, so none can be promoted"
 	case r.givesUp:
@@ -430,7 +433,7 @@ func (r *release) check() result {
 	case r.primary != "":
 		c.detail = r.primary + " is the primary"
 	default:
-		c.detail = "Patroni elects a leader by itself"
+		c.detail = "no node was released"
 	}
 	return c
 }
