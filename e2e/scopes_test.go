@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -146,9 +147,21 @@ func TestExpiredScopeStaysHeld(t *testing.T) {
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--patroni-config", "bd0="+s.file("settings.json", `{"ttl":30,"loop_wait":1}`)).
 		Exits(t, command.ExitError, "--patroni-config bd0 would not be used", "patroni /service/db0")
-	s.run("restore", "dcs", "--yes", "--agent-deadline", "12s").Exits(t, command.ExitAgents, "the newest rows may be on a")
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "2s").Exits(t, command.ExitAgents, "the newest rows may be on a")
 	if s.heldScopes() != 1 {
 		t.Error("the first node to return would be promoted")
+	}
+
+	// A closed terminal ends a run in order.
+	waits := s.start("restore", "dcs", "--yes")
+	waits.WaitStage(t, "prove")
+	waits.Signal(t, syscall.SIGHUP)
+	waits.Wait(t).Exits(t, 128+int(syscall.SIGHUP), "stopped by hangup")
+
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "13s", "--accept-unverified", "db0").Exits(t,
+		command.ExitAgents, "The scope is paused")
+	if all := fmt.Sprint(s.rows()); s.heldScopes() != 1 || strings.Contains(all, "requorum_hold") {
+		t.Errorf("want a pause without a hold: %s", all)
 	}
 }
 

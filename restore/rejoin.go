@@ -45,13 +45,15 @@ func (x *execution) rejoin(ctx context.Context, serving []string) error {
 	}
 	group.Go(func() error {
 		defer started.Store(true)
-		if err := x.applyAll(watched, ActAllow); err != nil {
+		if err := x.applyTo(watched, slices.Concat(joining, pods), ActAllow); err != nil {
 			return err
 		}
 		return x.applyTo(watched, slices.Concat(joining, pods), ActStart)
 	})
 	err := group.Wait()
-	if err == nil || len(joining) == 0 {
+	if err == nil {
+		return x.applyAll(ctx, ActAllow) // only now, because a host that has failed could not be forbidden again
+	} else if len(joining) == 0 {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultCommandTimeout)
@@ -70,12 +72,12 @@ func (x *execution) rejoin(ctx context.Context, serving []string) error {
 // So it leaves running pods alone.
 func (x *execution) keepDown(ctx context.Context) error {
 	members := slices.DeleteFunc(x.targets(), func(m Placed) bool { return isPod(m) && x.runs(m) })
-	if err := x.applyTo(ctx, members, ActInhibit); err != nil {
-		return err
+	err := x.applyTo(ctx, members, ActInhibit)
+	if err != nil {
+		err = fmt.Errorf("%w. So etcd may still start there, without a hold: keep it off", err)
 	}
-	return x.applyTo(ctx, slices.DeleteFunc(members, func(m Placed) bool {
-		return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0
-	}), ActStop)
+	hasEtcd := func(m Placed) bool { return len(x.states[m.Name].Running)+len(x.states[m.Name].Ports) > 0 }
+	return errors.Join(err, x.applyTo(ctx, slices.DeleteFunc(members, hasEtcd), ActStop))
 }
 
 func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd == "" }

@@ -74,8 +74,9 @@ func (x *execution) ranBefore(m Placed) bool {
 	return s.Journal != nil && s.Journal.Here.WasRunning && s.Exists
 }
 
-// startAgain starts the members that ran when the undone run began, unless rejoin has done that.
-func (x *execution) startAgain(ctx context.Context) error {
+// startAgain starts the members that ran when the undone run began, unless rejoin has done that. It returns a
+// sentence if etcd stays down.
+func (x *execution) startAgain(ctx context.Context) (string, error) {
 	ran := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.ranBefore(m) })
 	down := "etcd is down"
 	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= majority(len(x.Members)) {
@@ -89,10 +90,12 @@ func (x *execution) startAgain(ctx context.Context) error {
 	default:
 		x.noteUnstarted()
 	}
-	if x.needsHold() {
-		return nil
+	if x.staysDown {
+		return "etcd is NOT started", nil
+	} else if x.needsHold() {
+		return "", nil
 	}
-	return x.applyTo(ctx, ran, ActStart)
+	return "", x.applyTo(ctx, ran, ActStart)
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.

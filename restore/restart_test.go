@@ -143,12 +143,12 @@ func TestRollbackAfterTheQuorumReturns(t *testing.T) {
 	b.Members()[1].Resume(t)
 	b.Members()[1].WaitHealthy(t)
 
-	// An interrupted start is withdrawn, and the others stay as they are.
+	// An interrupted start is withdrawn. The others are not allowed to start before the member has joined.
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	_, err = b.before(restore.ActStart, cancel, b.withHold).Rollback(ctx, "")
-	if s := b.places(""); !errors.Is(err, context.Canceled) || !s["etcd1"].Inhibited || s["etcd2"].Inhibited {
-		t.Fatalf("want only the first member's start forbidden: %v", err)
+	if s := b.places(""); !errors.Is(err, context.Canceled) || !s["etcd1"].Inhibited || !s["etcd2"].Inhibited {
+		t.Fatalf("want forbidden starts: %v", err)
 	}
 	if _, err := b.restorer(nil, b.withHold).Rollback(t.Context(), ""); err != nil || b.places("")["etcd1"].Stopped() {
 		t.Errorf("want a member that runs again: %v", err)

@@ -242,7 +242,7 @@ var (
 	startAgainStep = stepDefinition{
 		kind:    StepStart,
 		does:    "start the members that ran before",
-		run:     withoutDetail((*execution).startAgain),
+		run:     (*execution).startAgain,
 		done:    (*execution).isRunning,
 		changes: true,
 	}

@@ -30,6 +30,7 @@ const (
 	exitRefused   = 14
 	exitAgents    = 15
 	exitInterrupt = 128 + int(syscall.SIGINT)
+	exitHangup    = 128 + int(syscall.SIGHUP)
 	exitTerminate = 128 + int(syscall.SIGTERM)
 )
 
@@ -66,6 +67,8 @@ func exitCode(err error, caught syscall.Signal) int {
 		return exitInterrupt
 	case caught == syscall.SIGTERM:
 		return exitTerminate
+	case errors.Is(err, signalError{syscall.SIGHUP}):
+		return exitHangup
 	case errors.As(err, &own):
 		return own.code
 	case errors.As(err, &unknown):

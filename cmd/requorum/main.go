@@ -64,6 +64,24 @@ func signalContext(parent context.Context) (ctx context.Context, caught func() s
 	return ctx, func() syscall.Signal { return syscall.Signal(got.Load()) }
 }
 
+// untilHangup returns a context that also ends with the terminal, so that a run can leave its members in order. Later
+// hangups are ignored, because the kernel and the shell each send one. Under nohup, all are.
+func untilHangup(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	hangups := make(chan os.Signal, 1)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(hangups, syscall.SIGHUP)
+	}
+	go func() {
+		select {
+		case <-hangups:
+			cancel(signalError{syscall.SIGHUP})
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
 	std.out, std.err = &printed.Writer{To: std.out}, &printed.Writer{To: std.err}

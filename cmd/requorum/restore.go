@@ -89,6 +89,8 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 }
 
 func (a *app) restore(ctx context.Context, name string, f restoreFlags) error {
+	ctx, cancel := untilHangup(ctx)
+	defer cancel(nil)
 	t, r, err := a.prepareRestore(ctx, name, f)
 	if err != nil {
 		return err

@@ -42,6 +42,8 @@ If there is nothing to undo, the exit code is 10. To undo a rollback, give its R
 }
 
 func (a *app) rollback(ctx context.Context, name, run string, f restoreFlags) error {
+	ctx, cancel := untilHangup(ctx)
+	defer cancel(nil)
 	t, r, err := a.prepareRestore(ctx, name, f)
 	if err != nil {
 		return err

@@ -30,6 +30,7 @@ type Writer struct {
 	plan        restore.Plan
 	resumes     bool
 	quietEffect string    // an effect that adds nothing to the plan's sentence about lost writes
+	unstarted   string    // why a rollback has started no member, for the last line
 	since       time.Time // when the last step ended
 
 	mu      sync.Mutex

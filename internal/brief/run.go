@@ -25,6 +25,9 @@ func (w *Writer) Begin(p restore.Plan, resumed bool) {
 // Done implements [restore.Progress]. Only steps that a person waits for get a line.
 func (w *Writer) Done(stage, detail string) {
 	w.Reporter.Done(stage, detail)
+	if restore.StepKind(stage) == restore.StepStart && detail != "" {
+		w.unstarted = ", but " + detail
+	}
 	members := catalog.Count(len(w.plan.Members), "member")
 	texts := map[restore.StepKind]string{
 		restore.StepExchange: "new data on " + members,
@@ -87,7 +90,7 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	case w.plan.Replace != nil:
 		w.line("%s is replaced, %s.", w.plan.Replace.Member, took)
 	case reverts(w.plan):
-		w.line("%s has its old data dirs back.", cluster)
+		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
 	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
 	case len(w.plan.Disks) == 0 || r.Elsewhere != "": // there is nothing to go back to
