@@ -47,6 +47,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 		}
 		if last.keys["leader"] != nil {
 			s.scope = last
+			nameAgents(ctx, s.answers, last.registered())
 		}
 	}
 	s.at = time.Now()
