@@ -159,7 +159,7 @@ func TestExpiredScopeStaysHeld(t *testing.T) {
 	waits.Wait(t).Exits(t, 128+int(syscall.SIGHUP), "stopped by hangup")
 
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "13s", "--accept-unverified", "db0").Exits(t,
-		command.ExitAgents, "The scope is paused")
+		command.ExitAgents, "ONLY on the last primary")
 	if all := fmt.Sprint(s.rows()); s.heldScopes() != 1 || strings.Contains(all, "requorum_hold") {
 		t.Errorf("want a pause without a hold: %s", all)
 	}

@@ -96,6 +96,6 @@ func (p *proof) next(v agents.Verdict) string {
 
 // adviseResume returns how a scope gets its primary back that is paused, and not held.
 func (p *proof) adviseResume() string {
-	return "The scope is paused: start PostgreSQL on the last primary with `patronictl restart " + ctlWord(p.dir) +
-		" NODE`, and `patronictl resume` only when it runs on every node"
+	return "The scope is paused: start PostgreSQL ONLY on the last primary, with `patronictl restart " + ctlWord(p.dir) +
+		" NODE`, because an earlier one would accept writes too. When it runs, `patronictl resume` starts the others"
 }

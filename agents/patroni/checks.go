@@ -60,8 +60,7 @@ func (p *proof) checkLeader(s *sample) result {
 	case !ok && leader == nil && p.release.waits != "":
 		wrong.follows = true
 	case !ok && leader == nil && s.scope.config.isPaused():
-		wrong.add("no leader yet, and the scope is paused: `patronictl resume` when all its agents are back " +
-			"and run PostgreSQL")
+		wrong.add("no leader yet, and the scope is paused until `patronictl resume`")
 	case !ok && leader == nil:
 		wrong.add("no leader yet")
 	case !ok:
