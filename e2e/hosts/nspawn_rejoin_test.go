@@ -44,7 +44,7 @@ func TestSystemdStartIsWithdrawn(t *testing.T) {
 	if state := slow.unit(t, "etcd", "ActiveState"); state == "activating" || state == "active" {
 		t.Fatalf("the unit is still %s", state)
 	}
-	d.run(t, "rollback", "dcs", "--yes").Exits(t, command.ExitPartly, "etcd is down")
+	d.run(t, "rollback", "dcs", "--yes").Exits(t, command.ExitPartly, "etcd is down", "etcd is NOT started")
 
 	slow.cut(t)
 	slow.file(t, "/etc/systemd/system/etcd.service", etcdUnit, 0o644)
