@@ -30,6 +30,9 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 		}
 		if r.stopped[w.base] || remembered {
 			r.handedOver[w.base] = cmp.Or(timeline, r.handedOver[w.base], w.Timeline)
+			if gate.mayBeDemoted() && !gate.HandedOver && gate.Position.Timeline <= r.handedOver[w.base] {
+				r.record(w.base, finding{HandedOver: true})
+			}
 		}
 	}
 }
@@ -41,16 +44,15 @@ func (n nodeState) mayBeDemoted() bool { return n.Seen > 0 && (n.Led != "" || n.
 // examineDemoted withdraws the proof of a primary that only looks as if the loss of etcd had demoted it. It reports
 // whether its disk shows that.
 func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answer) bool {
-	gate := &r.base.Agents[slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == w.base })]
 	// Patroni demotes a primary no earlier than retry_timeout after it has seen etcd, and even a stop writes WAL.
-	seen := time.Unix(gate.Seen+1, 0) // by the same clock
+	seen := time.Unix(r.base.node(w.base).Seen+1, 0) // by the same clock
 	written, exact := r.findLastWrite(ctx, s, w, seen)
 	// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
 	likely := seen.Sub(written) < r.base.TTL && slices.ContainsFunc(s.answers, func(w answer) bool {
 		return w.err != nil && !r.base.excludes(w.base) && cmp.Or(r.base.Names[w.base], w.base) != h.Replaced
 	})
 	if written.Before(seen) && (exact || likely) {
-		gate.Led, gate.HandedOver, r.evidence[w.base] = "", true, primaryData
+		r.record(w.base, finding{HandedOver: true})
 	}
 	return written.Before(seen) && exact
 }

@@ -30,11 +30,11 @@ type release struct {
 	answered   map[string]bool     // by URL, the nodes that have answered since etcd opened
 	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
 	handedOver map[string]int64    // by URL, the timeline on which it had
-	writers    []string            // see noticeWriters; nil before
-	examined   bool                // noticePromotion has run
+	forkRead   map[string]bool     // by URL; see noticeForks
+	findings   map[string]finding  // by URL
+	examined   bool                // noticePromotion and noticeWriters have run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
 	givesUp bool
-	forks   map[string]map[int64]uint64 // by URL; see noticeForks
 
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
@@ -51,7 +51,8 @@ type release struct {
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
-		stopped: map[string]bool{}, handedOver: map[string]int64{}, forks: map[string]map[int64]uint64{}}
+		stopped: map[string]bool{}, handedOver: map[string]int64{}, forkRead: map[string]bool{},
+		findings: map[string]finding{}}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
@@ -87,13 +88,11 @@ func (r *release) advance(ctx context.Context, s *sample) {
 		}
 		return
 	}
-	r.noticeOtherLeader(s.scope, &h)
-	r.noticePromotion(ctx, s, h)
-	r.noticeHandovers(ctx, s, h)
-	r.noticeWriters(ctx, s)
-	r.noticeForks(ctx, s)
+	h = r.examine(ctx, s, h)
 	var changes []agents.Change
-	changes, r.waits = r.next(s, h)
+	if changes, r.waits = r.next(s, h); len(changes) == 0 {
+		changes = s.scope.remember(h)
+	}
 	// A request that Patroni could not follow yet would replace the released node later.
 	if changes = append(changes, s.scope.changesTo(map[string][]byte{"failover": nil})...); len(changes) == 0 {
 		return
@@ -226,13 +225,6 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	if c.best != nil && r.furthest.less(c.best.Position) {
 		r.furthest, r.further = c.best.Position, c.best.Name
 	}
-	for _, n := range nodes {
-		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
-			h.addPrimary(n.URL)
-		}
-	}
-	h.Stopped, h.Lost = r.handedOver, new(r.base.lostAt())
-	remember := s.scope.remember(h)
 	// A release that has given rows up is withdrawn if another node may be the better one by now.
 	isOther := func(n contender) bool { return n.err == nil && n.Name != h.Released }
 	regrets := h.GivenUp != "" && (c.best != nil && isOther(*c.best) || slices.ContainsFunc(c.missing, isOther))
@@ -244,7 +236,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
 	case h.GivenUp == "":
-		return remember, "waits a moment for nodes that have not registered"
+		return nil, "waits a moment for nodes that have not registered"
 	}
 	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
 	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
@@ -279,7 +271,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
 	if !regrets && (h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
 		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging)) {
-		return remember, waits
+		return nil, waits
 	}
 	h.GivenUp, h.Released = "", ""
 	return s.scope.admit(h, noNode, position{LSN: unreachable}), waits
@@ -345,7 +337,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		if w.err == nil {
 			n.nodeState = w.nodeState(cmp.Or(w.name, r.base.Names[w.base]))
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
-			n.fork = r.forks[w.base][w.Timeline]
+			if fork := r.findings[w.base].Fork; fork.Timeline == w.Timeline {
+				n.fork = fork.LSN
+			}
 			r.notice(w, h)
 			if w.endsOwnWAL() {
 				n.evidence = ownWAL

@@ -93,7 +93,9 @@ func (w *world) again(accepted ...string) {
 	if w.done.HealthyAt = w.now; w.r != nil {
 		w.done.Later = &agents.Options{AcceptUnverified: accepted}
 	}
-	w.r = newScopeAgent(w.t, Options{}).newRelease(w.base, w.done)
+	base := w.base
+	base.Agents = slices.Clone(base.Agents) // every process reads the plan anew
+	w.r = newScopeAgent(w.t, Options{}).newRelease(base, w.done)
 	w.r.wait = registerTime
 }
 

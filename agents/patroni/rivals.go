@@ -22,7 +22,8 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 	isElected := candidate.chosen || hasAllRows || isConfirmed(candidate.nodeState, then) ||
 		slices.ContainsFunc(others, func(n contender) bool {
 			return n.lastSeen.Timeline == at.Timeline || // it has followed, or has stopped for a switchover
-				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1
+				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1 &&
+					(candidate.fork == 0 || n.lastSeen.LSN <= candidate.fork)
 		})
 	// It was started without standby.signal, or has missed a promotion.
 	isSecond := candidate.evidence >= primaryData && at.Timeline == then.Timeline && then.Leader != "" &&
@@ -87,15 +88,13 @@ func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
 	if r.examined || h.Released != "" {
 		return
 	}
-	r.examined = true
-	for i := range r.base.Agents {
-		n := &r.base.Agents[i]
+	for _, n := range r.base.Agents {
 		k := slices.IndexFunc(s.answers, func(w answer) bool { return w.base == n.URL })
 		if n.Led == "" || k < 0 || r.base.Then == (promotion{Timeline: n.Position.Timeline, Leader: n.Name}) {
 			continue
 		}
-		if h.Undecided || !r.base.isElected(*n) && r.readNode(ctx, s.answers[k]).Promoted.Unix() > n.Seen+1 {
-			n.Led, n.Seen, r.evidence[n.URL] = "", 0, primaryData
+		if h.Undecided || !r.base.isElected(n) && r.readNode(ctx, s.answers[k]).Promoted.Unix() > n.Seen+1 {
+			r.record(n.URL, finding{Promoted: true})
 		}
 	}
 }
@@ -103,11 +102,13 @@ func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
 // noticeForks reads where the timelines have begun that etcd has not known, while a node is on an earlier one.
 func (r *release) noticeForks(ctx context.Context, s *sample) {
 	for _, w := range s.answers {
-		_, read := r.forks[w.base]
 		isEarlier := func(o answer) bool { return o.Timeline > 0 && o.Timeline < w.Timeline }
-		if !read && w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven &&
+		if !r.forkRead[w.base] && w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven &&
 			slices.ContainsFunc(s.answers, isEarlier) && s.scope.keys["leader"] == nil {
-			r.forks[w.base] = r.readNode(ctx, w).Forks
+			r.forkRead[w.base] = true
+			if fork := (position{w.Timeline, r.readNode(ctx, w).Forks[w.Timeline]}); fork.isKnown() {
+				r.record(w.base, finding{Fork: fork})
+			}
 		}
 	}
 }
@@ -166,7 +167,7 @@ func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 	}
 	for _, n := range nodes {
 		own := nodes[i].lastSeen.Timeline
-		isRival := slices.Contains(r.writers, n.URL) || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
+		isRival := r.findings[n.URL].Wrote || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
 		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
 			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too: each may have rows "+
 				"that the other lacks. Copy both data directories, stop Patroni and PostgreSQL on the one to give up, let "+
@@ -181,10 +182,9 @@ func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 // primary since the last one saw etcd. It asks only machines that are up, so that a missing replica delays nothing.
 func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	last, known := r.base.primary()
-	if r.writers != nil || r.done.PatroniNodes == nil || !known {
+	if r.examined || r.done.PatroniNodes == nil || !known {
 		return
 	}
-	r.writers = []string{}
 	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
 	defer cancel()
 	up := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool {
@@ -193,7 +193,7 @@ func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	})
 	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
 		if n := d.node; n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
-			r.writers = append(r.writers, d.base)
+			r.record(d.base, finding{Wrote: true})
 		}
 	}
 }

@@ -109,7 +109,7 @@ func protectSlots(value []byte) []byte {
 func protect(value []byte, versions []version) []byte {
 	h, held := holdOf(value)
 	if value = protectSlots(withoutHold(value)); held && h.isOpen() { // the next hold must know that
-		value = hold{Primaries: h.Primaries}.mark(value)
+		value = hold{Primaries: h.Primaries, Findings: h.Findings}.mark(value)
 	}
 	for _, v := range versions {
 		other := parseConfig(withoutHold(v.config))

@@ -1,0 +1,64 @@
+package patroni
+
+import (
+	"cmp"
+	"context"
+	"slices"
+)
+
+// A finding is what a node has shown since etcd opened, and what the plan does not know. The hold stores it, because
+// the next process may get no answer from this node, or have no login there.
+type finding struct {
+	Position   position `json:"position,omitzero"`     // the first one on a timeline that the plan does not know
+	Fork       position `json:"fork,omitzero"`         // where its timeline has begun; see noticeForks
+	Promoted   bool     `json:"promoted,omitempty"`    // see noticePromotion
+	HandedOver bool     `json:"handed_over,omitempty"` // see noticeHandovers
+	Wrote      bool     `json:"wrote,omitempty"`       // see noticeWriters
+}
+
+// record adds to the findings about a node, and withdraws a proof that they contradict.
+func (r *release) record(url string, f finding) {
+	old := r.findings[url]
+	r.findings[url] = finding{cmp.Or(f.Position, old.Position), cmp.Or(f.Fork, old.Fork), f.Promoted || old.Promoted,
+		f.HandedOver || old.HandedOver, f.Wrote || old.Wrote}
+	if r.lastSeen[url].less(f.Position) {
+		r.lastSeen[url] = f.Position
+	}
+	i := slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == url })
+	if i < 0 || !f.Promoted && !f.HandedOver {
+		return
+	}
+	gate := &r.base.Agents[i]
+	gate.Led, gate.HandedOver, r.evidence[url] = "", gate.HandedOver || f.HandedOver, primaryData
+	if f.Promoted {
+		gate.Seen = 0
+	}
+}
+
+// examine takes over the findings of earlier processes, and returns the hold with those of a sample.
+func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
+	for url, f := range h.Findings {
+		if _, known := r.findings[url]; !known {
+			r.record(url, f)
+		}
+	}
+	for _, w := range s.answers {
+		known := max(r.base.Furthest.Timeline, r.base.Then.Timeline, r.findings[w.base].Position.Timeline)
+		if at := w.nodeState("").Position; at.isKnown() && at.Timeline > known {
+			r.record(w.base, finding{Position: at})
+		}
+	}
+	r.noticeOtherLeader(s.scope, &h)
+	r.noticePromotion(ctx, s, h)
+	r.noticeHandovers(ctx, s, h)
+	r.noticeWriters(ctx, s)
+	r.noticeForks(ctx, s)
+	r.examined = true
+	for _, n := range r.contenders(s, h, false) {
+		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
+			h.addPrimary(n.URL)
+		}
+	}
+	h.Findings, h.Stopped, h.Lost = r.findings, r.handedOver, new(r.base.lostAt())
+	return h
+}

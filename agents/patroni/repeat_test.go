@@ -1,0 +1,107 @@
+package patroni
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// isWaiting reports whether no node may lead.
+func (w *world) isWaiting() bool {
+	return (w.state() == "paused" || w.state() == "starting") && !strings.Contains(w.r.waits, "to take the leader key")
+}
+
+// divergedDisks are those of db1, which has led timeline 3 up to 0x4000, and of db2, which lacks its last rows. It was
+// promoted in a switchover, or by hand after etcd was lost.
+func divergedDisks(switchover bool) func(context.Context, string) ([]agents.PatroniNode, error) {
+	return func(_ context.Context, host string) ([]agents.PatroniNode, error) {
+		at := lostAt.Add(9 * time.Second)
+		if switchover {
+			at = lostAt.Add(-time.Second)
+		}
+		n := agents.PatroniNode{Scope: "main", REST: ":80", Written: at}
+		if host == "db2" {
+			n.Forks, n.Timeline, n.Promoted, n.Written = map[int64]uint64{4: 0x3FF8}, 4, at, at.Add(10*time.Second)
+		}
+		return []agents.PatroniNode{n}, nil
+	}
+}
+
+// What the disks have shown still counts on a machine that has no login.
+func TestHoldRemembersTheDisks(t *testing.T) {
+	for waits, test := range map[string]struct {
+		switchover bool
+		db2        *status
+	}{
+		"db1 (timeline 3, LSN 0/4000) may have rows": {true, demotedAt(4, 0x5000)},
+		"db2 (http://db2) has been a primary too":    {false, nil},
+	} {
+		w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
+		w.nodes["db2"], w.r.done.PatroniNodes = test.db2, divergedDisks(test.switchover)
+		for range 2 {
+			w.expect(12, "paused", waits)
+			w.again()
+		}
+	}
+}
+
+// A successor has answered for a moment. Neither a continued run nor a new one may release the primary before it.
+func TestHoldRemembersASuccessor(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
+	w.nodes["db2"] = demotedAt(4, 0x5000)
+	w.pass(1)
+	w.nodes["db2"] = nil
+	w.again()
+	w.expect(12, "paused", "db2 has been a primary too")
+	seeded := map[string][]byte{dir + "config": protect(w.scope().value("config"), nil)}
+	w = newWorld(t, agents.Options{Seeded: seeded}, demotedAt(3, 0x4000), nil)
+	w.expect(12, "paused", "has been a primary too")
+	w.again("main")
+	w.expect(12, "db1")
+}
+
+// A call that waits prints the same command as the next one. While no node changes, that must not release any.
+//
+// db1 has led timeline 3, and db2 has begun timeline 4 without its last rows. The nodes come and go.
+func TestRepetitionEndsNoWait(t *testing.T) {
+	for seed := range uint64(200) {
+		rnd := rand.New(rand.NewPCG(seed, seed))
+		up := []*status{demotedAt(3, 0x4000), demotedAt(4, 0x5000), replicaAt(3, 0x3000)}
+		running := []*status{primaryAt(3, 0x4000), primaryAt(4, 0x5000), up[2]}
+		var story []string
+		draw := func(i int) *status {
+			down, k := downAs([]string{"demoted", "demoted", "replica"}[i], "stopped"), rnd.IntN(4)
+			story = append(story, fmt.Sprint("db", i+1, " ", []string{"silent", "down", "up", "running"}[k]))
+			return []*status{nil, down, up[i], running[i]}[k]
+		}
+		w := newWorld(t, agents.Options{}, draw(0), draw(1), draw(2))
+		if k := rnd.IntN(3); k > 0 {
+			story = append(story, fmt.Sprint("login ", k))
+			w.done.PatroniNodes = divergedDisks(k == 1)
+			w.again()
+		}
+		for range 1 + rnd.IntN(8) {
+			n := rnd.IntN(2)
+			w.pass(n)
+			story = append(story, fmt.Sprint(n, " s"))
+			i := rnd.IntN(3)
+			w.nodes[fmt.Sprint("db", i+1)] = draw(i)
+		}
+		if w.pass(12); !w.isWaiting() {
+			continue
+		}
+		waited := w.r.waits
+		if rnd.IntN(2) == 0 {
+			w.done.PatroniNodes = nil // another machine
+		}
+		w.again()
+		if w.pass(12); !w.isWaiting() {
+			t.Errorf("seed %d (%s): %s is released after: %s", seed, strings.Join(story, ", "), w.state(), waited)
+		}
+	}
+}
