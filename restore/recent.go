@@ -53,14 +53,14 @@ func (r *restoration) remindAgents(ctx context.Context, source Source) []agents.
 // readRecentFacts returns the facts of the newest backup, of the 2nd, the 4th and so on, and of the oldest recent one.
 // complete is false if they cannot be read, or if there is no backup.
 func (r *restoration) readRecentFacts(ctx context.Context) (all []catalog.AgentFacts, complete bool) {
-	snaps, _ := r.backupRepository().Snapshots(ctx) // the plan names a store that does not answer
+	snaps, err := r.backupRepository().Snapshots(ctx)
 	if len(snaps) == 0 {
 		return nil, false
 	}
 	snaps = slices.SortedFunc(slices.Values(snaps), func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
 	since := snaps[0].Time.Add(-recentTime)
 	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.Before(since) })
-	complete = true
+	complete = err == nil // another store may have newer ones
 	for n := 1; n < 2*len(snaps); n *= 2 {
 		facts, err := r.readFacts(ctx, snaps[min(n, len(snaps))-1])
 		all, complete = append(all, facts.Agents...), complete && err == nil

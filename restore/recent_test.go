@@ -13,15 +13,16 @@ import (
 // hourlyBackups has a backup for each hour. Its ID and its facts name its age.
 type hourlyBackups struct {
 	Repository
-	hours int
-	err   error // of reading facts
+	hours   int
+	err     error // of reading facts
+	listErr error
 }
 
 func (h hourlyBackups) Snapshots(context.Context) (all []catalog.Snapshot, _ error) {
 	for age := h.hours - 1; age >= 0; age-- {
 		all = append(all, catalog.Snapshot{ID: fmt.Sprint(age), Time: time.Unix(int64(-age*3600), 0)})
 	}
-	return all, nil
+	return all, h.listErr
 }
 
 func (hourlyBackups) Manifest(context.Context, catalog.Snapshot) (m catalog.Manifest, _ error) {
@@ -41,6 +42,7 @@ func TestRecentFacts(t *testing.T) {
 		{hourlyBackups{hours: 100}, "[0 1 3 7 15 24] true"},
 		{hourlyBackups{hours: 2}, "[0 1] true"},
 		{hourlyBackups{hours: 1, err: errors.New("no key")}, "[0] false"},
+		{hourlyBackups{hours: 1, listErr: errors.New("one store is down")}, "[0] false"},
 		{hourlyBackups{}, "[] false"},
 	} {
 		r := newRestoration(&Options{Repository: test.backups})
