@@ -221,7 +221,7 @@ func (j *storedJudgement) restores() {
 			fmt.Sprintf("once you know what is missing: requorum runs acknowledge %s %s", j.name, v.Run))
 	}
 	for _, h := range j.Holds {
-		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s is rebuilding members since %s: nothing is "+
+		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
 			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
 			"if it is dead: "+h.GoOn())
 		j.problems[len(j.problems)-1].Verbatim = h.Command != ""
