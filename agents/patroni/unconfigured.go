@@ -242,7 +242,8 @@ func (s *scope) registeredAnew(ctx context.Context, done agents.Restored, last a
 		c.Detail += "; it is paused: `patronictl resume` when every node it has is back and runs PostgreSQL"
 		runs := func(name string) bool { m, _ := parseMember(now.members[name].Value); return m.isRunning() }
 		if down := slices.DeleteFunc(slices.Sorted(maps.Keys(now.members)), runs); len(down) > 0 {
-			c.Detail += fmt.Sprintf(", which these do not say yet: %s", strings.Join(down, ", "))
+			c.Detail += fmt.Sprintf(", which these do not say yet: %s. Do not start an earlier primary by hand: in a "+
+				"pause it accepts writes", strings.Join(down, ", "))
 		}
 	}
 	if c.OK {

@@ -103,7 +103,8 @@ func (o Options) decide(ctx context.Context, p state.Point, db *state.Database) 
 	}
 	for _, e := range d.Edits {
 		if e.Value != nil {
-			warnings = append(warnings, e.Agent+" opens paused: run `patronictl resume` when PostgreSQL runs on all its nodes")
+			warnings = append(warnings, e.Agent+" opens paused: run `patronictl resume` when PostgreSQL runs on all its "+
+				"nodes. Do not start an earlier primary by hand: in a pause it accepts writes")
 		}
 	}
 	slices.Sort(warnings)
