@@ -103,6 +103,8 @@ func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *S
 	for _, m := range x.targets() {
 		state := fmt.Sprintf("unknown: %v", errs[m.Name])
 		if st, ok := states[m.Name]; ok {
+			_, mayStart := x.mayStart.Load(m.Name)
+			st.Inhibited = st.Inhibited && !mayStart // the marker alone stops only requorum
 			state = st.describe()
 			begun = begun || st.Journal != nil
 		}

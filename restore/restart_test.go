@@ -127,6 +127,19 @@ func TestRollbackWithdrawsAStart(t *testing.T) {
 	}
 }
 
+func TestFailedInhibitIsNotClaimed(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.fill(3)
+	b.backup()
+	b.setup.Members[0].Service.Inhibit = "false"
+	_, err := b.restorer(nil, overHealthy).Run(t.Context())
+	stopped, ok := errors.AsType[*restore.Stopped](err)
+	if !ok || !strings.HasSuffix(stopped.Members[0].State, "etcd runs") {
+		t.Errorf("want a run that stops, and does not call starts forbidden: %v", err)
+	}
+}
+
 // A member hangs during the rollback, so starts are forbidden. When it wakes, the same command completes the cluster.
 func TestRollbackAfterTheQuorumReturns(t *testing.T) {
 	t.Parallel()

@@ -27,6 +27,7 @@ type execution struct {
 	states     map[string]State // as last inspected, with Verify; nil after a step that changed something
 	step       *Step            // that is being done
 	staysDown  bool             // the old dirs are back, and a start would open etcd without a hold
+	mayStart   sync.Map         // has the names of members on which forbidding starts has failed
 
 	healthyAt time.Time
 	members   []ReportMember
@@ -369,7 +370,11 @@ func (x *execution) applyAll(ctx context.Context, a Action) error {
 
 func (x *execution) applyTo(ctx context.Context, members []Placed, a Action) error {
 	return each(ctx, members, func(ctx context.Context, _ int, m Placed) error {
-		return m.On.Apply(ctx, x.request(a, m))
+		err := m.On.Apply(ctx, x.request(a, m))
+		if a == ActInhibit && err != nil {
+			x.mayStart.Store(m.Name, true)
+		}
+		return err
 	})
 }
 
