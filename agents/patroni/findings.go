@@ -52,7 +52,7 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 	r.noticePromotion(ctx, s, h)
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)
-	r.noticeForks(ctx, s)
+	r.noticeForks(ctx, s, h)
 	r.examined = true
 	for _, n := range r.contenders(s, h, false) {
 		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again

@@ -10,7 +10,8 @@ import (
 )
 
 // noticeHandovers finds the former primaries that had stopped before etcd was lost, as in a switchover or after a
-// crash, so that another node may have succeeded them. It examines each node once.
+// crash, so that another node may have succeeded them. A node that looks demoted is always examined, also if it was
+// down before, because that look would prove it.
 func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 	_, known := r.base.primary()
 	for _, w := range s.answers {
@@ -21,10 +22,14 @@ func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 			timeline, remembered = earlier.Stopped[w.base]
 		}
 		switch {
-		case examined, w.err != nil, w.isPrimary():
+		case r.demoted[w.base], w.err != nil, w.isPrimary():
 		case gate.mayBeDemoted() && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() &&
 			w.whyPrimary(gate.Seen) != "":
-			r.stopped[w.base] = r.examineDemoted(ctx, s, h, w)
+			r.demoted[w.base] = true
+			if stopped := r.examineDemoted(ctx, s, h, w); !examined {
+				r.stopped[w.base] = stopped
+			}
+		case examined:
 		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
 			r.stopped[w.base] = r.examineUnproven(ctx, w)
 		}

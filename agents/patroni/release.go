@@ -30,6 +30,7 @@ type release struct {
 	answered   map[string]bool     // by URL, the nodes that have answered since etcd opened
 	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
 	handedOver map[string]int64    // by URL, the timeline on which it had
+	demoted    map[string]bool     // by URL, whether examineDemoted has run
 	forkRead   map[string]bool     // by URL; see noticeForks
 	findings   map[string]finding  // by URL
 	examined   bool                // noticePromotion and noticeWriters have run
@@ -52,7 +53,7 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
 		stopped: map[string]bool{}, handedOver: map[string]int64{}, forkRead: map[string]bool{},
-		findings: map[string]finding{}}
+		demoted: map[string]bool{}, findings: map[string]finding{}}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}

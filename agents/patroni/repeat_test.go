@@ -105,3 +105,36 @@ func TestRepetitionEndsNoWait(t *testing.T) {
 		}
 	}
 }
+
+// db1 has handed over to db2. In whatever order the nodes are seen, db1 is not released, and db2 needs no flag.
+func TestSwitchoverInAnyOrder(t *testing.T) {
+	for seed := range uint64(200) {
+		rnd := rand.New(rand.NewPCG(seed, seed))
+		up := []*status{demotedAt(3, 0x3FF8), demotedAt(4, 0x5000)}
+		draw := func(i int) *status {
+			return []*status{nil, downAs("demoted", "stopped"), downAs("replica", "starting"), up[i]}[rnd.IntN(4)]
+		}
+		plan := func(config []byte) *world {
+			w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": config}}, draw(0), nil)
+			w.base.Listed, w.done.PatroniNodes = rnd.IntN(2) == 0, divergedDisks(true)
+			w.again()
+			return w
+		}
+		w := plan([]byte(dynamic))
+		for range 8 {
+			switch i := rnd.IntN(6); {
+			case i < 4:
+				w.nodes[fmt.Sprint("db", i%2+1)] = draw(i % 2)
+			case i == 4:
+				w.again()
+			default:
+				w = plan(w.scope().value("config"))
+			}
+			if w.pass(rnd.IntN(3)); w.state() == "db1" {
+				t.Fatalf("seed %d: the former primary is released", seed)
+			}
+		}
+		w.nodes = map[string]*status{"db1": up[0], "db2": up[1]}
+		w.expect(11, "db2")
+	}
+}

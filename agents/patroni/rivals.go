@@ -34,7 +34,7 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 		case !n.Position.isKnown() || n.Position.Timeline > at.Timeline:
 		case n.Position.Timeline < at.Timeline:
 			hasLed := candidate.Name == then.Leader && n.Position.Timeline <= then.Timeline && n.evidence < primaryData
-			isRival = !isElected && !hasLed || n.undecided && !candidate.chosen
+			isRival = !isElected && !hasLed || n.undecided && !candidate.chosen && !hasAllRows
 		case candidate.evidence != proven: // a timeline has one primary, which no replica outruns
 			isRival = n.evidence >= ledTimeline || isSecond || at.less(n.Position)
 		}
@@ -99,11 +99,11 @@ func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
 	}
 }
 
-// noticeForks reads where the timelines have begun that etcd has not known, while a node is on an earlier one.
-func (r *release) noticeForks(ctx context.Context, s *sample) {
+// noticeForks reads where the timelines in doubt have begun, while a node is on an earlier one.
+func (r *release) noticeForks(ctx context.Context, s *sample, h hold) {
 	for _, w := range s.answers {
 		isEarlier := func(o answer) bool { return o.Timeline > 0 && o.Timeline < w.Timeline }
-		if !r.forkRead[w.base] && w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven &&
+		if !r.forkRead[w.base] && (h.Undecided || w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven) &&
 			slices.ContainsFunc(s.answers, isEarlier) && s.scope.keys["leader"] == nil {
 			r.forkRead[w.base] = true
 			if fork := (position{w.Timeline, r.readNode(ctx, w).Forks[w.Timeline]}); fork.isKnown() {
