@@ -35,6 +35,13 @@ func (r *release) record(url string, f finding) {
 	}
 }
 
+// recordPosition records a position if its timeline is new. A disk shows no LSN.
+func (r *release) recordPosition(url string, at position) {
+	if at.Timeline > max(r.base.Furthest.Timeline, r.base.Then.Timeline, r.findings[url].Position.Timeline) {
+		r.record(url, finding{Position: at})
+	}
+}
+
 // examine takes over the findings of earlier processes, and returns the hold with those of a sample.
 func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 	for url, f := range h.Findings {
@@ -43,9 +50,8 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 		}
 	}
 	for _, w := range s.answers {
-		known := max(r.base.Furthest.Timeline, r.base.Then.Timeline, r.findings[w.base].Position.Timeline)
-		if at := w.nodeState("").Position; at.isKnown() && at.Timeline > known {
-			r.record(w.base, finding{Position: at})
+		if at := w.nodeState("").Position; at.isKnown() {
+			r.recordPosition(w.base, at)
 		}
 	}
 	r.noticeOtherLeader(s.scope, &h)

@@ -242,7 +242,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
 	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
 		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
-	} else if len(c.missing) == 0 {
+	} else if len(c.missing)+len(s.silent()) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
 	}
 	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+

@@ -769,13 +769,15 @@ func TestFlagCoversOnlySilentNodes(t *testing.T) {
 	w.expect(15, "db2")
 }
 
-// A silent node was promoted by hand, which only its disk shows. A clone that has not written since is no rival.
+// A silent node was promoted, which only its disk shows. On a later timeline it counts whenever it has written: the
+// primary that it replaced may have hung until then.
 func TestSilentNodeThatWasAPrimary(t *testing.T) {
 	for _, test := range []struct {
 		timeline int64
 		after    time.Duration
 		want     string
-	}{{0, time.Minute, "db1"}, {3, time.Minute, "paused"}, {4, time.Minute, "paused"}, {4, -time.Minute, "db1"}} {
+	}{{0, time.Minute, "db1"}, {3, time.Minute, "paused"}, {4, time.Minute, "paused"}, {3, -time.Minute, "db1"},
+		{4, -time.Minute, "paused"}} {
 		w := newWorld(t, agents.Options{}, primaryAt(3, 0x4000), nil)
 		w.nodes["db1"] = demotedAt(3, 0x4000)
 		w.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
@@ -787,6 +789,12 @@ func TestSilentNodeThatWasAPrimary(t *testing.T) {
 		w.again("main")
 		w.expect(15, "db1")
 	}
+}
+
+func TestAdviceToStartASilentSuccessor(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), nil)
+	w.r.base.Then = promotion{Timeline: 4, Leader: "db2"}
+	w.expect(12, "paused", "db2 was promoted to timeline 4", "Start what is down")
 }
 
 // A later timeline does not outrank the node that was the primary until etcd was lost.

@@ -179,10 +179,12 @@ func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 }
 
 // noticeWriters finds the nodes that are or were silent, and whose disks show that they have written as a
-// primary since the last one saw etcd. It asks only machines that are up, so that a missing replica delays nothing.
+// primary since the last one saw etcd, or on a timeline that the plan does not know. It asks only machines that are up,
+// so that a missing replica delays nothing.
 func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	last, known := r.base.primary()
-	if r.examined || r.done.PatroniNodes == nil || !known {
+	if r.examined || r.done.PatroniNodes == nil ||
+		!known && !slices.ContainsFunc(r.base.Agents, nodeState.mayBeDemoted) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
@@ -192,7 +194,8 @@ func (r *release) noticeWriters(ctx context.Context, s *sample) {
 			w.err == nil && r.base.node(w.base).Seen > 0
 	})
 	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
-		if n := d.node; n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
+		r.recordPosition(d.base, position{Timeline: d.node.Timeline})
+		if n := d.node; known && n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
 			r.record(d.base, finding{Wrote: true})
 		}
 	}
