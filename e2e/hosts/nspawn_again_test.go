@@ -26,7 +26,7 @@ func TestSystemdStartsAgain(t *testing.T) {
 
 	for _, c := range []struct{ kind, says string }{
 		{"notify", h.name + ": unit etcd.service did not start: it has ended "},
-		{"simple", h.name + ": its etcd was started on " + h.ssh("root") + ", and has ended again: etcd.service is "},
+		{"simple", "has ended "}, // the start notices that, or the proof if the unit was seen active in between
 	} {
 		t.Run("Type="+c.kind, func(t *testing.T) {
 			// The pause is long enough for no start limit to end it.
