@@ -24,9 +24,10 @@ func TestSystemdStartsAgain(t *testing.T) {
 	want := s.rows(t, s.hosts...)
 	settings := h.read(t, "/etc/default/etcd")
 
+	neverActive := h.name + ": unit etcd.service did not start: it has ended "
 	for _, c := range []struct{ kind, says string }{
-		{"notify", h.name + ": unit etcd.service did not start: it has ended "},
-		{"simple", "has ended "}, // the start notices that, or the proof if the unit was seen active in between
+		{"notify", neverActive},
+		{"simple", h.name + ": its etcd was started on " + h.ssh("root") + ", and has ended again: etcd.service is "},
 	} {
 		t.Run("Type="+c.kind, func(t *testing.T) {
 			// The pause is long enough for no start limit to end it.
@@ -35,8 +36,11 @@ func TestSystemdStartsAgain(t *testing.T) {
 			h.file(t, "/etc/systemd/system/etcd.service", unit, 0o644)
 			h.exec(t, "systemctl", "daemon-reload")
 			h.file(t, "/etc/default/etcd", strings.Replace(settings, "--logger zap", "--logger none", 1), 0o644)
-			r := d.run(t, "restore", "dcs", "--yes", "--replace-healthy", "dcs").Exits(t, command.ExitError, c.says,
-				"unknown logger option", "stopped at")
+			r := d.run(t, "restore", "dcs", "--yes", "--replace-healthy", "dcs")
+			if strings.Contains(r.Stderr, neverActive) { // a simple unit, too, can end before it is seen active
+				c.says = neverActive
+			}
+			r.Exits(t, command.ExitError, c.says, "unknown logger option", "stopped at")
 			if strings.Contains(r.Stderr, "became healthy within") {
 				t.Errorf("it waited for the deadline:\n%s", r)
 			}
