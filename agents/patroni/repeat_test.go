@@ -116,7 +116,13 @@ func TestSwitchoverInAnyOrder(t *testing.T) {
 		}
 		plan := func(config []byte) *world {
 			w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": config}}, draw(0), nil)
-			w.base.Listed, w.done.PatroniNodes = rnd.IntN(2) == 0, divergedDisks(true)
+			w.base.Listed = rnd.IntN(2) == 0
+			w.done.PatroniNodes = func(ctx context.Context, host string) ([]agents.PatroniNode, error) {
+				if w.nodes[host] == nil { // its machine is off, so only the disk of db1 shows the switchover
+					return nil, nil
+				}
+				return divergedDisks(true)(ctx, host)
+			}
 			w.again()
 			return w
 		}
