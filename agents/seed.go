@@ -35,7 +35,8 @@ type PatroniNode struct {
 	SystemID  string          // of PostgreSQL, or ""
 	Problem   string          // why one of them is missing, or ""
 	Written   time.Time       // when PostgreSQL last wrote WAL, or the zero time
-	Timeline  int64           // of that WAL if the data directory is a primary's, else 0
+	Timeline  int64           // of that WAL, or 0
+	Standby   bool            // the data directory may not be a primary's
 	Promoted  time.Time       // when its newest timeline began, or the zero time
 	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest. It may be nil.
 	Forks map[int64]uint64

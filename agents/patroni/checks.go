@@ -231,8 +231,12 @@ func (p *proof) checkTimelines(s *sample) result {
 			follows: name == "" || s.isSilent(name)}
 	}
 	for _, w := range s.answers {
-		// which learns of a new timeline with the next WAL file
-		if w.err == nil && w.Timeline != leader.Timeline && !s.isArchived(w.label()) {
+		switch {
+		case w.err != nil, w.Timeline == leader.Timeline:
+		case s.isArchived(w.label()): // it learns of a new timeline with the next WAL file
+		case w.Timeline == 0:
+			wrong.add("%s reports no timeline", w.label())
+		default:
 			wrong.add("%s is on timeline %d, the leader on %d", w.label(), w.Timeline, leader.Timeline)
 		}
 	}

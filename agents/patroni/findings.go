@@ -35,9 +35,11 @@ func (r *release) record(url string, f finding) {
 	}
 }
 
-// recordPosition records a position if its timeline is new. A disk shows no LSN.
+// recordPosition records a position if its timeline is new. A disk shows no LSN, so the first answer adds it.
 func (r *release) recordPosition(url string, at position) {
-	if at.Timeline > max(r.base.Furthest.Timeline, r.base.Then.Timeline, r.findings[url].Position.Timeline) {
+	old := r.findings[url].Position
+	if at.Timeline > max(r.base.Furthest.Timeline, r.base.Then.Timeline, old.Timeline) ||
+		at.Timeline == old.Timeline && at.isKnown() && !old.isKnown() {
 		r.record(url, finding{Position: at})
 	}
 }

@@ -368,6 +368,9 @@ func (b *baseline) describe(answers []answer) string {
 	said := []string{"the last primary is not known yet, so no node is promoted before all report their positions"}
 	if last, ok := b.primary(); ok {
 		said[0] = last.label() + " was the primary, and will be again"
+		if slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil && !b.excludes(w.base) }) {
+			said[0] += ", unless a disk or an answer shows a successor"
+		}
 	} else if b.Unused {
 		said[0] = "the backup has no member of it, and no node answers"
 	}

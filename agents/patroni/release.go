@@ -200,7 +200,8 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 func (r *release) findSeen(nodes []contender, released contender) (urls []string) {
 	for _, n := range nodes {
 		silent := !n.tells() && !n.lastSeen.isKnown() && !r.base.excludes(n.URL)
-		follows := n.lastSeen.Timeline >= released.Position.Timeline && (n.evidence != primaryData || n.URL == released.URL)
+		follows := n.lastSeen.Timeline >= released.Position.Timeline && !silent &&
+			(n.evidence != primaryData || n.URL == released.URL)
 		if follows || n.isEmpty() || !silent && n.evidence == noEvidence {
 			urls = append(urls, n.URL)
 		}

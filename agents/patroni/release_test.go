@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type world struct {
 	done  agents.Restored
 	now   time.Time
 	r     *release
+
+	silence error // of a node that does not answer, if it is no refusal
 }
 
 // lostAt is when the nodes of a world last saw etcd.
@@ -102,7 +105,8 @@ func (w *world) again(accepted ...string) {
 func (w *world) answers() (all []answer) {
 	for i := range len(w.nodes) {
 		name := fmt.Sprint("db", i+1)
-		a := answer{endpoint: &endpoint{base: "http://" + name, host: name}, err: errors.New("no answer")}
+		a := answer{endpoint: &endpoint{base: "http://" + name, host: name}}
+		a.err = cmp.Or(w.silence, errors.New("no answer"))
 		if n := w.nodes[name]; n != nil {
 			a.status, a.err, a.lock.holds = *n, nil, string(w.scope().value("leader")) == name
 		}

@@ -144,3 +144,40 @@ func TestSwitchoverInAnyOrder(t *testing.T) {
 		w.expect(11, "db2")
 	}
 }
+
+// db2 has replaced db1, which has not noticed that, and no backup knows it. While the disk of db2 can be read, db1 is
+// not released, whatever both nodes do.
+func TestDiskShowsTheSuccessor(t *testing.T) {
+	for seed := range uint64(200) {
+		rnd := rand.New(rand.NewPCG(seed, seed))
+		var story []string
+		draw := func(i int) *status {
+			k, timeline, lsn := rnd.IntN(5), int64(3+i), uint64(0x4000+i*0x1000)
+			story = append(story, fmt.Sprint("db", i+1, " ", []string{"silent", "crashed", "starting", "up", "running"}[k]))
+			return []*status{nil, downAs("primary", "stopped"), downAs("replica", "starting"), demotedAt(timeline, lsn),
+				primaryAt(timeline, lsn)}[k]
+		}
+		w := newWorld(t, agents.Options{}, draw(0), draw(1))
+		if rnd.IntN(2) == 0 {
+			w.silence = context.DeadlineExceeded
+		}
+		standby := rnd.IntN(2) == 0
+		w.done.PatroniNodes = func(_ context.Context, host string) ([]agents.PatroniNode, error) {
+			n := agents.PatroniNode{Scope: "main", REST: ":80", Timeline: 3, Written: lostAt.Add(9 * time.Second)}
+			if host == "db2" {
+				n.Timeline, n.Standby, n.Written = 4, standby, lostAt
+			}
+			return []agents.PatroniNode{n}, nil
+		}
+		w.again()
+		for range 6 {
+			i, seconds := rnd.IntN(2), []int{0, 1, 12}[rnd.IntN(3)]
+			w.nodes[fmt.Sprint("db", i+1)] = draw(i)
+			story = append(story, fmt.Sprint(seconds, " s"))
+			if w.pass(seconds); w.state() == "db1" || strings.HasPrefix(w.r.waits, "waits for db1, which runs") {
+				t.Errorf("seed %d (%s): %s", seed, strings.Join(story, ", "), w.r.waits)
+				break
+			}
+		}
+	}
+}

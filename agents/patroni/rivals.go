@@ -3,10 +3,11 @@ package patroni
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/agents"
 )
 
 // This file finds nodes with histories that exclude each other. Only a person knows which of them the clients used.
@@ -21,7 +22,8 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 	})
 	isElected := candidate.chosen || hasAllRows || isConfirmed(candidate.nodeState, then) ||
 		slices.ContainsFunc(others, func(n contender) bool {
-			return n.lastSeen.Timeline == at.Timeline || // it has followed, or has stopped for a switchover
+			// It has followed, or has stopped for a switchover.
+			return n.lastSeen.isKnown() && n.lastSeen.Timeline == at.Timeline ||
 				n.HandedOver && n.evidence > noEvidence && n.lastSeen.Timeline == at.Timeline-1 &&
 					(candidate.fork == 0 || n.lastSeen.LSN <= candidate.fork)
 		})
@@ -169,34 +171,32 @@ func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 		own := nodes[i].lastSeen.Timeline
 		isRival := r.findings[n.URL].Wrote || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
 		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
-			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too: each may have rows "+
-				"that the other lacks. Copy both data directories, stop Patroni and PostgreSQL on the one to give up, let "+
-				"Patroni run on the other, and run the restore again with --accept-unverified %s", nodes[i].label, n.label,
-				s.scope.word())
+			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too, or has followed "+
+				"another: each may have rows that the other lacks. Copy both data directories, stop Patroni and PostgreSQL "+
+				"on the one to give up, let Patroni run on the other, and run the restore again with --accept-unverified %s",
+				nodes[i].label, n.label, s.scope.word())
 		}
 	}
 	return ""
 }
 
-// noticeWriters finds the nodes that are or were silent, and whose disks show that they have written as a
-// primary since the last one saw etcd, or on a timeline that the plan does not know. It asks only machines that are up,
-// so that a missing replica delays nothing.
+// noticeWriters asks the disks where answers are missing: for their timelines, and whether a node has written as a
+// primary since the last one saw etcd.
 func (r *release) noticeWriters(ctx context.Context, s *sample) {
-	last, known := r.base.primary()
-	if r.examined || r.done.PatroniNodes == nil ||
-		!known && !slices.ContainsFunc(r.base.Agents, nodeState.mayBeDemoted) {
+	if r.examined {
 		return
 	}
+	last, known := r.base.primary()
 	ctx, cancel := context.WithTimeout(ctx, missingDiskTime)
 	defer cancel()
-	up := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool {
-		return w.base == last.URL || errors.Is(w.err, context.DeadlineExceeded) ||
-			w.err == nil && r.base.node(w.base).Seen > 0
-	})
-	for _, d := range askAll(up, func(w answer) disk { return readDisk(ctx, r.done.PatroniNodes, r.dir, w.endpoint) }) {
-		r.recordPosition(d.base, position{Timeline: d.node.Timeline})
-		if n := d.node; known && n.Timeline >= max(1, r.furthest.Timeline) && n.Written.Unix() > last.Seen {
-			r.record(d.base, finding{Wrote: true})
+	wasAway := func(w answer) bool { return w.err != nil || r.base.node(w.base).Seen == 0 }
+	unclear := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return !wasAway(w) && w.Timeline > 0 })
+	for i, n := range askAll(unclear, func(w answer) agents.PatroniNode { return r.readNode(ctx, w) }) {
+		w := unclear[i]
+		r.recordPosition(w.base, position{Timeline: n.Timeline})
+		if known && w.base != last.URL && wasAway(w) && !n.Standby && n.Timeline >= max(1, r.furthest.Timeline) &&
+			n.Written.Unix() > last.Seen {
+			r.record(w.base, finding{Wrote: true})
 		}
 	}
 }

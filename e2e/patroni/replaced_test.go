@@ -138,3 +138,24 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		t.Error("b was rewound")
 	}
 }
+
+// The replaced primary wakes after the loss, and its successor has demoted itself and hangs. Only a disk shows the
+// failover.
+func TestSuccessorHangsAfterItsDemotion(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l, a, b := replacedPrimary(t)
+	b.signal(syscall.SIGSTOP, isPatroni)
+	a.signal(syscall.SIGCONT, isPatroni)
+	l.demoted("a")
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "20s").Exits(t, command.ExitAgents)
+	if a.leads() {
+		t.Fatal("a was released")
+	}
+	a.kill()
+	b.signal(syscall.SIGCONT, isPatroni)
+	l.requorum("restore", "dcs", "--yes", "--accept-unverified", "main")
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}

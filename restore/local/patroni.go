@@ -36,7 +36,8 @@ type PatroniNode struct {
 	SystemID string          `json:"system_identifier,omitempty"` // of PostgreSQL
 	Problem  string          `json:"problem,omitempty"`           // why one of them is missing
 	Written  time.Time       `json:"written,omitzero"`            // when PostgreSQL last wrote WAL
-	Timeline int64           `json:"timeline,omitempty"`          // of that WAL, if the data is a primary's
+	Timeline int64           `json:"timeline,omitempty"`          // of that WAL
+	Standby  bool            `json:"standby,omitempty"`           // the data may not be a primary's
 	Promoted time.Time       `json:"promoted,omitzero"`           // when its newest timeline began
 	// Forks has the LSN at which its newest timeline has left the one before, by the number of the newest.
 	Forks map[int64]uint64 `json:"forks,omitempty"`
@@ -317,7 +318,7 @@ func (n *PatroniNode) readDataDir(as account, dataDir string) {
 	n.readWALDir(as, dataDir)
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf", "backup_label"} {
 		if _, err := as.readFile(filepath.Join(dataDir, name)); !isMissing(err) {
-			n.Timeline = 0
+			n.Standby = true
 		}
 	}
 	if err := errors.Join(err, iderr); err != nil {

@@ -82,9 +82,13 @@ func TestPatroniNodes(t *testing.T) {
 	}
 	n := find()
 	if n.Namespace != "/db" || n.REST != "10.0.0.1:8008" || string(n.Config) != `{"ttl": 30}` || n.Written != written ||
-		n.Promoted != written.Add(time.Hour) || n.Forks[2] != 0xA015374F8 ||
+		n.Promoted != written.Add(time.Hour) || n.Forks[2] != 0xA015374F8 || n.Timeline != 1 || n.Standby ||
 		time.Since(n.Saved) > time.Hour || n.SystemID != "7434512345678901234" || n.Problem != "" {
 		t.Errorf("the node is %+v", n)
+	}
+	write("pg/standby.signal", nil)
+	if n = find(); n.Timeline != 1 || !n.Standby {
+		t.Errorf("the standby is %+v", n)
 	}
 
 	damaged := controlFile(7434512345678901234)
