@@ -181,3 +181,26 @@ func TestDiskShowsTheSuccessor(t *testing.T) {
 		}
 	}
 }
+
+// The opposite: db2 has led since a switchover that no backup knows, and the disks of its replicas show its timeline.
+// Whatever they do, it needs no flag.
+func TestDisksOfReplicasNeedNoFlag(t *testing.T) {
+	for seed := range uint64(200) {
+		rnd := rand.New(rand.NewPCG(seed, seed))
+		replica := func() *status {
+			return []*status{nil, downAs("replica", "stopped"), downAs("replica", "starting"), replicaAt(4, 0x4000)}[rnd.IntN(4)]
+		}
+		primary := []*status{primaryAt(4, 0x5000), downAs("primary", "stopped"), demotedAt(4, 0x5000)}[rnd.IntN(3)]
+		w := newWorld(t, agents.Options{}, replica(), primary, replica())
+		w.r.done.PatroniNodes = func(_ context.Context, host string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", Timeline: 4, Standby: host != "db2",
+				Written: lostAt.Add(9 * time.Second)}}, nil
+		}
+		w.nodes["db1"] = replica()
+		w.pass(rnd.IntN(2))
+		w.nodes["db2"] = demotedAt(4, 0x5000)
+		if w.pass(1); w.state() != "db2" {
+			t.Errorf("seed %d (%s): %s", seed, w.state(), w.r.waits)
+		}
+	}
+}
