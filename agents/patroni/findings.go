@@ -62,6 +62,11 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 	r.noticeWriters(ctx, s)
 	r.noticeForks(ctx, s, h)
 	r.examined = true
+	for _, w := range s.answers {
+		if w.err == nil {
+			r.notice(w, h)
+		}
+	}
 	for _, n := range r.contenders(s, h, false) {
 		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
 			h.addPrimary(n.URL)

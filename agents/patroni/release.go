@@ -3,7 +3,6 @@ package patroni
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -328,73 +327,6 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool
 			"--accept-unverified %s", nodes[i].label, ctlWord(r.dir), s.scope.word())
 	}
 	return s.scope.endHold(h, 0), "it is a standby cluster"
-}
-
-// contenders returns the nodes of a sample. If the operator has accepted what cannot be verified, the registration of a
-// node replaces a missing answer.
-func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
-	leader := string(s.scope.value("leader"))
-	for _, w := range s.answers {
-		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(w), err: w.err}
-		if w.err == nil {
-			n.nodeState = w.nodeState(cmp.Or(w.name, r.base.Names[w.base]))
-			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
-			if fork := r.findings[w.base].Fork; fork.Timeline == w.Timeline {
-				n.fork = fork.LSN
-			}
-			r.notice(w, h)
-			if w.endsOwnWAL() {
-				n.evidence = ownWAL
-			}
-			if r.ledTimeline(w) {
-				n.evidence = ledTimeline
-			}
-		}
-		if slices.Contains(h.Primaries, w.base) {
-			n.evidence, n.undecided = primaryData, h.Undecided
-		}
-		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
-		n.chosen = h.Released != "" && h.Released == n.Name && n.evidence == proven || h.Split != "" && r.givesUp
-		n.HandedOver, n.handedOver = r.base.node(w.base).HandedOver, r.handedOver[w.base]
-		nodes = append(nodes, n)
-	}
-	if !accepted {
-		return nodes
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.scope.members)) {
-		m, _ := parseMember(s.scope.members[name].Value)
-		if _, answered := s.names[name]; answered || m.XlogLocation <= 0 || s.isSilent(name) && r.answered[baseOf(m.APIURL)] {
-			continue // the registration of a node that has fallen silent is old
-		}
-		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
-			Name: name, Role: m.Role, State: m.State, NoFailover: m.Tags.nofailover(),
-			Position: position{Timeline: m.Timeline, LSN: uint64(m.XlogLocation)}}}
-		n.leads, n.lastSeen = name == leader && n.isPrimary(), n.Position
-		nodes = append(nodes, n)
-	}
-	return nodes
-}
-
-// notice remembers what an answer shows that later ones do not show.
-func (r *release) notice(w answer, h hold) {
-	if at := w.nodeState("").Position; at.isKnown() && r.lastSeen[w.base].less(at) {
-		r.lastSeen[w.base] = at
-	}
-	gate, seen := r.base.node(w.base), noEvidence
-	switch {
-	case w.isPrimary() && h.Released != "" && h.Released == cmp.Or(w.name, r.base.Names[w.base]):
-		seen = proven
-	case w.isPrimary(): // a person may have promoted it
-		seen = primaryData
-	// Once the hold has let PostgreSQL start, the time of a start proves nothing.
-	case h.Mode == nil && gate.mayBeDemoted() && !gate.HandedOver && w.lsn() > 0 && !r.base.isBehind(w.nodeState("")) &&
-		(gate.Position.Timeline == 0 || w.Timeline <= gate.Position.Timeline) && w.whyPrimary(gate.Seen) != "":
-		seen = proven
-	case w.hasPrimaryData():
-		seen = primaryData
-	}
-	r.evidence[w.base] = max(r.evidence[w.base], seen)
-	r.answered[w.base] = true
 }
 
 // identify returns the change that gives the scope the system identifier of its nodes, because Patroni ends on a node
