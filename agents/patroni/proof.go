@@ -135,6 +135,8 @@ func (p *proof) whyIncomparable() string {
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
+	case p.base.mayMissSuccessor():
+		return "no other node confirms that " + last.label() + " has led until etcd was lost"
 	case nameless > 0:
 		return fmt.Sprintf("the primary of timeline %d is unknown, and may have rows that %s lacks", nameless, leader)
 	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():

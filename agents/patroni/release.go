@@ -31,6 +31,7 @@ type release struct {
 	handedOver map[string]int64    // by URL, the timeline on which it had
 	demoted    map[string]bool     // by URL, whether examineDemoted has run
 	forkRead   map[string]bool     // by URL; see noticeForks
+	diskRead   map[string]bool     // by URL, whether noticeWriters has found its timeline
 	findings   map[string]finding  // by URL
 	examined   bool                // noticePromotion and noticeWriters have run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
@@ -52,7 +53,7 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
 		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
 		stopped: map[string]bool{}, handedOver: map[string]int64{}, forkRead: map[string]bool{},
-		demoted: map[string]bool{}, findings: map[string]finding{}}
+		demoted: map[string]bool{}, diskRead: map[string]bool{}, findings: map[string]finding{}}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
@@ -223,6 +224,9 @@ func (r *release) describePause() string {
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
 func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
+	if h.Released == "" {
+		c.missing = append(c.missing, r.findUnheard(c, nodes, waited)...)
+	}
 	if c.best != nil && r.furthest.less(c.best.Position) {
 		r.furthest, r.further = c.best.Position, c.best.Name
 	}

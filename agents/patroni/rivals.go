@@ -171,10 +171,14 @@ func (r *release) findSecondPrimary(s *sample, nodes []contender) string {
 		own := nodes[i].lastSeen.Timeline
 		isRival := r.findings[n.URL].Wrote || own > 0 && n.lastSeen.Timeline > own && r.base.node(n.URL).Seen == 0
 		if isRival && n.URL != "" && (n.err == nil || !r.givesUp || r.mayCome(n)) {
-			return fmt.Sprintf("%s was the primary when it lost etcd, and %s has been a primary too, or has followed "+
-				"another: each may have rows that the other lacks. Copy both data directories, stop Patroni and PostgreSQL "+
-				"on the one to give up, let Patroni run on the other, and run the restore again with --accept-unverified %s",
-				nodes[i].label, n.label, s.scope.word())
+			later := ""
+			if own > 0 && n.lastSeen.Timeline > own {
+				later = fmt.Sprintf(", or has followed one, on the LATER timeline %d", n.lastSeen.Timeline)
+			}
+			return fmt.Sprintf("%s was a primary when it lost etcd, and %s has been a primary too%s: each may have rows "+
+				"that the other lacks. Keep the one that your clients used last. Copy both data directories, stop Patroni "+
+				"and PostgreSQL on the one to give up, let Patroni run on the other, and run the restore again with "+
+				"--accept-unverified %s", nodes[i].label, n.label, later, s.scope.word())
 		}
 	}
 	return ""
@@ -193,6 +197,7 @@ func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	unclear := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return !wasAway(w) && w.Timeline > 0 })
 	for i, n := range askAll(unclear, func(w answer) agents.PatroniNode { return r.readNode(ctx, w) }) {
 		w := unclear[i]
+		r.diskRead[w.base] = n.Timeline > 0
 		r.recordPosition(w.base, position{Timeline: n.Timeline})
 		if known && w.base != last.URL && wasAway(w) && !n.Standby && n.Timeline >= max(1, r.furthest.Timeline) &&
 			n.Written.Unix() > last.Seen {

@@ -1,0 +1,58 @@
+package patroni
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// Only db1 has answered the plan, and the machine of db2 is up.
+func TestPrimaryWithoutAWitness(t *testing.T) {
+	plan := func(t *testing.T, others ...*status) *world {
+		t.Helper()
+		w := newWorld(t, agents.Options{}, append([]*status{primaryAt(3, 0x4000), nil}, others...)...)
+		w.nodes["db1"], w.silence = demotedAt(3, 0x4000), syscall.ECONNREFUSED
+		return w
+	}
+	t.Run("its successor starts", func(t *testing.T) {
+		w := plan(t)
+		w.expect(5, "paused")
+		w.nodes["db2"] = downAs("primary", "stopped")
+		w.expect(60, "starting", "may be on db2")
+		w.nodes["db2"] = demotedAt(4, 0x5000)
+		w.expect(60, "starting", "on the LATER timeline 4")
+	})
+	t.Run("a replica stays off", func(t *testing.T) { plan(t).expect(10, "db1") })
+	t.Run("a replica cannot start", func(t *testing.T) {
+		w := plan(t)
+		w.nodes["db2"] = downAs("replica", "start failed")
+		w.expect(29, "starting")
+		w.expect(1, "db1")
+	})
+	t.Run("the disk of the replica is read", func(t *testing.T) {
+		w := plan(t)
+		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: ":80", Timeline: 3, Standby: true}}, nil
+		}
+		w.expect(1, "db1")
+	})
+	t.Run("there is a witness", func(t *testing.T) { plan(t, replicaAt(3, 0x3000)).expect(1, "db1") })
+	t.Run("the plan and the verdict allow for an unknown successor", func(t *testing.T) {
+		for want, w := range map[bool]*world{true: plan(t), false: plan(t, replicaAt(3, 0x3000))} {
+			warns := slices.ContainsFunc(w.base.warnings(w.answers()), func(text string) bool {
+				return strings.Contains(text, "joined after the backup")
+			})
+			w.nodes["db2"] = replicaAt(3, 0x3000)
+			w.expect(1, "db1")
+			w.lead("db1", 4, dynamic)
+			p := proof{base: w.base, release: w.r, now: &sample{scope: w.scope(), answers: w.answers()}}
+			if why := p.whyIncomparable(); warns != want || (why != "") != want {
+				t.Errorf("without a witness: %t; the plan warns: %t; the loss is unknown because: %q", want, warns, why)
+			}
+		}
+	})
+}
