@@ -225,7 +225,7 @@ func (r *release) describePause() string {
 func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
 	if h.Released == "" {
-		c.missing = append(c.missing, r.findUnheard(c, nodes, waited)...)
+		c = r.hearOthers(c, nodes, waited)
 	}
 	if c.best != nil && r.furthest.less(c.best.Position) {
 		r.furthest, r.further = c.best.Position, c.best.Name

@@ -242,6 +242,9 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 				return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: test.written}}, nil
 			}
 			if !test.handed {
+				if test.replica == nil { // no witness
+					w.expect(9, "paused", "waits a moment")
+				}
 				w.expect(1, "db2")
 				return
 			}

@@ -199,6 +199,9 @@ func TestDisksOfReplicasNeedNoFlag(t *testing.T) {
 		w.nodes["db1"] = replica()
 		w.pass(rnd.IntN(2))
 		w.nodes["db2"] = demotedAt(4, 0x5000)
+		if !w.base.hasWitness("http://db2") {
+			w.pass(9)
+		}
 		if w.pass(1); w.state() != "db2" {
 			t.Errorf("seed %d (%s): %s", seed, w.state(), w.r.waits)
 		}

@@ -1,9 +1,7 @@
 package patroni
 
 import (
-	"errors"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -24,21 +22,20 @@ func (b baseline) mayMissSuccessor() bool {
 	return known && !b.Listed && len(b.Asked) > 1 && !b.hasWitness(last.URL)
 }
 
-// findUnheard returns the nodes for which a proven primary without a witness waits, because neither an answer nor a
-// disk has shown their timelines. A replica must not keep the database down, so only the wait for a former primary has
-// no end.
-func (r *release) findUnheard(c choice, nodes []contender, waited time.Duration) (unheard []contender) {
-	if !c.proven || c.best == nil || r.base.hasWitness(c.best.URL) {
-		return nil
+// hearOthers returns a choice in which a primary without a witness is not released at once: a successor gets the time
+// to register, and a node whose timeline neither an answer nor a disk has shown gets the time to start. A replica must
+// not keep the database down, so only the wait for a former primary has no end.
+func (r *release) hearOthers(c choice, nodes []contender, waited time.Duration) choice {
+	if !c.proven || c.best == nil || len(nodes) == 1 || r.base.hasWitness(c.best.URL) {
+		return c
 	}
+	c.proven = false
 	for _, n := range nodes {
 		switch {
 		case n.evidence == proven, n.lastSeen.Timeline > 0, r.diskRead[n.URL], n.isEmpty():
-		case n.evidence == primaryData,
-			n.err == nil && waited < 3*r.wait,                         // its PostgreSQL may start
-			errors.Is(n.err, syscall.ECONNREFUSED) && waited < r.wait: // its machine is up, so its Patroni may start
-			unheard = append(unheard, n)
+		case n.evidence == primaryData, n.err == nil && waited < 3*r.wait:
+			c.missing = append(c.missing, n)
 		}
 	}
-	return unheard
+	return c
 }

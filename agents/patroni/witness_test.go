@@ -4,18 +4,17 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/requorum/requorum/agents"
 )
 
-// Only db1 has answered the plan, and the machine of db2 is up.
+// Only db1 has answered the plan.
 func TestPrimaryWithoutAWitness(t *testing.T) {
 	plan := func(t *testing.T, others ...*status) *world {
 		t.Helper()
 		w := newWorld(t, agents.Options{}, append([]*status{primaryAt(3, 0x4000), nil}, others...)...)
-		w.nodes["db1"], w.silence = demotedAt(3, 0x4000), syscall.ECONNREFUSED
+		w.nodes["db1"] = demotedAt(3, 0x4000)
 		return w
 	}
 	t.Run("its successor starts", func(t *testing.T) {
@@ -38,6 +37,8 @@ func TestPrimaryWithoutAWitness(t *testing.T) {
 		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
 			return []agents.PatroniNode{{Scope: "main", REST: ":80", Timeline: 3, Standby: true}}, nil
 		}
+		w.nodes["db2"] = downAs("replica", "start failed")
+		w.expect(9, "paused", "nodes that have not registered")
 		w.expect(1, "db1")
 	})
 	t.Run("there is a witness", func(t *testing.T) { plan(t, replicaAt(3, 0x3000)).expect(1, "db1") })
@@ -47,7 +48,7 @@ func TestPrimaryWithoutAWitness(t *testing.T) {
 				return strings.Contains(text, "joined after the backup")
 			})
 			w.nodes["db2"] = replicaAt(3, 0x3000)
-			w.expect(1, "db1")
+			w.expect(10, "db1")
 			w.lead("db1", 4, dynamic)
 			p := proof{base: w.base, release: w.r, now: &sample{scope: w.scope(), answers: w.answers()}}
 			if why := p.whyIncomparable(); warns != want || (why != "") != want {
