@@ -104,10 +104,10 @@ func TestReportNamesAnUnaskedNode(t *testing.T) {
 
 // An operator who starts what the hold waits for must not lose its rows.
 func TestHoldAdvisesACopy(t *testing.T) {
-	w := newWorld(t, agents.Options{}, nil, demotedAt(3, 0x9000), replicaAt(4, 0x4000))
+	w := newWorld(t, agents.Options{}, nil, demotedAt(3, 0x9000), witnessAt(4, 0x4000))
 	w.expect(60, "paused", "Start what is down", adviseCopy([]string{"db1", "db2"}))
 
-	w = newWorld(t, agents.Options{}, demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+	w = newWorld(t, agents.Options{}, demotedAt(3, 0x5000), witnessAt(3, 0x4000))
 	if w.expect(1, "db1"); strings.Contains(w.r.waits, "copy") {
 		t.Errorf("all nodes answer: %s", w.r.waits)
 	}

@@ -57,6 +57,8 @@ type nodeState struct {
 	// HandedOver reports that the node is not the last primary, although it may look so: it has accepted another one in
 	// failsafe mode, or had stopped before etcd was lost.
 	HandedOver bool `json:"followed,omitempty"`
+	// Witness reports that the node has stayed with its primary; see isWitness.
+	Witness bool `json:"witness,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
 }
@@ -334,6 +336,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
 			}
+			one.Witness = w.isWitness(one.Name, answers) || earlier.Witness && !served
 			// A primary ends failsafe mode before it demotes itself.
 			if one.HandedOver = w.Failsafe && !w.wasPrimary() || earlier.HandedOver && !served; one.HandedOver {
 				one.Led = ""

@@ -95,6 +95,7 @@ type choice struct {
 	best    *contender  // the most advanced node that can be promoted, or nil
 	proven  bool        // the last primary is known, and best has its rows
 	missing []contender // nodes that may have more rows than best, and do not report their positions
+	unknown string      // such a node that is none of the known ones, or ""
 	barred  bool        // a node that answers is in the way, so no flag helps; doubt says what does
 	doubt   string      // another reason why rows may be missing, or ""
 }
@@ -153,6 +154,14 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
+	if most == noEvidence && top.Timeline > 0 && !slices.ContainsFunc(c.missing, func(n contender) bool {
+		return n.lastSeen.Timeline == 0 || n.lastSeen.Timeline >= top.Timeline
+	}) {
+		c.unknown = fmt.Sprintf("the primary of timeline %d, which may have joined after the backup", top.Timeline)
+	}
+	if c.barred && c.unknown != "" {
+		c.doubt = "FIRST start " + c.unknown + ". Only if it is lost: " + c.doubt
+	}
 	return c
 }
 
@@ -175,6 +184,9 @@ func (c choice) risk() string {
 	}
 	if len(parts) == 0 {
 		return c.doubt
+	}
+	if c.unknown != "" {
+		parts = append(parts, c.unknown)
 	}
 	return "the newest rows may be on " + strings.Join(parts, ", or on ")
 }

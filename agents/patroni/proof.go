@@ -136,7 +136,7 @@ func (p *proof) whyIncomparable() string {
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
 	case p.base.mayMissSuccessor():
-		return "no other node confirms that " + last.label() + " has led until etcd was lost"
+		return "no replica confirms that " + leader + " has led until etcd was lost"
 	case nameless > 0:
 		return fmt.Sprintf("the primary of timeline %d is unknown, and may have rows that %s lacks", nameless, leader)
 	case seen, known && (p.base.Complete || last.Name == leader), p.base.Complete && p.now.scope.config.isStandby():

@@ -54,6 +54,13 @@ func replicaAt(timeline int64, lsn uint64) *status {
 	return s
 }
 
+// witnessAt is a replica that has received commits after etcd was lost.
+func witnessAt(timeline int64, lsn uint64) *status {
+	s := replicaAt(timeline, lsn)
+	s.Xlog.LastCommit = "2026-12-01 12:00:05+00:00"
+	return s
+}
+
 func downAs(role, state string) *status { return runsAs(role, state, 0, 0, time.Time{}) }
 
 // newWorld plans a restore while db1, db2 and so on answer in this way, and opens etcd.
@@ -188,9 +195,9 @@ func (w *world) lead(name string, timeline int64, config string) {
 
 func TestReleasesTheLastPrimary(t *testing.T) {
 	for name, nodes := range map[string][]*status{
-		"all have the same rows": {replicaAt(4, 0x5000), demotedAt(4, 0x5000), replicaAt(4, 0x5000)},
-		"the replicas lag":       {replicaAt(4, 0x4000), demotedAt(4, 0x5000), replicaAt(3, 0x8000)},
-		"a replica is missing":   {replicaAt(4, 0x4000), demotedAt(4, 0x5000), nil},
+		"all have the same rows": {witnessAt(4, 0x5000), demotedAt(4, 0x5000), replicaAt(4, 0x5000)},
+		"the replicas lag":       {witnessAt(4, 0x4000), demotedAt(4, 0x5000), replicaAt(3, 0x8000)},
+		"a replica is missing":   {witnessAt(4, 0x4000), demotedAt(4, 0x5000), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, agents.Options{}, nodes...)
@@ -242,7 +249,7 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 				return []agents.PatroniNode{{Scope: "main", REST: "db2:80", Written: test.written}}, nil
 			}
 			if !test.handed {
-				if test.replica == nil { // no witness
+				if !w.base.hasWitness() {
 					w.expect(9, "paused", "waits a moment")
 				}
 				w.expect(1, "db2")
@@ -315,7 +322,9 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 		})
 	}
 	t.Run("the former primary catches up with its demoted successor", func(t *testing.T) {
-		w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), primaryAt(5, 0x6000))
+		successor := primaryAt(5, 0x6000)
+		successor.Replication = []stream{{ApplicationName: "db1"}}
+		w := newWorld(t, agents.Options{}, demotedAt(4, 0x5000), successor)
 		w.expect(1, "paused")
 		w.nodes["db1"], w.nodes["db2"] = replicaAt(5, 0x7000), demotedAt(5, 0x7000)
 		w.expect(1, "db2")
@@ -442,7 +451,7 @@ func TestGivesThePrimaryUp(t *testing.T) {
 
 // Once the released node leads, Patroni can replace it, also while no process is there to end the hold.
 func TestFailoverBeforeTheHoldEnds(t *testing.T) {
-	w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+	w := newWorld(t, agents.Options{}, witnessAt(4, 0x5000), demotedAt(4, 0x5000))
 	w.expect(1, "db2")
 	w.again()
 	if w.lead("db1", 6, dynamic); !strings.Contains(w.r.last.GivenUp, "db2 was released") {
@@ -451,7 +460,7 @@ func TestFailoverBeforeTheHoldEnds(t *testing.T) {
 }
 
 func TestNoFailoverRequestWaitsInTheHold(t *testing.T) {
-	w := newWorld(t, agents.Options{}, replicaAt(4, 0x4000), demotedAt(4, 0x5000))
+	w := newWorld(t, agents.Options{}, witnessAt(4, 0x4000), demotedAt(4, 0x5000))
 	w.expect(1, "db2")
 	w.nodes["db2"] = nil
 	w.etcd.Put(dir+"failover", `{"member":"db1"}`, 0)
@@ -471,7 +480,7 @@ func TestSuccessorInTheHoldIsWaitedFor(t *testing.T) {
 		"failover after the release": {1, "sync", `{"leader":"db1"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+			w := newWorld(t, agents.Options{}, witnessAt(4, 0x5000), demotedAt(4, 0x5000))
 			w.pass(c.seconds)
 			w.etcd.Put(dir+c.key, c.value, 0)
 			w.nodes["db1"] = nil
@@ -506,7 +515,7 @@ func (w *world) isFenced() bool { return string(w.scope().reserved.GetValue()) =
 // A primary that was replaced and still runs gets no leader key, whenever it is seen, and with any flag.
 func TestReplacedPrimaryIsFenced(t *testing.T) {
 	for _, atGate := range []*status{nil, primaryAt(3, 0x9000)} {
-		w := newWorld(t, agents.Options{}, atGate, demotedAt(4, 0x5000), replicaAt(4, 0x5000))
+		w := newWorld(t, agents.Options{}, atGate, demotedAt(4, 0x5000), witnessAt(4, 0x5000))
 		w.nodes["db1"] = primaryAt(3, 0x9000)
 		w.expect(60, "paused", "on timeline 3, but db2 was on timeline 4", "PostgreSQL on db1")
 		w.again("main")
@@ -576,7 +585,7 @@ func TestSettingsAfterTheHold(t *testing.T) {
 	with := func(config string) agents.Options {
 		return agents.Options{Seeded: map[string][]byte{dir + "config": []byte(config)}}
 	}
-	w := newWorld(t, with(quorum), demotedAt(3, 0x5000), replicaAt(3, 0x5000))
+	w := newWorld(t, with(quorum), demotedAt(3, 0x5000), witnessAt(3, 0x5000))
 	w.expect(1, "db1")
 	held := string(w.scope().value("config"))
 	w.lead("db1", 4, quorum)
@@ -587,7 +596,7 @@ func TestSettingsAfterTheHold(t *testing.T) {
 	w = newWorld(t, with(paused), primaryAt(3, 0x5000))
 	w.lead("db1", 3, paused)
 
-	w = newWorld(t, with(paused), demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+	w = newWorld(t, with(paused), demotedAt(3, 0x5000), witnessAt(3, 0x4000))
 	w.expect(60, "paused", "patronictl resume main")
 	w.etcd.Put(dir+"config", strings.Replace(string(w.scope().value("config")), `"pause": true, `, "", 1), 0)
 	w.expect(1, "db1")
@@ -607,7 +616,7 @@ func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
 }
 
 func TestSettingsInDoubtKeepTheSlots(t *testing.T) {
-	w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), witnessAt(3, 0x4000))
 	w.r.done.KeysInDoubt = true
 	w.expect(1, "db1")
 	w.lead("db1", 4, string(protectSlots([]byte(dynamic))))
@@ -648,7 +657,7 @@ func TestHoldOfAnEarlierFormat(t *testing.T) {
 		{`{"ttl":30,"synchronous_mode":true}`,
 			`{"leader":"` + noNode + `","sync_standby":null,"requorum":{"config":{"ttl":30},"sync":null}}`},
 	} {
-		w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), replicaAt(3, 0x4000))
+		w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), witnessAt(3, 0x4000))
 		w.etcd.Put(dir+"config", keys[0], 0)
 		w.etcd.Put(dir+"sync", keys[1], 0)
 		w.base.Holds, w.done.Written = false, map[string]bool{dir + "config": true}
@@ -747,7 +756,7 @@ func TestLossIsUnknownAfterAFormerPrimary(t *testing.T) {
 		db1    *status
 		unseen bool
 	}{{nil, true}, {demotedAt(3, 0x9000), true}, {downAs("demoted", "stopped"), true}, {replicaAt(4, 0x4000), false}} {
-		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000), replicaAt(4, 0x4000))
+		w := newWorld(t, agents.Options{}, test.db1, demotedAt(4, 0x5000), witnessAt(4, 0x4000))
 		w.expect(1, "db2")
 		w.again()
 		w.nodes["db1"] = replicaAt(5, 0x9000)
@@ -939,7 +948,7 @@ func TestReplicaRestartsDuringTheHold(t *testing.T) {
 }
 
 func TestReleaseDropsARequestedFailover(t *testing.T) {
-	w := newWorld(t, agents.Options{}, replicaAt(4, 0x5000), demotedAt(4, 0x5000))
+	w := newWorld(t, agents.Options{}, witnessAt(4, 0x5000), demotedAt(4, 0x5000))
 	w.etcd.Put(dir+"failover", `{"member":"db1"}`, 0)
 	if w.expect(1, "db2"); w.scope().value("failover") != nil {
 		t.Error("the request is still there")

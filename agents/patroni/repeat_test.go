@@ -188,7 +188,7 @@ func TestDisksOfReplicasNeedNoFlag(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, seed))
 		replica := func() *status {
-			return []*status{nil, downAs("replica", "stopped"), downAs("replica", "starting"), replicaAt(4, 0x4000)}[rnd.IntN(4)]
+			return []*status{nil, downAs("replica", "stopped"), downAs("replica", "starting"), witnessAt(4, 0x4000)}[rnd.IntN(4)]
 		}
 		primary := []*status{primaryAt(4, 0x5000), downAs("primary", "stopped"), demotedAt(4, 0x5000)}[rnd.IntN(3)]
 		w := newWorld(t, agents.Options{}, replica(), primary, replica())
@@ -199,7 +199,7 @@ func TestDisksOfReplicasNeedNoFlag(t *testing.T) {
 		w.nodes["db1"] = replica()
 		w.pass(rnd.IntN(2))
 		w.nodes["db2"] = demotedAt(4, 0x5000)
-		if !w.base.hasWitness("http://db2") {
+		if !w.base.hasWitness() {
 			w.pass(9)
 		}
 		if w.pass(1); w.state() != "db2" {

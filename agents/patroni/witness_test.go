@@ -41,9 +41,9 @@ func TestPrimaryWithoutAWitness(t *testing.T) {
 		w.expect(9, "paused", "nodes that have not registered")
 		w.expect(1, "db1")
 	})
-	t.Run("there is a witness", func(t *testing.T) { plan(t, replicaAt(3, 0x3000)).expect(1, "db1") })
+	t.Run("there is a witness", func(t *testing.T) { plan(t, witnessAt(3, 0x3000)).expect(1, "db1") })
 	t.Run("the plan and the verdict allow for an unknown successor", func(t *testing.T) {
-		for want, w := range map[bool]*world{true: plan(t), false: plan(t, replicaAt(3, 0x3000))} {
+		for want, w := range map[bool]*world{true: plan(t), false: plan(t, witnessAt(3, 0x3000))} {
 			warns := slices.ContainsFunc(w.base.warnings(w.answers()), func(text string) bool {
 				return strings.Contains(text, "joined after the backup")
 			})
@@ -56,4 +56,36 @@ func TestPrimaryWithoutAWitness(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A replica that has left the primary before the loss may wait for a successor.
+func TestOnlyAReplicaThatStayedIsAWitness(t *testing.T) {
+	left, feeding, stopped := replicaAt(3, 0x4000), primaryAt(3, 0x4000), demotedAt(3, 0x4000)
+	feeding.Replication = []stream{{ApplicationName: "db2"}}
+	stopped.Replication = feeding.Replication
+	archiving, hung := primaryAt(3, 0x4000), demotedAt(3, 0x4000)
+	archiving.Replication = []stream{{ApplicationName: "pg_receivewal"}}
+	hung.DCSLastSeen -= 60
+	for name, test := range map[string]struct {
+		primary, replica *status
+		doubt            bool
+	}{
+		"it has later commits":       {demotedAt(3, 0x4000), witnessAt(3, 0x4000), false},
+		"it streams, without writes": {feeding, left, false},
+		"it streams from a standby":  {stopped, left, true},
+		"it has left":                {archiving, left, true},
+		"the primary has hung":       {hung, left, true},
+	} {
+		if w := newWorld(t, agents.Options{}, test.primary, test.replica); w.base.mayMissSuccessor() != test.doubt {
+			t.Errorf("%s: a successor may be missing: %t", name, !test.doubt)
+		}
+	}
+}
+
+// db2 has followed a node that is unknown and off.
+func TestUnknownPrimaryIsNamedFirst(t *testing.T) {
+	w := newWorld(t, agents.Options{}, demotedAt(3, 0x4000), replicaAt(4, 0x5000))
+	w.expect(12, "paused", "FIRST start the primary of timeline 4")
+	w.nodes["db1"] = nil
+	w.expect(1, "paused", "or on the primary of timeline 4")
 }
