@@ -135,7 +135,9 @@ func (p *proof) whyIncomparable() string {
 		return fmt.Sprintf("a missing node may have been promoted, if %s was cut off before etcd was lost", leader)
 	case len(p.unasked) > 0:
 		return strings.Join(p.unasked, ", ") + " was not asked, and may have been promoted"
-	case p.base.mayMissSuccessor():
+	case p.base.mayMissSuccessor() && slices.ContainsFunc(p.base.Agents, func(n nodeState) bool {
+		return cmp.Or(n.Name, leader) == leader // else the leader is that successor
+	}):
 		return "no replica confirms that " + leader + " has led until etcd was lost"
 	case nameless > 0:
 		return fmt.Sprintf("the primary of timeline %d is unknown, and may have rows that %s lacks", nameless, leader)

@@ -59,7 +59,7 @@ func TestStaleSync(t *testing.T) {
 	l.reelected()
 	l.letIn("a")
 	l.letIn("b")
-	done(agents.NoLoss)
+	done(agents.Converged) // both replicas were shut out, so c has no witness
 	l.standing("after")
 	l.writer.more(20)
 	l.accounted("c")
