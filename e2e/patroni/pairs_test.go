@@ -220,6 +220,9 @@ func (c combination) run(t *testing.T) {
 	if verdict != "" && slices.ContainsFunc(l.nodes, isRemoved) {
 		verdict = agents.Converged // nothing shows that the silent node was not promoted
 	}
+	if verdict != "" && c[tagOfC] == "replicatefrom: a" && c[disaster] != "power failure" && c[failsafe] == "false" {
+		verdict = agents.Converged // c lags with a, so b has no witness
+	}
 	done(verdict)
 	l.standing("after")
 	if c[slots] == "one" {
