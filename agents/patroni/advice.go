@@ -40,7 +40,9 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	if nodes := b.atRisk(answers, b.Furthest); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
 	}
-	if _, known := b.primary(); !known && !b.Unused && !b.Complete || b.mayMissSuccessor() {
+	last, known := b.primary()
+	if !known && !b.Unused && !b.Complete || b.mayMissSuccessor() ||
+		b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
 		all = append(all, "A node that joined after the backup may be the last primary: start it, or add its URL to `rest`")
 	}
 	if b.Overwrites && (len(b.Unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {

@@ -74,7 +74,7 @@ func (c contender) isDown() bool {
 func (c contender) String() string {
 	text := c.label
 	if c.evidence == proven {
-		text += ", the last primary"
+		text += ", a primary until it lost etcd"
 	}
 	if c.lastSeen.isKnown() {
 		text += " (last seen at " + c.lastSeen.String() + ")"
@@ -95,7 +95,7 @@ type choice struct {
 	best    *contender  // the most advanced node that can be promoted, or nil
 	proven  bool        // the last primary is known, and best has its rows
 	missing []contender // nodes that may have more rows than best, and do not report their positions
-	unknown string      // such a node that is none of the known ones, or ""
+	unknown string      // such a node that may be none of the known ones, or ""
 	barred  bool        // a node that answers is in the way, so no flag helps; doubt says what does
 	doubt   string      // another reason why rows may be missing, or ""
 }
@@ -154,15 +154,24 @@ func choose(nodes []contender, then promotion) (c choice) {
 	case most == noEvidence || top.Timeline == 0 && !c.proven:
 		c.doubt = "none of the nodes that answer was the primary, so a node that joined after the backup may be missing"
 	}
-	if most == noEvidence && top.Timeline > 0 && !slices.ContainsFunc(c.missing, func(n contender) bool {
-		return n.lastSeen.Timeline == 0 || n.lastSeen.Timeline >= top.Timeline
-	}) {
-		c.unknown = fmt.Sprintf("the primary of timeline %d, which may have joined after the backup", top.Timeline)
-	}
-	if c.barred && c.unknown != "" {
+	if c.unknown = findUnknown(nodes, then); c.barred && c.unknown != "" {
 		c.doubt = "FIRST start " + c.unknown + ". Only if it is lost: " + c.doubt
 	}
 	return c
+}
+
+// findUnknown describes the primary of the newest timeline if nothing shows which node that was, or returns "".
+func findUnknown(nodes []contender, then promotion) string {
+	newest, led := int64(0), then.Timeline
+	for _, n := range nodes {
+		if newest = max(newest, n.lastSeen.Timeline); n.evidence > noEvidence {
+			led = max(led, n.lastSeen.Timeline)
+		}
+	}
+	if newest <= led {
+		return ""
+	}
+	return fmt.Sprintf("the primary of timeline %d, which may have joined after the backup", newest)
 }
 
 // isUnaccounted reports whether the promotion began a later timeline than that of top, and its node does not report a
@@ -186,7 +195,7 @@ func (c choice) risk() string {
 		return c.doubt
 	}
 	if c.unknown != "" {
-		parts = append(parts, c.unknown)
+		parts = append(parts, c.unknown+" (if you give it up, copy its data directory before it starts)")
 	}
 	return "the newest rows may be on " + strings.Join(parts, ", or on ")
 }

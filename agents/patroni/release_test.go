@@ -207,7 +207,7 @@ func TestReleasesTheLastPrimary(t *testing.T) {
 				t.Errorf("status has position %x, which the primary may not reach", at)
 			}
 			w.nodes["db2"] = downAs("replica", "start failed")
-			w.expect(60, "db2", "db2, the last primary")
+			w.expect(60, "db2", "db2, a primary until it lost etcd")
 			w.lead("db2", 5, dynamic)
 			if w.r.last.GivenUp != "" {
 				t.Errorf("given up: %s", w.r.last.GivenUp)
@@ -343,7 +343,7 @@ func TestWaitsForThePositionOfThePrimary(t *testing.T) {
 		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, replicaAt(4, 0x4000),
 			primaryAt(4, 0x4800), nil)
 		w.nodes["db2"] = downAs("primary", state)
-		w.expect(1, want, "db2, the last primary")
+		w.expect(1, want, "db2, a primary until it lost etcd")
 		w.expect(600, want) // the flag is for lost nodes
 		w.nodes["db2"] = demotedAt(4, 0x5000)
 		w.expect(1, "db2")
@@ -442,7 +442,7 @@ func TestGivesThePrimaryUp(t *testing.T) {
 			w.again() // the next process knows what was given up
 			w.lead("db3", 5, dynamic)
 			got := w.r.check().detail
-			if !strings.Contains(got, "the last primary (last seen at timeline 4, LSN 0/5000)") {
+			if !strings.Contains(got, "a primary until it lost etcd (last seen at timeline 4, LSN 0/5000)") {
 				t.Errorf("the report has %q", got)
 			}
 		})
@@ -952,5 +952,13 @@ func TestReleaseDropsARequestedFailover(t *testing.T) {
 	w.etcd.Put(dir+"failover", `{"member":"db1"}`, 0)
 	if w.expect(1, "db2"); w.scope().value("failover") != nil {
 		t.Error("the request is still there")
+	}
+}
+
+func TestNoFlagIsAdvisedForALeaderThatStops(t *testing.T) {
+	w := newWorld(t, agents.Options{}, downAs("primary", "stopping"), nil)
+	w.etcd.Put(dir+"leader", "db1", 7)
+	if w.expect(1, "paused", `in state "stopping"`); strings.Contains(w.r.waits, "--accept-unverified") {
+		t.Error(w.r.waits)
 	}
 }

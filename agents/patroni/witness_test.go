@@ -89,3 +89,19 @@ func TestUnknownPrimaryIsNamedFirst(t *testing.T) {
 	w.nodes["db1"] = nil
 	w.expect(1, "paused", "or on the primary of timeline 4")
 }
+
+// The same, and the replaced primary has not told the plan its timeline.
+func TestUnknownPrimaryIsNamedInPlanAndReport(t *testing.T) {
+	w := newWorld(t, agents.Options{}, downAs("primary", "stopped"), witnessAt(4, 0x5000))
+	if all := w.base.warnings(w.answers()); !strings.Contains(strings.Join(all, ""), "joined after the backup") {
+		t.Errorf("the warnings are %q", all)
+	}
+	w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), nil
+	w.expect(12, "paused", "or on the primary of timeline 4")
+	w.nodes["db1"], w.nodes["db2"] = nil, replicaAt(4, 0x5000)
+	w.again("main")
+	w.expect(12, "db2")
+	if w.lead("db2", 5, dynamic); !strings.Contains(w.r.last.GivenUp, "or on the primary of timeline 4") {
+		t.Errorf("given up: %s", w.r.last.GivenUp)
+	}
+}
