@@ -7,6 +7,32 @@ import (
 	"slices"
 )
 
+// A memory is what this process has learned about a node, and later answers may not show.
+type memory struct {
+	evidence evidence
+	lastSeen position // the furthest
+	answered bool     // since etcd opened
+	examined bool     // stopped is known
+	stopped  bool     // it had stopped before etcd was lost
+	demoted  bool     // examineDemoted has run
+	forkRead bool     // see noticeForks
+	diskRead bool     // noticeWriters has found its timeline
+}
+
+// about returns the memory of the node with this URL.
+func (r *release) about(url string) *memory {
+	if r.memories[url] == nil {
+		r.memories[url] = &memory{}
+	}
+	return r.memories[url]
+}
+
+func (m *memory) see(at position) {
+	if m.lastSeen.less(at) {
+		m.lastSeen = at
+	}
+}
+
 // contenders returns the nodes of a sample. If the operator has accepted what cannot be verified, the registration of a
 // node replaces a missing answer.
 func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
@@ -29,7 +55,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		if slices.Contains(h.Primaries, w.base) {
 			n.evidence, n.undecided = primaryData, h.Undecided
 		}
-		n.evidence, n.lastSeen = max(n.evidence, r.evidence[w.base]), r.lastSeen[w.base]
+		n.evidence, n.lastSeen = max(n.evidence, r.about(w.base).evidence), r.about(w.base).lastSeen
 		n.chosen = h.Released != "" && h.Released == n.Name && n.evidence == proven || h.Split != "" && r.givesUp
 		n.HandedOver, n.handedOver = r.base.node(w.base).HandedOver, r.handedOver[w.base]
 		nodes = append(nodes, n)
@@ -39,7 +65,8 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.scope.members)) {
 		m, _ := parseMember(s.scope.members[name].Value)
-		if _, answered := s.names[name]; answered || m.XlogLocation <= 0 || s.isSilent(name) && r.answered[baseOf(m.APIURL)] {
+		_, answered := s.names[name]
+		if answered || m.XlogLocation <= 0 || s.isSilent(name) && r.about(baseOf(m.APIURL)).answered {
 			continue // the registration of a node that has fallen silent is old
 		}
 		n := contender{label: name, err: errors.New("only its registration is known"), nodeState: nodeState{
@@ -53,8 +80,9 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 
 // notice remembers what an answer shows that later ones do not show.
 func (r *release) notice(w answer, h hold) {
-	if at := w.nodeState("").Position; at.isKnown() && r.lastSeen[w.base].less(at) {
-		r.lastSeen[w.base] = at
+	m := r.about(w.base)
+	if at := w.nodeState("").Position; at.isKnown() {
+		m.see(at)
 	}
 	gate, seen := r.base.node(w.base), noEvidence
 	switch {
@@ -69,6 +97,5 @@ func (r *release) notice(w answer, h hold) {
 	case w.hasPrimaryData():
 		seen = primaryData
 	}
-	r.evidence[w.base] = max(r.evidence[w.base], seen)
-	r.answered[w.base] = true
+	m.evidence, m.answered = max(m.evidence, seen), true
 }

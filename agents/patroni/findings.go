@@ -21,15 +21,13 @@ func (r *release) record(url string, f finding) {
 	old := r.findings[url]
 	r.findings[url] = finding{cmp.Or(f.Position, old.Position), cmp.Or(f.Fork, old.Fork), f.Promoted || old.Promoted,
 		f.HandedOver || old.HandedOver, f.Wrote || old.Wrote}
-	if r.lastSeen[url].less(f.Position) {
-		r.lastSeen[url] = f.Position
-	}
+	r.about(url).see(f.Position)
 	i := slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == url })
 	if i < 0 || !f.Promoted && !f.HandedOver {
 		return
 	}
 	gate := &r.base.Agents[i]
-	gate.Led, gate.HandedOver, r.evidence[url] = "", gate.HandedOver || f.HandedOver, primaryData
+	gate.Led, gate.HandedOver, r.about(url).evidence = "", gate.HandedOver || f.HandedOver, primaryData
 	if f.Promoted {
 		gate.Seen = 0
 	}
@@ -68,7 +66,7 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 		}
 	}
 	for _, n := range r.contenders(s, h, false) {
-		if n.evidence >= primaryData && !r.stopped[n.URL] { // the next process examines it again
+		if n.evidence >= primaryData && !r.about(n.URL).stopped { // the next process examines it again
 			h.addPrimary(n.URL)
 		}
 	}

@@ -15,25 +15,24 @@ import (
 func (r *release) noticeHandovers(ctx context.Context, s *sample, h hold) {
 	_, known := r.base.primary()
 	for _, w := range s.answers {
-		gate := r.base.node(w.base)
-		_, examined := r.stopped[w.base]
+		gate, m := r.base.node(w.base), r.about(w.base)
 		timeline, remembered := h.Stopped[w.base]
 		if earlier := r.base.Earlier; !remembered && earlier != nil {
 			timeline, remembered = earlier.Stopped[w.base]
 		}
 		switch {
-		case r.demoted[w.base], w.err != nil, w.isPrimary():
+		case m.demoted, w.err != nil, w.isPrimary():
 		case gate.mayBeDemoted() && !w.wasPrimary() && !(status{Role: gate.Role}).wasPrimary() &&
 			w.whyPrimary(gate.Seen) != "":
-			r.demoted[w.base] = true
-			if stopped := r.examineDemoted(ctx, s, h, w); !examined {
-				r.stopped[w.base] = stopped
+			m.demoted = true
+			if stopped := r.examineDemoted(ctx, s, h, w); !m.examined {
+				m.examined, m.stopped = true, stopped
 			}
-		case examined:
+		case m.examined:
 		case !known && !slices.Contains(h.Primaries, w.base) && (w.endsOwnWAL() || w.hasPrimaryData() || r.ledTimeline(w)):
-			r.stopped[w.base] = r.examineUnproven(ctx, w)
+			m.examined, m.stopped = true, r.examineUnproven(ctx, w)
 		}
-		if r.stopped[w.base] || remembered {
+		if m.stopped || remembered {
 			r.handedOver[w.base] = cmp.Or(timeline, r.handedOver[w.base], w.Timeline)
 			if gate.mayBeDemoted() && !gate.HandedOver && gate.Position.Timeline <= r.handedOver[w.base] {
 				r.record(w.base, finding{HandedOver: true})

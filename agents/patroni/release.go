@@ -24,16 +24,10 @@ type release struct {
 	dir  string
 	wait time.Duration // registerTime
 
-	evidence   map[string]evidence // by URL, what nodes have shown for a while only
-	lastSeen   map[string]position // by URL, the furthest
-	answered   map[string]bool     // by URL, the nodes that have answered since etcd opened
-	stopped    map[string]bool     // by URL, whether an examined node had stopped before etcd was lost
-	handedOver map[string]int64    // by URL, the timeline on which it had
-	demoted    map[string]bool     // by URL, whether examineDemoted has run
-	forkRead   map[string]bool     // by URL; see noticeForks
-	diskRead   map[string]bool     // by URL, whether noticeWriters has found its timeline
-	findings   map[string]finding  // by URL
-	examined   bool                // noticePromotion and noticeWriters have run
+	memories   map[string]*memory // by URL; see about
+	findings   map[string]finding // by URL
+	handedOver map[string]int64   // see hold.Stopped
+	examined   bool               // noticePromotion and noticeWriters have run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
 	givesUp bool
 
@@ -51,9 +45,7 @@ type release struct {
 
 func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 	r := &release{base: base, done: done, dir: a.dir, wait: a.registerTime, furthest: base.Furthest,
-		evidence: map[string]evidence{}, lastSeen: map[string]position{}, answered: map[string]bool{},
-		stopped: map[string]bool{}, handedOver: map[string]int64{}, forkRead: map[string]bool{},
-		demoted: map[string]bool{}, diskRead: map[string]bool{}, findings: map[string]finding{}}
+		memories: map[string]*memory{}, findings: map[string]finding{}, handedOver: map[string]int64{}}
 	if base.Holds && done.Change != nil && done.Written[a.dir+"config"] {
 		r.waits = "waits for the first answers of etcd and the nodes" // the run must not end before it has seen the hold
 	}
@@ -62,9 +54,9 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 		return base.Unused || hasPrimary && base.node(url).URL == ""
 	})
 	for _, n := range base.Agents {
-		r.lastSeen[n.URL] = n.Position
+		r.about(n.URL).lastSeen = n.Position
 		if n.Led != "" && !base.isBehind(n) {
-			r.evidence[n.URL] = proven
+			r.about(n.URL).evidence = proven
 		}
 	}
 	return r
@@ -285,7 +277,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 // mayCome reports whether a node without a position is still waited for after --accept-unverified. The flag is for lost
 // nodes, so it covers none whose Patroni has answered since the flag was given.
 func (r *release) mayCome(n contender) bool {
-	return !n.tells() && !n.isEmpty() && (r.answered[n.URL] || r.done.Later == nil && r.base.node(n.URL).URL != "")
+	return !n.tells() && !n.isEmpty() && (r.about(n.URL).answered || r.done.Later == nil && r.base.node(n.URL).URL != "")
 }
 
 // end ends the hold when the node with the leader key is a primary.

@@ -942,8 +942,9 @@ func TestTimelineThatNoNodeHasFollowed(t *testing.T) {
 func TestReplicaRestartsDuringTheHold(t *testing.T) {
 	w := newWorld(t, agents.Options{}, nil, replicaAt(3, 0x3000))
 	w.nodes["db2"] = demotedAt(3, 0x3000)
-	if w.expect(60, "paused"); w.r.evidence[w.answers()[1].base] != noEvidence {
-		t.Errorf("the replica counts as a former primary: %v", w.r.evidence)
+	w.expect(60, "paused")
+	if got := w.r.about(w.answers()[1].base).evidence; got != noEvidence {
+		t.Errorf("the replica counts as a former primary: %v", got)
 	}
 }
 

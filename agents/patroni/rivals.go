@@ -79,8 +79,8 @@ func (r *release) noticeOtherLeader(s *scope, h *hold) {
 	for i := range r.base.Agents {
 		r.base.Agents[i].Led, r.base.Agents[i].Seen = "", 0
 	}
-	for url, e := range r.evidence {
-		r.evidence[url] = min(e, primaryData)
+	for _, m := range r.memories {
+		m.evidence = min(m.evidence, primaryData)
 	}
 }
 
@@ -105,9 +105,10 @@ func (r *release) noticePromotion(ctx context.Context, s *sample, h hold) {
 func (r *release) noticeForks(ctx context.Context, s *sample, h hold) {
 	for _, w := range s.answers {
 		isEarlier := func(o answer) bool { return o.Timeline > 0 && o.Timeline < w.Timeline }
-		if !r.forkRead[w.base] && (h.Undecided || w.Timeline > r.base.Then.Timeline && r.evidence[w.base] != proven) &&
+		m := r.about(w.base)
+		if !m.forkRead && (h.Undecided || w.Timeline > r.base.Then.Timeline && m.evidence != proven) &&
 			slices.ContainsFunc(s.answers, isEarlier) && s.scope.keys["leader"] == nil {
-			r.forkRead[w.base] = true
+			m.forkRead = true
 			if fork := (position{w.Timeline, r.readNode(ctx, w).Forks[w.Timeline]}); fork.isKnown() {
 				r.record(w.base, finding{Fork: fork})
 			}
@@ -197,7 +198,7 @@ func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	unclear := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return !wasAway(w) && w.Timeline > 0 })
 	for i, n := range askAll(unclear, func(w answer) agents.PatroniNode { return r.readNode(ctx, w) }) {
 		w := unclear[i]
-		r.diskRead[w.base] = n.Timeline > 0
+		r.about(w.base).diskRead = n.Timeline > 0
 		r.recordPosition(w.base, position{Timeline: n.Timeline})
 		if known && w.base != last.URL && wasAway(w) && !n.Standby && n.Timeline >= max(1, r.furthest.Timeline) &&
 			n.Written.Unix() > last.Seen {

@@ -42,7 +42,7 @@ func (r *release) hearOthers(c choice, nodes []contender, waited time.Duration) 
 	c.proven = false
 	for _, n := range nodes {
 		switch {
-		case n.evidence == proven, n.lastSeen.Timeline > 0, r.diskRead[n.URL], n.isEmpty():
+		case n.evidence == proven, n.lastSeen.Timeline > 0, r.about(n.URL).diskRead, n.isEmpty():
 		case n.evidence == primaryData, n.err == nil && waited < 3*r.wait:
 			c.missing = append(c.missing, n)
 		}
