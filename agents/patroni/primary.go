@@ -57,7 +57,7 @@ type contender struct {
 
 func (c contender) tells() bool { return c.Position.LSN > 0 }
 
-// isEmpty reports whether the node has no database.
+// isEmpty reports whether the node shows no database. Its rows may be on a volume that is not mounted.
 func (c contender) isEmpty() bool { return c.Role == "uninitialized" }
 
 // isChanging reports whether Patroni stops or starts PostgreSQL.
@@ -83,7 +83,7 @@ func (c contender) String() string {
 	case c.err != nil:
 		return fmt.Sprintf("%s, which does not answer (%v)", text, c.err)
 	case c.isEmpty():
-		return text + ", which has no data"
+		return text + ", which has no data (if you give it up and its volume returns, copy that before Patroni sees it)"
 	case c.tells():
 		return text + ", which does not report its timeline"
 	}
@@ -125,7 +125,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 	for _, n := range nodes {
 		mayBeAhead := top.less(n.lastSeen) || n.evidence == proven && (n.lastSeen.Timeline == 0 ||
 			n.lastSeen.Timeline >= top.Timeline)
-		if !n.tells() && (mayBeAhead || !c.proven && !n.isEmpty()) ||
+		if !n.tells() && (mayBeAhead || !c.proven) ||
 			n.tells() && n.Position.Timeline == 0 && top.Timeline > 0 && (!c.proven || n.evidence == proven) {
 			c.missing = append(c.missing, n)
 		}

@@ -162,7 +162,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
 		for _, n := range nodes {
 			switch {
-			case n.tells(), n.lastSeen.isKnown() && n.evidence == noEvidence, n.isEmpty(), n.label == h.Replaced:
+			case n.tells(), n.lastSeen.isKnown() && n.evidence == noEvidence, n.label == h.Replaced:
 			case s.at.Sub(r.done.HealthyAt) < r.wait:
 				return nil, "waits a moment for the position of " + n.label
 			case n.err != nil && (hasLed || h.Split != ""):
@@ -170,7 +170,9 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
 			case !r.givesUp || r.mayCome(n):
 				start := "Start Patroni there"
-				if n.err == nil {
+				if n.isEmpty() {
+					start = mountVolume
+				} else if n.err == nil {
 					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + printed.Command(n.label) + "`"
 				}
 				return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. %s. Or give up the rows "+
@@ -194,7 +196,7 @@ func (r *release) findSeen(nodes []contender, released contender) (urls []string
 		silent := !n.tells() && !n.lastSeen.isKnown() && !r.base.excludes(n.URL)
 		follows := n.lastSeen.Timeline >= released.Position.Timeline && !silent &&
 			(n.evidence != primaryData || n.URL == released.URL)
-		if follows || n.isEmpty() || !silent && n.evidence == noEvidence {
+		if follows || !silent && n.evidence == noEvidence {
 			urls = append(urls, n.URL)
 		}
 	}
@@ -216,7 +218,7 @@ func (r *release) describePause() string {
 // admit lets the last primary be promoted. Until that node is known, it lets PostgreSQL start where it is down.
 func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
 	c, waited := choose(nodes, r.base.Then), s.at.Sub(r.done.HealthyAt)
-	if h.Released == "" {
+	if h.Released == "" || h.GivenUp != "" {
 		c = r.hearOthers(c, nodes, waited)
 	}
 	if c.best != nil && r.furthest.less(c.best.Position) {
@@ -240,6 +242,8 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
 	} else if len(c.missing)+len(s.silent()) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
+	} else if slices.ContainsFunc(c.missing, contender.isEmpty) {
+		start = mountVolume + ". " + start
 	}
 	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
 		"rows that only a lost one has", h.GivenUp, start, s.scope.word())

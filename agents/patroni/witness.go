@@ -34,7 +34,7 @@ func (b baseline) mayMissSuccessor() bool {
 
 // hearOthers returns a choice in which a primary without a witness is not released at once: a successor gets the time
 // to register, and a node whose timeline neither an answer nor a disk has shown gets the time to start. A replica must
-// not keep the database down, so only the wait for a former primary has no end.
+// not keep the database down, so the wait has an end, except for a former primary and a node whose data has vanished.
 func (r *release) hearOthers(c choice, nodes []contender, waited time.Duration) choice {
 	if !c.proven || len(nodes) == 1 || r.base.hasWitness() {
 		return c
@@ -42,8 +42,9 @@ func (r *release) hearOthers(c choice, nodes []contender, waited time.Duration) 
 	c.proven = false
 	for _, n := range nodes {
 		switch {
-		case n.evidence == proven, n.lastSeen.Timeline > 0, r.about(n.URL).diskRead, n.isEmpty():
-		case n.evidence == primaryData, n.err == nil && waited < 3*r.wait:
+		case n.evidence == proven, n.lastSeen.Timeline > 0, r.about(n.URL).diskRead:
+		case n.isEmpty() && r.base.excludes(n.URL): // it was being cloned when etcd was lost
+		case n.evidence == primaryData, n.isEmpty(), n.err == nil && waited < 3*r.wait:
 			c.missing = append(c.missing, n)
 		}
 	}

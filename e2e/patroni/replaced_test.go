@@ -1,6 +1,8 @@
 package patroni
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"sync"
 	"syscall"
@@ -154,6 +156,34 @@ func TestSuccessorHangsAfterItsDemotion(t *testing.T) {
 	}
 	a.kill()
 	b.signal(syscall.SIGCONT, isPatroni)
+	l.requorum("restore", "dcs", "--yes", "--accept-unverified", "main")
+	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
+		t.Error("b was rewound")
+	}
+}
+
+// The power fails after a failover, and the successor returns without its volume.
+func TestSuccessorWithoutItsVolume(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l, a, b := replacedPrimary(t)
+	restart := func(from, to string) {
+		b.kill()
+		if err := errors.Join(os.RemoveAll(to), os.Rename(from, to)); err != nil {
+			t.Fatal(err)
+		}
+		b.start()
+	}
+	a.kill()
+	a.start()
+	volume := b.dataDir() + ".volume"
+	restart(b.dataDir(), volume)
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "40s").Exits(t, command.ExitAgents, "which has no data")
+	if a.leads() {
+		t.Fatal("a was released")
+	}
+	a.kill()
+	restart(volume, b.dataDir())
 	l.requorum("restore", "dcs", "--yes", "--accept-unverified", "main")
 	if l.accounted("b"); b.lacks([]int64{0}) > 0 {
 		t.Error("b was rewound")
