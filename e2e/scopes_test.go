@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"os/signal"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,6 +155,9 @@ func TestExpiredScopeStaysHeld(t *testing.T) {
 	}
 
 	// A closed terminal ends a run in order.
+	if signal.Ignored(syscall.SIGHUP) { // under nohup; a child inherits that, but not a handler
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	waits := s.start("restore", "dcs", "--yes")
 	waits.WaitStage(t, "prove")
 	waits.Signal(t, syscall.SIGHUP)
