@@ -12,9 +12,6 @@ import (
 // noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key is reserved.
 const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that patronictl shows is not real"
 
-// mountVolume is the advice for a node without data. A paused Patroni does not notice data that appears.
-const mountVolume = "If a volume is not mounted, stop Patroni there, mount it, and start Patroni"
-
 // adviseCopy returns the advice for nodes that may have rows which the primary lacks, or "" without nodes.
 func adviseCopy(nodes []string) string {
 	if len(nodes) == 0 {

@@ -57,6 +57,7 @@ func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contende
 		}
 		n.evidence, n.lastSeen = max(n.evidence, r.about(w.base).evidence), r.about(w.base).lastSeen
 		n.chosen = h.Released != "" && h.Released == n.Name && n.evidence == proven || h.Split != "" && r.givesUp
+		n.volume = r.findings[w.base].Volume
 		n.HandedOver, n.handedOver = r.base.node(w.base).HandedOver, r.handedOver[w.base]
 		nodes = append(nodes, n)
 	}

@@ -14,13 +14,14 @@ type finding struct {
 	Promoted   bool     `json:"promoted,omitempty"`    // see noticePromotion
 	HandedOver bool     `json:"handed_over,omitempty"` // see noticeHandovers
 	Wrote      bool     `json:"wrote,omitempty"`       // see noticeWriters
+	Volume     volume   `json:"volume,omitempty"`      // see noticeVolumes
 }
 
 // record adds to the findings about a node, and withdraws a proof that they contradict.
 func (r *release) record(url string, f finding) {
 	old := r.findings[url]
 	r.findings[url] = finding{cmp.Or(f.Position, old.Position), cmp.Or(f.Fork, old.Fork), f.Promoted || old.Promoted,
-		f.HandedOver || old.HandedOver, f.Wrote || old.Wrote}
+		f.HandedOver || old.HandedOver, f.Wrote || old.Wrote, cmp.Or(f.Volume, old.Volume)}
 	r.about(url).see(f.Position)
 	i := slices.IndexFunc(r.base.Agents, func(n nodeState) bool { return n.URL == url })
 	if i < 0 || !f.Promoted && !f.HandedOver {
@@ -59,6 +60,7 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)
 	r.noticeForks(ctx, s, h)
+	r.noticeVolumes(s, h)
 	r.examined = true
 	for _, w := range s.answers {
 		if w.err == nil {

@@ -53,12 +53,10 @@ type contender struct {
 	undecided  bool   // an earlier hold has found the data of a primary on it, and has released no node
 	handedOver int64  // the timeline on which it had stopped before etcd was lost, or 0
 	fork       uint64 // the LSN at which its timeline has begun, or 0
+	volume     volume
 }
 
 func (c contender) tells() bool { return c.Position.LSN > 0 }
-
-// isEmpty reports whether the node shows no database. Its rows may be on a volume that is not mounted.
-func (c contender) isEmpty() bool { return c.Role == "uninitialized" }
 
 // isChanging reports whether Patroni stops or starts PostgreSQL.
 func (c contender) isChanging() bool {
@@ -83,8 +81,10 @@ func (c contender) String() string {
 	case c.err != nil:
 		return fmt.Sprintf("%s, which does not answer (%v)", text, c.err)
 	case c.isEmpty():
-		return text + ", which has no data (if you give it up and its volume returns, copy that before Patroni sees it)"
-	case c.tells():
+		return text + ", which has no data" + copyVolume
+	case c.volume == volumeGone:
+		return text + ", which had no data, and may be a clone by now" + copyVolume
+	case c.tells() && c.Position.Timeline == 0:
 		return text + ", which does not report its timeline"
 	}
 	return fmt.Sprintf("%s, whose PostgreSQL is in state %q", text, c.State)
@@ -125,7 +125,7 @@ func choose(nodes []contender, then promotion) (c choice) {
 	for _, n := range nodes {
 		mayBeAhead := top.less(n.lastSeen) || n.evidence == proven && (n.lastSeen.Timeline == 0 ||
 			n.lastSeen.Timeline >= top.Timeline)
-		if !n.tells() && (mayBeAhead || !c.proven) ||
+		if (!n.tells() || n.hasVanished()) && (mayBeAhead || !c.proven) ||
 			n.tells() && n.Position.Timeline == 0 && top.Timeline > 0 && (!c.proven || n.evidence == proven) {
 			c.missing = append(c.missing, n)
 		}

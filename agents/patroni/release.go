@@ -162,15 +162,15 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 		hasLed := r.base.Then == promotion{Timeline: primary.Position.Timeline, Leader: primary.Name}
 		for _, n := range nodes {
 			switch {
-			case n.tells(), n.lastSeen.isKnown() && n.evidence == noEvidence, n.label == h.Replaced:
+			case !n.hasVanished() && (n.tells() || n.lastSeen.isKnown() && n.evidence == noEvidence), n.label == h.Replaced:
 			case s.at.Sub(r.done.HealthyAt) < r.wait:
 				return nil, "waits a moment for the position of " + n.label
-			case n.err != nil && (hasLed || h.Split != ""):
+			case n.err != nil && (hasLed && !n.hasVanished() || h.Split != ""):
 			case n.err == nil && n.evidence >= primaryData: // a start would make it a second primary
 				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
 			case !r.givesUp || r.mayCome(n):
 				start := "Start Patroni there"
-				if n.isEmpty() {
+				if n.volume == volumeGone {
 					start = mountVolume
 				} else if n.err == nil {
 					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + printed.Command(n.label) + "`"
@@ -242,7 +242,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
 	} else if len(c.missing)+len(s.silent()) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
-	} else if slices.ContainsFunc(c.missing, contender.isEmpty) {
+	} else if slices.ContainsFunc(c.missing, func(n contender) bool { return n.volume == volumeGone }) {
 		start = mountVolume + ". " + start
 	}
 	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
@@ -267,8 +267,10 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	if h.Mode != nil && slices.ContainsFunc(c.missing, contender.isDown) {
 		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
 	}
-	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
-	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
+	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start. It also
+	// keeps Patroni from filling an empty node.
+	needsPause := func(n contender) bool { return n.err != nil && waited < r.wait || n.volume == volumeGone && !r.givesUp }
+	early := slices.ContainsFunc(c.missing, needsPause) &&
 		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
 	if !regrets && (h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
 		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging)) {

@@ -44,3 +44,47 @@ func TestEmptyReplicaNeedsNoFlag(t *testing.T) {
 		}
 	})
 }
+
+// The operator follows the advice. Nothing that db2 answers meanwhile lets the old primary pass.
+func TestVolumeIsMountedDuringTheHold(t *testing.T) {
+	for name, test := range map[string]struct{ atPlan, later *status }{
+		"the old primary looks last": {demotedAt(3, 0x4000), demotedAt(3, 0x4000)},
+		"the old primary still runs": {nil, primaryAt(3, 0x4000)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, agents.Options{}, test.atPlan, nil)
+			w.nodes["db1"] = test.later
+			for i, state := range []*status{withoutData(), nil, downAs("replica", "stopped"), demotedAt(4, 0x5000)} {
+				w.nodes["db2"] = state
+				if w.pass(60); string(w.scope().reserved.Value) == "db1" {
+					t.Fatalf("db1 is released at step %d", i)
+				}
+				w.again()
+			}
+		})
+	}
+}
+
+func TestVolumeReturnsAfterAPowerFailure(t *testing.T) {
+	t.Run("that of a replica, in the pause", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, nil, nil)
+		w.nodes["db1"], w.nodes["db2"] = downAs("primary", "stopped"), withoutData()
+		w.expect(60, "paused", "mount it")
+		w.nodes["db2"] = downAs("replica", "stopped")
+		w.expect(1, "starting")
+		w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), replicaAt(3, 0x3000)
+		w.expect(1, "db1")
+	})
+	t.Run("that of the primary, after a clone", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, nil, nil)
+		w.nodes["db2"] = downAs("replica", "stopped")
+		w.expect(11, "starting")
+		w.nodes["db1"], w.nodes["db2"] = withoutData(), replicaAt(3, 0x3000)
+		w.pass(1)
+		w.again()
+		w.nodes["db1"] = replicaAt(3, 0x3000)
+		w.expect(60, "starting", "may be a clone", "mount it")
+		w.nodes["db1"] = replicaAt(3, 0x4000)
+		w.expect(2, "db1")
+	})
+}
