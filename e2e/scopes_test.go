@@ -196,3 +196,18 @@ func TestHoldOutlivesALostMember(t *testing.T) {
 		t.Error("the scope is still held")
 	}
 }
+
+// A pasted command must not give rows up for which the last call was waiting.
+func TestNextCommandHasNoWithdrawnFlag(t *testing.T) {
+	t.Parallel()
+	s, nodes := siteWithScopes(t, 1, 1, 0)
+	nodes[0].on.Store(false)
+	s.lose()
+	const flagged = "restore dcs --accept-unverified db0"
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "1s", "--accept-unverified", "db0").
+		Exits(t, command.ExitAgents, flagged)
+	r := s.run("restore", "dcs", "--yes", "--agent-deadline", "1s")
+	if r.Exits(t, command.ExitAgents, "continues from here"); strings.Contains(r.Stderr, flagged) {
+		t.Errorf("the flag is back:\n%s", r)
+	}
+}

@@ -76,7 +76,7 @@ func (r *restoration) repeatFlags() []string {
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)
-	add("--accept-unverified", a.AcceptUnverified...)
+	add("--accept-unverified", r.AgentOptions.AcceptUnverified...) // it gives rows up, so it counts for one call
 	return flags
 }
 

@@ -81,7 +81,7 @@ func (c contender) String() string {
 	case c.err != nil:
 		return fmt.Sprintf("%s, which does not answer (%v)", text, c.err)
 	case c.isEmpty():
-		return text + ", which has no data" + copyVolume
+		return text + ", which answered without data" + copyVolume
 	case c.volume == volumeGone:
 		return text + ", which had no data, and may be a clone by now" + copyVolume
 	case c.tells() && c.Position.Timeline == 0:

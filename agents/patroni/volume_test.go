@@ -19,12 +19,12 @@ func TestSuccessorWithoutItsVolume(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, agents.Options{}, test.atPlan, nil)
 			w.nodes["db1"], w.nodes["db2"] = test.later, withoutData()
-			w.expect(600, "paused", "db2, which has no data", "mount it", "--accept-unverified")
+			w.expect(600, "paused", "db2, which answered without data", "mount it", "--accept-unverified")
 			w.again("main")
 			if w.pass(11); string(w.scope().reserved.Value) != "db1" {
 				t.Fatalf("the flag has not released db1: %s", w.r.waits)
 			}
-			if w.lead("db1", 4, dynamic); !strings.Contains(w.r.last.GivenUp, "db2, which has no data") {
+			if w.lead("db1", 4, dynamic); !strings.Contains(w.r.last.GivenUp, "db2, which answered without data") {
 				t.Errorf("given up: %q", w.r.last.GivenUp)
 			}
 		})

@@ -178,7 +178,7 @@ func TestSuccessorWithoutItsVolume(t *testing.T) {
 	a.start()
 	volume := b.dataDir() + ".volume"
 	restart(b.dataDir(), volume)
-	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "40s").Exits(t, command.ExitAgents, "which has no data")
+	l.requorum("restore", "dcs", "--yes", "--agent-deadline", "40s").Exits(t, command.ExitAgents, "without data")
 	if a.leads() {
 		t.Fatal("a was released")
 	}
