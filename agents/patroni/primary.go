@@ -68,6 +68,9 @@ func (c contender) isDown() bool {
 	return c.err == nil && !c.tells() && !c.isEmpty() && !c.isChanging() && c.State != "running" && c.State != "unknown"
 }
 
+// mustStart reports whether the node is the last primary, and only the pause keeps it down.
+func (c contender) mustStart() bool { return c.evidence == proven && c.isDown() }
+
 // String describes a node that does not report its position.
 func (c contender) String() string {
 	text := c.label
@@ -82,7 +85,7 @@ func (c contender) String() string {
 		return fmt.Sprintf("%s, which does not answer (%v)", text, c.err)
 	case c.isEmpty():
 		return text + ", which answered without data" + copyVolume
-	case c.volume == volumeGone:
+	case c.isGone():
 		return text + ", which had no data, and may be a clone by now" + copyVolume
 	case c.tells() && c.Position.Timeline == 0:
 		return text + ", which does not report its timeline"

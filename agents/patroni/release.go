@@ -170,7 +170,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
 			case !r.givesUp || r.mayCome(n):
 				start := "Start Patroni there"
-				if n.volume == volumeGone {
+				if n.isGone() {
 					start = mountVolume
 				} else if n.err == nil {
 					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + printed.Command(n.label) + "`"
@@ -227,6 +227,11 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	// A release that has given rows up is withdrawn if another node may be the better one by now.
 	isOther := func(n contender) bool { return n.err == nil && n.Name != h.Released }
 	regrets := h.GivenUp != "" && (c.best != nil && isOther(*c.best) || slices.ContainsFunc(c.missing, isOther))
+	awaitsVolume := !r.givesUp && h.Mode == nil && s.mayClone(c.missing) &&
+		!slices.ContainsFunc(nodes, contender.mustStart)
+	if awaitsVolume { // the pause keeps the others down, and nobody should start them by hand
+		c.missing = slices.DeleteFunc(c.missing, func(n contender) bool { return n.isDown() && !n.isGone() })
+	}
 	h.GivenUp = c.risk()
 	switch {
 	case h.GivenUp == "" && c.proven,
@@ -242,7 +247,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
 	} else if len(c.missing)+len(s.silent()) == 0 {
 		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
-	} else if slices.ContainsFunc(c.missing, func(n contender) bool { return n.volume == volumeGone }) {
+	} else if slices.ContainsFunc(c.missing, contender.isGone) {
 		start = mountVolume + ". " + start
 	}
 	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
@@ -267,12 +272,10 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	if h.Mode != nil && slices.ContainsFunc(c.missing, contender.isDown) {
 		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
 	}
-	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start. It also
-	// keeps Patroni from filling an empty node.
-	needsPause := func(n contender) bool { return n.err != nil && waited < r.wait || n.volume == volumeGone && !r.givesUp }
-	early := slices.ContainsFunc(c.missing, needsPause) &&
-		!slices.ContainsFunc(nodes, func(n contender) bool { return n.evidence == proven && n.isDown() })
-	if !regrets && (h.Mode != nil || early || !slices.ContainsFunc(nodes, contender.isDown) ||
+	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
+	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
+		!slices.ContainsFunc(nodes, contender.mustStart)
+	if !regrets && (h.Mode != nil || early || awaitsVolume || !slices.ContainsFunc(nodes, contender.isDown) ||
 		waited < r.wait && slices.ContainsFunc(nodes, contender.isChanging)) {
 		return nil, waits
 	}

@@ -22,8 +22,17 @@ const copyVolume = " (if you give it up and its volume returns, copy that before
 // isEmpty reports whether the node shows no database.
 func (n nodeState) isEmpty() bool { return n.Role == "uninitialized" }
 
+func (c contender) isGone() bool { return c.volume == volumeGone }
+
 // hasVanished reports whether the node has been empty, and its own position is still unknown.
-func (c contender) hasVanished() bool { return c.volume == volumeGone || c.volume == volumeBack }
+func (c contender) hasVanished() bool { return c.isGone() || c.volume == volumeBack }
+
+// mayClone reports whether Patroni could fill a missing node without the pause. A silent one may return empty while no
+// process watches.
+func (s *sample) mayClone(missing []contender) bool {
+	hasSource := slices.ContainsFunc(s.answers, func(w answer) bool { return w.Tags.isOn("clonefrom") })
+	return slices.ContainsFunc(missing, func(n contender) bool { return n.isGone() || n.err != nil && hasSource })
+}
 
 // noticeVolumes follows the nodes that have been empty. Patroni clones no node in a pause, and a clone neither has the
 // data directory of a primary nor is ahead of its source.

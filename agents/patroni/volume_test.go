@@ -75,6 +75,16 @@ func TestVolumeReturnsAfterAPowerFailure(t *testing.T) {
 		w.nodes["db1"], w.nodes["db2"] = demotedAt(3, 0x4000), replicaAt(3, 0x3000)
 		w.expect(1, "db1")
 	})
+	t.Run("a silent node could be cloned unseen", func(t *testing.T) {
+		w := newWorld(t, agents.Options{}, nil, nil)
+		w.nodes["db2"] = downAs("replica", "stopped")
+		w.nodes["db2"].Tags = tags{"clonefrom": true}
+		if w.expect(600, "paused", "db1"); strings.Contains(w.r.waits, "db2") {
+			t.Errorf("it invites a start by hand: %s", w.r.waits)
+		}
+		w.again("main")
+		w.expect(11, "starting")
+	})
 	t.Run("that of the primary, after a clone", func(t *testing.T) {
 		w := newWorld(t, agents.Options{}, nil, nil)
 		w.nodes["db2"] = downAs("replica", "stopped")
