@@ -229,7 +229,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	regrets := h.GivenUp != "" && (c.best != nil && isOther(*c.best) || slices.ContainsFunc(c.missing, isOther))
 	awaitsVolume := !r.givesUp && h.Mode == nil && s.mayClone(c.missing) &&
 		!slices.ContainsFunc(nodes, contender.mustStart)
-	if awaitsVolume { // the pause keeps the others down, and nobody should start them by hand
+	if awaitsVolume { // the pause keeps the others down, and no one should start them by hand
 		c.missing = slices.DeleteFunc(c.missing, func(n contender) bool { return n.isDown() && !n.isGone() })
 	}
 	h.GivenUp = c.risk()
