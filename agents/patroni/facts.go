@@ -90,7 +90,7 @@ func (s *scope) recallMembers(where agents.Known) bool {
 	observed, complete := where.Recent()
 	for _, data := range observed {
 		var f Facts
-		if json.Unmarshal(data, &f) != nil || s.isInUse() {
+		if json.Unmarshal(data, &f) != nil || s.hasNodes() {
 			continue
 		}
 		for _, m := range f.Members {
@@ -98,8 +98,7 @@ func (s *scope) recallMembers(where agents.Known) bool {
 			s.members[m.Name] = &mvccpb.KeyValue{Value: value}
 		}
 	}
-	h, held := holdOf(s.value("config")) // an earlier restore has waited for its nodes
-	return s.isInUse() || held && !h.Unused || !complete && s.systemID() != ""
+	return s.isInUse() || !complete && s.systemID() != ""
 }
 
 func (s syncState) standbys() []string {

@@ -228,7 +228,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
-		mayBeUsed := s.isInUse() || s.recallMembers(where)
+		mayBeUsed := s.hasNodes() || s.recallMembers(where)
 		known, answers, leader = a.findNodes(ctx, s)
 		known.Unused = !mayBeUsed && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })
 	}

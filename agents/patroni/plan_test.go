@@ -119,6 +119,8 @@ func TestPlan(t *testing.T) {
 		{name: "backup-during-a-hold", opt: agents.Options{AcceptUnverified: []string{"main"}},
 			kv: base().Put(dir+"status", `{"optime":4611686018427387904}`, 0).Put(dir+"sync", named, 0).Put(dir+"config",
 				`{"ttl":30,"synchronous_mode":true,"requorum_hold":{"synchronous_mode":null,"optime":7}}`, 0)},
+		{name: "backup-of-a-hold-without-members", kv: agentstest.NewBackup().Put(dir+"initialize", sysID, 0).
+			Put(dir+"config", `{"ttl":30,"loop_wait":10,"pause":true,"requorum_hold":{"pauses":true}}`, 0)},
 		{name: "many-scopes", kv: running(base(), "/service/other/", 11).Put("/service/old/config", synchronous, 0).
 			Put("/service/old/initialize", sysID, 0).Put("/service/old/sync", named, 0)},
 		{name: "a-configured-scope-beside-another",

@@ -157,8 +157,14 @@ func (t *scopeEdits) decideSync() {
 	}
 }
 
-// isInUse reports whether a member or a leader was registered when the backup was taken.
-func (s *scope) isInUse() bool { return len(s.members) > 0 || s.keys["leader"] != nil }
+// hasNodes reports whether a member or a leader was registered when the backup was taken.
+func (s *scope) hasNodes() bool { return len(s.members) > 0 || s.keys["leader"] != nil }
+
+// isInUse reports whether the scope had nodes, or an earlier restore was waiting for them.
+func (s *scope) isInUse() bool {
+	h, held := holdOf(s.value("config"))
+	return s.hasNodes() || held && !h.Unused
+}
 
 // configuration returns the entry that configures the scope.
 func (s *scope) configuration() string {
