@@ -67,6 +67,42 @@ func (h hold) adviseSplit(s *scope) string {
 		h.Split, h.Replaced, s.word())
 }
 
+// adviseMissing returns why no node is released yet, and what to do.
+func (r *release) adviseMissing(s *sample, h hold, c choice) string {
+	risk := c.risk()
+	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
+	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
+		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
+	} else if len(c.missing)+len(s.silent()) == 0 {
+		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
+	} else if slices.ContainsFunc(c.missing, contender.isGone) {
+		start = mountVolume + ". " + start
+	}
+	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
+		"rows that only a lost one has", risk, start, s.scope.word())
+	switch later := r.done.Later; {
+	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
+		waits = risk + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
+			"wal_sender_timeout"
+	case c.barred && (r.givesUp || len(c.missing) == 0):
+		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
+	case len(s.scope.members) == 0 && !s.isAnswered():
+		waits = risk + ". Start the nodes, or correct their addresses in rest. If all are gone for good, continue " +
+			"with --accept-unverified " + s.scope.word() + ", which then ends the hold, and leaves the scope paused"
+	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
+		waits = risk + ". No node that answers has data, so none can be promoted"
+	case r.givesUp:
+		waits = risk + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
+			"the restore again with --accept-unverified " + s.scope.word()
+	case later != nil && len(later.AcceptUnverified) > 0:
+		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
+	}
+	if h.Mode != nil && slices.ContainsFunc(c.missing, contender.isDown) {
+		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
+	}
+	return waits
+}
+
 // next returns what to do about a verdict, or "" if it is OK or contains the advice.
 func (p *proof) next(v agents.Verdict) string {
 	if v.OK || p.now == nil || v.Unfinished != "" {

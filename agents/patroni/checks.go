@@ -207,7 +207,7 @@ func (p *proof) checkStreaming(s *sample) result {
 			wrong.follows = true
 		case states[name] == "":
 			wrong.add("nobody streams to %s (if that lasts, copy its data directory before any reinit: it may have rows "+
-				"that the primary lacks)", name)
+				"that the primary lacks, or only a recovery_min_apply_delay)", name)
 		case states[name] != "streaming":
 			wrong.add("%s is in state %s", name, states[name])
 		case w.Patroni.Version != "" && !isVersionBelow(w.Patroni.Version, 4) && w.ReplicationState != "streaming":

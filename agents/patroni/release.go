@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -238,40 +237,12 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		c.best != nil && waited >= r.wait &&
 			(h.GivenUp == "" || r.givesUp && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
-		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label
+		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label +
+			" (if that lasts, see its log there)"
 	case h.GivenUp == "":
 		return nil, "waits a moment for nodes that have not registered"
 	}
-	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
-	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
-		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
-	} else if len(c.missing)+len(s.silent()) == 0 {
-		start = "All known nodes answer. If the scope has another one, start it. If it has none, or that is lost"
-	} else if slices.ContainsFunc(c.missing, contender.isGone) {
-		start = mountVolume + ". " + start
-	}
-	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
-		"rows that only a lost one has", h.GivenUp, start, s.scope.word())
-	switch later := r.done.Later; {
-	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
-		waits = h.GivenUp + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
-			"wal_sender_timeout"
-	case c.barred && (r.givesUp || len(c.missing) == 0):
-		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
-	case len(s.scope.members) == 0 && !s.isAnswered():
-		waits = h.GivenUp + ". Start the nodes, or correct their addresses in rest. If all are gone for good, continue " +
-			"with --accept-unverified " + s.scope.word() + ", which then ends the hold, and leaves the scope paused"
-	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
-		waits = h.GivenUp + ". No node that answers has data, so none can be promoted"
-	case r.givesUp:
-		waits = h.GivenUp + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
-			"the restore again with --accept-unverified " + s.scope.word()
-	case later != nil && len(later.AcceptUnverified) > 0:
-		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
-	}
-	if h.Mode != nil && slices.ContainsFunc(c.missing, contender.isDown) {
-		waits += ". If PostgreSQL's log blames an older setting, such as wal_level: `patronictl edit-config`"
-	}
+	waits := r.adviseMissing(s, h, c)
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
 	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
 		!slices.ContainsFunc(nodes, contender.mustStart)
