@@ -197,6 +197,32 @@ func TestHoldOutlivesALostMember(t *testing.T) {
 	}
 }
 
+// An older configuration could not release the scope, so it must neither end the run nor replace it.
+func TestHoldNeedsItsScopeConfigured(t *testing.T) {
+	t.Parallel()
+	s, nodes := siteWithScopes(t, 1, 1, 0)
+	nodes[0].on.Store(false)
+	s.lose()
+	s.run("restore", "dcs", "--yes", "--agent-deadline", "1s").Exits(t, command.ExitAgents)
+	r := s.run("rollback", "dcs", "--yes")
+	if r.Exits(t, command.ExitNothing, "still holds its agents"); strings.Contains(r.Stderr, "file:FILE") {
+		t.Errorf("the last command does not end the hold:\n%s", r)
+	}
+	complete := s.cluster
+	s.cluster = ""
+	s.configure()
+	for _, line := range []string{"restore dcs", "restore dcs --from store --replace-healthy dcs", "rollback dcs"} {
+		s.run(strings.Fields(line+" --yes")...).Exits(t, command.ExitError, "holds patroni /service/db0")
+	}
+	s.cluster = complete
+	s.configure()
+	nodes[0].on.Store(true)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
+	if s.heldScopes() > 0 {
+		t.Error("the scope is still held")
+	}
+}
+
 // A pasted command must not give rows up for which the last call was waiting.
 func TestNextCommandHasNoWithdrawnFlag(t *testing.T) {
 	t.Parallel()

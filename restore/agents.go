@@ -343,6 +343,26 @@ func (p *Plan) holdsAgents() bool {
 	return slices.ContainsFunc(p.Edits, func(e EditNote) bool { return e.Action == "write" })
 }
 
+// checkHeldAgents returns an error if an unfinished run holds agents that are no longer configured. No command may
+// continue or replace it then: the hold would be lost, or stay for ever. Putting its dirs back needs no agent.
+func (r *restoration) checkHeldAgents(plan *Plan) error {
+	missing := map[string]bool{}
+	for _, e := range plan.Edits {
+		if e.Action == "write" && len(plan.Gate[e.Agent].Data) > 0 {
+			missing[e.Agent] = true
+		}
+	}
+	for _, c := range r.agentsOf(plan) {
+		delete(missing, c.Name)
+	}
+	if len(missing) == 0 || !plan.mayHold() {
+		return nil
+	}
+	return fmt.Errorf("run %s is unfinished and holds %s, which this configuration lacks. Nothing was changed: add that "+
+		"to the agents of cluster %s again, and repeat the command", plan.Run,
+		nameSome(slices.Sorted(maps.Keys(missing))), r.Cluster)
+}
+
 // needsNewHold reports whether continuing the run would start members whose data may no longer hold the agents. Their
 // release begins after the proof. Only a new plan writes a new hold.
 func (p *Plan) needsNewHold(states map[string]State) bool {

@@ -49,7 +49,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	case plan.reverts():
 		return r.revertDirs(ctx, plan, begun, !last.Ended)
 	case !last.Ended && plan.Kind == PlanRollback && run == "":
-		if err := r.adopt(plan); err != nil {
+		if err := errors.Join(r.adopt(plan), r.checkHeldAgents(&plan)); err != nil {
 			return Report{}, err
 		}
 		if err := r.refuseOutdatedRollback(ctx, &plan); err != nil {
@@ -243,14 +243,14 @@ func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool
 
 // restoreOldDirs rolls a started run back by a restore from the old data dirs.
 func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bool, begun time.Time) (Report, error) {
+	if err := r.checkHeldAgents(&of); err != nil && unfinished {
+		return Report{}, err
+	}
 	plan, err := r.newPlan(PlanRollback)
 	if err != nil {
 		return Report{}, err
 	}
 	plan.Of, plan.Request.From, plan.Lost = of.Run, "before:"+of.Run, of.Lost
-	fail := func(err error) (Report, error) {
-		return Report{}, errors.Join(err, r.removeSpool(plan.Run))
-	}
 	p, err := r.planOn(ctx, &plan, func(_ *storedHistory, o *observation) (*databaseSource, error) {
 		var err error
 		if plan.Discards, err = r.countDiscards(ctx, of, o); err != nil {
@@ -266,8 +266,12 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		src.keptRevision = of.keptRevision()
 		return src, r.refuseDiscard(plan.Discards, of)
 	})
+	if errors.Is(err, ErrNothingToRestore) && unfinished && of.mayHold() {
+		err = &Stopped{Run: of.Run, Step: StepAgents, Err: err,
+			Next: []string{r.resumeCommand(of) + "  (continues the run, which still holds its agents)"}}
+	}
 	if err != nil {
-		return fail(err)
+		return Report{}, errors.Join(err, r.removeSpool(plan.Run))
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, prepared: p}
 	if unfinished {

@@ -57,6 +57,9 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	if plan.Format > capturedFormat || plan.Abandoned {
 		return nil, nil
 	}
+	if err := r.checkHeldAgents(&plan); err != nil {
+		return nil, err
+	}
 	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
 	if err != nil || len(errs) > 0 {
 		return nil, err

@@ -132,7 +132,6 @@ func adviceIn(err error) string {
 
 // adviceFor returns advice that needs the command line, which the error itself does not know.
 func adviceFor(err error) string {
-	var stopped *restore.Stopped // its text has the advice
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, errReported), errors.Is(err, restore.ErrNothingToRollBack):
 		return ""
@@ -141,7 +140,9 @@ func adviceFor(err error) string {
 	case errors.Is(err, seal.ErrCannotDecrypt):
 		return "give the key that fits as identity_file in the configuration; commands that only read also take " +
 			"--identity-file FILE"
-	case errors.Is(err, restore.ErrAgents) && !errors.As(err, &stopped):
+	case errors.As(err, new(*restore.Stopped)): // its text has the advice
+		return ""
+	case errors.Is(err, restore.ErrAgents):
 		return "Do not restore again. Repair what is marked NO, and then: requorum check CLUSTER"
 	case errors.Is(err, restore.ErrPartly):
 		return "To see what is left to do: requorum check CLUSTER"
