@@ -273,8 +273,9 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	var since time.Time
 	if len(a.rest) > 0 { // history never forgets a node, so rest is the only way to declare it removed
 		since = time.Now().Add(-24 * time.Hour)
+	} else {
+		a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	}
-	a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Values(s.registered()))})
 	var wait sync.WaitGroup
 	var now scopeInfo
 	wait.Go(func() { now = a.askScopeInfo(ctx) })

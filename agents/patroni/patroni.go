@@ -54,7 +54,8 @@ type Scope struct {
 	client *client
 
 	registerTime time.Duration
-	hurried      []string // URLs of nodes that get little time to answer
+	hurried      []string          // URLs of nodes that get little time to answer
+	names        map[string]string // of the nodes that the plan knows, by URL
 }
 
 var (
@@ -108,19 +109,19 @@ func (s *scope) registered() map[string]string {
 	return found
 }
 
-// withAgentsOf returns an agent that also asks the agents of a baseline. If the configuration names agents, only those
-// are added that joined later. If the last primary is known, the missing replicas are hurried, so that a machine
+// withAgentsOf returns an agent that also asks the agents of a baseline. The configuration can correct their addresses,
+// but a shorter one removes no node. If the last primary is known, the missing replicas are hurried, so that a machine
 // that is switched off does not delay it.
 func (a *Scope) withAgentsOf(known baseline, missing ...string) *Scope {
 	urls := known.Asked
-	if len(a.rest) > 0 {
+	if len(a.rest)+len(known.Joined) >= len(known.Asked) {
 		urls = nil
 		for _, n := range known.Joined {
 			urls = append(urls, n.URL)
 		}
 	}
 	found := *a
-	found.rest = slices.Clone(a.rest)
+	found.rest, found.names = slices.Clone(a.rest), known.Names
 	if last, ok := known.primary(); ok && !slices.Contains(missing, last.URL) {
 		found.hurried = missing
 	}

@@ -38,6 +38,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	nameAgents(ctx, s.answers, registered)
 	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
 	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
+	s.answers = append(s.answers, a.askRemembered(ctx, s)...)
 	a.askLocks(ctx, s)
 	// A node can be promoted while the others are asked. Their answers must not seem to be from before that.
 	if first.keys["leader"] == nil {
@@ -57,6 +58,27 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 		}
 	}
 	return s, nil
+}
+
+// askRemembered asks the nodes that the plan or the hold knows by name, and that the sample lacks. A node keeps its rows
+// when its registration expires, or when it is removed from the configuration.
+func (a *Scope) askRemembered(ctx context.Context, s *sample) []answer {
+	urls := map[string]string{}
+	for url, name := range a.names {
+		urls[name] = url
+	}
+	h, _ := holdOf(s.scope.value("config"))
+	maps.Copy(urls, h.Joined)
+	maps.DeleteFunc(urls, func(name, url string) bool {
+		return name == "" || slices.ContainsFunc(s.answers, func(w answer) bool { return w.base == url })
+	})
+	answers := a.askJoined(ctx, s.answers, urls)
+	for i, w := range answers {
+		if w.err != nil && h.Joined[w.name] == "" {
+			answers[i].name = "" // it is absent; see removeAbsent
+		}
+	}
+	return answers
 }
 
 // readLive reads the scope from the running etcd.

@@ -3,6 +3,7 @@ package patroni
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/requorum/requorum/agents"
@@ -38,5 +39,49 @@ func TestRegistrationDuringASample(t *testing.T) {
 		takeSample(t.Context(), agents.Restored{Revision: opened, Live: etcd})
 	if err != nil || !s.names["db1"].isPrimary() {
 		t.Errorf("the answer has no name: %v", err)
+	}
+}
+
+// A silent node may have the newest rows, so a run forgets its address only if that is corrected.
+func TestRunForgetsNoNode(t *testing.T) {
+	for _, test := range []struct {
+		what, name string // of the silent node in the plan
+		rest       int    // the number of nodes that are configured now
+		asked      bool
+	}{
+		{"removed", "db3", 1, true},
+		{"removed before its name was known", "", 1, true},
+		{"replaced by another node", "db3", 2, true},
+		{"moved", "db2", 2, false},
+		{"misspelled", "", 2, false},
+	} {
+		t.Run(test.what, func(t *testing.T) {
+			l := newLab(t, 2, "4.1.4")
+			silent := l.add("db3", "4.1.4")
+			l.do(func() { silent.user = "another" })
+			url := silent.server.URL
+			known := baseline{Asked: []string{l.urls()[0], url}, Names: map[string]string{url: test.name}}
+			s, err := l.agent(Options{REST: l.urls()[:test.rest]}).withAgentsOf(known).takeSample(t.Context(), l.restored())
+			if err != nil || slices.ContainsFunc(s.silent(), func(w answer) bool { return w.base == url }) != test.asked {
+				t.Errorf("want asked = %t: %+v, %v", test.asked, s, err)
+			}
+		})
+	}
+}
+
+// A node that the plan does not know registers during the hold, and fails again.
+func TestHoldOutlivesARegistration(t *testing.T) {
+	l := newLab(t, 2, "4.1.4")
+	a := l.agent(Options{REST: l.urls()[:1]})
+	s, err := a.takeSample(t.Context(), l.restored())
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := a.newRelease(baseline{}, l.restored()).examine(t.Context(), s, hold{})
+	l.etcd.Put(dir+"config", string(h.mark([]byte(dynamic))), 0)
+	l.etcd.Delete(dir + "members/db2")
+	l.do(func() { l.nodes[1].user = "another" })
+	if s, err = a.takeSample(t.Context(), l.restored()); err != nil || !s.isSilent("db2") {
+		t.Errorf("db2 is not missed: %+v, %v", s, err)
 	}
 }
