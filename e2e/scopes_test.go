@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -200,7 +201,7 @@ func TestHoldOutlivesALostMember(t *testing.T) {
 // An older configuration could not release the scope, so it must neither end the run nor replace it.
 func TestHoldNeedsItsScopeConfigured(t *testing.T) {
 	t.Parallel()
-	s, nodes := siteWithScopes(t, 1, 1, 0)
+	s, nodes := siteWithScopes(t, 3, 1, 0)
 	nodes[0].on.Store(false)
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "1s").Exits(t, command.ExitAgents)
@@ -215,11 +216,41 @@ func TestHoldNeedsItsScopeConfigured(t *testing.T) {
 		s.run(strings.Fields(line+" --yes")...).Exits(t, command.ExitError, "holds patroni /service/db0")
 	}
 	s.cluster = complete
+	slices.Reverse(s.Members) // their order means nothing
 	s.configure()
 	nodes[0].on.Store(true)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
 	if s.heldScopes() > 0 {
 		t.Error("the scope is still held")
+	}
+}
+
+// A scope that is configured in the middle of a run must not open without a hold, neither by the run nor by its undoing.
+func TestScopeAddedAfterThePlan(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"stop", "prove"} {
+		t.Run(step, func(t *testing.T) {
+			t.Parallel()
+			s, nodes := siteWithScopes(t, 1, 1, 0)
+			nodes[0].on.Store(false)
+			complete := s.cluster
+			s.cluster = ""
+			s.configure()
+			s.killed(step, "restore", "dcs", "--yes", "--replace-healthy", "dcs", "--accept-unverified", "db0")
+			s.cluster = complete
+			s.configure()
+			if step == "stop" {
+				r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitError, "planned without patroni /service/db0")
+				words := strings.Fields(r.Stderr)
+				s.run("rollback", "dcs", words[len(words)-1], "--yes").Exits(t, 3, "etcd is down")
+			} else {
+				s.Members[0].Kill(t)
+			}
+			s.run("restore", "dcs", "--yes", "--agent-deadline", "1s").Exits(t, command.ExitAgents)
+			if s.heldScopes() != 1 {
+				t.Error("the first node to return would be promoted")
+			}
+		})
 	}
 }
 

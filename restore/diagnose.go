@@ -54,7 +54,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
 			r.cautionAgainstStart()
 		switch last := latest(o.states); {
-		case last == nil || !last.Plan.holdsAgents():
+		case last == nil || !r.hasAgentsToHold(&last.Plan):
 		case !last.Ended:
 			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" is unfinished",
 				"do not start it by hand; if the run is dead, finish it: "+r.resumeCommand(last.Plan)

@@ -36,7 +36,7 @@ func (x *execution) allowAgain(ctx context.Context) error {
 }
 
 // needsHold reports whether etcd must not be opened on the old data.
-func (x *execution) needsHold() bool { return x.plan.holdsAgents() && !x.WithoutHold }
+func (x *execution) needsHold() bool { return x.hasAgentsToHold(x.plan) && !x.WithoutHold }
 
 // decideStart sets staysDown. If the cluster needs a hold, it returns the URLs at which the old members serve.
 func (x *execution) decideStart(ctx context.Context) (serving []string, err error) {
@@ -135,7 +135,7 @@ func (r *restoration) adviseHeldStart() string {
 // revertNotes returns what a person must know before a run is undone. They replace the notes of its plan.
 func (r *restoration) revertNotes(undone Plan) []string {
 	switch {
-	case !undone.holdsAgents():
+	case !r.hasAgentsToHold(&undone):
 		return nil
 	case r.WithoutHold:
 		return []string{"--without-hold lets etcd start, and any node can then be promoted: committed rows can be LOST, " +
@@ -147,7 +147,7 @@ func (r *restoration) revertNotes(undone Plan) []string {
 // canStartAfter reports whether this call starts members that an undone run has left stopped: with WithoutHold, or
 // because their quorum has come back. After a later run, the members have other data.
 func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
-	if !undone.reverts() || undone.retires() || !undone.holdsAgents() {
+	if !undone.reverts() || undone.retires() || !r.hasAgentsToHold(&undone) {
 		return false
 	}
 	if last, err := r.latest(ctx); err != nil || last == nil || last.Plan.Run != undone.Run {

@@ -83,7 +83,7 @@ func (r *restoration) fit(plan Plan) (without []string, err error) {
 	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m Member) bool {
 		return slices.Contains(plan.Lost, m.Name)
 	})
-	if !slices.Equal(now, then) {
+	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
 		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
 			"since it was planned: continue with the earlier configuration and --without, or undo the run "+
 			"with them: %q",

@@ -49,7 +49,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	case plan.reverts():
 		return r.revertDirs(ctx, plan, begun, !last.Ended)
 	case !last.Ended && plan.Kind == PlanRollback && run == "":
-		if err := errors.Join(r.adopt(plan), r.checkHeldAgents(&plan)); err != nil {
+		if err := errors.Join(r.adopt(plan), r.checkHeldAgents(&plan), r.checkAddedAgents(ctx, &plan)); err != nil {
 			return Report{}, err
 		}
 		if err := r.refuseOutdatedRollback(ctx, &plan); err != nil {
@@ -95,7 +95,7 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 	switch plan := last.Plan; {
 	case !last.Ended:
 		return nil
-	case plan.reverts() && plan.holdsAgents():
+	case plan.reverts() && r.hasAgentsToHold(&plan):
 		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
 			r.adviseHeldStart())
 	case plan.reverts():
@@ -119,7 +119,7 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 	}
 	if plan.opened(states) {
 		why := plan.lostDir(states)
-		if why == "" && plan.needsNewHold(states) {
+		if why == "" && r.needsNewHold(plan, states) {
 			o, err := r.probeMembers(ctx, plan.Run, false)
 			if err != nil || len(o.healthy) > 0 {
 				return err
@@ -226,7 +226,7 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
 func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	if !plan.reverts() || (r.WithoutHold || !resumed) && plan.holdsAgents() && !plan.retires() {
+	if !plan.reverts() || (r.WithoutHold || !resumed) && r.hasAgentsToHold(&plan) && !plan.retires() {
 		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.revertNotes(plan)
 	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}

@@ -132,6 +132,9 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
+	if err := r.checkAddedAgents(ctx, &plan); err != nil {
+		return Report{}, err
+	}
 	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: true}
 	x.noteLateSettings()
 	return x.execute(ctx)

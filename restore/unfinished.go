@@ -78,7 +78,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
 			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
 		})
-		if u.why == "" && !mayLackQuorum && !plan.needsNewHold(states) {
+		if u.why == "" && !mayLackQuorum && !r.needsNewHold(&plan, states) {
 			return nil, nil
 		}
 	}
@@ -93,7 +93,7 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	switch {
 	case u.why != "":
 		return u, nil
-	case plan.needsNewHold(states) && !u.serves:
+	case r.needsNewHold(&plan, states) && !u.serves:
 		u.why, u.installed = stoppedAfterRelease, plan.Kind == PlanRestore
 		return u, nil
 	case u.opened && plan.Kind != PlanReplace:
