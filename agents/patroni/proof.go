@@ -122,6 +122,8 @@ func (p *proof) whyIncomparable() string {
 	switch {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp
+	case !p.base.Holds && len(p.base.Asked) == 0 && seen:
+		return "no node was asked before etcd opened"
 	case unseen >= 0:
 		return p.now.answers[unseen].label() + " may have been a primary, with rows that " + leader + " lacks"
 	case seen && p.release.primary != leader:

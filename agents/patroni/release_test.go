@@ -667,6 +667,15 @@ func TestHoldOfAnEarlierFormat(t *testing.T) {
 	}
 }
 
+// A scope that was configured after etcd had opened paused can have nodes of which the run knows nothing.
+func TestUnaskedScopeExcludesNoLoss(t *testing.T) {
+	p := proof{release: &release{primary: "db1"}, now: &sample{scope: readScope(dir, agentstest.NewBackup().
+		Grant(1, 30).Put(dir+"leader", "db1", 1).Keys(dir))}}
+	if why := p.whyIncomparable(); !strings.Contains(why, "no node was asked") {
+		t.Errorf("the doubt is %q", why)
+	}
+}
+
 // `check` reports a hold and writes nothing.
 func TestLookingAtAHold(t *testing.T) {
 	w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000))

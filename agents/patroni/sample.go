@@ -60,8 +60,8 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	return s, nil
 }
 
-// askRemembered asks the nodes that the plan or the hold knows by name, and that the sample lacks. A node keeps its rows
-// when its registration expires, or when it is removed from the configuration.
+// askRemembered asks the nodes that the plan or the hold knows by name, and that the sample lacks. A node keeps its
+// rows when its registration expires, or when it is removed from the configuration.
 func (a *Scope) askRemembered(ctx context.Context, s *sample) []answer {
 	urls := map[string]string{}
 	for url, name := range a.names {
