@@ -70,7 +70,8 @@ func (h hold) adviseSplit(s *scope) string {
 // adviseMissing returns why no node is released yet, and what to do.
 func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	risk := c.risk()
-	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped"
+	start := "Start what is down, or correct its address in rest. If it is lost, with Patroni and PostgreSQL stopped, " +
+		"or if that address never had a node"
 	if unasked := unmatched(s.answers, r.base.Unasked); len(c.missing) == 0 && len(unasked) > 0 {
 		start = "Start " + strings.Join(unasked, ", ") + ". If that is lost, with Patroni and PostgreSQL stopped"
 	} else if len(c.missing)+len(s.silent()) == 0 {

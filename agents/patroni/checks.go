@@ -88,8 +88,7 @@ func (p *proof) checkMembers(s *sample) result {
 			back = append(back, name)
 		}
 	}
-	expected := len(p.rest) - len(p.absent)
-	n := len(s.scope.members)
+	n, expected := len(s.scope.members), len(s.answers)
 	if wrong.follows = n < expected; n+len(s.silent()) < expected {
 		var absent []string
 		for _, w := range s.answers {

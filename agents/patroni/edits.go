@@ -92,7 +92,9 @@ func (t *scopeEdits) decideOthers() {
 func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted()}
 	if earlier, held := holdOf(newer); held && earlier.isOpen() {
-		h.Undecided, h.Primaries, h.Findings, h.Joined = true, earlier.Primaries, earlier.Findings, earlier.Joined
+		h.Undecided, h.Primaries, h.Findings, h.Nodes = true, earlier.Primaries, earlier.Findings, earlier.Nodes
+	} else if earlier, _ := holdOf(t.value("config")); earlier.isOpen() {
+		h.Nodes = earlier.Nodes
 	}
 	config, whose := withoutHold(t.value("config")), "the backup's settings"
 	switch {

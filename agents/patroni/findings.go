@@ -50,13 +50,11 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 			r.record(url, f)
 		}
 	}
-	if h.Joined == nil {
-		h.Joined = map[string]string{}
+	if h.Nodes == nil {
+		h.Nodes = map[string]string{}
 	}
 	for _, w := range s.answers {
-		if w.name != "" && w.name != r.base.Names[w.base] {
-			h.Joined[w.name] = w.base
-		}
+		h.Nodes[w.base] = cmp.Or(w.name, h.Nodes[w.base], r.base.Names[w.base])
 		if at := w.nodeState("").Position; at.isKnown() {
 			r.recordPosition(w.base, at)
 		}

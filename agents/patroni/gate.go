@@ -183,7 +183,7 @@ func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
 
 // ask asks all agents at once for their status.
 func (a *Scope) ask(ctx context.Context) []answer {
-	return askAll(a.rest, func(e *endpoint) answer {
+	return removeDuplicates(ctx, askAll(a.rest, func(e *endpoint) answer {
 		patience := a.client.patience
 		if slices.Contains(a.hurried, e.base) {
 			patience = a.client.tryPatience / 2
@@ -195,7 +195,7 @@ func (a *Scope) ask(ctx context.Context) []answer {
 			s, err = status{}, fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
 		}
 		return answer{endpoint: e, status: s, name: s.Patroni.Name, err: err}
-	})
+	}))
 }
 
 // hasName reports whether agents of this scope report this name. The agents of a Citus group report the name of the

@@ -95,6 +95,18 @@ func (a *Scope) askJoined(ctx context.Context, answers []answer, members map[str
 	return more
 }
 
+// removeDuplicates keeps one answer of a PostgreSQL that answers at several URLs: a primary would look like two.
+func removeDuplicates(ctx context.Context, answers []answer) (distinct []answer) {
+	for _, w := range answers {
+		if w.Started == "" || !slices.ContainsFunc(distinct, func(o answer) bool {
+			return o.Started == w.Started && o.name == w.name && (w.name != "" || sameAddress(ctx, o.host, w.host))
+		}) {
+			distinct = append(distinct, w)
+		}
+	}
+	return distinct
+}
+
 // sameAddress reports whether two host:port name one place.
 func sameAddress(ctx context.Context, a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)

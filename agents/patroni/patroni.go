@@ -9,12 +9,14 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -55,7 +57,7 @@ type Scope struct {
 
 	registerTime time.Duration
 	hurried      []string          // URLs of nodes that get little time to answer
-	names        map[string]string // of the nodes that the plan knows, by URL
+	names        map[string]string // of the nodes that the run knows, by URL
 }
 
 var (
@@ -109,23 +111,18 @@ func (s *scope) registered() map[string]string {
 	return found
 }
 
-// withAgentsOf returns an agent that also asks the agents of a baseline. The configuration can correct their addresses,
-// but a shorter one removes no node. If the last primary is known, the missing replicas are hurried, so that a machine
-// that is switched off does not delay it.
+// withAgentsOf returns an agent that also asks the agents of a baseline: a node keeps its rows when it is removed from
+// the configuration. If the last primary is known, the missing replicas are hurried, so that a machine that is switched
+// off does not delay it.
 func (a *Scope) withAgentsOf(known baseline, missing ...string) *Scope {
-	urls := known.Asked
-	if len(a.rest)+len(known.Joined) >= len(known.Asked) {
-		urls = nil
-		for _, n := range known.Joined {
-			urls = append(urls, n.URL)
-		}
-	}
 	found := *a
-	found.rest, found.names = slices.Clone(a.rest), known.Names
+	found.rest, found.names = slices.Clone(a.rest), map[string]string{}
+	maps.Copy(found.names, a.names)
 	if last, ok := known.primary(); ok && !slices.Contains(missing, last.URL) {
 		found.hurried = missing
 	}
-	for _, raw := range urls {
+	for _, raw := range known.Asked {
+		found.names[raw] = cmp.Or(known.Names[raw], a.names[raw])
 		if e, err := parseEndpoint(raw); err == nil && !slices.ContainsFunc(found.rest,
 			func(o *endpoint) bool { return o.base == e.base }) {
 			found.rest = append(found.rest, e)

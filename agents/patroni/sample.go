@@ -33,12 +33,14 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 		return nil, err
 	}
 	s := &sample{scope: first, names: map[string]answer{}}
+	h, _ := holdOf(first.value("config"))
+	a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Keys(h.Nodes)), Names: h.Nodes})
 	s.answers = a.ask(ctx)
 	registered := s.scope.registered()
 	nameAgents(ctx, s.answers, registered)
+	s.answers = a.removeCorrected(s.answers)
 	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
 	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
-	s.answers = append(s.answers, a.askRemembered(ctx, s)...)
 	a.askLocks(ctx, s)
 	// A node can be promoted while the others are asked. Their answers must not seem to be from before that.
 	if first.keys["leader"] == nil {
@@ -60,25 +62,16 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	return s, nil
 }
 
-// askRemembered asks the nodes that the plan or the hold knows by name, and that the sample lacks. A node keeps its
-// rows when its registration expires, or when it is removed from the configuration.
-func (a *Scope) askRemembered(ctx context.Context, s *sample) []answer {
-	urls := map[string]string{}
-	for url, name := range a.names {
-		urls[name] = url
-	}
-	h, _ := holdOf(s.scope.value("config"))
-	maps.Copy(urls, h.Joined)
-	maps.DeleteFunc(urls, func(name, url string) bool {
-		return name == "" || slices.ContainsFunc(s.answers, func(w answer) bool { return w.base == url })
+// removeCorrected removes the addresses that are not configured, and of which the answers show that they are wrong:
+// their node answers at a configured one, or they belong to another PostgreSQL cluster than the configured ones.
+func (a *Scope) removeCorrected(answers []answer) []answer {
+	return slices.DeleteFunc(slices.Clone(answers), func(w answer) bool {
+		return !w.configured && slices.ContainsFunc(answers, func(o answer) bool {
+			hasMoved := w.err != nil && o.name != "" && o.name == a.names[w.base]
+			isForeign := w.SystemID != "" && o.SystemID != "" && w.SystemID != o.SystemID
+			return o.configured && o.err == nil && (hasMoved || isForeign)
+		})
 	})
-	answers := a.askJoined(ctx, s.answers, urls)
-	for i, w := range answers {
-		if w.err != nil && h.Joined[w.name] == "" {
-			answers[i].name = "" // it is absent; see removeAbsent
-		}
-	}
-	return answers
 }
 
 // readLive reads the scope from the running etcd.

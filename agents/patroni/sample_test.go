@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/agents"
@@ -42,7 +43,7 @@ func TestRegistrationDuringASample(t *testing.T) {
 	}
 }
 
-// A silent node may have the newest rows, so a run forgets its address only if that is corrected.
+// A silent node may have the newest rows, so a run forgets its address only if it answers at another one.
 func TestRunForgetsNoNode(t *testing.T) {
 	for _, test := range []struct {
 		what, name string // of the silent node in the plan
@@ -53,7 +54,7 @@ func TestRunForgetsNoNode(t *testing.T) {
 		{"removed before its name was known", "", 1, true},
 		{"replaced by another node", "db3", 2, true},
 		{"moved", "db2", 2, false},
-		{"misspelled", "", 2, false},
+		{"replaced before its name was known", "", 2, true},
 	} {
 		t.Run(test.what, func(t *testing.T) {
 			l := newLab(t, 2, "4.1.4")
@@ -81,7 +82,33 @@ func TestHoldOutlivesARegistration(t *testing.T) {
 	l.etcd.Put(dir+"config", string(h.mark([]byte(dynamic))), 0)
 	l.etcd.Delete(dir + "members/db2")
 	l.do(func() { l.nodes[1].user = "another" })
-	if s, err = a.takeSample(t.Context(), l.restored()); err != nil || !s.isSilent("db2") {
+	if s, err = a.takeSample(t.Context(), l.restored()); err != nil || len(s.silent()) != 1 {
 		t.Errorf("db2 is not missed: %+v, %v", s, err)
+	}
+}
+
+// A new plan can have a shorter rest than the hold that it replaces.
+func TestNewHoldKeepsTheNodes(t *testing.T) {
+	earlier := hold{Nodes: map[string]string{"http://db3": ""}}.mark([]byte(dynamic))
+	w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": earlier}}, replicaAt(3, 0x5000))
+	if h, _ := holdOf(w.scope().value("config")); len(h.Nodes) != 1 {
+		t.Errorf("db3 is forgotten: %+v", h)
+	}
+}
+
+// A second URL of the primary is no second primary, and a node of another cluster can be removed from rest.
+func TestMistakesInRest(t *testing.T) {
+	for _, version := range []string{"3.0.2", "4.1.4"} {
+		l := newLab(t, 2, version)
+		foreign := l.add("other", version)
+		l.do(func() { foreign.systemID = otherSysID })
+		a := l.agent(Options{REST: append(l.urls(), strings.Replace(l.urls()[0], "127.0.0.1", "localhost", 1))})
+		s, err := a.withAgentsOf(baseline{Asked: []string{foreign.server.URL}}).takeSample(t.Context(), l.restored())
+		if err != nil || len(s.answers) != 2 {
+			t.Fatalf("%s: %+v, %v", version, s, err)
+		}
+		if c := (&proof{Scope: a, done: l.restored()}).checkMembers(s); !c.ok {
+			t.Errorf("%s: %s", version, c.detail)
+		}
 	}
 }
