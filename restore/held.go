@@ -79,10 +79,7 @@ func (r *restoration) checkAddedAgents(ctx context.Context, plan *Plan) error {
 		return fmt.Errorf("run %s was planned without %s, so any of its nodes could be promoted. Undo the run, and then "+
 			"begin anew: %s", plan.Run, added, r.commandLine("rollback", plan.Run))
 	}
-	note := added + " was configured after etcd had opened, so it was NOT held: check its rows, settings and slots"
-	if !slices.Contains(plan.Notes, note) {
-		plan.Notes = append(plan.Notes, note)
-	}
+	plan.noteOnce(added + " was configured after etcd had opened, so it was NOT held: check its rows, settings and slots")
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
@@ -200,8 +199,8 @@ func (p *Plan) noteEndedLeases(index *dbfile.Index) {
 	}
 	note := fmt.Sprintf("%s had leases that have ended since revision %d", catalog.Count(ended, "key"),
 		p.Source.Revision)
-	if p.Source.Past && ended > 0 && !slices.Contains(p.Notes, note) {
-		p.Notes = append(p.Notes, note)
+	if p.Source.Past && ended > 0 {
+		p.noteOnce(note)
 	}
 }
 

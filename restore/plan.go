@@ -270,3 +270,10 @@ type Step struct {
 	Seconds float64   `json:"seconds"`         // of all attempts
 	Notes   []string  `json:"notes,omitempty"` // what happened on the way
 }
+
+// noteOnce adds a note, unless an earlier attempt has added it.
+func (p *Plan) noteOnce(note string) {
+	if !slices.Contains(p.Notes, note) {
+		p.Notes = append(p.Notes, note)
+	}
+}

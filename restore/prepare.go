@@ -119,9 +119,7 @@ func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decisi
 		plan.Edits = append(plan.Edits, EditNote{Key: e.Key, Action: action, Agent: e.Agent, Reason: e.Reason})
 	}
 	for _, n := range d.Notes {
-		if !slices.Contains(plan.Notes, n) {
-			plan.Notes = append(plan.Notes, n)
-		}
+		plan.noteOnce(n)
 	}
 	return d, nil
 }

@@ -401,9 +401,7 @@ func (x *execution) addNote(format string, args ...any) {
 	} else {
 		x.Log.Warn(n)
 	}
-	if !slices.Contains(x.plan.Notes, n) {
-		x.plan.Notes = append(x.plan.Notes, n)
-	}
+	x.plan.noteOnce(n)
 }
 
 // noteEvent adds a note to the present step about what others did meanwhile.
