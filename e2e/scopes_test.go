@@ -225,7 +225,7 @@ func TestHoldNeedsItsScopeConfigured(t *testing.T) {
 	}
 }
 
-// A scope that is configured in the middle of a run must not open without a hold, neither by the run nor by its undoing.
+// A scope that is configured during a run must not open without a hold, neither by the run nor by its undoing.
 func TestScopeAddedAfterThePlan(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"stop", "prove"} {

@@ -82,7 +82,7 @@ type baseline struct {
 	Furthest position `json:"furthest"`
 	// Complete means that every expected agent reported its position. Otherwise, another agent may have been further.
 	Complete bool         `json:"complete"`
-	Joined   []joinedNode `json:"joined,omitempty"` // those of Asked that joined after the backup
+	Joined   []joinedNode `json:"joined,omitempty"` // those of Asked that joined after the backup; only for JSON
 	Then     promotion    `json:"then,omitzero"`    // the last promotion that was known before etcd opened
 
 	Holds     bool              `json:"holds,omitempty"`     // the run marks its hold in config
@@ -204,9 +204,9 @@ func (a *Scope) hasName(name string) bool {
 	return path.Base(a.dir) == name || citusOf(a.dir) != "" && path.Base(citusOf(a.dir)) == name
 }
 
-// Gate asks every node once for its role and its position, and waits for none. Without configured URLs, it asks the
-// nodes of an earlier gate of the run, or else those in the backup. It finds nodes that joined later if another node
-// names them.
+// Gate asks every node once for its role and its position, and waits for none. It asks the configured URLs, or else
+// those in the backup, and those of an earlier gate of the run. It finds nodes that joined later if another node names
+// them.
 func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, error) {
 	var base agents.Baseline
 	var known baseline
