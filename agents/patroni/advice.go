@@ -29,7 +29,7 @@ func (b baseline) atRisk(answers []answer, newest position) (nodes []string) {
 		behind := w.Timeline > 0 && w.Timeline < max(newest.Timeline, b.Then.Timeline)
 		former := known && w.base != last.URL && w.Timeline == 0 && w.hasPrimaryData()
 		if w.err != nil || behind || former {
-			nodes = append(nodes, cmp.Or(w.name, b.Names[w.base], w.base))
+			nodes = append(nodes, cmp.Or(w.knownName(), w.base))
 		}
 	}
 	return append(nodes, unmatched(answers, b.Unasked)...)

@@ -93,7 +93,7 @@ func (p *proof) checkMembers(s *sample) result {
 		var absent []string
 		for _, w := range s.answers {
 			if s.scope.members[w.name] == nil {
-				absent = append(absent, p.base.label(w))
+				absent = append(absent, w.label())
 			}
 		}
 		wrong.add("%d of %d expected members are registered; absent: %s", n, expected, strings.Join(absent, ", "))
@@ -104,7 +104,7 @@ func (p *proof) checkMembers(s *sample) result {
 func (p *proof) checkAgents(s *sample) result {
 	var wrong findings
 	for _, w := range s.answers {
-		who := p.base.label(w)
+		who := w.label()
 		if w.err != nil {
 			wrong.add("%s does not answer: %v", who, w.err)
 			continue

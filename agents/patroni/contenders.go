@@ -1,7 +1,6 @@
 package patroni
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -38,9 +37,9 @@ func (m *memory) see(at position) {
 func (r *release) contenders(s *sample, h hold, accepted bool) (nodes []contender) {
 	leader := string(s.scope.value("leader"))
 	for _, w := range s.answers {
-		n := contender{nodeState: nodeState{URL: w.base}, label: r.base.label(w), err: w.err}
+		n := contender{nodeState: nodeState{URL: w.base}, label: w.label(), err: w.err}
 		if w.err == nil {
-			n.nodeState = w.nodeState(cmp.Or(w.name, r.base.Names[w.base]))
+			n.nodeState, n.presumed = w.nodeState(w.knownName()), w.name != w.knownName()
 			n.leads = n.Name == leader && w.isPrimary() && w.lock.holds
 			if fork := r.findings[w.base].Fork; fork.Timeline == w.Timeline {
 				n.fork = fork.LSN
@@ -87,7 +86,7 @@ func (r *release) notice(w answer, h hold) {
 	}
 	gate, seen := r.base.node(w.base), noEvidence
 	switch {
-	case w.isPrimary() && h.Released != "" && h.Released == cmp.Or(w.name, r.base.Names[w.base]):
+	case w.isPrimary() && h.Released != "" && h.Released == w.knownName():
 		seen = proven
 	case w.isPrimary(): // a person may have promoted it
 		seen = primaryData

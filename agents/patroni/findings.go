@@ -54,7 +54,7 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 		h.Nodes = map[string]string{}
 	}
 	for _, w := range s.answers {
-		h.Nodes[w.base] = cmp.Or(w.name, h.Nodes[w.base], r.base.Names[w.base])
+		h.Nodes[w.base] = cmp.Or(h.Nodes[w.base], w.knownName())
 		if at := w.nodeState("").Position; at.isKnown() {
 			r.recordPosition(w.base, at)
 		}

@@ -140,14 +140,6 @@ func (b baseline) excludes(url string) bool {
 	return known && (last.Failsafe || b.node(url).Seen > 0)
 }
 
-// label names a node for a person, also one that is not registered.
-func (b baseline) label(w answer) string {
-	if w.name != "" || b.Names[w.base] == "" {
-		return w.label()
-	}
-	return b.Names[w.base] + " (" + w.base + ")"
-}
-
 func parseBaseline(b agents.Baseline) (known baseline, err error) {
 	if err := json.Unmarshal(b.Data, &known); err != nil && len(b.Data) > 0 {
 		return known, fmt.Errorf("read the gate's answers: %w", err)
@@ -159,12 +151,21 @@ func parseBaseline(b agents.Baseline) (known baseline, err error) {
 type answer struct {
 	*endpoint
 	status
-	name string // of the member, as the agent reports it or as it has registered; "" if unknown
-	err  error
-	lock lock // only in a sample
+	name     string // of the member, as the agent reports it or as it has registered; "" if unknown
+	expected string // the name that the run knows for this URL, or ""
+	err      error
+	lock     lock // only in a sample
 }
 
-func (w answer) label() string { return cmp.Or(w.name, w.base) }
+func (w answer) knownName() string { return cmp.Or(w.name, w.expected) }
+
+// label names a node for a person, also one that is not registered.
+func (w answer) label() string {
+	if w.name == "" && w.expected != "" {
+		return w.expected + " (" + w.base + ")"
+	}
+	return cmp.Or(w.name, w.base)
+}
 
 // askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.
 func (a *Scope) askScopeInfo(ctx context.Context) scopeInfo {
@@ -194,7 +195,7 @@ func (a *Scope) ask(ctx context.Context) []answer {
 		if err == nil && s.Patroni.Scope != "" && !a.hasName(s.Patroni.Scope) {
 			s, err = status{}, fmt.Errorf("%s answers for scope %s, not for %s: check rest", e.base, s.Patroni.Scope, a.dir)
 		}
-		return answer{endpoint: e, status: s, name: s.Patroni.Name, err: err}
+		return answer{endpoint: e, status: s, name: s.Patroni.Name, expected: a.names[e.base], err: err}
 	}))
 }
 
@@ -332,7 +333,7 @@ func (b *baseline) addAnswers(answers []answer, leader string, served bool) (mis
 			missing = append(missing, w.base)
 		} else {
 			earlier := one
-			one = w.nodeState(cmp.Or(w.name, b.Names[w.base], earlier.Name))
+			one = w.nodeState(cmp.Or(w.knownName(), earlier.Name))
 			// If a node lost etcd a ttl before the others did, they may have replaced it.
 			if w.DCSLastSeen+int64(b.TTL.Seconds()) >= lost {
 				one.Seen, one.Led = w.DCSLastSeen, cmp.Or(w.whyPrimary(w.DCSLastSeen), earlier.Led)
@@ -381,7 +382,7 @@ func (b *baseline) describe(answers []answer) string {
 	for _, w := range answers {
 		switch one := w.nodeState(b.node(w.base).Name); {
 		case w.err != nil:
-			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(b.Names[w.base], w.base), w.err))
+			said = append(said, fmt.Sprintf("%s did not answer (%v)", cmp.Or(w.knownName(), w.base), w.err))
 		case !one.Position.isKnown():
 			said = append(said, fmt.Sprintf("%s: %s, %s, position unknown", one.label(), one.Role, one.State))
 		case b.isBehind(one) && (w.isPrimary() || w.endsOwnWAL()):

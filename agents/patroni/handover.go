@@ -53,7 +53,7 @@ func (r *release) examineDemoted(ctx context.Context, s *sample, h hold, w answe
 	written, exact := r.findLastWrite(ctx, s, w, seen)
 	// Commits that end just before count only while a node is missing: else every quiet database would need a flag.
 	likely := seen.Sub(written) < r.base.TTL && slices.ContainsFunc(s.answers, func(w answer) bool {
-		return w.err != nil && !r.base.excludes(w.base) && cmp.Or(r.base.Names[w.base], w.base) != h.Replaced
+		return w.err != nil && !r.base.excludes(w.base) && cmp.Or(w.knownName(), w.base) != h.Replaced
 	})
 	if written.Before(seen) && (exact || likely) {
 		r.record(w.base, finding{HandedOver: true})
@@ -93,7 +93,7 @@ func (r *release) examineUnproven(ctx context.Context, w answer) bool {
 
 // ledTimeline reports whether the backup or the history names a node as the leader of its timeline.
 func (r *release) ledTimeline(w answer) bool {
-	return cmp.Or(w.name, r.base.Names[w.base]) == r.base.Then.Leader && w.Timeline == r.base.Then.Timeline
+	return w.knownName() == r.base.Then.Leader && w.Timeline == r.base.Then.Timeline
 }
 
 // findLastWrite returns when a former primary last wrote WAL, by its disk. If a replica with the same WAL has a commit
@@ -116,7 +116,7 @@ func (r *release) findLastWrite(ctx context.Context, s *sample, former answer, s
 
 // readNode returns what a node has on its disk, or the zero value.
 func (r *release) readNode(ctx context.Context, w answer) agents.PatroniNode {
-	if r.done.PatroniNodes == nil {
+	if r.done.PatroniNodes == nil || w.host == "" {
 		return agents.PatroniNode{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, diskTime/2)

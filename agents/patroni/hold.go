@@ -43,7 +43,7 @@ type hold struct {
 	Stopped map[string]int64 `json:"stopped,omitempty"`
 	// Findings are what the nodes have shown during the hold, by URL.
 	Findings map[string]finding `json:"findings,omitempty"`
-	// Nodes has every URL that was asked, with the name of its node or "". They are asked until the hold ends.
+	// Nodes has every URL that was asked, with its first name or ""; see tellApart. They are asked until the hold ends.
 	Nodes map[string]string `json:"nodes,omitempty"`
 	// Lost is the last time at which an unknown node may have been promoted, in unix seconds; 0 if there is none.
 	Lost *int64 `json:"lost,omitempty"`

@@ -3,6 +3,7 @@ package patroni
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -93,6 +94,47 @@ func (a *Scope) askJoined(ctx context.Context, answers []answer, members map[str
 	more := joined.ask(ctx)
 	nameAgents(ctx, more, members)
 	return more
+}
+
+// tellApart returns one answer for each node that the run knows. Addresses can change hands, so a node is a URL and the
+// first name that was known for it. Another name there is another node, URL#NAME, which inherits no evidence. A name
+// stays missing until it answers.
+func (a *Scope) tellApart(answers []answer) (nodes []answer) {
+	isBack := func(name string) bool {
+		return name != "" && slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil && w.name == name })
+	}
+	for _, w := range answers {
+		if w.name != "" && w.expected != "" && w.name != w.expected {
+			w.endpoint = &endpoint{base: w.base + "#" + w.name, host: w.host, configured: w.configured}
+		}
+		nodes = append(nodes, w)
+	}
+	for _, url := range slices.Sorted(maps.Keys(a.names)) {
+		name := a.names[url]
+		if name != "" && !isBack(name) && !slices.ContainsFunc(nodes, func(w answer) bool { return w.base == url }) {
+			nodes = append(nodes, answer{endpoint: &endpoint{base: url}, expected: name,
+				err: errors.New("another node has used its address")})
+		}
+	}
+	for i, w := range slices.Backward(nodes) {
+		switch {
+		case w.err == nil || !isBack(w.knownName()):
+		case w.configured || len(nodes) <= a.planned: // it may have changed places with a node of unknown name
+			nodes[i].expected, nodes[i].err = "", fmt.Errorf("%s has left this address: %w", w.knownName(), w.err)
+		default:
+			nodes = slices.Delete(nodes, i, i+1)
+		}
+	}
+	return nodes
+}
+
+// removeForeign removes the nodes that are not configured, and belong to another PostgreSQL cluster than one that is.
+func removeForeign(answers []answer) []answer {
+	return slices.DeleteFunc(slices.Clone(answers), func(w answer) bool {
+		return !w.configured && w.SystemID != "" && slices.ContainsFunc(answers, func(o answer) bool {
+			return o.configured && o.SystemID != "" && o.SystemID != w.SystemID
+		})
+	})
 }
 
 // removeDuplicates keeps one answer of a PostgreSQL that answers at several URLs: a primary would look like two.

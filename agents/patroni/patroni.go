@@ -58,6 +58,7 @@ type Scope struct {
 	registerTime time.Duration
 	hurried      []string          // URLs of nodes that get little time to answer
 	names        map[string]string // of the nodes that the run knows, by URL
+	planned      int               // the number of nodes in its plan
 }
 
 var (

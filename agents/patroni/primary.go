@@ -48,6 +48,7 @@ type contender struct {
 	err        error    // why it does not answer, or nil
 	lastSeen   position // zero if unknown
 	evidence   evidence
+	presumed   bool   // only its address speaks for its name
 	leads      bool   // it runs a primary and has the leader key
 	chosen     bool   // the hold has released it, or a person was asked
 	undecided  bool   // an earlier hold has found the data of a primary on it, and has released no node

@@ -40,6 +40,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
 		written: map[int64]nodeState{}, release: a.newRelease(known, done)}
+	p.planned = len(known.Asked)
 	for _, n := range known.Agents {
 		if n.isPrimary() {
 			p.written[n.Position.Timeline] = n
@@ -154,7 +155,7 @@ func (p *proof) whyIncomparable() string {
 func (p *proof) absenceCheck() agents.Check {
 	names, advice := slices.Clone(p.unasked), "Start Patroni there"
 	for _, w := range p.absent {
-		names = append(names, p.base.label(w))
+		names = append(names, w.label())
 	}
 	if len(p.unasked) > 0 || !p.isComparable() {
 		advice = adviseCopy(names) + ". Then start Patroni there"

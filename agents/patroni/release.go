@@ -220,6 +220,13 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 	if h.Released == "" || h.GivenUp != "" {
 		c = r.hearOthers(c, nodes, waited)
 	}
+	for _, n := range nodes { // the fence takes a name, which may belong to another address by now
+		decides := c.best != nil && (n.evidence == proven || n.URL == c.best.URL)
+		if n.presumed && n.tells() && decides && (!r.givesUp || waited < r.wait) {
+			return nil, fmt.Sprintf("waits for %s to register under this address; if that lasts, see Patroni's log there. "+
+				"If it is %s and registers another address, continue with --accept-unverified %s", n.URL, n.Name, s.scope.word())
+		}
+	}
 	if c.best != nil && r.furthest.less(c.best.Position) {
 		r.furthest, r.further = c.best.Position, c.best.Name
 	}

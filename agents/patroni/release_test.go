@@ -27,7 +27,8 @@ type world struct {
 	now   time.Time
 	r     *release
 
-	silence error // of a node that does not answer, if it is no refusal
+	silence  error  // of a node that does not answer, if it is no refusal
+	nameless string // a node that neither reports its name nor registers
 }
 
 // lostAt is when the nodes of a world last saw etcd.
@@ -112,12 +113,12 @@ func (w *world) again(accepted ...string) {
 func (w *world) answers() (all []answer) {
 	for i := range len(w.nodes) {
 		name := fmt.Sprint("db", i+1)
-		a := answer{endpoint: &endpoint{base: "http://" + name, host: name}}
+		a := answer{endpoint: &endpoint{base: "http://" + name, host: name}, expected: w.base.Names["http://"+name]}
 		a.err = cmp.Or(w.silence, errors.New("no answer"))
 		if n := w.nodes[name]; n != nil {
 			a.status, a.err, a.lock.holds = *n, nil, string(w.scope().value("leader")) == name
 		}
-		if a.err == nil || w.scope().members[name] != nil {
+		if name != w.nameless && (a.err == nil || w.scope().members[name] != nil) {
 			a.name = name
 		}
 		all = append(all, a)
@@ -139,7 +140,7 @@ func (w *world) pass(seconds int) {
 		w.now = w.now.Add(time.Second)
 		s := &sample{at: w.now, answers: w.answers(), names: map[string]answer{}}
 		for _, a := range s.answers {
-			if name := w.base.Names[a.base]; a.err == nil {
+			if name := w.base.Names[a.base]; a.err == nil && name != w.nameless {
 				s.names[name] = a
 				w.etcd.Put(dir+"members/"+name, `{"state":"running","api_url":"`+a.base+`/patroni"}`, 0)
 			}

@@ -24,8 +24,8 @@ const (
 
 // endpoint is the REST API of one agent.
 type endpoint struct {
-	base       string // scheme://host:port
-	host       string // host:port
+	base       string // scheme://host:port; see tellApart for that of a sample
+	host       string // host:port, or "" if another node has it
 	configured bool   // else a key in etcd or another agent has named it
 }
 

@@ -38,7 +38,6 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	s.answers = a.ask(ctx)
 	registered := s.scope.registered()
 	nameAgents(ctx, s.answers, registered)
-	s.answers = a.removeCorrected(s.answers)
 	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
 	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
 	a.askLocks(ctx, s)
@@ -53,25 +52,13 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 			nameAgents(ctx, s.answers, last.registered())
 		}
 	}
-	s.at = time.Now()
+	s.at, s.answers = time.Now(), removeForeign(a.tellApart(s.answers))
 	for _, w := range s.answers {
 		if w.name != "" && w.err == nil {
 			s.names[w.name] = w
 		}
 	}
 	return s, nil
-}
-
-// removeCorrected removes the addresses that are not configured, and of which the answers show that they are wrong:
-// their node answers at a configured one, or they belong to another PostgreSQL cluster than the configured ones.
-func (a *Scope) removeCorrected(answers []answer) []answer {
-	return slices.DeleteFunc(slices.Clone(answers), func(w answer) bool {
-		return !w.configured && slices.ContainsFunc(answers, func(o answer) bool {
-			hasMoved := w.err != nil && o.name != "" && o.name == a.names[w.base]
-			isForeign := w.SystemID != "" && o.SystemID != "" && w.SystemID != o.SystemID
-			return o.configured && o.err == nil && (hasMoved || isForeign)
-		})
-	})
 }
 
 // readLive reads the scope from the running etcd.

@@ -70,6 +70,49 @@ func TestRunForgetsNoNode(t *testing.T) {
 	}
 }
 
+// db1 answers at the URL that the plan knows for another node, and its own is silent.
+func TestNodeAtTheAddressOfAnother(t *testing.T) {
+	for _, version := range []string{"3.0.2", "4.1.4"} {
+		for _, displaced := range []string{"db2", ""} {
+			l := newLab(t, 1, version)
+			off := l.add("db2", version)
+			l.do(func() { off.user = "another" })
+			taken, left := l.urls()[0], off.server.URL
+			a := l.agent(Options{REST: []string{taken}}).withAgentsOf(baseline{Asked: []string{left, taken},
+				Names: map[string]string{left: "db1", taken: displaced}})
+			a.planned = 2
+			var h hold
+			for range 2 { // the second sample reads the names from the hold
+				s, err := a.takeSample(t.Context(), l.restored())
+				if err != nil || len(s.silent()) != 1 || s.silent()[0].knownName() != displaced {
+					t.Fatalf("%s: %q is not missed: %+v, %v", version, displaced, s, err)
+				}
+				if displaced != "" && s.names["db1"].base == taken {
+					t.Errorf("%s: db1 inherits the evidence of db2", version)
+				}
+				h = a.newRelease(baseline{}, l.restored()).examine(t.Context(), s, h)
+				l.etcd.Put(dir+"config", string(h.mark([]byte(dynamic))), 0)
+			}
+			l.do(func() { off.user = "" })
+			l.etcd.Put(dir+"members/db2", `{"state":"running","api_url":"`+left+`/patroni"}`, 7)
+			if s, err := a.takeSample(t.Context(), l.restored()); err != nil || len(s.answers) != 2 || len(s.names) != 2 {
+				t.Errorf("%s: both are back: %+v, %v", version, s, err)
+			}
+		}
+	}
+}
+
+// Patroni 3.0.2 does not report its name, and the backup's name for its URL may be that of a replica by now.
+func TestNoReleaseByAPresumedName(t *testing.T) {
+	for _, end := range []func(*world){func(w *world) { w.nameless = "" }, func(w *world) { w.again("main") }} {
+		w := newWorld(t, agents.Options{}, demotedAt(3, 0x5000), witnessAt(3, 0x4000))
+		w.nameless = "db1"
+		w.expect(40, "paused", "waits for http://db1 to register")
+		end(w)
+		w.expect(11, "db1")
+	}
+}
+
 // A node that the plan does not know registers during the hold, and fails again.
 func TestHoldOutlivesARegistration(t *testing.T) {
 	l := newLab(t, 2, "4.1.4")
