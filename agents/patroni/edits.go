@@ -92,10 +92,14 @@ func (t *scopeEdits) decideOthers() {
 func (t *scopeEdits) holdScope(known baseline, newer []byte) {
 	h := hold{Optime: t.ownOptime(), Unused: known.Unused && !t.opt.OpenPaused, Accepted: t.isAccepted()}
 	if earlier, held := holdOf(newer); held && earlier.isOpen() {
-		h.Undecided, h.Primaries, h.Findings, h.Nodes = true, earlier.Primaries, earlier.Findings, earlier.Nodes
-	} else if earlier, _ := holdOf(t.value("config")); earlier.isOpen() {
-		h.Nodes = earlier.Nodes
+		h.Undecided, h.Primaries, h.Findings = true, earlier.Primaries, earlier.Findings
 	}
+	for _, config := range [][]byte{newer, t.value("config")} {
+		if earlier, _ := holdOf(config); earlier.isOpen() {
+			h.addNodes(earlier.Nodes, earlier.Size)
+		}
+	}
+	h.addNodes(known.Names, len(known.Asked))
 	config, whose := withoutHold(t.value("config")), "the backup's settings"
 	switch {
 	case newer != nil:

@@ -50,11 +50,8 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 			r.record(url, f)
 		}
 	}
-	if h.Nodes == nil {
-		h.Nodes = map[string]string{}
-	}
 	for _, w := range s.answers {
-		h.Nodes[w.base] = cmp.Or(h.Nodes[w.base], w.knownName())
+		h.addNodes(map[string]string{w.base: w.knownName()}, s.size)
 		if at := w.nodeState("").Position; at.isKnown() {
 			r.recordPosition(w.base, at)
 		}

@@ -161,10 +161,10 @@ func (w answer) knownName() string { return cmp.Or(w.name, w.expected) }
 
 // label names a node for a person, also one that is not registered.
 func (w answer) label() string {
-	if w.name == "" && w.expected != "" {
+	if w.name == "" && w.expected != "" && w.host != "" {
 		return w.expected + " (" + w.base + ")"
 	}
-	return cmp.Or(w.name, w.base)
+	return cmp.Or(w.knownName(), w.base)
 }
 
 // askScopeInfo asks all agents at once for what they know of the scope, and merges their answers.

@@ -45,6 +45,8 @@ type hold struct {
 	Findings map[string]finding `json:"findings,omitempty"`
 	// Nodes has every URL that was asked, with its first name or ""; see tellApart. They are asked until the hold ends.
 	Nodes map[string]string `json:"nodes,omitempty"`
+	// Size is the most nodes that rest or a plan has had at once.
+	Size int `json:"size,omitempty"`
 	// Lost is the last time at which an unknown node may have been promoted, in unix seconds; 0 if there is none.
 	Lost *int64 `json:"lost,omitempty"`
 	// Split describes a primary that ran after another node had replaced it, or is "". One of them loses rows.
@@ -85,6 +87,16 @@ func (h hold) isOpen() bool { return h.Released == "" && h.Seen == nil }
 func (h *hold) addPrimary(url string) {
 	if !slices.Contains(h.Primaries, url) {
 		h.Primaries = append(h.Primaries, url)
+	}
+}
+
+// addNodes adds nodes by their URLs and names, and forgets none.
+func (h *hold) addNodes(names map[string]string, size int) {
+	if h.Size = max(h.Size, size); h.Nodes == nil {
+		h.Nodes = map[string]string{}
+	}
+	for url, name := range names {
+		h.Nodes[url] = cmp.Or(h.Nodes[url], name)
 	}
 }
 

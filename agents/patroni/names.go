@@ -1,9 +1,9 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -98,29 +98,33 @@ func (a *Scope) askJoined(ctx context.Context, answers []answer, members map[str
 
 // tellApart returns one answer for each node that the run knows. Addresses can change hands, so a node is a URL and the
 // first name that was known for it. Another name there is another node, URL#NAME, which inherits no evidence. A name
-// stays missing until it answers.
-func (a *Scope) tellApart(answers []answer) (nodes []answer) {
-	isBack := func(name string) bool {
-		return name != "" && slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil && w.name == name })
-	}
+// stays missing until it answers. Only size, the expected number of nodes, shows that one without a name is missing.
+func (a *Scope) tellApart(answers []answer, size int) (nodes []answer) {
+	takenBy := map[string]string{}
 	for _, w := range answers {
 		if w.name != "" && w.expected != "" && w.name != w.expected {
+			takenBy[w.base] = w.name
 			w.endpoint = &endpoint{base: w.base + "#" + w.name, host: w.host, configured: w.configured}
 		}
 		nodes = append(nodes, w)
 	}
 	for _, url := range slices.Sorted(maps.Keys(a.names)) {
 		name := a.names[url]
-		if name != "" && !isBack(name) && !slices.ContainsFunc(nodes, func(w answer) bool { return w.base == url }) {
+		if name != "" && !slices.ContainsFunc(nodes, func(w answer) bool { return w.knownName() == name }) {
 			nodes = append(nodes, answer{endpoint: &endpoint{base: url}, expected: name,
-				err: errors.New("another node has used its address")})
+				err: fmt.Errorf("%s has used its address", cmp.Or(takenBy[url], "another node"))})
 		}
 	}
 	for i, w := range slices.Backward(nodes) {
+		name := w.knownName()
+		isBack := func(o answer) bool { return o.err == nil && o.name == name }
 		switch {
-		case w.err == nil || !isBack(w.knownName()):
-		case w.configured || len(nodes) <= a.planned: // it may have changed places with a node of unknown name
-			nodes[i].expected, nodes[i].err = "", fmt.Errorf("%s has left this address: %w", w.knownName(), w.err)
+		case w.err == nil || name == "" || !slices.ContainsFunc(answers, isBack):
+		case len(nodes) <= size:
+			nodes[i].expected = ""
+			nodes[i].err = fmt.Errorf("%s has moved from there, but %d nodes are expected, so ANOTHER is missing", name, size)
+		case w.configured:
+			nodes[i].expected, nodes[i].err = "", fmt.Errorf("%s has moved from there", name)
 		default:
 			nodes = slices.Delete(nodes, i, i+1)
 		}

@@ -58,7 +58,7 @@ type Scope struct {
 	registerTime time.Duration
 	hurried      []string          // URLs of nodes that get little time to answer
 	names        map[string]string // of the nodes that the run knows, by URL
-	planned      int               // the number of nodes in its plan
+	size         int               // see hold.Size
 }
 
 var (
@@ -81,7 +81,7 @@ func New(opt Options) (*Scope, error) {
 		opt.Poll = time.Second
 	}
 	s := &Scope{dir: dirOf(opt.Namespace, opt.Scope), poll: opt.Poll, client: newClient(opt),
-		registerTime: registerTime}
+		registerTime: registerTime, size: len(opt.REST)}
 	for _, raw := range opt.REST {
 		e, err := parseEndpoint(raw)
 		if err != nil {

@@ -40,7 +40,6 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 	}
 	p := &proof{Scope: a.withAgentsOf(known, base.Missing...), done: done, base: known, first: map[string]float64{},
 		written: map[int64]nodeState{}, release: a.newRelease(known, done)}
-	p.planned = len(known.Asked)
 	for _, n := range known.Agents {
 		if n.isPrimary() {
 			p.written[n.Position.Timeline] = n
@@ -198,7 +197,7 @@ func (p *proof) addSample(s *sample, err error) {
 		p.held, p.reached = [3]*sample{}, notBack
 		return
 	}
-	p.now, p.absent, p.unasked = s, nil, nil
+	p.now, p.size, p.absent, p.unasked = s, s.size, nil, nil
 	if p.release.ended {
 		p.hurried = nil
 	}

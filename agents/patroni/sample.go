@@ -16,6 +16,7 @@ type sample struct {
 	scope   *scope // as it is in etcd
 	answers []answer
 	names   map[string]answer // the agents that answered, by member name
+	size    int               // see hold.Size
 }
 
 // lock is what an agent reports about the leader lock.
@@ -32,8 +33,8 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	if err != nil {
 		return nil, err
 	}
-	s := &sample{scope: first, names: map[string]answer{}}
 	h, _ := holdOf(first.value("config"))
+	s := &sample{scope: first, names: map[string]answer{}, size: max(a.size, h.Size)}
 	a = a.withAgentsOf(baseline{Asked: slices.Sorted(maps.Keys(h.Nodes)), Names: h.Nodes})
 	s.answers = a.ask(ctx)
 	registered := s.scope.registered()
@@ -52,7 +53,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 			nameAgents(ctx, s.answers, last.registered())
 		}
 	}
-	s.at, s.answers = time.Now(), removeForeign(a.tellApart(s.answers))
+	s.at, s.answers = time.Now(), removeForeign(a.tellApart(s.answers, s.size))
 	for _, w := range s.answers {
 		if w.name != "" && w.err == nil {
 			s.names[w.name] = w

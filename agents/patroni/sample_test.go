@@ -80,9 +80,9 @@ func TestNodeAtTheAddressOfAnother(t *testing.T) {
 			taken, left := l.urls()[0], off.server.URL
 			a := l.agent(Options{REST: []string{taken}}).withAgentsOf(baseline{Asked: []string{left, taken},
 				Names: map[string]string{left: "db1", taken: displaced}})
-			a.planned = 2
-			var h hold
+			h := hold{Size: 2}
 			for range 2 { // the second sample reads the names from the hold
+				l.etcd.Put(dir+"config", string(h.mark([]byte(dynamic))), 0)
 				s, err := a.takeSample(t.Context(), l.restored())
 				if err != nil || len(s.silent()) != 1 || s.silent()[0].knownName() != displaced {
 					t.Fatalf("%s: %q is not missed: %+v, %v", version, displaced, s, err)
@@ -91,7 +91,6 @@ func TestNodeAtTheAddressOfAnother(t *testing.T) {
 					t.Errorf("%s: db1 inherits the evidence of db2", version)
 				}
 				h = a.newRelease(baseline{}, l.restored()).examine(t.Context(), s, h)
-				l.etcd.Put(dir+"config", string(h.mark([]byte(dynamic))), 0)
 			}
 			l.do(func() { off.user = "" })
 			l.etcd.Put(dir+"members/db2", `{"state":"running","api_url":"`+left+`/patroni"}`, 7)
@@ -132,9 +131,9 @@ func TestHoldOutlivesARegistration(t *testing.T) {
 
 // A new plan can have a shorter rest than the hold that it replaces.
 func TestNewHoldKeepsTheNodes(t *testing.T) {
-	earlier := hold{Nodes: map[string]string{"http://db3": ""}}.mark([]byte(dynamic))
+	earlier := hold{Nodes: map[string]string{"http://db3": ""}, Size: 3}.mark([]byte(dynamic))
 	w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": earlier}}, replicaAt(3, 0x5000))
-	if h, _ := holdOf(w.scope().value("config")); len(h.Nodes) != 1 {
+	if h, _ := holdOf(w.scope().value("config")); len(h.Nodes) != 2 || h.Size != 3 {
 		t.Errorf("db3 is forgotten: %+v", h)
 	}
 }

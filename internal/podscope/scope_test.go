@@ -74,7 +74,8 @@ func TestReleasesLastPrimary(t *testing.T) {
 	etcd := agentstest.NewCluster(1000)
 	done := agents.Restored{Revision: 1000, Live: etcd, Change: etcd.Change, Written: map[string]bool{}}
 	for _, e := range edits {
-		if strings.Contains(string(e.Value), "db-0") || strings.Contains(string(e.Value), "conn_url") {
+		value := strings.Replace(string(e.Value), `\"nodes\":{\"http://db-0\":\"db-0\"`, "", 1) // the hold waits for it
+		if strings.Contains(value, "db-0") || strings.Contains(value, "conn_url") {
 			t.Errorf("%s keeps a ghost: %s", e.Key, e.Value)
 		}
 		etcd.Restore(e.Key, string(e.Value), 2, 0)
