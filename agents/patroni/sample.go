@@ -40,7 +40,7 @@ func (a *Scope) takeSample(ctx context.Context, done agents.Restored) (*sample, 
 	registered := s.scope.registered()
 	nameAgents(ctx, s.answers, registered)
 	maps.DeleteFunc(registered, func(name, _ string) bool { _, anew := done.Anew(s.scope.members[name]); return !anew })
-	s.answers = append(s.answers, a.askJoined(ctx, s.answers, registered)...)
+	s.answers = append(s.answers, a.askJoined(ctx, removeForeign(s.answers), registered)...)
 	a.askLocks(ctx, s)
 	// A node can be promoted while the others are asked. Their answers must not seem to be from before that.
 	if first.keys["leader"] == nil {

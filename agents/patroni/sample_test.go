@@ -152,5 +152,9 @@ func TestMistakesInRest(t *testing.T) {
 		if c := (&proof{Scope: a, done: l.restored()}).checkMembers(s); !c.ok {
 			t.Errorf("%s: %s", version, c.detail)
 		}
+		a = l.agent(Options{REST: l.urls()[:1]}).withAgentsOf(baseline{Asked: []string{foreign.server.URL}})
+		if s, err = a.takeSample(t.Context(), l.restored()); err != nil || len(s.names) != 2 {
+			t.Errorf("%s: the foreign node hides one that has joined: %+v, %v", version, s, err)
+		}
 	}
 }
