@@ -79,8 +79,8 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	} else if slices.ContainsFunc(c.missing, contender.isGone) {
 		start = mountVolume + ". " + start
 	}
-	waits := fmt.Sprintf("%s. %s, --accept-unverified %s promotes the most advanced node that answers, and gives up the "+
-		"rows that only a lost one has", risk, start, s.scope.word())
+	waits := fmt.Sprintf("%s. %s%s, --accept-unverified %s promotes the most advanced node that answers, and gives up "+
+		"the rows that only a lost one has", risk, r.adviseStandby(s, c.best), start, s.scope.word())
 	switch later := r.done.Later; {
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = risk + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
@@ -95,6 +95,8 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	case r.givesUp:
 		waits = risk + ". It may still start. To give it up, stop its Patroni, copy its data directory, and run " +
 			"the restore again with --accept-unverified " + s.scope.word()
+	case r.identified:
+		waits += ". In this call, the flag has accepted only the system identifier: if you repeat it, it gives rows up"
 	case later != nil && len(later.AcceptUnverified) > 0:
 		waits += fmt.Sprintf(". The flag names only %s", strings.Join(later.AcceptUnverified, ", "))
 	}

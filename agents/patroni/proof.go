@@ -262,6 +262,10 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, agents.Check{Name: "the primary's settings were read",
 			Detail: p.release.primary + " may have had newer settings than the plan saw. " + protectedNote})
 	}
+	if p.release.mayBeNoStandby {
+		v.Checks = append(v.Checks, agents.Check{Name: "it was a standby cluster", Detail: "it is a standby cluster now, " +
+			"and accepts no writes. If it was none before, copy the data directory of its last primary before you change that"})
+	}
 	if p.release.last.Rewritten {
 		v.Checks = append(v.Checks, agents.Check{Name: "the planned settings stayed", Detail: "config was replaced " +
 			"during the hold, with any ignore_slots. Patroni drops the replication slots that it does not name: check them"})

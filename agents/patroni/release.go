@@ -29,9 +29,13 @@ type release struct {
 	examined   bool               // noticePromotion and noticeWriters have run
 	// givesUp reports that this call has --accept-unverified. An earlier one may have missed other nodes.
 	givesUp bool
+	// identified reports that the flag of this call has accepted a system identifier, so that it gives up no node.
+	identified bool
 
 	read     []string // the URLs of the nodes whose settings the plan has, unless it protects the slots
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
+
+	mayBeNoStandby bool // the flag has ended the hold of a standby cluster
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -99,12 +103,13 @@ func (r *release) advance(ctx context.Context, s *sample) {
 func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string) {
 	later := r.done.Later != nil && accepts(*r.done.Later, s.scope.name())
 	accepted, waited := h.Accepted || later, s.at.Sub(r.done.HealthyAt)
-	r.givesUp = later || h.Accepted && r.done.Later == nil
+	r.givesUp = (later || h.Accepted && r.done.Later == nil) && !r.identified
 	nodes := r.contenders(s, h, accepted)
 	if len(s.scope.members) == 0 && waited >= r.wait && (h.Unused && !s.isAnswered() || later) {
 		return s.scope.abandon(h), "no node has registered"
 	}
 	if changes, waits = s.identify(accepted); waits != "" {
+		r.identified = r.identified || len(changes) > 0 && s.scope.systemID() != ""
 		return changes, waits
 	}
 	// A primary that requorum cannot ask must not be demoted either.
@@ -121,7 +126,7 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	if waits = r.findSecondPrimary(s, nodes); waits != "" && !led && h.Split+h.Released == "" {
 		return nil, waits
 	}
-	changes, waits = r.lead(s, h, nodes, accepted)
+	changes, waits = r.lead(s, h, nodes)
 	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest)); advice != "" {
 		waits += ". " + advice
 	}
@@ -129,16 +134,16 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 }
 
 // lead returns the next changes on the way to a primary with the leader key, and what the scope waits for.
-func (r *release) lead(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
+func (r *release) lead(s *sample, h hold, nodes []contender) ([]agents.Change, string) {
+	if s.scope.config.isStandby() && s.isAnswered() {
+		return r.endStandby(s, h, nodes)
+	}
 	if s.scope.keys["leader"] != nil {
 		return r.end(s, h, nodes)
 	}
 	registered := r.contenders(s, h, true)
 	if i := slices.IndexFunc(registered, contender.isPrimary); i >= 0 {
 		return r.unfence(s, h, registered[i], nodes)
-	}
-	if s.scope.config.isStandby() && s.isAnswered() {
-		return r.endStandby(s, h, nodes, accepted)
 	}
 	if s.scope.config.isPaused() && !h.Pauses {
 		return nil, r.describePause()
@@ -294,26 +299,13 @@ func (r *release) end(s *sample, h hold, nodes []contender) ([]agents.Change, st
 	}
 	if r.done.KeysInDoubt || !slices.Contains(r.read, leader.URL) {
 		own := withoutHold(s.scope.value("config"))
-		protected := parseConfig(protectSlots(own))
-		h.Ignores = protected.own("ignore_slots")
-		r.protects = !maps.Equal(parseConfig(own).settings(), protected.settings())
+		h.Ignores, r.protects = parseConfig(protectSlots(own)).own("ignore_slots"), !protectsSlots(own)
 	}
 	r.primary, r.last = leader.label, h
 	if !r.furthest.isKnown() {
 		r.furthest = leader.Position
 	}
 	return s.scope.endHold(h, leader.Position.LSN), leader.label + " is the primary"
-}
-
-// endStandby ends the hold of a standby cluster. Its rows come from a primary elsewhere, so any node may lead it.
-func (r *release) endStandby(s *sample, h hold, nodes []contender, accepted bool) ([]agents.Change, string) {
-	i := slices.IndexFunc(nodes, func(n contender) bool { return n.evidence >= primaryData })
-	if i >= 0 && !accepted {
-		return nil, fmt.Sprintf("the settings are those of a standby cluster, but %s was a primary and would be "+
-			"rewound. Remove standby_cluster with `patronictl edit-config %s`, or give its rows up with "+
-			"--accept-unverified %s", nodes[i].label, ctlWord(r.dir), s.scope.word())
-	}
-	return s.scope.endHold(h, 0), "it is a standby cluster"
 }
 
 // identify returns the change that gives the scope the system identifier of its nodes, because Patroni ends on a node
@@ -329,7 +321,7 @@ func (s *sample) identify(accepted bool) (changes []agents.Change, waits string)
 		return nil, ""
 	case own != "" && !accepted:
 		return nil, fmt.Sprintf("the backup has system identifier %s, and the nodes have %s. After a major upgrade "+
-			"that is right: --accept-unverified %s uses the identifier of the nodes", own, ids, s.scope.word())
+			"that is right: start all nodes, and --accept-unverified %s uses their identifier", own, ids, s.scope.word())
 	}
 	id := slices.Collect(maps.Keys(ids))[0]
 	return s.scope.changesTo(map[string][]byte{"initialize": []byte(id), "history": nil}),

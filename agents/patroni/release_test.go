@@ -645,10 +645,14 @@ func TestSystemIdentifier(t *testing.T) {
 	}
 }
 
-func TestStandbyClusterElectsByItself(t *testing.T) {
-	opt := agents.Options{Seeded: map[string][]byte{dir + "config": []byte(`{"standby_cluster":{"host":"x"}}`)}}
-	newWorld(t, opt, replicaAt(3, 0x5000), nil).expect(1, "open")
-	newWorld(t, opt, demotedAt(4, 0x5000), nil).expect(60, "paused", "would be rewound")
+func TestFlagForTheIdentifierGivesUpNoNode(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil)
+	w.nodes["db2"] = replicaAt(1, 0x4000)
+	w.nodes["db2"].SystemID = otherSysID
+	w.again("main")
+	w.expect(60, "paused", "the newest rows may be on db1", "has accepted only the system identifier")
+	w.again("main")
+	w.expect(11, "db2")
 }
 
 // Runs of formats 1 and 2 have paused the scope without a mark, or have saved its settings in the key sync.

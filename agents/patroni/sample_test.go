@@ -132,9 +132,11 @@ func TestHoldOutlivesARegistration(t *testing.T) {
 // A new plan can have a shorter rest than the hold that it replaces.
 func TestNewHoldKeepsTheNodes(t *testing.T) {
 	earlier := hold{Nodes: map[string]string{"http://db3": ""}, Size: 3}.mark([]byte(dynamic))
-	w := newWorld(t, agents.Options{Seeded: map[string][]byte{dir + "config": earlier}}, replicaAt(3, 0x5000))
-	if h, _ := holdOf(w.scope().value("config")); len(h.Nodes) != 2 || h.Size != 3 {
-		t.Errorf("db3 is forgotten: %+v", h)
+	for _, config := range [][]byte{earlier, protect(earlier, nil)} {
+		w := newWorld(t, withSettings(config), replicaAt(3, 0x5000))
+		if h, _ := holdOf(w.scope().value("config")); len(h.Nodes) != 2 || h.Size != 3 {
+			t.Errorf("db3 is forgotten: %+v", h)
+		}
 	}
 }
 

@@ -109,7 +109,7 @@ func protectSlots(value []byte) []byte {
 func protect(value []byte, versions []version) []byte {
 	h, held := holdOf(value)
 	if value = protectSlots(withoutHold(value)); held && h.isOpen() { // the next hold must know that
-		value = hold{Primaries: h.Primaries, Findings: h.Findings}.mark(value)
+		value = hold{Primaries: h.Primaries, Findings: h.Findings, Nodes: h.Nodes, Size: h.Size}.mark(value)
 	}
 	for _, v := range versions {
 		other := parseConfig(withoutHold(v.config))
@@ -118,4 +118,9 @@ func protect(value []byte, versions []version) []byte {
 		}
 	}
 	return value
+}
+
+// protectsSlots reports whether config is as protectSlots leaves it.
+func protectsSlots(config []byte) bool {
+	return maps.Equal(parseConfig(config).settings(), parseConfig(protectSlots(config)).settings())
 }
