@@ -260,11 +260,10 @@ func TestNextCommandHasNoWithdrawnFlag(t *testing.T) {
 	s, nodes := siteWithScopes(t, 1, 1, 0)
 	nodes[0].on.Store(false)
 	s.lose()
-	const flagged = "restore dcs --accept-unverified db0"
-	s.run("restore", "dcs", "--yes", "--agent-deadline", "1s", "--accept-unverified", "db0").
-		Exits(t, command.ExitAgents, flagged)
-	r := s.run("restore", "dcs", "--yes", "--agent-deadline", "1s")
-	if r.Exits(t, command.ExitAgents, "continues from here"); strings.Contains(r.Stderr, flagged) {
-		t.Errorf("the flag is back:\n%s", r)
+	for _, flags := range [][]string{{"--accept-unverified", "db0"}, nil} {
+		r := s.run(append([]string{"restore", "dcs", "--yes", "--agent-deadline", "1s"}, flags...)...)
+		if r.Exits(t, command.ExitAgents, "continues from here"); strings.Contains(r.Stderr, "restore dcs --accept") {
+			t.Errorf("the next command has the flag:\n%s", r)
+		}
 	}
 }

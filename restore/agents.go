@@ -273,7 +273,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		}
 	}
 	if unfinished != "" {
-		return "", fmt.Errorf("%w. The same command continues to wait for:%s", ErrAgents, unfinished)
+		return "", fmt.Errorf("%w. The next command continues to wait for:%s", ErrAgents, unfinished)
 	}
 	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/requorum/requorum/internal/printed"
 )
 
+const acceptFlag = "--accept-unverified"
+
 // Answers are the operator's answers to refusals. A resumed run takes them from its plan.
 type Answers struct {
 	Fenced           []string `json:"fenced,omitempty"`
@@ -76,7 +78,7 @@ func (r *restoration) repeatFlags() []string {
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)
-	add("--accept-unverified", r.AgentOptions.AcceptUnverified...) // it gives rows up, so it counts for one call
+	add(acceptFlag, r.AgentOptions.AcceptUnverified...) // it gives rows up, so it counts for one call
 	return flags
 }
 

@@ -163,6 +163,9 @@ func (x *execution) resumeLine(verb string, flags []string) string {
 	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
 		flags = slices.Concat(flags, []string{"--replace-healthy " + x.Cluster})
 	}
+	if x.opened() { // the next call could give up other rows with it; an agent that needs it says so
+		flags = slices.DeleteFunc(slices.Clone(flags), func(f string) bool { return strings.HasPrefix(f, acceptFlag) })
+	}
 	return x.commandLine(verb, flags...) + "  (continues from here)"
 }
 
