@@ -15,7 +15,7 @@ type memory struct {
 	stopped  bool     // it had stopped before etcd was lost
 	demoted  bool     // examineDemoted has run
 	forkRead bool     // see noticeForks
-	diskRead bool     // noticeWriters has found its timeline
+	onDisk   int64    // the timeline that its disk has shown, or 0
 }
 
 // about returns the memory of the node with this URL.

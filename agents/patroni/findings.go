@@ -61,6 +61,7 @@ func (r *release) examine(ctx context.Context, s *sample, h hold) hold {
 	r.noticeHandovers(ctx, s, h)
 	r.noticeWriters(ctx, s)
 	r.noticeForks(ctx, s, h)
+	r.noticeStandbys(ctx, s)
 	r.noticeVolumes(s, h)
 	r.examined = true
 	for _, w := range s.answers {

@@ -198,7 +198,7 @@ func (r *release) noticeWriters(ctx context.Context, s *sample) {
 	unclear := slices.DeleteFunc(slices.Clone(s.answers), func(w answer) bool { return !wasAway(w) && w.Timeline > 0 })
 	for i, n := range askAll(unclear, func(w answer) agents.PatroniNode { return r.readNode(ctx, w) }) {
 		w := unclear[i]
-		r.about(w.base).diskRead = n.Timeline > 0
+		r.about(w.base).onDisk = n.Timeline
 		r.recordPosition(w.base, position{Timeline: n.Timeline})
 		if known && w.base != last.URL && wasAway(w) && !n.Standby && n.Timeline >= max(1, r.furthest.Timeline) &&
 			n.Written.Unix() > last.Seen {

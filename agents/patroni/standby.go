@@ -1,6 +1,8 @@
 package patroni
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +22,10 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender) ([]agents.Cha
 		}
 	}
 	doubt, accepted := "", r.givesUp && s.at.Sub(r.done.HealthyAt) >= r.wait
-	mayHaveLed := func(w answer) bool { return w.lsn() == 0 || w.endsOwnWAL() }
+	mayHaveLed := func(w answer) bool { // a promotion begins a timeline
+		timeline := cmp.Or(w.Timeline, r.about(w.base).onDisk)
+		return (w.lsn() == 0 || w.endsOwnWAL()) && (timeline == 0 || timeline > max(1, r.base.Then.Timeline))
+	}
 	switch i := slices.IndexFunc(nodes, func(n contender) bool { return n.evidence >= primaryData }); {
 	case i >= 0: // a flag from the start of the run was meant for lost nodes
 		doubt, accepted = nodes[i].label+" was a primary and would be rewound", accepted && r.done.Later != nil
@@ -36,6 +41,15 @@ func (r *release) endStandby(s *sample, h hold, nodes []contender) ([]agents.Cha
 	}
 	r.mayBeNoStandby = doubt != ""
 	return s.scope.endHold(h, 0), "it is a standby cluster"
+}
+
+// noticeStandbys reads the timelines of the nodes of a standby cluster that the pause keeps down.
+func (r *release) noticeStandbys(ctx context.Context, s *sample) {
+	for _, w := range s.answers {
+		if m := r.about(w.base); s.scope.config.isStandby() && w.err == nil && !m.answered && w.Timeline+m.onDisk == 0 {
+			m.onDisk = r.readNode(ctx, w).Timeline
+		}
+	}
 }
 
 // mayHaveOldSettings reports whether the nodes may have had newer settings. The plan protects the slots then.

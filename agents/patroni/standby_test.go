@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"context"
 	"testing"
 
 	"github.com/requorum/requorum/agents"
@@ -39,6 +40,19 @@ func TestStandbyClusterElectsByItself(t *testing.T) {
 				t.Errorf("the report names the doubt: %t", w.r.mayBeNoStandby)
 			}
 		})
+	}
+}
+
+// After a power failure, the disk of a node that returns shows whether it was promoted since the backup.
+func TestDiskConfirmsAStandbyCluster(t *testing.T) {
+	for timeline, want := range map[int64]string{3: "open", 4: "paused"} {
+		w := newWorld(t, withSettings(protectSlots([]byte(`{"standby_cluster":{"host":"x"}}`))), nil)
+		w.expect(1, "paused")
+		w.nodes["db1"] = downAs("replica", "stopped")
+		w.r.done.PatroniNodes = func(context.Context, string) ([]agents.PatroniNode, error) {
+			return []agents.PatroniNode{{Scope: "main", REST: "db1:80", Timeline: timeline}}, nil
+		}
+		w.expect(1, want)
 	}
 }
 

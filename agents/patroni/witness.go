@@ -42,7 +42,7 @@ func (r *release) hearOthers(c choice, nodes []contender, waited time.Duration) 
 	c.proven = false
 	for _, n := range nodes {
 		switch {
-		case n.evidence == proven, !n.hasVanished() && (n.lastSeen.Timeline > 0 || r.about(n.URL).diskRead):
+		case n.evidence == proven, !n.hasVanished() && (n.lastSeen.Timeline > 0 || r.about(n.URL).onDisk > 0):
 		case n.hasVanished() && r.base.excludes(n.URL): // it has answered the plan, as during a reinit
 		case n.evidence == primaryData, n.hasVanished(), r.about(n.URL).answered && waited < 3*r.wait:
 			c.missing = append(c.missing, n)
