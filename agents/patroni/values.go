@@ -59,10 +59,12 @@ func (c config) synchronousMode() string {
 	return onOff(c.isSynchronous())
 }
 
-// isStandby reports whether the scope follows a primary elsewhere.
+// isStandby reports whether the scope follows a primary elsewhere. Patroni ignores a section that names no source.
 func (c config) isStandby() bool {
-	var s map[string]json.RawMessage
-	return json.Unmarshal(c["standby_cluster"], &s) == nil && len(s) > 0
+	section := parseConfig(c["standby_cluster"])
+	return slices.ContainsFunc([]string{"host", "port", "restore_command"}, func(name string) bool {
+		return !slices.Contains([]string{"", `""`, "null", "0", "false"}, string(section[name]))
+	})
 }
 
 // loopWait returns the pause between two rounds of an agent.

@@ -138,7 +138,8 @@ func TestSwitches(t *testing.T) {
 	}
 	for value, want := range map[string]bool{
 		`{"standby_cluster":{"host":"10.0.0.1"}}`: true, `{"standby_cluster":{}}`: false,
-		`{"standby_cluster":null}`: false, `{}`: false,
+		`{"standby_cluster":null}`: false, `{}`: false, `{"standby_cluster":{"restore_command":"cp"}}`: true,
+		`{"standby_cluster":{"host":"","port":null,"create_replica_methods":["basebackup"]}}`: false,
 	} {
 		if got := parseConfig([]byte(value)).isStandby(); got != want {
 			t.Errorf("%s: standby cluster %v, want %v", value, got, want)
