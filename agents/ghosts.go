@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // AskTTL is a granted TTL in seconds. [Ghosts] asks the operator about leased keys without an agent whose TTL is at
@@ -158,7 +158,7 @@ func (d *Decision) collectEdits(kv Reader, configured []Configured, opt Options)
 			return nil, fmt.Errorf("decide about the keys of agent %s: %w", c.Name, err)
 		}
 		for _, r := range refusals { // they name keys
-			r.What, r.Risk, r.Flag = printed.Line(r.What), printed.Line(r.Risk), printed.Line(r.Flag)
+			r.What, r.Risk, r.Flag = safetext.Line(r.What), safetext.Line(r.Risk), safetext.Line(r.Flag)
 			d.Refusals = append(d.Refusals, r)
 		}
 		for _, e := range edits {

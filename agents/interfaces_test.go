@@ -2,8 +2,8 @@ package agents_test
 
 import (
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 )
 
 // The command passes these types, so they must implement the interfaces or be convertible.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // maxFlagKeys is the number of keys that a question names individually in its flags.
@@ -33,7 +33,7 @@ func (g *group) question(shortLived []string) Refusal {
 	}
 	r := Refusal{
 		What: fmt.Sprintf("%d %s under %s: no configured agent owns %s, and %s", g.Count, keys,
-			printed.Command(g.Prefix), them, ttl),
+			safetext.Command(g.Prefix), them, ttl),
 		Risk: "if they are kept, an old lock can block clients for that long; " +
 			"if they are dropped, their values are lost",
 
@@ -51,8 +51,8 @@ func (g *group) question(shortLived []string) Refusal {
 	}
 	var keep, drop []string
 	for _, p := range prefixes {
-		keep = append(keep, "--keep-leased "+printed.Command(p))
-		drop = append(drop, "--drop-leased "+printed.Command(p))
+		keep = append(keep, "--keep-leased "+safetext.Command(p))
+		drop = append(drop, "--drop-leased "+safetext.Command(p))
 	}
 	r.Flag = strings.Join(keep, " ") + " or " + strings.Join(drop, " ")
 	return r

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/requorum/requorum/internal/changes"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

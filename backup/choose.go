@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -105,7 +105,7 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 	m.Keys, m.LeasedKeys, m.Rows, m.Leases = r.Keys, r.Index.Leased(), r.Rows, r.Leases
 	m.LeaseHash, m.AuthHash, m.AuthEnabled = r.LeaseHash, r.AuthHash, r.AuthEnabled
 	m.Census, m.AuthRevision, m.RaftIndex = r.Census, r.AuthRevision, r.ConsistentIndex
-	hash := printed.Hash(r.HashKV.Hash, r.HashKV.Revision, r.HashKV.CompactRevision)
+	hash := safetext.Hash(r.HashKV.Hash, r.HashKV.Revision, r.HashKV.CompactRevision)
 	m.Proofs = []catalog.Proof{
 		{Name: proofTrailer, OK: true, Where: "spool"},
 		{Name: proofStructure, OK: true, Where: "spool",

@@ -13,7 +13,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/repository"
 )
 

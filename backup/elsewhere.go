@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

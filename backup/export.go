@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

@@ -15,9 +15,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
@@ -372,6 +373,7 @@ func TestStores(t *testing.T) {
 		b.fetch(t, b.take(t, func(o *backup.TakeOptions) { o.Progress = progress }).Manifest)
 	})
 	t.Run("the disk is full", func(t *testing.T) {
+		need.Root(t)
 		small := t.TempDir()
 		if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=140m",
 			"tmpfs", small).CombinedOutput(); err != nil {

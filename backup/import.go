@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

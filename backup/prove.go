@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -9,9 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/unnamed"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -40,7 +38,7 @@ func (s Spool) Create(size int64) (f *os.File, err error) {
 	if err := s.Ready(size); err != nil {
 		return nil, err
 	}
-	if f, err := unnamed.OpenTemp(filepath.Join(s.Dir, "db")); err == nil {
+	if f, err := disk.OpenTemp(filepath.Join(s.Dir, "db")); err == nil {
 		return f, nil
 	}
 	// On other file systems, the file has a name for an instant. The new directory protects it then, even if other
@@ -66,7 +64,7 @@ func (s Spool) Ready(size int64) error {
 	if s.Dir == "" {
 		return fmt.Errorf("%w: none is configured (spool_dir)", ErrSpool)
 	}
-	if err := owner.MkdirAll(s.Dir); err != nil {
+	if err := disk.MkdirAll(s.Dir); err != nil {
 		return fmt.Errorf("%w %s: %w (choose another with spool_dir)", ErrSpool, s.Dir, err)
 	}
 	var fs unix.Statfs_t

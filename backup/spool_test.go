@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/unnamed"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func TestSpoolFileHasNoName(t *testing.T) {
@@ -40,7 +40,7 @@ func TestSpoolFileHasNoName(t *testing.T) {
 // TestSpoolFileNeverHasAName fails if a process that is killed inside Create could leave something behind.
 func TestSpoolFileNeverHasAName(t *testing.T) {
 	dir, past := t.TempDir(), time.Unix(1e9, 0)
-	probe, err := unnamed.OpenTemp(filepath.Join(dir, "probe"))
+	probe, err := disk.OpenTemp(filepath.Join(dir, "probe"))
 	if err != nil {
 		t.Skipf("this file system has no files without a name: %v", err)
 	}

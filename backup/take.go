@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -55,7 +55,7 @@ type TakeOptions struct {
 	// Run is the id of the restore that this backup belongs to. Its own hold is ignored.
 	Run string
 
-	// Saved makes Import store this open file as a saved import: see internal/saved. Take ignores it.
+	// Saved makes Import store this open file as a saved import: see internal/upkeep/safetycopy. Take ignores it.
 	Saved struct {
 		File    *os.File
 		Until   time.Time

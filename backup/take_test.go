@@ -16,8 +16,8 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"

@@ -16,9 +16,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"

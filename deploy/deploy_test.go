@@ -18,8 +18,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -152,10 +153,8 @@ func TestCommands(t *testing.T) {
 
 // systemd knows every key of the unit, and rates its exposure as low.
 func TestUnit(t *testing.T) {
-	tool, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	const tool = "systemd-analyze"
+	need.Programs(t, tool)
 	unit := filepath.Join(t.TempDir(), "requorum.service")
 	text := strings.Replace(string(read(t, "systemd/requorum.service")), "ExecStart=/usr/bin/requorum ",
 		"ExecStart=/bin/true ", 1)
@@ -317,9 +316,7 @@ func TestPolicies(t *testing.T) {
 
 // The package of each version must upgrade those before it.
 func TestPackageVersions(t *testing.T) {
-	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip("dpkg is not installed")
-	}
+	need.Programs(t, "dpkg")
 	older := ""
 	for _, describe := range []string{"9aea0c4", "9aea0c4-dirty", "v0.1.0-rc1", "v0.1.0-rc1-2-gf00d484", "v0.1.0",
 		"v0.1.0-3-gfa0d484", "v0.1.0-10-g1a0d484", "v0.1.1"} {

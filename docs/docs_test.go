@@ -111,7 +111,11 @@ func TestCallPaths(t *testing.T) {
 		if step[2] != "" {
 			function = regexp.MustCompile(`(?m)^func \(\w+ \*?` + step[2] + `\) ` + step[3] + `\(`)
 		}
-		files, err := filepath.Glob(filepath.Join("..", step[1], "*.go"))
+		dir := filepath.Join("..", step[1])
+		if _, err := os.Stat(dir); err != nil {
+			dir = filepath.Join("../internal", step[1])
+		}
+		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil {
 			t.Fatal(err)
 		}

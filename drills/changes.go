@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/requorum/requorum/internal/changes"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/kubeadm"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/unnamed"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -197,10 +196,10 @@ func Run(ctx context.Context, o Options) (Report, error) {
 func (d *drill) loadStores(ctx context.Context) *state.Finder {
 	f := state.Load(ctx, d.Repository, d.Now())
 	f.Create = func(int64) (*os.File, error) {
-		if err := owner.MkdirAll(d.Dir); err != nil {
+		if err := disk.MkdirAll(d.Dir); err != nil {
 			return nil, err
 		}
-		return unnamed.Temp(d.Dir)
+		return disk.Temp(d.Dir)
 	}
 	return f
 }

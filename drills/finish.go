@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -23,7 +23,7 @@ var styleText string
 // newPage parses the template of a page. The styles, and the table of controls, are those of all pages.
 func newPage(name, text string) (*template.Template, error) {
 	return template.New(name).Funcs(template.FuncMap{
-		"seconds": seconds, "bytes": formatSize, "number": formatNumber, "when": formatTime, "plain": printed.Plain,
+		"seconds": seconds, "bytes": formatSize, "number": formatNumber, "when": formatTime, "plain": safetext.Plain,
 		"clock": func(t time.Time) string { return t.UTC().Format("15:04:05") },
 		"day":   func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"short": func(s string) string { return s[:min(len(s), 16)] },
@@ -247,7 +247,7 @@ func (v view) Charts() []chart {
 			title := fmt.Sprintf("%s: %s %s", formatTime(p.Started), c.Name, seconds(value(p)))
 			if class == "" {
 				class, h, title = "bad", 1000, fmt.Sprintf("%s: failed at %s", formatTime(p.Started),
-					printed.Plain(p.Failed))
+					safetext.Plain(p.Failed))
 			}
 			if i == len(all)-1 {
 				class += " now"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -124,7 +124,7 @@ func (l *stepLog) addRestore(started time.Time, r restore.Report, err error) err
 		l.addEvidence("prove", fmt.Sprintf("%s: %s: %s", check.Name, check.Status, check.Detail))
 	}
 	for _, v := range r.Agents {
-		l.addEvidence("agents", v.Name+": "+printed.Plain(v.Verdict))
+		l.addEvidence("agents", v.Name+": "+safetext.Plain(v.Verdict))
 	}
 	if err == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
@@ -606,7 +606,7 @@ func TestReleasedProgramOnAnEmptyLine(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	released := s.in(t)
-	released.program = command.Released(t)
+	released.program = command.AtCommit(t, command.FirstRelease)
 	s.putEach("/data/", 10)
 	want, full := s.rows(), released.backup()
 	s.restartEmpty()

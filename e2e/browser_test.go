@@ -13,6 +13,8 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // browser is Chromium without a window, with one page.
@@ -24,6 +26,7 @@ type browser struct {
 // newBrowser starts Chromium. If Chromium is not installed, the test is skipped.
 func newBrowser(t *testing.T) *browser {
 	t.Helper()
+	need.Full(t, "a browser")
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Skip("chromium is not installed: pages are not looked at in a browser")
@@ -106,8 +109,8 @@ func (b *browser) picture(name string) {
 	}
 }
 
-// inspectPage writes a page to a file and calls inspect. It also fails the test if text of stores or members became part
-// of the page's code.
+// inspectPage writes a page to a file and calls inspect. It also fails the test if text of stores or members became
+// part of the page's code.
 func (b *browser) inspectPage(page []byte, name string) {
 	b.t.Helper()
 	if strings.Contains(string(page), "<script") {

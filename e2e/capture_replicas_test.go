@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/requorum/requorum/internal/clock"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // Only the elected replica captures. If it is killed under writes, the other one takes over, and no write is lost.

@@ -20,11 +20,18 @@ func newCapturedSite(t *testing.T, members int) (s *site, base string, serve *co
 	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: members},
 		cluster: "    capture: 1s\n    retention: {last: 1, minimum: 1, delete_after: 0s}"})
 	s.put(1, 10)
-	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d', watch: 1s}\nspool_dir:",
-		etcdtest.FreePort(t)))
-	serve = s.start("serve")
-	serve.WaitStderr(t, "capture has needed a backup")
+	serve = s.serveUntilBase()
 	return s, s.list()[0].ID, serve
+}
+
+// serveUntilBase starts serve, and waits for the first backup.
+func (s *site) serveUntilBase() *command.Command {
+	s.t.Helper()
+	s.replace("spool_dir:", fmt.Sprintf("serve: {listen: '127.0.0.1:%d', watch: 1s}\nspool_dir:",
+		etcdtest.FreePort(s.t)))
+	serve := s.start("serve")
+	serve.WaitStderr(s.t, "capture has needed a backup")
+	return serve
 }
 
 // objectWith waits for the object whose last revision this is, and returns its path.
@@ -179,7 +186,7 @@ func TestCapturedChangesElsewhere(t *testing.T) {
 	other.run("restore", "dcs", "--as", "second", "--yes").Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, want, other.rows())
 
-	s.program = command.AtCommit(t, "06bab32")
+	s.program = command.AtCommit(t, command.SecondRelease)
 	s.run("expire", "dcs").Exits(t, command.ExitOK)
 	s.restore()
 	etcdtest.MustEqual(t, before, s.rows())

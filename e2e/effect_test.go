@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The tests of this file show that a restore compares contents, and looks again before it changes anything.
@@ -20,7 +21,7 @@ import (
 // ask begins a command on a terminal, and waits for its question. The returned function answers it.
 func (s *site) ask(args string) (answer func() command.Result) {
 	s.t.Helper()
-	needs(s.t, "script")
+	need.Programs(s.t, "script")
 	begun := command.Start(s.t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=dumb")}, "sh", "-c", fmt.Sprintf(
 		`(for i in $(seq 1200); do [ -e answer ] && break; sleep 0.1; done; echo dcs) | `+
 			`script -qec "exec %s %s" /dev/null`, program, args))

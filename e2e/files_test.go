@@ -38,7 +38,8 @@ func TestStoredFiles(t *testing.T) {
 	// A released version copies the files without knowing them.
 	s.cluster, s.second = "", fmt.Sprintf("{file: {path: %s}}", t.TempDir())
 	s.configure()
-	command.Run(t, command.Options{Dir: s.dir}, command.Released(t), "copy", "dcs", "--to", "offsite").
+	released := command.AtCommit(t, command.FirstRelease)
+	command.Run(t, command.Options{Dir: s.dir}, released, "copy", "dcs", "--to", "offsite").
 		Exits(t, command.ExitOK)
 	s.cluster, s.store, s.second = fmt.Sprintf("    files: [%s]", key), s.second, ""
 	s.configure()

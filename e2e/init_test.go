@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Without a configuration, one command takes the first backup. The configuration that it writes is enough for the plan
@@ -55,7 +56,7 @@ func TestInit(t *testing.T) {
 // its parameters.
 func TestInitQuestions(t *testing.T) {
 	t.Parallel()
-	needs(t, "script")
+	need.Programs(t, "script")
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true})
 	client := s.Client(t)
 	for _, node := range []string{"db1", "db2"} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // After a signal, a backup ends immediately and reports the signal. It leaves no files in the spool, and no objects and
@@ -221,6 +222,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Mkdir(small, 0o700); err != nil {
 		t.Fatal(err)
 	}
+	need.Root(t)
 	if err := syscall.Mount("tmpfs", small, "tmpfs", 0, "size=4m"); err != nil {
 		t.Skipf("a small disk cannot be mounted here: %v", err)
 	}

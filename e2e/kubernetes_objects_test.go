@@ -24,8 +24,8 @@ func newKubernetesSite(t *testing.T) *site {
 	return s
 }
 
-// --before finds the beginning of a deletion, also if only an earlier backup has it. restore-keys refuses the objects of
-// an API server, and not the same JSON elsewhere.
+// --before finds the beginning of a deletion, also if only an earlier backup has it. restore-keys refuses the objects
+// of an API server, and not the same JSON elsewhere.
 func TestDeletedObjects(t *testing.T) {
 	t.Parallel()
 	s := newKubernetesSite(t)

@@ -16,10 +16,10 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 
-	"github.com/requorum/requorum/internal/azure"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
-	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/store/azure"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/storagetest"
 )

@@ -97,7 +97,7 @@ func TestLifeInLockedBucket(t *testing.T) {
 	s.throughS3(s.s3.Endpoint)
 	s.live(func(string) {}, true)
 
-	s.program = command.Released(t) // it reads the store as before
+	s.program = command.AtCommit(t, command.FirstRelease) // it reads the store as before
 	s.run("verify", "dcs", "latest").Exits(t, command.ExitOK)
 	s.backup()
 }

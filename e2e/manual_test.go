@@ -14,17 +14,8 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
-
-// needs skips the test where a program of the distribution is missing; `make test` installs it.
-func needs(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, p := range programs {
-		if _, err := exec.LookPath(p); err != nil {
-			t.Skipf("%v: make test installs it", err)
-		}
-	}
-}
 
 // commands returns the blocks of commands in a text of the manual.
 func commands(text string) (blocks []string) {
@@ -43,7 +34,7 @@ func follow(t *testing.T, page string, fails ...string) (shown, home string) {
 	if testing.Short() {
 		t.Skip("starts etcd servers")
 	}
-	needs(t, "bash", "script", "unshare", "ip")
+	need.Programs(t, "bash", "script", "unshare", "ip")
 	apart := []string{"unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	if out, err := exec.Command(apart[0], append(apart[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("no namespaces here: %v: %s", err, out)
@@ -122,7 +113,7 @@ func TestStart(t *testing.T) {
 // etcdutl. Only names, addresses and paths are replaced by those of this cluster.
 func TestWithoutRequorum(t *testing.T) {
 	t.Parallel()
-	needs(t, "age", "zstd", "sha256sum", "jq")
+	need.Programs(t, "age", "zstd", "sha256sum", "jq")
 	s := newSite(t, siteOptions{})
 	s.fill(100, 500)
 	client := s.Client(t)

@@ -8,14 +8,13 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // After a backup by root, the user of the service can take, list and expire backups with the same directories.
 func TestServiceAfterRoot(t *testing.T) {
 	t.Parallel()
-	if os.Getuid() != 0 {
-		t.Skip("only root can run a command as another user")
-	}
+	need.Root(t)
 	const user = 12345
 	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	dir, err := os.MkdirTemp(filepath.Dir(program), "service-") // which other users can enter

@@ -9,13 +9,22 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// TestReleasedVersion fails if this version and the first released one cannot read each other's backups, or if this
-// one cannot finish a restore of the other.
+// TestReleasedVersion fails if this version and a released one cannot read each other's backups, or if this one
+// cannot finish a restore of the other.
 func TestReleasedVersion(t *testing.T) {
 	t.Parallel()
+	for _, commit := range command.Releases() {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			exchangeBackupsAndRuns(t, command.AtCommit(t, commit))
+		})
+	}
+}
+
+func exchangeBackupsAndRuns(t *testing.T, releasedProgram string) {
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	released := s.in(t)
-	released.program = command.Released(t)
+	released.program = releasedProgram
 	etcdtest.MustFill(t, s.Client(t), etcdtest.FillOptions{Keys: 3000, ValueSize: 2000}) // several zstd frames
 	want := s.rows()
 	old, ours := released.backup(), s.backup()
@@ -34,5 +43,36 @@ func TestReleasedVersion(t *testing.T) {
 			t.Errorf("after %s, the run was not continued: %+v", stage, r)
 		}
 		etcdtest.MustEqual(t, want, s.rows())
+	}
+}
+
+// One version signs a backup and the changes after it. The other accepts the signatures, and restores every write.
+func TestReleasedSignaturesAndChanges(t *testing.T) {
+	t.Parallel()
+	released := command.AtCommit(t, command.ThirdRelease)
+	for name, programs := range map[string]struct{ writer, reader string }{
+		"upgrade":   {released, program},
+		"downgrade": {program, released},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
+			s.program = programs.writer
+			s.run("config", "add-signer", "dcs").Exits(t, command.ExitOK)
+			s.put(1, 10)
+			serve := s.serveUntilBase()
+			s.objectWith(s.put(11, 20))
+			want := s.rows()
+			serve.Kill(t)
+			s.lose()
+			if err := os.RemoveAll(s.spool); err != nil {
+				t.Fatal(err)
+			}
+
+			s.program = programs.reader
+			s.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
+			s.restore()
+			etcdtest.MustEqual(t, want, s.rows())
+		})
 	}
 }

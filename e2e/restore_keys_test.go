@@ -93,7 +93,7 @@ func TestReleasedProgramsReadStoreWithSavedKeys(t *testing.T) {
 	s.configure()
 	s.mixUp()
 	undo, _ := undoOf(t, s.run("restore-keys", "dcs", "--all-keys", "--exact", "--yes").Exits(t, command.ExitOK))
-	for _, commit := range []string{"5948e9d", "06bab32"} {
+	for _, commit := range command.Releases() {
 		s.program = command.AtCommit(t, commit)
 		s.run("list", "dcs").Exits(t, command.ExitOK)
 		s.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
@@ -199,7 +199,7 @@ func TestRestoreKeysHalvesBatches(t *testing.T) {
 }
 
 // The test measures the live heap, because the resident memory is a multiple of it that depends on GOGC and on timing.
-// TestScanBoundsResponses of internal/cluster checks the side of the server.
+// TestScanBoundsResponses of internal/etcd/cluster checks the side of the server.
 func TestRestoreKeysNeedsBoundedMemory(t *testing.T) {
 	s := newSingleSite(t)
 	client := s.Client(t)

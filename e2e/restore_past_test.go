@@ -114,8 +114,8 @@ func TestDrillPastRevision(t *testing.T) {
 	s.run("verify", "dcs", "--at", "5").Exits(t, command.ExitUsage, "--deep")
 }
 
-// TestMoment names a moment between two backups. serve has seen the revision of the cluster then, and stores it with the
-// next backup.
+// TestMoment names a moment between two backups. serve has seen the revision of the cluster then, and stores it with
+// the next backup.
 func TestMoment(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})

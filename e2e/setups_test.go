@@ -9,13 +9,14 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // inPrivate runs a shell script in namespaces of its own, in which init sees only the script's servers. up starts an
 // etcd with a name, a client port and further flags.
 func inPrivate(t *testing.T, script string) command.Result {
 	t.Helper()
-	needs(t, "ip")
+	need.Programs(t, "ip")
 	if os.Geteuid() != 0 || command.Run(t, command.Options{}, "unshare", "-npf", "--mount-proc", "true").Code != 0 {
 		t.Skip("needs the right to create namespaces")
 	}

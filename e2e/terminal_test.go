@@ -8,13 +8,14 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // On a terminal, a backup shows bars with bytes and rate. Elsewhere, -v writes one line for each stage, without control
 // characters.
 func TestProgress(t *testing.T) {
 	t.Parallel()
-	needs(t, "script")
+	need.Programs(t, "script")
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.fill(2000, 5000)
 	slow := etcdtest.NewProxy(t, strings.TrimPrefix(s.endpoints[0], "http://"))
@@ -51,7 +52,7 @@ func TestProgress(t *testing.T) {
 // nothing.
 func TestQuestion(t *testing.T) {
 	t.Parallel()
-	needs(t, "script")
+	need.Programs(t, "script")
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.fill(50, 200)
 	want := s.rows()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Names in etcd and in the store neither forge a line, nor reach the terminal, nor run when the advice is pasted.
@@ -100,7 +101,7 @@ func TestRecoveredConfigurationIsUntrusted(t *testing.T) {
 // Input above its limit is refused with little memory and processor time.
 func TestLimitsOfInput(t *testing.T) {
 	t.Parallel()
-	needs(t, "prlimit")
+	need.Programs(t, "prlimit")
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	b := s.backup()
 	huge := func(path string) string {

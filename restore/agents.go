@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -269,7 +269,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 			back++
 		}
 		if v.Unfinished != "" {
-			unfinished += "\n  " + printed.Line(v.Name+": "+v.Unfinished)
+			unfinished += "\n  " + safetext.Line(v.Name+": "+v.Unfinished)
 		}
 	}
 	if unfinished != "" {

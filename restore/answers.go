@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 const acceptFlag = "--accept-unverified"
@@ -62,7 +62,7 @@ func (r *restoration) repeatFlags() []string {
 	flags := r.ControlPlane.Flags()
 	add := func(flag string, values ...string) {
 		for _, v := range values {
-			flags = append(flags, printed.Command(flag, v))
+			flags = append(flags, safetext.Command(flag, v))
 		}
 	}
 	add("--without", r.without...)

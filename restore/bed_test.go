@@ -23,11 +23,11 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/leased"
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/trial"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/trial"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
@@ -37,7 +37,7 @@ import (
 
 func TestMain(m *testing.M) {
 	dbfile.RunChild()
-	member.RunChild()
+	embedded.RunChild()
 	runCommand()
 	os.Exit(m.Run())
 }
@@ -142,7 +142,7 @@ func (s setup) options(meet func(string), say func(string)) (restore.Options, er
 		}
 	}
 	o.Predict = trial.Predict
-	o.Replay = member.Replay
+	o.Replay = embedded.Replay
 	o.AgentOptions.KeepLeased = s.KeepLeased
 	if s.Leased != "" {
 		a, err := leased.New(leased.Options{Prefix: s.Leased, Count: 1})

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/podstate"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -23,7 +23,7 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 		if !ok {
 			checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckFailed,
 				Detail: fmt.Sprintf("%v; repair that, or leave the member out with --without %s",
-					o.errs[m.Name], printed.Command(m.Name))})
+					o.errs[m.Name], safetext.Command(m.Name))})
 			continue
 		}
 		checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckOK, Detail: describeUse(s)})
@@ -49,15 +49,15 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 // checkHooks finds left-out members that become a quorum of their own if hooks remove the others when they stop.
 func (r *restoration) checkHooks(o *observation) (checks []Check) {
 	if !slices.ContainsFunc(r.targets(), func(m Placed) bool {
-		return slices.ContainsFunc(o.states[m.Name].Problems, func(p Problem) bool { return p.Check == podstate.HookCheck })
+		return slices.ContainsFunc(o.states[m.Name].Problems, func(p Problem) bool { return p.Check == kube.HookCheck })
 	}) {
 		return nil
 	}
 	for _, m := range r.Members {
 		if slices.Contains(r.without, m.Name) && r.voterOf(m, o).quorum != QuorumNo && len(o.healthy) > 0 {
-			checks = append(checks, Check{Name: podstate.HookCheck, Member: m.Name, Status: CheckFailed,
+			checks = append(checks, Check{Name: kube.HookCheck, Member: m.Name, Status: CheckFailed,
 				Detail: "it would serve alone when the others have left the cluster: restore it, too, or, if it is surely " +
-					"powered off, add " + printed.Command("--fenced", m.Name)})
+					"powered off, add " + safetext.Command("--fenced", m.Name)})
 		}
 	}
 	return checks

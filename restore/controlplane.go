@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kubeadm"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -66,7 +66,7 @@ func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *gr
 
 // filesCommand returns the command that writes the files of a backup.
 func (r *restoration) filesCommand(snap catalog.Snapshot) string {
-	return r.Command + " " + printed.Command("restore-files", r.Cluster, "--at", snap.ID)
+	return r.Command + " " + safetext.Command("restore-files", r.Cluster, "--at", snap.ID)
 }
 
 // inspectControlPlanes returns the control planes on the hosts that have answered before.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/changes"
-	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
 	"github.com/requorum/requorum/storage/repository"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -107,11 +107,11 @@ func (r *restoration) commandLine(verb string, args ...string) string {
 
 // replaceCommand returns the command that rebuilds a member.
 func (r *restoration) replaceCommand(member string, flags ...string) string {
-	return r.commandLine("replace-member", printed.Command(append([]string{member}, flags...)...))
+	return r.commandLine("replace-member", safetext.Command(append([]string{member}, flags...)...))
 }
 
 // survivorFlag returns the flag that chooses the data of a member.
-func survivorFlag(member string) string { return printed.Command("--from", "survivor:"+member) }
+func survivorFlag(member string) string { return safetext.Command("--from", "survivor:"+member) }
 
 // addOwnHistory adds the history of the new cluster's own name: the revision must be above that, too.
 func (r *restoration) addOwnHistory(ctx context.Context, h *storedHistory) error {

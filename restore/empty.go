@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -89,7 +89,7 @@ func (r *restoration) openNote(src *databaseSource) string {
 	}
 	slices.Sort(dirs)
 	for _, dir := range slices.Compact(dirs) {
-		commands = append(commands, "role grant-permission --prefix patroni readwrite "+printed.Command(dir))
+		commands = append(commands, "role grant-permission --prefix patroni readwrite "+safetext.Command(dir))
 	}
 	commands = append(commands, "user grant-role patroni patroni", "auth enable")
 	return "the new etcd has no users and roles, so whoever reaches it can change it. If the old one had " +
@@ -200,7 +200,7 @@ func (r *restoration) findMemberData(ctx context.Context, o *observation) (refus
 				What: fmt.Sprintf("nobody could look at the disk of %s: %v", m.Name, unreachable),
 				Risk: "its data may be all that is left of the cluster",
 				Flag: "repair the connection, or, if the machine is lost for good, " +
-					printed.Command("--without", m.Name, "--fenced", m.Name),
+					safetext.Command("--without", m.Name, "--fenced", m.Name),
 			})
 		case s.Exists || s.Log != nil:
 			refusals = append(refusals, agents.Refusal{

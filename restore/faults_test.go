@@ -17,8 +17,9 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -222,9 +223,7 @@ func TestPortTakenBefore(t *testing.T) {
 // A disk that fills up while the members are staged stops the restore while the old cluster still serves.
 func TestDiskFullWhileStaging(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("mounts a small file system: needs root")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=400m"); err != nil {
 		t.Skipf("mount a small file system: %v", err)

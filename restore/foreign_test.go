@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

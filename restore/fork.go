@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/effect"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/state"
 )
 
 // This file finds the disks and backups that seem to be behind a source, but are of another history.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kubeadm"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 )
 
 // A Host is a machine with members. Every request is about one member and contains all that the host needs. Requests

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -46,7 +46,7 @@ func (x *execution) keepLastCopy(ctx context.Context) error {
 	}
 	x.Progress.Say("warning: the source of the plan, %s %s, has changed or is gone. What it had is kept in plain text "+
 		"in %s: save it with %s, and remove it", x.plan.Source.Kind, x.plan.Source.ID, kept,
-		x.commandLine("import", printed.Command(kept)))
+		x.commandLine("import", safetext.Command(kept)))
 	return nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 )
 
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster

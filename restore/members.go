@@ -11,9 +11,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/podstate"
-	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // A Member is one place where a restore builds a member.
@@ -59,7 +59,7 @@ type Service struct {
 	// Timeout bounds each command; 0 means [DefaultCommandTimeout].
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// Pod is set by the host of a member in a StatefulSet, which has none of the other fields, for one request.
-	Pod *podstate.Pod `json:"pod,omitempty"`
+	Pod *kube.MemberPod `json:"pod,omitempty"`
 }
 
 // DefaultCommandTimeout bounds a service command that has no timeout of its own.
@@ -85,7 +85,7 @@ func CheckMembers(s setting.Section, key string, members []Member) {
 	}
 	for i, m := range members {
 		m.check(s, at(i))
-		if !strings.HasPrefix(m.Host, podstate.Scheme) {
+		if !strings.HasPrefix(m.Host, kube.PodScheme) {
 			m.Service.check(s, at(i)+".service")
 		}
 		for j, other := range members[:i] {

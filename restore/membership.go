@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/loopback"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

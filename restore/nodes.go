@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // noteLaterNodes names the nodes of Kubernetes that a newer state has, and the installed one lacks. A kubelet registers
@@ -31,7 +31,7 @@ func (c comparison) noteLaterNodes(ctx context.Context, plan *Plan, installed, k
 		later = slices.DeleteFunc(slices.Compact(later), func(name string) bool { return slices.Contains(own, name) })
 		if len(later) > 0 {
 			plan.Notes = append(plan.Notes, "these nodes joined later, and are missing until you run `systemctl restart "+
-				"kubelet` on them after the restore: "+printed.Line(strings.Join(later, ", ")))
+				"kubelet` on them after the restore: "+safetext.Line(strings.Join(later, ", ")))
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/identity"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // An observation is what the hosts and the running members report before anything is changed.

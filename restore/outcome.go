@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // outcome returns the report and the error of a run that has done all its steps.
@@ -115,7 +115,7 @@ func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *S
 		!x.plan.retires() {
 		flags := x.repeatFlags()
 		for _, name := range lost {
-			flags = append(flags, printed.Command("--without", name))
+			flags = append(flags, safetext.Command("--without", name))
 		}
 		s.Next = append(s.Next, x.commandLine("rollback", flags...)+"  (if "+strings.Join(lost, ", ")+
 			" is lost: undoes it on the others)")

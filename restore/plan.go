@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/history/effect"
 )
 
 // PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans

@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -451,7 +451,7 @@ func (p *Plan) step(kind StepKind) *Step {
 func (p Plan) Text() string {
 	var b strings.Builder
 	line := func(label, format string, args ...any) {
-		printed.Linef(&b, "  %-9s %s", label, fmt.Sprintf(format, args...))
+		safetext.Linef(&b, "  %-9s %s", label, fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(&b, "%s of cluster %s, run %s\n", p.Kind, p.Cluster, p.Run)
 	if p.Elsewhere != "" {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // Quorum is whether a member or a cluster has a quorum. A member that could not be asked is unknown, never down.
@@ -152,7 +152,7 @@ func (r *restoration) refuseUnknown(voters []voter) agents.Refusal {
 		if v.reached {
 			stoppable++
 		} else {
-			fenced = append(fenced, printed.Command("--fenced", v.name))
+			fenced = append(fenced, safetext.Command("--fenced", v.name))
 		}
 	}
 	flag := "--replace-healthy " + r.Cluster
@@ -175,7 +175,7 @@ func refuseUnfenced(lists []voterList) []agents.Refusal {
 		var names, found, flags []string
 		for _, v := range l.voters {
 			if !v.reached && !v.fenced {
-				names, flags = append(names, v.name), append(flags, printed.Command("--fenced", v.name))
+				names, flags = append(names, v.name), append(flags, safetext.Command("--fenced", v.name))
 				found = append(found, v.name+": "+v.why)
 			}
 		}

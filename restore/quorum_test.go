@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 )
 
 // Whether a cluster may be replaced, by what each member and its host answered: yes, no, or unknown.

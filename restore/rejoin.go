@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // This file lets old members join a cluster with agents. They must never be what gives it a quorum, because etcd would

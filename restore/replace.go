@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -213,7 +213,7 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 				refusals = append(refusals, agents.Refusal{
 					What: fmt.Sprintf("member %s is healthy: it serves reads with a quorum", target.Name),
 					Risk: "until the new one has caught up, the cluster can lose one member less than now",
-					Flag: printed.Command("--replace-healthy", target.Name),
+					Flag: safetext.Command("--replace-healthy", target.Name),
 				})
 			}
 		case m.IsLearner:

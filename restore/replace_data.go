@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // checkData checks that a new member gets the right data: the cluster continues its backups, and the members that stay
@@ -79,7 +79,7 @@ func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observ
 				What: fmt.Sprintf("the disk of %s has revision %d, and the cluster has %d", s.Name, s.revision, served),
 				Risk: "what only this disk has is lost, apart from its data dir, which is kept; to rebuild the cluster " +
 					"from it: " + r.commandLine("restore", survivorFlag(s.Name), "--replace-healthy", r.Cluster),
-				Flag: printed.Command("--replace-healthy", s.Name),
+				Flag: safetext.Command("--replace-healthy", s.Name),
 			})
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 )
 
 // proveReplaced proves that the new member serves together with the others and has the same content.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // votersNeededToAdd returns how many of a cluster's voting members must be connected before an etcd of this version

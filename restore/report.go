@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/effect"
+	"github.com/requorum/requorum/internal/history/effect"
 )
 
 // A Report is what a run did and proved: the JSON output of `restore` and `rollback`.

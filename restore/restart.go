@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/requorum/requorum/internal/podstate"
+	"github.com/requorum/requorum/internal/k8s/kube"
 )
 
 // This file starts members again whose old data dirs are back. That data holds no agents, so a cluster with agents is
@@ -16,7 +16,7 @@ func (x *execution) allowAgain(ctx context.Context) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
-	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == podstate.HookCheck })
+	hasHook := slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == kube.HookCheck })
 	if hasHook && !x.all(func(s State) bool {
 		return s.Journal == nil || !s.Journal.Here.Stopping && s.Journal.Here.StopWrite.IsZero()
 	}) {

@@ -10,14 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/claim"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/kubeadm"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/unnamed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/flock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -42,7 +40,7 @@ func removeSpool(dir, run string) error {
 // Sweep removes databases in plain text from the spool directory dir: those of runs that no process works on, except
 // the runs in keep. An unfinished run prepares its database again if it needs it.
 func Sweep(dir string, log *slog.Logger, keep ...string) {
-	claim.Sweep(dir, "restore-*.lock", func(lock string) {
+	flock.Sweep(dir, "restore-*.lock", func(lock string) {
 		run := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(lock), "restore-"), ".lock")
 		for _, k := range keep {
 			if run == k {
@@ -67,11 +65,11 @@ func (r *restoration) sweepSpool(last *HostRun) {
 
 // lockSpool marks the run as active until the returned file is closed or the process ends.
 func (r *restoration) lockSpool(run string) (*os.File, error) {
-	if err := owner.MkdirAll(r.SpoolDir); err != nil {
+	if err := disk.MkdirAll(r.SpoolDir); err != nil {
 		return nil, fmt.Errorf("make the spool directory: %w", err)
 	}
-	f, err := claim.File(r.spoolFile(run, "lock"))
-	if errors.Is(err, claim.ErrHeld) {
+	f, err := flock.File(r.spoolFile(run, "lock"))
+	if errors.Is(err, flock.ErrHeld) {
 		return nil, fmt.Errorf("another process works on run %s: %w", run, err)
 	}
 	if err != nil {
@@ -138,10 +136,10 @@ func (r *restoration) createProbe(int64) (*os.File, error) {
 
 // createTemp returns a file without a name in the spool.
 func (r *restoration) createTemp(int64) (*os.File, error) {
-	if err := owner.MkdirAll(r.SpoolDir); err != nil {
+	if err := disk.MkdirAll(r.SpoolDir); err != nil {
 		return nil, fmt.Errorf("make the spool directory: %w", err)
 	}
-	return unnamed.Temp(r.SpoolDir)
+	return disk.Temp(r.SpoolDir)
 }
 
 // A probe has the databases in which the point of a restore was searched.
@@ -169,10 +167,10 @@ const planningPattern = "planning-*"
 // it.
 func (r *restoration) notePlanning() (remove func()) {
 	r.removePlanningNotes()
-	err := owner.MkdirAll(r.SpoolDir)
+	err := disk.MkdirAll(r.SpoolDir)
 	var f *os.File
 	if err == nil {
-		f, err = claim.File(filepath.Join(r.SpoolDir, strings.TrimSuffix(planningPattern, "*")+r.Owner.Token))
+		f, err = flock.File(filepath.Join(r.SpoolDir, strings.TrimSuffix(planningPattern, "*")+r.Owner.Token))
 	}
 	if err == nil {
 		_, err = f.WriteString(r.Cluster)
@@ -190,7 +188,7 @@ func (r *restoration) notePlanning() (remove func()) {
 
 // removePlanningNotes removes the notes of killed processes about this cluster.
 func (r *restoration) removePlanningNotes() {
-	claim.Sweep(r.SpoolDir, planningPattern, func(path string) {
+	flock.Sweep(r.SpoolDir, planningPattern, func(path string) {
 		if r.isOwnNote(path) {
 			_ = os.Remove(path) // the next sweep removes what is left
 		}
@@ -205,7 +203,7 @@ func (r *restoration) isOwnNote(path string) bool {
 
 // killedPlanning returns when the last restore began that was killed while it was planned, or zero.
 func (r *restoration) killedPlanning() (at time.Time) {
-	claim.Sweep(r.SpoolDir, planningPattern, func(path string) {
+	flock.Sweep(r.SpoolDir, planningPattern, func(path string) {
 		if info, err := os.Stat(path); err == nil && r.isOwnNote(path) && info.ModTime().After(at) {
 			at = info.ModTime()
 		}

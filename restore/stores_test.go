@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/state"
 )
 
 // An outdatedRun is an unfinished run that a restore does not resume, but replaces by a new plan.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/effect"
-	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -168,7 +168,7 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *stat
 	}
 	defer remove()
 	if from, last := max(*covered, dir.Whole.CompactRevision), min(m.Revision, old.Revision); m.CompactRevision <= from {
-		same, err := history.SameChanges(ctx, dir.File, stored.File, from+1, last)
+		same, err := keydiff.SameChanges(ctx, dir.File, stored.File, from+1, last)
 		if err != nil {
 			return e, err
 		}

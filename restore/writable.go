@@ -3,7 +3,7 @@ package restore
 import (
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // writable returns how long after etcd was healthy the last of the agents' primaries accepted writes. known is false if

@@ -15,7 +15,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/store/objectlock"
 )
 
 // Object is one stored object as a store lists it.
@@ -30,7 +30,7 @@ type Object struct {
 	Checksum string
 
 	// History is nil, except in listings that requorum's own packages ask for.
-	History *locked.History
+	History *objectlock.History
 }
 
 // Store keeps immutable objects under keys. A Store is safe for concurrent use.

@@ -20,7 +20,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/kube"
+	"github.com/requorum/requorum/internal/k8s/kube"
 )
 
 // Options configure one control plane.

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/agentstest"
 	"github.com/requorum/requorum/agents/leased"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 )
 

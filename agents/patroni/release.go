@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // registerTime is how long a Patroni that runs may need to find the new etcd. At its start, it tries every 5 s.
@@ -177,7 +177,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 				if n.isGone() {
 					start = mountVolume
 				} else if n.err == nil {
-					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + printed.Command(n.label) + "`"
+					start = "Start it with `patronictl restart " + ctlWord(r.dir) + " " + safetext.Command(n.label) + "`"
 				}
 				return nil, fmt.Sprintf("%s runs as a primary, but may have been replaced by %s. %s. Or give up the rows "+
 					"that only it has: stop Patroni and PostgreSQL there, copy its data directory, and continue with "+

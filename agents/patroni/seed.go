@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 var (
@@ -82,7 +82,7 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 			"no node has reported its settings, which Patroni remembers for one ttl without etcd"+problems(disks),
 			"with incomplete settings every node would change how it runs; each has them in "+
 				"patroni.dynamic.json in its PostgreSQL data directory",
-			"--patroni-config "+printed.Command(name)+"=FILE, with that file")
+			"--patroni-config "+safetext.Command(name)+"=FILE, with that file")
 	}
 	if len(ids) > 1 {
 		return seed, refuse("its nodes belong to different PostgreSQL clusters: "+ids.String(),

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // Unconfigured is the agent for all scopes in a backup that the configuration does not name. Their stale keys are as
@@ -81,7 +81,7 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 						"of them are configured, each as a scope of its own", whole),
 					Risk: "restored unverified, its groups elect leaders each by itself, and the coordinator's " +
 						"record of the workers is not checked",
-					Flag: printed.Command("--accept-unverified", whole),
+					Flag: safetext.Command("--accept-unverified", whole),
 				})
 			}
 			citus[s.citus] = true

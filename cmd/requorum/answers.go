@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // A call is the command line of this process.
@@ -21,7 +21,7 @@ type call struct {
 	began time.Time
 }
 
-// shellWord matches a word as [printed.Command] writes it.
+// shellWord matches a word as [safetext.Command] writes it.
 var shellWord = regexp.MustCompile(`(?:\$?'[^']*'|\\'|\S)+`)
 
 // placeholder matches a value that a person has to fill in.
@@ -125,7 +125,7 @@ func (c call) repeat(more []string, dropped ...string) string {
 	}
 	if user, _ := flags.GetString("user"); strings.Contains(user, ":") {
 		name, _, _ := strings.Cut(user, ":")
-		dropped, more = append(dropped, "user"), append(more, printed.Command("--user", name))
+		dropped, more = append(dropped, "user"), append(more, safetext.Command("--user", name))
 	}
 	from, _ := flags.GetString("from")
 	for _, flag := range more {
@@ -144,6 +144,6 @@ func (c call) repeat(more []string, dropped ...string) string {
 			args = args[1:]
 		}
 	}
-	return strings.TrimSpace(strings.Join(slices.Concat([]string{printed.Command(kept...)}, more,
-		[]string{printed.Command(args...)}), " "))
+	return strings.TrimSpace(strings.Join(slices.Concat([]string{safetext.Command(kept...)}, more,
+		[]string{safetext.Command(args...)}), " "))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -40,7 +40,7 @@ func TestAnswerCommands(t *testing.T) {
 		}
 		c := call{args, cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
 		got := strings.Join(c.answerCommands(refusals), "|")
-		if got = strings.ReplaceAll(got, printed.Command(os.Args[0])+" ", ""); got != tc.want {
+		if got = strings.ReplaceAll(got, safetext.Command(os.Args[0])+" ", ""); got != tc.want {
 			t.Errorf("%s, answered by %s: got %q, want %q", tc.call, tc.answers, got, tc.want)
 		}
 	}

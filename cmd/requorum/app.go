@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/progress"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -87,12 +87,12 @@ func (a *app) isDetailed() bool {
 func (a *app) startReporter() {
 	if !a.quiet {
 		a.reporter = a.newReporter(a.err)
-		a.err = &printed.Writer{To: a.reporter}
+		a.err = &safetext.Writer{To: a.reporter}
 	}
 }
 
 func (a *app) newReporter(to io.Writer) *progress.Reporter {
-	r := progress.New(printed.Raw(to), columns(to))
+	r := progress.New(safetext.Raw(to), columns(to))
 	if !a.isDetailed() {
 		r.Brief = a.finishText
 	}

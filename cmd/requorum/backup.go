@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/brief"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -90,7 +90,7 @@ func (a *app) printBackup(result backup.Result, err error) error {
 			sealed = "encrypted"
 		}
 		fmt.Fprintf(a.prose(a.out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
-			brief.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
+			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
 		return err
 	}
 	if m.Sealed() {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/check"
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/problem"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -106,14 +106,14 @@ func (a *app) showCheck(c *check.Result) {
 		last += fmt.Sprintf(", all stored %s ago", catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
-	printed.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
+	safetext.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
 		catalog.Count(len(c.Problems), "problem"))
 	out := a.prose(a.out) // monitoring systems read the first line, which stays whole
 	for i, p := range c.Problems {
-		printed.Linef(out, "%s: %s", p.Severity, p.What)
+		safetext.Linef(out, "%s: %s", p.Severity, p.What)
 		// once for all that it is about
 		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
-			printed.Linef(out, "  try: %s", p.Advice)
+			safetext.Linef(out, "  try: %s", p.Advice)
 		}
 	}
 	for _, m := range c.Members {
@@ -125,22 +125,22 @@ func (a *app) showCheck(c *check.Result) {
 			role = ", learner"
 		}
 		if m.Error == "" {
-			printed.Linef(out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
+			safetext.Linef(out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
 				m.Version, m.Revision,
 				catalog.Size(m.DBBytes), role)
 		}
 	}
 	for _, v := range c.Agents {
-		printed.Linef(out, "agent %s: %s", v.Name, v.Verdict)
+		safetext.Linef(out, "agent %s: %s", v.Name, v.Verdict)
 		for _, check := range v.Checks {
 			ok := "ok"
 			if !check.OK {
 				ok = "NO"
 			}
-			printed.Linef(out, "  %s %s: %s", ok, check.Name, check.Detail)
+			safetext.Linef(out, "  %s %s: %s", ok, check.Name, check.Detail)
 		}
 	}
 	if len(c.Problems) > 1 && c.Problems[0].Advice != "" && !a.isDetailed() {
-		printed.Linef(out, "First: %s", c.Problems[0].Advice)
+		safetext.Linef(out, "First: %s", c.Problems[0].Advice)
 	}
 }

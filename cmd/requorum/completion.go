@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
 )
 
 // addCompletion makes shells complete the arguments of cmd and of all commands below it: CLUSTER with the clusters in

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/putfiles"
-	"github.com/requorum/requorum/internal/setup"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -80,9 +80,9 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		text = config.MarkSigned(text)
 	}
 	if to == "-" {
-		_, err = printed.Raw(a.out).Write(text)
+		_, err = safetext.Raw(a.out).Write(text)
 	} else {
-		err = owner.WriteNew(to, text)
+		err = disk.WriteNew(to, text)
 	}
 	if err != nil {
 		return err
@@ -100,15 +100,15 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 	a.printNote("the configuration as it was at backup %s (%s)", m.ID, m.Time.Format(time.RFC3339))
 	for _, key := range missing {
-		a.printNote("  fill in: %s", printed.Line(key))
+		a.printNote("  fill in: %s", safetext.Line(key))
 	}
 	if to != "-" {
 		if !m.Signed {
 			a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
 		}
-		a.printNote("next, when you have read it: %s", printed.Command("requorum", "-c", to, "config", "check"))
+		a.printNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
 		if len(m.Files) > 0 {
-			a.printNote("or, on new machines: %s", printed.Command("requorum", "-c", to, "restore-files", m.Cluster))
+			a.printNote("or, on new machines: %s", safetext.Command("requorum", "-c", to, "restore-files", m.Cluster))
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 	t.printNote("warning: the store with this backup was not among its stores, and is added as recovered; look " +
 		"through them before the next backup")
 	for _, name := range dropped {
-		t.printNote("warning: store %s is left out, because the variables of its place are not set", printed.Line(name))
+		t.printNote("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
 	}
 	return config.FromManifest(raw)
 }
@@ -180,7 +180,7 @@ func (t *target) recoverMembers(ctx context.Context, repo *repository.Repository
 	if err != nil || !slices.ContainsFunc(facts.Leased, isAPIServers) {
 		return err
 	}
-	c, err := putfiles.ReadKubeadm(ctx, finder, point, facts.Files)
+	c, err := restorefiles.ReadKubeadm(ctx, finder, point, facts.Files)
 	if c != nil {
 		setup.AddKubeadm(top, keys, c, m)
 		t.printNote("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +

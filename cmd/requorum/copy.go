@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/copies"
+	"github.com/requorum/requorum/internal/upkeep/mirror"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -53,7 +53,7 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	lack, err := copies.FindLack(ctx, repo, to)
+	lack, err := mirror.FindLack(ctx, repo, to)
 	if err != nil {
 		return err
 	}
@@ -61,14 +61,14 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	switch {
 	case !dryRun:
 		copied, err = t.copyEach(ctx, repo, missing, to)
-		err = errors.Join(err, copies.Protect(ctx, repo, to), lack.Unknown)
+		err = errors.Join(err, mirror.Protect(ctx, repo, to), lack.Unknown)
 	case !a.json():
 		for _, s := range missing {
 			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
 				catalog.Size(s.StoredBytes), strings.Join(s.Stores, ", "))
 		}
 	}
-	objects, changesErr := copies.Changes(ctx, repo, to, t.cluster.ChangesFor(), dryRun)
+	objects, changesErr := mirror.Changes(ctx, repo, to, t.cluster.ChangesFor(), dryRun)
 	if err = cmp.Or(err, changesErr); objects > 0 && dryRun {
 		t.printNote("would copy %s with captured changes", catalog.Count(objects, "object"))
 	} else if objects > 0 {

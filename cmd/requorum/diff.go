@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 func newDiffCommand(a *app) *cobra.Command {
@@ -93,7 +93,7 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name string, keys dbfi
 		}
 	}
 	head := map[string]any{"from": a.noteSide("from", points[0]), "to": a.noteSide("to", points[1])}
-	return a.showDifferences(head, history.CompareFiles(ctx, states[0], states[1], keys))
+	return a.showDifferences(head, keydiff.CompareFiles(ctx, states[0], states[1], keys))
 }
 
 // diffRunning prints the differences from a point to the running cluster.
@@ -109,17 +109,17 @@ func (t *target) diffRunning(ctx context.Context, f *state.Finder, point state.P
 		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: requorum check %s", d.What,
 			t.cluster.Name)
 	}
-	revision, after, err := history.Current(ctx, client, keys)
+	revision, after, err := keydiff.Current(ctx, client, keys)
 	if err != nil {
 		return err
 	}
-	before, err := history.Keys(ctx, f, point, keys)
+	before, err := keydiff.Keys(ctx, f, point, keys)
 	if err != nil {
 		return err
 	}
 	head := map[string]any{"from": t.noteSide("from", point), "to": map[string]any{"revision": revision}}
 	t.printNote("to:   revision %d, of the running cluster", revision)
-	return t.showDifferences(head, history.Compare(before, after))
+	return t.showDifferences(head, keydiff.Compare(before, after))
 }
 
 // noteSide prints which point one side of the comparison is, and returns the same for JSON.
@@ -129,7 +129,7 @@ func (a *app) noteSide(side string, point state.Point) map[string]any {
 }
 
 // nameOf returns what happened to a key between two states.
-func nameOf(d history.Difference) string {
+func nameOf(d keydiff.Difference) string {
 	switch {
 	case d.Before == nil:
 		return "added"
@@ -139,7 +139,7 @@ func nameOf(d history.Difference) string {
 	return "changed"
 }
 
-func (a *app) showDifferences(head map[string]any, differences iter.Seq2[history.Difference, error]) error {
+func (a *app) showDifferences(head map[string]any, differences iter.Seq2[keydiff.Difference, error]) error {
 	if a.json() {
 		return a.streamJSON(head, "differences", func(add func(any) error) error {
 			for d, err := range differences {
@@ -167,7 +167,7 @@ func (a *app) showDifferences(head map[string]any, differences iter.Seq2[history
 			return err
 		}
 		counts[nameOf(d)]++
-		if _, err := fmt.Fprintf(w, "%-8s %s\n", nameOf(d), printed.Line(d.Key())); err != nil {
+		if _, err := fmt.Fprintf(w, "%-8s %s\n", nameOf(d), safetext.Line(d.Key())); err != nil {
 			return err
 		}
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/brief"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -87,7 +87,7 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 		return err
 	}
 	if t.progress = t.reporter; !t.isDetailed() && !t.quiet {
-		t.progress = brief.Drill{Writer: &brief.Writer{Reporter: t.reporter, Out: t.prose(t.err)}}
+		t.progress = summary.Drill{Writer: &summary.Writer{Reporter: t.reporter, Out: t.prose(t.err)}}
 	}
 	if f.live && t.cluster.CannotSign() && !t.allowUnsigned {
 		return usage("--live restores a backup of its own, which this machine cannot sign: give %s", trust.Flag)
@@ -203,7 +203,7 @@ func (t *target) showPlannedDrill(r drills.Report) error {
 		return t.printJSON(r)
 	}
 	fmt.Fprintf(t.out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
-		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, brief.Keys(r.Source.Keys),
+		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, summary.Keys(r.Source.Keys),
 		catalog.Size(r.Source.Bytes), t.cfg.SpoolDir, r.Versions.Etcd, r.Settings.Program)
 	for _, s := range r.Steps {
 		for _, e := range s.Evidence {

@@ -14,9 +14,9 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/drills/etcd"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/trial"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/trial"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -75,7 +75,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 	o := drills.Options{
 		Common: common, At: f.at, QuotaBytes: int64(t.cluster.Thresholds.Quota), Dir: string(t.cfg.SpoolDir),
 		Restore: restore.Options{
-			Owner: runOwner(), Predict: trial.Predict, Replay: member.Replay, Command: t.command(), Version: version,
+			Owner: runOwner(), Predict: trial.Predict, Replay: embedded.Replay, Command: t.command(), Version: version,
 			AgentOptions: agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased)},
 		},
 	}

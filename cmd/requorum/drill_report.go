@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/brief"
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -29,7 +29,7 @@ func (t *target) showDrill(r drills.Report) {
 	}[r.Outcome]
 	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
-			brief.Moment(asked.Moment, now()))
+			summary.Moment(asked.Moment, now()))
 	} else if asked.Revision > r.Source.Revision {
 		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d", r.Source.Revision, asked.Revision)
 	}
@@ -67,7 +67,7 @@ func (t *target) showDrill(r drills.Report) {
 func (w drillWriter) summary() {
 	source := ""
 	if s := w.Source; s.ID != "" {
-		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, brief.Moment(s.Time, now()), brief.Keys(s.Keys))
+		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, summary.Moment(s.Time, now()), summary.Keys(s.Keys))
 	}
 	if n := w.Source.Captured; n > 0 {
 		source += " and " + catalog.Count(n, "captured revision")
@@ -89,7 +89,7 @@ func (w drillWriter) summary() {
 	}
 	if c := w.Compared; c != nil {
 		w.line("  compared  the running cluster is %s ahead, with %s; the hash is %s: %s",
-			catalog.Count(c.Behind, "revision"), brief.Keys(c.Keys), c.Hash, c.Why)
+			catalog.Count(c.Behind, "revision"), summary.Keys(c.Keys), c.Hash, c.Why)
 	}
 }
 
@@ -113,11 +113,11 @@ func (w drillWriter) name(stored string) string {
 	if w.of.isDetailed() {
 		return stored
 	}
-	return printed.Plain(stored)
+	return safetext.Plain(stored)
 }
 
 func (w drillWriter) line(format string, args ...any) {
-	printed.Linef(w.of.prose(w.of.out), format, args...)
+	safetext.Linef(w.of.prose(w.of.out), format, args...)
 }
 
 func (w drillWriter) steps() {

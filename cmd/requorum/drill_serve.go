@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/service"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -23,32 +23,32 @@ func (e drillFailure) Error() string { return e.text }
 func (e drillFailure) Unwrap() error { return e.err }
 
 // drillWork returns the work of a scheduled drill.
-func (t *target) drillWork() service.Work {
-	return func(ctx context.Context, log *slog.Logger, run string) (service.Report, error) {
+func (t *target) drillWork() daemon.Work {
+	return func(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
 		if err := t.spool().Ready(0); err != nil {
-			return service.Report{}, err
+			return daemon.Report{}, err
 		}
 		o, err := t.withLog(log).drillOptions(ctx, drillFlags{}, "schedule", run)
 		if err != nil {
-			return service.Report{}, err
+			return daemon.Report{}, err
 		}
 		o.Progress = &drillLog{stageLog: stageLog{log: log}}
 		report, err := drills.Run(ctx, o)
 		if report.Ended.IsZero() { // interrupted
-			return service.Report{}, err
+			return daemon.Report{}, err
 		}
 		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
 			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report)
 		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
 			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
-			return service.Report{}, drillFailure{text, err}
+			return daemon.Report{}, drillFailure{text, err}
 		} else if f != nil {
 			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
 				report.ID, f.Step, f.Expected, f.Found, f.Try)
-			return service.Report{}, drillFailure{text, err}
+			return daemon.Report{}, drillFailure{text, err}
 		}
 		if errors.Is(err, repository.ErrNoStore) {
-			return service.Report{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
+			return daemon.Report{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
 				report.ID, err)
 		}
 		if err != nil {
@@ -58,7 +58,7 @@ func (t *target) drillWork() service.Work {
 		seconds := func(s float64) time.Duration {
 			return clock.Seconds(s).Round(100 * time.Millisecond)
 		}
-		return service.Report{News: fmt.Sprintf(
+		return daemon.Report{News: fmt.Sprintf(
 			"drill %s proved that backup %s of %s restores: RTO %s, RPO %s; its report is %s; see: requorum drills %s",
 			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
 			seconds(report.RTOSeconds), seconds(report.RPOSeconds), report.Report, t.cluster.Name)}, nil
@@ -72,17 +72,17 @@ type drillLog struct{ stageLog }
 func (d *drillLog) Say(format string, args ...any) { d.log.Info(fmt.Sprintf(format, args...)) }
 
 // lastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
-func (t *target) lastDrill(repo *repository.Repository) func(context.Context) (*service.LastDrill, error) {
+func (t *target) lastDrill(repo *repository.Repository) func(context.Context) (*daemon.LastDrill, error) {
 	if len(t.cluster.Schedules.Drill) == 0 && t.cluster.Objectives.DrillAge == 0 {
 		return nil
 	}
 	memory := new(drills.Memory)
-	return func(ctx context.Context) (*service.LastDrill, error) {
+	return func(ctx context.Context) (*daemon.LastDrill, error) {
 		last, err := memory.Last(ctx, repo)
 		if last == nil {
 			return nil, err
 		}
-		return &service.LastDrill{Time: last.Started, RPO: clock.Seconds(last.RPOSeconds),
+		return &daemon.LastDrill{Time: last.Started, RPO: clock.Seconds(last.RPOSeconds),
 			RTO: clock.Seconds(last.RTOSeconds)}, nil
 	}
 }

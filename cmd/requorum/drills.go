@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/serve"
-	"github.com/requorum/requorum/internal/service"
+	"github.com/requorum/requorum/internal/app/serve"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -74,7 +74,7 @@ func (a *app) drills(ctx context.Context, args []string, count int) error {
 		rows, err := serve.Upcoming(ctx, t.cluster, repo, now(), 1)
 		storeErr = errors.Join(storeErr, err)
 		for _, s := range rows {
-			if s.Kind == string(service.Drill) && len(s.Next) > 0 {
+			if s.Kind == string(daemon.Drill) && len(s.Next) > 0 {
 				of.Next = &s.Next[0]
 			}
 		}

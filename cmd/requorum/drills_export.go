@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/owner"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -61,7 +61,7 @@ func (a *app) exportDrill(ctx context.Context, args []string, dir string) error 
 			return err
 		}
 		path := filepath.Join(dir, filepath.Base(d.Key(kind)))
-		if err := owner.WriteNew(path, text); err != nil {
+		if err := disk.WriteNew(path, text); err != nil {
 			return err
 		}
 		written = append(written, path)

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -91,8 +91,8 @@ func (a *app) showStoredDrill(ctx context.Context, ref, page string) error {
 	if a.json() {
 		return a.printJSON(report)
 	}
-	if f := report.Failure; f != nil && !printed.IsOwnCommand(f.Try) { // any writer of the store can have changed it
-		f.Try = printed.Command(f.Try)
+	if f := report.Failure; f != nil && !safetext.IsOwnCommand(f.Try) { // any writer of the store can have changed it
+		f.Try = safetext.Command(f.Try)
 	}
 	d.of.showDrill(report)
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func newDrillsVerifyCommand(a *app) *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/expiry"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/upkeep/expiry"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"

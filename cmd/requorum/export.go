@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/prepared"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/export"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -88,7 +88,7 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	result, remarks := map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to,
 		"exact": point.Exact()}, ""
 	if f.prepared {
-		var done prepared.Result
+		var done export.Result
 		done, err = t.exportPrepared(ctx, f, finder, point)
 		result["prepared"], remarks = done, fmt.Sprintf(", raised to revision %d, without %s", done.Revision,
 			catalog.Count(done.Removed, "leased key"))
@@ -110,15 +110,15 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 }
 
 func (t *target) exportPrepared(ctx context.Context, f exportFlags, finder *state.Finder, p state.Point) (
-	done prepared.Result, err error) {
-	o := prepared.Options{Pods: t.podFinder()}
+	done export.Result, err error) {
+	o := export.Options{Pods: t.podFinder()}
 	if o.Agents, err = t.allAgents(); err != nil {
 		return done, err
 	}
 	if o.AgentOptions, err = t.restoredAgents(&f.answers); err != nil {
 		return done, err
 	}
-	done, err = prepared.Export(ctx, finder, p, f.to, o)
+	done, err = export.Export(ctx, finder, p, f.to, o)
 	for _, warning := range done.Warnings {
 		t.printNote("warning: %s", warning)
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -88,7 +88,7 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if done, err := a.getInGap(ctx, f, finder, &point, selected); done {
 		return err
 	}
-	keys, err := history.Keys(ctx, finder, point, selected)
+	keys, err := keydiff.Keys(ctx, finder, point, selected)
 	if err != nil {
 		return err
 	}
@@ -100,10 +100,10 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	}
 	last, err := finder.LastChangeOf(ctx, point, selected)
 	if last.Deleted {
-		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", printed.Line(last.Key),
+		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", safetext.Line(last.Key),
 			last.ModRevision, last.ModRevision-1)
 	} else if err == nil {
-		a.printNote("there is no key %s", printed.Line(key))
+		a.printNote("there is no key %s", safetext.Line(key))
 	}
 	return err
 }
@@ -118,19 +118,19 @@ func (a *app) getInGap(ctx context.Context, f getFlags, finder *state.Finder, po
 	}
 	a.printNote("revision %d is compacted: keys that did not change until revision %d are exact, from backup %s; "+
 		"keys that are in no backup are missing", revision, next.Revision, next.ID)
-	later, err := history.Keys(ctx, finder, next, selected)
-	var earlier iter.Seq2[history.Key, error] = func(func(history.Key, error) bool) {}
+	later, err := keydiff.Keys(ctx, finder, next, selected)
+	var earlier iter.Seq2[keydiff.Key, error] = func(func(keydiff.Key, error) bool) {}
 	if err == nil && point != nil {
-		earlier, err = history.Keys(ctx, finder, *point, selected)
+		earlier, err = keydiff.Keys(ctx, finder, *point, selected)
 	}
 	if err != nil {
 		return true, err
 	}
-	unknown := func(key string) { a.printNote("%s existed, but no backup has its value", printed.Line(key)) }
-	keys := func(yield func(history.Key, error) bool) {
-		for k, err := range history.Between(revision, earlier, later, unknown) {
+	unknown := func(key string) { a.printNote("%s existed, but no backup has its value", safetext.Line(key)) }
+	keys := func(yield func(keydiff.Key, error) bool) {
+		for k, err := range keydiff.Between(revision, earlier, later, unknown) {
 			if k.Uncertain && !a.json() {
-				a.printNote("%s is uncertain: this is its value at revision %d, from backup %s", printed.Line(k.Key),
+				a.printNote("%s is uncertain: this is its value at revision %d, from backup %s", safetext.Line(k.Key),
 					point.Revision, point.ID)
 			}
 			if !yield(k, err) {
@@ -154,7 +154,7 @@ func getHead(point state.Point) map[string]any {
 	return head
 }
 
-func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Key, error]) error {
+func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[keydiff.Key, error]) error {
 	return a.streamJSON(head, "keys", func(add func(any) error) error {
 		for k, err := range keys {
 			if err != nil {
@@ -178,9 +178,9 @@ func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[history.Ke
 }
 
 // printKeys prints keys and values as etcdctl does. On a terminal, it replaces control characters.
-func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count int, err error) {
-	w := bufio.NewWriter(printed.Raw(a.out))
-	terminal := isTerminal(printed.Raw(a.out))
+func (a *app) printKeys(f getFlags, keys iter.Seq2[keydiff.Key, error]) (count int, err error) {
+	w := bufio.NewWriter(safetext.Raw(a.out))
+	terminal := isTerminal(safetext.Raw(a.out))
 	print := func(text, end string, clean func(string) string) {
 		if terminal {
 			text, end = clean(text), "\n"
@@ -193,7 +193,7 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 		}
 		count++
 		if !f.valueOnly {
-			print(k.Key, "\n", printed.Line)
+			print(k.Key, "\n", safetext.Line)
 		}
 		if f.keysOnly {
 			continue
@@ -206,7 +206,7 @@ func (a *app) printKeys(f getFlags, keys iter.Seq2[history.Key, error]) (count i
 		if f.valueOnly && !f.prefix {
 			end = ""
 		}
-		print(string(value), end, printed.Text)
+		print(string(value), end, safetext.Text)
 	}
 	return count, w.Flush()
 }

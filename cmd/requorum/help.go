@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 const rootHelp = `requorum backs etcd up, rebuilds a healthy cluster from the backup with one command, and proves that
@@ -44,13 +44,13 @@ var softBreak = regexp.MustCompile(`(\S)\n(\S)`)
 
 // formatHelp makes the help of all commands fit the screen.
 func formatHelp(root *cobra.Command) {
-	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", printed.Width))
+	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", safetext.Width))
 	root.SetUsageTemplate(usage + "{{if not .HasParent}}\n" + exitHelp + "{{end}}")
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		lines := strings.Split(softBreak.ReplaceAllString(cmd.Long, "$1 $2"), "\n")
 		for i, line := range lines {
-			lines[i] = strings.ReplaceAll(printed.Wrap(line), "\n  ", "\n")
+			lines[i] = strings.ReplaceAll(safetext.Wrap(line), "\n  ", "\n")
 		}
 		cmd.Long = strings.Join(lines, "\n")
 		show(cmd, args)

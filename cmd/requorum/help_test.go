@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 func TestHelpIsPlainAndFits(t *testing.T) {
@@ -19,7 +19,7 @@ func TestHelpIsPlainAndFits(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.SplitSeq(help.String(), "\n") {
-			if len([]rune(line)) > printed.Width || private.MatchString(line) {
+			if len([]rune(line)) > safetext.Width || private.MatchString(line) {
 				t.Errorf("%s --help has a long line, or a word that it does not explain: %s", todo[0].CommandPath(), line)
 			}
 		}

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/remote"
-	"github.com/requorum/requorum/internal/statefulset"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
+	"github.com/requorum/requorum/internal/hosts/statefulset"
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -35,7 +35,7 @@ func (t *target) host(m config.Member, reporter *progress.Reporter) (restore.Hos
 // pods are the StatefulSets in which this process may have started helpers.
 type pods struct {
 	mu   sync.Mutex
-	sets map[*statefulset.Set]*remote.Pool
+	sets map[*statefulset.Set]*hostrpc.Pool
 }
 
 func (t *target) podHost(set *statefulset.Set, m config.Member, reporter *progress.Reporter) restore.Host {
@@ -43,10 +43,10 @@ func (t *target) podHost(set *statefulset.Set, m config.Member, reporter *progre
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.sets == nil {
-		p.sets = map[*statefulset.Set]*remote.Pool{}
+		p.sets = map[*statefulset.Set]*hostrpc.Pool{}
 	}
 	if p.sets[set] == nil {
-		p.sets[set] = &remote.Pool{Version: version, Setting: "statefulset.image", SpoolDir: string(t.cfg.SpoolDir),
+		p.sets[set] = &hostrpc.Pool{Version: version, Setting: "statefulset.image", SpoolDir: string(t.cfg.SpoolDir),
 			Dead: local.Dead, Log: t.log()}
 		if reporter != nil {
 			p.sets[set].Progress = reporter

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
 )
 
 // TestHostSettings shows that ssh evaluates the settings of all hosts at the same time, once for each host.

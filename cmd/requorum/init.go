@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/seal"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -118,7 +118,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
 			return err
 		}
-		if err := owner.WriteNew(d.PasswordFile, []byte(f.password)); err != nil {
+		if err := disk.WriteNew(d.PasswordFile, []byte(f.password)); err != nil {
 			return err
 		}
 		a.printNote("wrote the password to %s", d.PasswordFile)
@@ -126,7 +126,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	if err := a.createKeys(&d, f, keyFile); err != nil {
 		return err
 	}
-	if err := owner.WriteNew(a.configFile, []byte(d.Text())); err != nil {
+	if err := disk.WriteNew(a.configFile, []byte(d.Text())); err != nil {
 		return err
 	}
 	a.printNote("wrote %s", a.configFile)
@@ -148,7 +148,7 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 		if err != nil {
 			return err
 		}
-		if err := owner.WriteNew(keyFile, append(identityFile(key), signer.Comment()...)); err != nil {
+		if err := disk.WriteNew(keyFile, append(identityFile(key), signer.Comment()...)); err != nil {
 			return err
 		}
 		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
@@ -157,7 +157,7 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 	}
 	path := signingKeyPath(a.configFile)
 	d.SigningKey, d.Signer = filepath.Base(path), signer
-	return owner.WriteNew(path, private)
+	return disk.WriteNew(path, private)
 }
 
 // inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
@@ -238,7 +238,7 @@ func (a *app) commandPrefix() string {
 	if found, _ := config.Find(""); found == a.configFile {
 		return "requorum "
 	}
-	return printed.Command("requorum", "-c", a.configFile) + " "
+	return safetext.Command("requorum", "-c", a.configFile) + " "
 }
 
 // printNextSteps prints the commands that a person probably wants now. service is nil if no service is installed.

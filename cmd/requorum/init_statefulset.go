@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/statefulset"
+	"github.com/requorum/requorum/internal/hosts/statefulset"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
@@ -77,7 +77,7 @@ func (a *app) readStatefulSet(ctx context.Context, f *initFlags) (undo func(), e
 		if err := refuseExisting(*file.flag, "to use it again, give --ca, --cert and --key"); err != nil {
 			return undo, err
 		}
-		if err := owner.WriteNew(*file.flag, file.data); err != nil {
+		if err := disk.WriteNew(*file.flag, file.data); err != nil {
 			return undo, err
 		}
 		written = append(written, *file.flag)

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func newKeygenCommand(a *app) *cobra.Command {
@@ -37,7 +37,7 @@ in FILE, the public half, which auditors check them with, in FILE.pub, both as o
 			if err != nil {
 				return err
 			}
-			if err := owner.WriteNew(to, identityFile(key)); err != nil {
+			if err := disk.WriteNew(to, identityFile(key)); err != nil {
 				return err
 			}
 			if a.json() {
@@ -75,10 +75,10 @@ func (a *app) signingKey(to string) error {
 	if err != nil {
 		return err
 	}
-	if err := owner.WriteNew(to, private); err != nil {
+	if err := disk.WriteNew(to, private); err != nil {
 		return err
 	}
-	if err := owner.WriteNew(to+".pub", public); err != nil {
+	if err := disk.WriteNew(to+".pub", public); err != nil {
 		return errors.Join(err, os.Remove(to))
 	}
 	if a.json() {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // textOrBinary returns b as text if it is UTF-8, because JSON cannot contain other bytes.
@@ -30,7 +30,7 @@ type keyJSON struct {
 	Size           int64   `json:"size"`            // of the value, in bytes
 	Value          *string `json:"value,omitempty"`
 	ValueBase64    []byte  `json:"value_base64,omitempty"` // if the value is not UTF-8
-	Uncertain      bool    `json:"uncertain,omitempty"`    // see [history.Key]
+	Uncertain      bool    `json:"uncertain,omitempty"`    // see [keydiff.Key]
 }
 
 func newKeyJSON(v dbfile.Version) keyJSON {
@@ -55,7 +55,7 @@ func (a *app) streamJSON(head any, list string, items func(add func(any) error) 
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriter(printed.Raw(a.out))
+	w := bufio.NewWriter(safetext.Raw(a.out))
 	fmt.Fprintf(w, "%s,\n  %q: [", strings.TrimSuffix(text, "}\n"), list)
 	separator := "\n    "
 	err = items(func(v any) error {

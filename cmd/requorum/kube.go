@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/internal/objects"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -176,8 +176,8 @@ func (k *kubeCall) skip(id objects.ID, why error) {
 
 // data returns the writer for text from objects. Only a terminal gets control characters replaced.
 func (k *kubeCall) data() *bufio.Writer {
-	if isTerminal(printed.Raw(k.out)) {
+	if isTerminal(safetext.Raw(k.out)) {
 		return bufio.NewWriter(k.out)
 	}
-	return bufio.NewWriterSize(printed.Raw(k.out), 64<<10)
+	return bufio.NewWriterSize(safetext.Raw(k.out), 64<<10)
 }

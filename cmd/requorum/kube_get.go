@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/kubeapi"
-	"github.com/requorum/requorum/internal/objects"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -76,10 +76,10 @@ func (k *kubeCall) printNames(all iter.Seq[objects.Stored], q objects.Query) err
 	w := k.data()
 	rows, widths := [][4]string{{"NAMESPACE", "NAME", "CREATED", "REVISION"}}, [2]int{len("NAMESPACE"), len("NAME")}
 	for s := range all {
-		row := [4]string{printed.Line(s.Namespace), printed.Line(s.Name), timeOrDash(s.Created),
+		row := [4]string{safetext.Line(s.Namespace), safetext.Line(s.Name), timeOrDash(s.Created),
 			strconv.FormatInt(s.Revision, 10)}
 		if len(q.Kinds) > 1 || k.output == "name" {
-			row[1] = printed.Line(s.Ref())
+			row[1] = safetext.Line(s.Ref())
 		}
 		if s.Terminating {
 			row[3] += "  Terminating"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/objects"
+	"github.com/requorum/requorum/internal/history/objects"
 )
 
 type kubeLogFlags struct {

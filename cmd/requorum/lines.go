@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/check"
+	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

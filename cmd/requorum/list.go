@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -167,7 +167,7 @@ func (a *app) noteLines(snaps []catalog.Snapshot) {
 			a.printNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
 		}
 		if s.SavedFor != "" {
-			a.printNote("%s was saved: %s", s.ID, printed.Line(s.SavedFor))
+			a.printNote("%s was saved: %s", s.ID, safetext.Line(s.SavedFor))
 		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
 			newest[s.Line] = s
 		}

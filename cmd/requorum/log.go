@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/history"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 type changesFlags struct {
@@ -121,7 +121,7 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		}
 	}
 	if f.since == "" && finder.HasEarlier(parts) {
-		t.printNote("earlier backups have earlier changes: requorum %s --since 1", printed.Command(a.args...))
+		t.printNote("earlier backups have earlier changes: requorum %s --since 1", safetext.Command(a.args...))
 	}
 	if a.json() {
 		return a.streamJSON(map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
@@ -195,7 +195,7 @@ type keyChange struct {
 func eachChange(ctx context.Context, f *state.Finder, parts []state.Part, keys dbfile.KeyRange, values bool,
 	do func(keyChange) error) error {
 	for _, part := range parts {
-		for k, err := range history.Changes(ctx, f, part, keys) {
+		for k, err := range keydiff.Changes(ctx, f, part, keys) {
 			if err != nil {
 				return err
 			}
@@ -227,9 +227,9 @@ func (c keyChange) print(w io.Writer) error {
 		size = "-"
 	}
 	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, timeOrDash(c.after), timeOrDash(c.before), c.kind(), size,
-		printed.Line(c.Key))
+		safetext.Line(c.Key))
 	if err == nil && c.value != nil {
-		text := strings.TrimSuffix(printed.Text(string(c.value)), "\n")
+		text := strings.TrimSuffix(safetext.Text(string(c.value)), "\n")
 		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
 	}
 	return err

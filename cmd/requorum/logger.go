@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)".
@@ -49,7 +49,7 @@ func (l plainLog) Handle(_ context.Context, r slog.Record) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, err := fmt.Fprintln(l.w, printed.Line(text))
+	_, err := fmt.Fprintln(l.w, safetext.Line(text))
 	return err
 }
 

@@ -18,16 +18,16 @@ import (
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 func main() {
 	// The same binary serves as the child that opens untrusted database files,
 	// and as an etcd member.
 	dbfile.RunChild()
-	member.RunChild()
+	embedded.RunChild()
 	if version == "" {
 		info, _ := debug.ReadBuildInfo()
 		version = moduleVersion(info)
@@ -84,7 +84,7 @@ func untilHangup(parent context.Context) (context.Context, context.CancelCauseFu
 
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
-	std.out, std.err = &printed.Writer{To: std.out}, &printed.Writer{To: std.err}
+	std.out, std.err = &safetext.Writer{To: std.out}, &safetext.Writer{To: std.err}
 	app := &app{streams: std, call: call{args: args, began: now()}, tunnels: &tunnels{}, said: new(sync.Map)}
 	root := newRoot(app)
 	root.SetArgs(markBarePrefix(root, args))

@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // newMemberCommand returns the hidden command that runs an etcd member for the demo. So the demo restores members with
 // start and stop commands, like a real cluster.
 func newMemberCommand(a *app) *cobra.Command {
-	var o member.Options
+	var o embedded.Options
 	var while int
 	cmd := &cobra.Command{
 		Use:    "member",
@@ -29,7 +29,7 @@ func newMemberCommand(a *app) *cobra.Command {
 			if while > 0 {
 				go cancelAfter(ctx, while, cancel)
 			}
-			return member.Serve(ctx, o)
+			return embedded.Serve(ctx, o)
 		},
 	}
 	flags := cmd.Flags()

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
@@ -28,7 +28,7 @@ func (a *app) nextCommands(err error) (label string, commands []string) {
 	locked, _ := errors.AsType[*restore.LockedError](err)
 	switch {
 	case a.flags != nil && locked != nil && locked.Dead && a.flags.Lookup("take-over") != nil:
-		return "To continue in its place", []string{a.repeat([]string{printed.Command("--take-over", locked.Lock.Run)})}
+		return "To continue in its place", []string{a.repeat([]string{safetext.Command("--take-over", locked.Lock.Run)})}
 	case a.flags == nil, errors.As(err, new(*restore.Stopped)), errors.Is(err, context.Canceled):
 		return "", nil
 	case errors.As(err, new(unconfirmedError)):

@@ -10,7 +10,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -23,7 +23,7 @@ func reported(t *testing.T, err error) string {
 	cmd, _, _ := newRoot(a).Find(a.args)
 	a.flags = cmd.Flags()
 	a.report(t.Context(), err)
-	return strings.ReplaceAll(out.String(), printed.Command(os.Args[0]), "requorum")
+	return strings.ReplaceAll(out.String(), safetext.Command(os.Args[0]), "requorum")
 }
 
 func failedPut(key, cause, advice string) error {

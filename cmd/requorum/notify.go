@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/notify"
-	"github.com/requorum/requorum/internal/receivers"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/monitor/notify"
 )
 
 func newNotifyCommand(a *app) *cobra.Command {
@@ -44,7 +44,7 @@ func (a *app) testReceivers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to, err := receivers.New(cfg, hostname(), receivers.Set{})
+	to, err := config.NewReceivers(cfg, hostname(), config.Receivers{})
 	if err != nil {
 		return err
 	}

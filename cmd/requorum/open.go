@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/trial"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/history/state"
 )
 
 func newOpenCommand(a *app) *cobra.Command {
@@ -64,7 +64,7 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 	if len(socket) > maxSocketPath {
 		return usage("%s is too long for a socket: choose a shorter directory with --spool-dir", socket)
 	}
-	server, err := member.StartOnSocket(ctx, data, socket)
+	server, err := embedded.StartOnSocket(ctx, data, socket)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // printNote writes a line for people.
@@ -28,7 +28,7 @@ func (a *app) printJSON(v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(printed.Raw(a.out), text)
+	_, err = io.WriteString(safetext.Raw(a.out), text)
 	return err
 }
 
@@ -72,11 +72,11 @@ func (a *app) printResult(v any, err error) error {
 
 // table writes rows in columns on stdout.
 func (a *app) table(header []string, rows [][]string) error {
-	width := printed.Width
+	width := safetext.Width
 	if a.isDetailed() {
 		width = math.MaxInt
 	}
-	_, err := io.WriteString(a.out, printed.Table(header, rows, width))
+	_, err := io.WriteString(a.out, safetext.Table(header, rows, width))
 	return err
 }
 
@@ -87,7 +87,7 @@ func isTerminal(w any) bool {
 
 // columns returns a function for the width of a terminal, or nil if w is no terminal that can show progress bars.
 func columns(w io.Writer) func() int {
-	if w = printed.Raw(w); !isTerminal(w) || os.Getenv("TERM") == "dumb" {
+	if w = safetext.Raw(w); !isTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
 	fd := int(w.(*os.File).Fd())

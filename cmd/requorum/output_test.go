@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 )
 
 func TestTableFits(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )

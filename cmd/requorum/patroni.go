@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/loopback"
-	"github.com/requorum/requorum/internal/setup"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )

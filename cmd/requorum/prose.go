@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // advised matches the beginning of a command in a message, if the command reads a configuration and names none.
@@ -26,7 +26,7 @@ func (a *app) finishText(text string) string {
 	if a.isDetailed() {
 		return text
 	}
-	return printed.Wrap(text)
+	return safetext.Wrap(text)
 }
 
 // unnamed matches a command from a package that does not know the name of the cluster.
@@ -45,7 +45,7 @@ func (a *app) fillCluster(text string) string {
 		if len(names) != 1 {
 			return command
 		}
-		return strings.TrimSuffix(command, "CLUSTER") + printed.Command(names[0])
+		return strings.TrimSuffix(command, "CLUSTER") + safetext.Command(names[0])
 	})
 }
 

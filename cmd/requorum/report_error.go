@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"

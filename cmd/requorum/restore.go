@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/brief"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -120,7 +120,7 @@ func (t *target) showPlan(plan restore.Plan, err error) error {
 		t.printPlan(t.out, plan)
 	}
 	if err == nil && t.brief != nil {
-		fmt.Fprint(t.out, printed.Wrap("Nothing was changed. To do it: "+t.repeat(nil, "plan", "dry-run")+"\n"))
+		fmt.Fprint(t.out, safetext.Wrap("Nothing was changed. To do it: "+t.repeat(nil, "plan", "dry-run")+"\n"))
 	}
 	return err
 }
@@ -153,8 +153,8 @@ func (t *target) narrate() {
 	case t.json():
 		out = t.err
 	}
-	t.brief = &brief.Writer{Reporter: t.reporter, Out: t.prose(out), Now: now(),
-		Undo: printed.Command("requorum", "rollback", t.cluster.Name)}
+	t.brief = &summary.Writer{Reporter: t.reporter, Out: t.prose(out), Now: now(),
+		Undo: safetext.Command("requorum", "rollback", t.cluster.Name)}
 	t.progress = t.brief
 }
 

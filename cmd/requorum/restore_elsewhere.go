@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -40,7 +40,7 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 		if abs, err := filepath.Abs(file); err == nil {
 			file = abs
 		}
-		f.elsewhere.Flags = append(f.elsewhere.Flags, printed.Command("--members", file))
+		f.elsewhere.Flags = append(f.elsewhere.Flags, safetext.Command("--members", file))
 	}
 	other := (&target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
 	return other, other.noPods

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kubeadm"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/putfiles"
-	"github.com/requorum/requorum/internal/setting"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -105,7 +105,7 @@ func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {
 	return err
 }
 
-func (t *target) planFiles(ctx context.Context, f restoreFlags) (*putfiles.Plan, error) {
+func (t *target) planFiles(ctx context.Context, f restoreFlags) (*restorefiles.Plan, error) {
 	if len(t.cluster.Files) == 0 {
 		return nil, usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
 			"lists the files of a backup", t.cluster.Name)
@@ -138,11 +138,11 @@ func (t *target) planFiles(ctx context.Context, f restoreFlags) (*putfiles.Plan,
 	if err != nil {
 		return nil, err
 	}
-	return putfiles.Request{Members: members, Paths: setting.Texts(t.cluster.Files), Backup: snap.ID, Stored: stored,
+	return restorefiles.Request{Members: members, Paths: setting.Texts(t.cluster.Files), Backup: snap.ID, Stored: stored,
 		OtherCA: f.controlPlane.OtherCA,
-		Command: t.command() + " " + printed.Command("restore-files", t.cluster.Name, "--at", snap.ID),
+		Command: t.command() + " " + safetext.Command("restore-files", t.cluster.Name, "--at", snap.ID),
 		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
-			return putfiles.ReadKubeadm(ctx, finder, point, stored)
+			return restorefiles.ReadKubeadm(ctx, finder, point, stored)
 		})}.Plan(ctx)
 }
 
@@ -163,7 +163,7 @@ func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
 	}
 	t.printNote("warning: run no other kubeadm init: workers would trust its empty cluster, and end all their pods")
 	t.printNote("Next, on %s:\n  %s\nthen here:\n  %s %s\nthen on %[1]s:\n  %[5]s", on, kubeadm.InitCommand, t.command(),
-		printed.Command(words...), kubeadm.FinalizeCommand)
+		safetext.Command(words...), kubeadm.FinalizeCommand)
 }
 
 // collectFiles reads the configured files for a backup: on the members' hosts, this machine first, or here if there are
@@ -171,14 +171,14 @@ func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
 func (t *target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
 	paths := setting.Texts(t.cluster.Files)
 	if len(paths) == 0 || len(t.cluster.Recipients) == 0 {
-		return nil, putfiles.FailAll(paths, errors.New("files are only stored encrypted, and there are no recipients"))
+		return nil, restorefiles.FailAll(paths, errors.New("files are only stored encrypted, and there are no recipients"))
 	}
 	remote, err := ssh.New(t.sshOptions(t.cfg))
 	if err != nil {
-		return nil, putfiles.FailAll(paths, err)
+		return nil, restorefiles.FailAll(paths, err)
 	}
 	defer remote.Close()
-	return putfiles.Collect(ctx, config.Restored(t.cluster.Members), paths, func(host string) (restore.Host, error) {
+	return restorefiles.Collect(ctx, config.Restored(t.cluster.Members), paths, func(host string) (restore.Host, error) {
 		if host == restore.HostLocal {
 			return local.New(local.Options{}), nil
 		}

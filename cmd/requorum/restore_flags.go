@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/requorum/requorum/internal/kubeadm"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/restore"
 )
 

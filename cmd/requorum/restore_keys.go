@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/putback"
-	"github.com/requorum/requorum/internal/saved"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/restorekeys"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 type restoreKeysFlags struct {
-	putback.Request
+	restorekeys.Request
 	from             sourceFlags
 	prefixes, keys   []string
 	at, undo         string
@@ -105,7 +105,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return err
 	}
 	defer client.Close()
-	places := saved.Places{Take: backup.TakeOptions{Cluster: t.cluster.Name, Spool: t.spool(), Command: t.command(),
+	places := safetycopy.Places{Take: backup.TakeOptions{Cluster: t.cluster.Name, Spool: t.spool(), Command: t.command(),
 		Version: version, Host: hostname(), User: username()}}
 	if places.Stores, err = t.repositoryOptions(ctx); err != nil {
 		return err
@@ -128,25 +128,25 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	}
 	defer finder.Close()
 	r := f.Request
-	r.Cluster, r.Point, r.Ranges = t.cluster.Name, point, putback.Ranges(f.prefixes, f.keys)
+	r.Cluster, r.Point, r.Ranges = t.cluster.Name, point, restorekeys.Ranges(f.prefixes, f.keys)
 	r.Undo, r.Quota, r.Kubernetes = f.undo != "", int64(t.cluster.Thresholds.Quota), t.cluster.KubernetesPrefixes()
 	r.Scopes = t.cluster.Scopes()
-	steps, unseen, err := putback.Plan(ctx, finder, client, r)
+	steps, unseen, err := restorekeys.Plan(ctx, finder, client, r)
 	if err != nil {
 		return err
 	}
-	writes := slices.DeleteFunc(slices.Clone(steps), func(s putback.Step) bool { return s.Skip != "" })
+	writes := slices.DeleteFunc(slices.Clone(steps), func(s restorekeys.Step) bool { return s.Skip != "" })
 	if err := t.confirmSteps(ctx, f, steps, len(writes)); err != nil {
 		return err
 	}
-	var done putback.Outcome
+	var done restorekeys.Outcome
 	if len(writes) > 0 && !f.dryRun {
-		done, err = putback.Apply(ctx, finder, client, places, writes)
+		done, err = restorekeys.Apply(ctx, finder, client, places, writes)
 	}
 	if err != nil && done.Saved != "" {
 		a.printNote("to continue, repeat the command%s", r.Repeat(f.at, finder.Now))
 	}
-	doubts := unseen || slices.ContainsFunc(steps, func(s putback.Step) bool { return s.Uncertain })
+	doubts := unseen || slices.ContainsFunc(steps, func(s restorekeys.Step) bool { return s.Uncertain })
 	if doubts && !r.Undo {
 		a.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
 			"for the earlier state, give --at %s", t.cluster.Name, point.Ref())
@@ -158,11 +158,11 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 }
 
 // printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
-func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []putback.Step, done putback.Outcome,
+func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []restorekeys.Step, done restorekeys.Outcome,
 	err error) error {
 	head := pointJSON(point)
 	if done.Saved != "" {
-		undo := putback.UndoCommand(t.command(), t.cluster.Name, done.Saved, f.again)
+		undo := restorekeys.UndoCommand(t.command(), t.cluster.Name, done.Saved, f.again)
 		head["saved"], head["undo"] = done.Saved, undo
 		if err != nil && !errors.Is(err, errReported) {
 			err = fmt.Errorf("%w\nto undo what was written:\n%s", err, undo)
@@ -178,14 +178,14 @@ func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []put
 }
 
 // confirmSteps shows the steps. If keys will be written, it asks, and returns an error unless the answer is yes.
-func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []putback.Step, writes int) error {
+func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []restorekeys.Step, writes int) error {
 	asks := writes > 0 && !f.dryRun && !f.yes
 	if !t.json() || asks {
 		out := t.out
 		if t.json() { // stdout gets the same as JSON at the end
 			out = t.err
 		}
-		if err := putback.Show(out, steps); err != nil {
+		if err := restorekeys.Show(out, steps); err != nil {
 			return err
 		}
 	}
@@ -203,13 +203,13 @@ func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []p
 	return nil
 }
 
-func (a *app) stepsJSON(head any, steps []putback.Step, done map[string]putback.Result) error {
+func (a *app) stepsJSON(head any, steps []restorekeys.Step, done map[string]restorekeys.Result) error {
 	return a.streamJSON(head, "keys", func(add func(any) error) error {
 		for _, s := range steps {
 			out := struct {
 				Action    string `json:"action"` // create, overwrite, delete or leave
 				Why       string `json:"why,omitempty"`
-				Result    string `json:"result,omitempty"` // see putback.Result
+				Result    string `json:"result,omitempty"` // see restorekeys.Result
 				Key       string `json:"key,omitempty"`
 				KeyBase64 []byte `json:"key_base64,omitempty"`
 			}{Action: s.Action(), Why: s.Skip, Result: string(done[s.Key()])}

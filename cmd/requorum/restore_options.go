@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/trial"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -59,7 +59,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 		Connect: t.dialTo,
 		Credentials: restore.Credentials{Username: conn.Username, Password: conn.Password,
 			CommonName: commonName(conn.TLS)},
-		Predict: trial.Predict, Replay: member.Replay,
+		Predict: trial.Predict, Replay: embedded.Replay,
 		Backup: func(ctx context.Context, run string) (string, error) {
 			result, err := t.take(ctx, repo, takeFlags{run: run}, t.reporter)
 			return result.ID, err
@@ -108,7 +108,7 @@ func (t *target) command() string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
-	return printed.Command(os.Args[0], "-c", path)
+	return safetext.Command(os.Args[0], "-c", path)
 }
 
 // etcdctl returns how a person calls etcdctl for a cluster, without endpoints and password.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -52,7 +52,7 @@ func (t *target) showReport(r restore.Report) {
 }
 
 func (w reportWriter) line(format string, args ...any) {
-	printed.Linef(w.out, format, args...)
+	safetext.Linef(w.out, format, args...)
 }
 
 // opensData reports whether the run opens a cluster with restored data. A replacement and a rollback that only renames

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
 )
 
 // newRoot returns the command requorum with all its commands. The code of a command is in the file of its name: that of

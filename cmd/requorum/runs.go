@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/unproven"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -150,7 +150,7 @@ func addAcknowledgements(runs, read []catalog.Run) {
 // describeRun returns what a run worked on, or its error. It adds what a restore did not prove or what is suspicious
 // about a backup, and who acknowledged that. others are further runs of the cluster, which may have proved it later.
 func describeRun(r catalog.Run, others []catalog.Run) string {
-	open := cmp.Or(unproven.Of(r, others, nil), unproven.Suspicion(r))
+	open := cmp.Or(check.DescribeUnproven(r, others, nil), check.Suspicion(r))
 	switch {
 	case open == "":
 		return workedOn(r)

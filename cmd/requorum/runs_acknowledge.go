@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/unproven"
+	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -53,8 +53,8 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	if err != nil {
 		return err
 	}
-	run, open, covered, err := unproven.Find(ctx, repo, id)
-	if errors.Is(err, unproven.ErrNoRecord) {
+	run, open, covered, err := check.FindRecord(ctx, repo, id)
+	if errors.Is(err, check.ErrNoRecord) {
 		return usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
 			"requorum runs %[1]s --since \"365d ago\" shows those of a year", repo.Cluster(), id)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/saved"
-	"github.com/requorum/requorum/internal/unproven"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -60,7 +60,7 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 		o.Saved.Members = append(o.Saved.Members, catalog.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)},
 			ClientURLs: []string{string(m.ClientURL)}})
 	}
-	r.PruneUnproven, r.Unproven, r.Save = f.unproven, t.unprovenBy, saved.StoreWith(o)
+	r.PruneUnproven, r.Unproven, r.Save = f.unproven, t.unprovenBy, safetycopy.StoreWith(o)
 	kept, err := r.Prune(ctx, run, f.dryRun)
 	if a.json() && (err == nil || len(kept) > 0) {
 		if kept == nil {
@@ -98,5 +98,5 @@ func (t *target) unprovenBy(ctx context.Context, run string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return unproven.Unacknowledged(ctx, repo, run), nil
+	return check.Unacknowledged(ctx, repo, run), nil
 }

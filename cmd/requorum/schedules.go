@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/serve"
+	"github.com/requorum/requorum/internal/app/serve"
 )
 
 func newSchedulesCommand(a *app) *cobra.Command {

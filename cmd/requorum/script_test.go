@@ -13,15 +13,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcdtest"
-	"github.com/requorum/requorum/internal/member"
 )
 
 // TestMain lets the test binary be the program: for the scripts, and as the children that it starts.
 func TestMain(m *testing.M) {
 	dbfile.RunChild()
-	member.RunChild()
+	embedded.RunChild()
 	testscript.Main(m, map[string]func(){"requorum": main})
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/health"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

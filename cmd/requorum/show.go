@@ -8,9 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/outline"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/state"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -84,7 +83,7 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 
 func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
 	line := func(name, format string, args ...any) {
-		printed.Linef(a.out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
+		safetext.Linef(a.out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
 	line("backup", "%s of cluster %s, line %s", m.ID, m.Cluster, m.Line)
 	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), ageOf(time.Now(), m.Time), m.Source)
@@ -111,7 +110,7 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	}
 	for _, p := range m.Proofs {
 		if p.OK {
-			line("check", "ok  %s (%s) %s", p.Name, printed.Plain(p.Where), p.Detail)
+			line("check", "ok  %s (%s) %s", p.Name, safetext.Plain(p.Where), p.Detail)
 		} else { // early manifests have what could not be compared; what differed was never stored
 			line("not proven", "%s: %s", p.Name, p.Detail)
 		}
@@ -149,22 +148,22 @@ func (a *app) showFacts(f catalog.Facts) {
 		if g.TTLMax != g.TTLMin {
 			ttl = fmt.Sprintf("%d to %d s", g.TTLMin, g.TTLMax)
 		}
-		printed.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
+		safetext.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
 			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
 		for _, k := range g.Owners {
-			printed.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key, shorten(k.Value, 60), k.Lease)
+			safetext.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key, shorten(k.Value, 60), k.Lease)
 		}
 		if g.Truncated > 0 {
-			printed.Linef(a.out, "%-14s   and %d more", "", g.Truncated)
+			safetext.Linef(a.out, "%-14s   and %d more", "", g.Truncated)
 		}
 	}
 	for _, agent := range f.Agents {
 		if strings.TrimSpace(string(agent.Data)) == "[]" {
-			printed.Linef(a.out, "%-14s %s: no keys in this backup", "agent", agent.Name)
+			safetext.Linef(a.out, "%-14s %s: no keys in this backup", "agent", agent.Name)
 			continue
 		}
-		printed.Linef(a.out, "%-14s %s", "agent", agent.Name)
-		outline.Print(a.out, strings.Repeat(" ", 17), agent.Data)
+		safetext.Linef(a.out, "%-14s %s", "agent", agent.Name)
+		safetext.Outline(a.out, strings.Repeat(" ", 17), agent.Data)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/config"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -12,11 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/printed"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // addAllowUnsigned adds the flag to the commands that write a stored state somewhere.
@@ -87,7 +86,7 @@ func (t *target) addSigner() error {
 		return usage("%s: %v", file, err)
 	}
 	before := file + ".before-" + strings.TrimSuffix(filepath.Base(keyFile), ".key")
-	if err := cmp.Or(owner.WriteNew(keyFile, private), owner.WriteNew(before, old)); err != nil {
+	if err := cmp.Or(disk.WriteNew(keyFile, private), disk.WriteNew(before, old)); err != nil {
 		return err
 	}
 	if err := os.WriteFile(file, text, 0o600); err != nil { // in place, which keeps its owner and links
@@ -102,7 +101,7 @@ func (t *target) addSigner() error {
 		return t.printJSON(map[string]string{"signer": string(signer), "file": keyFile})
 	}
 	t.printNote("next: add it to signers on other machines, reload serve, and run: %s",
-		printed.Command("requorum", "-c", file, "backup", t.cluster.Name))
+		safetext.Command("requorum", "-c", file, "backup", t.cluster.Name))
 	fmt.Fprintln(t.out, signer)
 	return nil
 }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/seal"
 )
 
 // sourceFlags describe a cluster and its stores without a configuration file.

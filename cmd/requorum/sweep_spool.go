@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/saved"
-	"github.com/requorum/requorum/internal/trial"
+	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -16,7 +16,7 @@ func (a *app) sweep(ctx context.Context, dir string) {
 		return
 	}
 	trial.Sweep(dir)
-	saved.Sweep(ctx, dir, now())
+	safetycopy.Sweep(ctx, dir, now())
 	restore.Sweep(dir, a.log())
 	drills.Sweep(ctx, dir, a.log())
 }

@@ -12,13 +12,13 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/brief"
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/config"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/identity"
-	"github.com/requorum/requorum/internal/podscope"
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/recovery/podpatroni"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -37,7 +37,7 @@ type target struct {
 
 	identity *seal.IdentityFile // if it was read already
 	progress restore.Progress   // of restores, if it is not the reporter
-	brief    *brief.Writer      // see narrate; nil for other commands, and with -v
+	brief    *summary.Writer    // see narrate; nil for other commands, and with -v
 }
 
 // withLog returns the same target with another log.
@@ -205,8 +205,8 @@ func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error)
 }
 
 // podFinder returns the finder of PostgreSQL in pods.
-func (t *target) podFinder() *podscope.Finder {
-	return &podscope.Finder{Prefixes: t.cluster.KubernetesPrefixes(), Dial: t.cluster.PodDialer(t.sshTunnel())}
+func (t *target) podFinder() *podpatroni.Finder {
+	return &podpatroni.Finder{Prefixes: t.cluster.KubernetesPrefixes(), Dial: t.cluster.PodDialer(t.sshTunnel())}
 }
 
 // allAgents is like agents, without the deadlines.

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 )
 
 // Keys are read in pages of about pageBytes. The size of each page determines the number of keys in the next one.

@@ -6,7 +6,7 @@ import (
 	"hash/maphash"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/child"
-	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/sys/child"
 )
 
 // startTimeout limits the start of a member, which waits for a quorum.
@@ -28,7 +28,7 @@ func (s *sandbox) newServer(p drills.Place) drills.Server {
 		quota = -1
 	}
 	if s.Program == "" {
-		o := member.Options{
+		o := embedded.Options{
 			Name: p.Name, DataDir: p.DataDir, ListenClient: p.ClientURL, ListenPeer: p.PeerURL,
 			InitialCluster: p.InitialCluster, QuotaBytes: quota, LogFile: log,
 		}
@@ -52,10 +52,10 @@ func (s *sandbox) newServer(p drills.Place) drills.Server {
 
 // builtIn is the etcd in this binary, as a child process.
 type builtIn struct {
-	options member.Options
+	options embedded.Options
 
 	mu      sync.Mutex
-	process *member.Process // nil before the first start
+	process *embedded.Process // nil before the first start
 }
 
 // Running implements [drills.Server].
@@ -77,7 +77,7 @@ func (s *builtIn) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var err error
-	s.process, err = member.Start(ctx, s.options)
+	s.process, err = embedded.Start(ctx, s.options)
 	return err
 }
 

@@ -15,15 +15,15 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/requorum/requorum/internal/member"
+	"github.com/requorum/requorum/internal/etcd/embedded"
 )
 
 // sandboxTLS contains the certificates of a sandbox, for clusters that identify clients by their certificates. The
 // members of a sandbox cannot use the certificates of the real members, so a drill has an authority of its own.
 type sandboxTLS struct {
 	client        *tls.Config
-	ca, cert, key []byte     // of the authority and the members, as PEM
-	files         member.TLS // paths of ca, cert and key, after write
+	ca, cert, key []byte       // of the authority and the members, as PEM
+	files         embedded.TLS // paths of ca, cert and key, after write
 }
 
 // validity is how long the certificates of a sandbox are valid.
@@ -97,7 +97,7 @@ func newCertificate(
 
 // write writes the files for the members to dir.
 func (s *sandboxTLS) write(dir string) error {
-	s.files = member.TLS{
+	s.files = embedded.TLS{
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "member.pem"),
 		Key: filepath.Join(dir, "member-key.pem"),
 	}

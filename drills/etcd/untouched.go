@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/drills"
-	"github.com/requorum/requorum/internal/changes"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/member"
-	"github.com/requorum/requorum/internal/progress"
-	"github.com/requorum/requorum/internal/state"
-	"github.com/requorum/requorum/internal/unnamed"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // untouched is an etcd that runs on the unchanged backup.
 type untouched struct {
 	client
-	process *member.Process
+	process *embedded.Process
 }
 
 // serveUntouched fetches a backup again and starts an etcd on it, with its files in dir.
@@ -35,7 +35,7 @@ func (s *sandbox) serveUntouched(
 	point := state.Stored(repo, snap, m).Whole()
 	if snap.Revision > m.Revision {
 		finder := state.Load(ctx, repo, time.Now())
-		finder.Create = func(int64) (*os.File, error) { return unnamed.Temp(dir) }
+		finder.Create = func(int64) (*os.File, error) { return disk.Temp(dir) }
 		at := changes.RefAt(snap.ID, snap.Revision)
 		if point, err = finder.Resolve(ctx, state.Request{At: at, Stored: true}); err != nil {
 			return nil, err
@@ -54,11 +54,11 @@ func (s *sandbox) serveUntouched(
 	if err := dbfile.StageAlone(ctx, data, f); err != nil {
 		return nil, err
 	}
-	server := member.Options{Name: "alone", DataDir: data, Tick: 10 * time.Millisecond, QuotaBytes: -1, NoFsync: true}
+	server := embedded.Options{Name: "alone", DataDir: data, Tick: 10 * time.Millisecond, QuotaBytes: -1, NoFsync: true}
 	if s.tls != nil {
 		server.TLS = &s.tls.files
 	}
-	process, err := member.Start(ctx, server)
+	process, err := embedded.Start(ctx, server)
 	if err != nil {
 		return nil, err
 	}

@@ -14,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/requorum/requorum/internal/changes"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/store/changes"
 )
 
 // A madeStream has changes that come from capture's writer without etcd, which would need minutes or a day for them.

@@ -61,7 +61,7 @@ func BenchmarkKube(b *testing.B) {
 		c.compareRuns(s.pairs, measure(pair[0]), measure(pair[1]))
 		c.report(b)
 	}
-	released := command.AtCommit(b, "06bab32")
+	released := command.AtCommit(b, command.SecondRelease)
 	c := comparison{what: "version", oursIs: "this version", baseIs: "06bab32", unit: "ms", target: 2}
 	c.compare(51, func() float64 { return 1000 * run(b, requorum(b), "version").seconds },
 		func() float64 { return 1000 * run(b, released, "version").seconds })

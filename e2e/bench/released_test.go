@@ -8,7 +8,7 @@ import (
 
 // BenchmarkReleased compares this version with the released ones. Each reads the backups that it has written.
 func BenchmarkReleased(b *testing.B) {
-	for _, commit := range []string{"5948e9d", "06bab32"} {
+	for _, commit := range command.Releases() {
 		b.Run(commit, func(b *testing.B) { compareWith(b, commit) })
 	}
 }

@@ -86,7 +86,7 @@ func compareHosts(b *testing.B, mb string, megabits int) {
 // BenchmarkReleased restores a small database on three hosts, with this version and the first released one in turn. So
 // it compares the cost of SSH. The ratio is that of the times until the members are proven.
 func BenchmarkReleased(b *testing.B) {
-	programs := [2]string{requorum, command.Released(b)}
+	programs := [2]string{requorum, command.AtCommit(b, command.FirstRelease)}
 	defer func() { requorum = programs[0] }()
 	s := newSite(b, 3)
 	etcdtest.MustFill(b, s.found(b, s.hosts...), etcdtest.FillOptions{Keys: 10_000, ValueSize: 2000})

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // site is a network of hosts and a desk. Each has its own network namespace, and a bridge in another namespace connects
@@ -194,6 +195,7 @@ func possible(t testing.TB) {
 	if testing.Short() {
 		t.Skip("makes hosts")
 	}
+	need.Full(t, "several hosts")
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skip("hosts are network namespaces: they need root on Linux")
 	}

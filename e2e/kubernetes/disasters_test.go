@@ -55,7 +55,8 @@ func (n *node) loseDataDir(t *testing.T) {
 	n.await(t, "kubectl get deployment web --request-timeout 3s 2>&1 | grep -E 'NotFound|Forbidden'")
 }
 
-// byHand follows "Restoring an etcd cluster" of the Kubernetes documentation: stop the API servers, restore, restart all.
+// byHand follows "Restoring an etcd cluster" of the Kubernetes documentation: stop the API servers, restore, restart
+// all.
 const byHand = `mkdir away; mv ` + manifests + `/*.yaml away
 	while pidof -q etcd kube-apiserver; do sleep 0.2; done
 	rm -r /var/lib/etcd

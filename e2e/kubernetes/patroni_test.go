@@ -107,7 +107,7 @@ func TestPatroni(t *testing.T) {
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	databases := newDatabases(t, n)
-	l.share(t, command.AtCommit(t, "06bab32"), "released")
+	l.share(t, command.AtCommit(t, command.SecondRelease), "released")
 	n.run(t, shared+"/released", "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
 	for round, program := range []string{"requorum", "requorum", shared + "/released"} {
 		for _, d := range databases {

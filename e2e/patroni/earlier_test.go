@@ -10,10 +10,26 @@ import (
 )
 
 // racingCommit is the last version that lets the nodes race for the leader key, unless its plan pauses the scope.
-const racingCommit = "06bab32"
+const racingCommit = command.SecondRelease
 
-// firstCommit is the first release.
-const firstCommit = "5948e9d"
+// A released program is killed while it holds the scope, and the lagging node is back first. This one ends the hold.
+func TestFinishesReleasedHold(t *testing.T) {
+	t.Parallel()
+	released := command.AtCommit(t, command.ThirdRelease)
+	l := lagsAfterBackup(t, labOptions{twoNodes: true})
+	settings, present := l.get("config"), l.program
+	l.loseAll()
+	l.program = released
+	begun := l.begin("restore", "dcs", "--yes")
+	l.serving()
+	l.etcd.WaitHealthy(t)
+	begun.Kill(t)
+	l.program = present
+	l.node("a").start()
+	l.alone("a")
+	l.node("b").start()
+	l.finishes(settings)
+}
 
 // The earlier program has left a run unfinished, and this one finishes it with the same flags.
 func TestFinishesEarlierRun(t *testing.T) {
@@ -26,8 +42,8 @@ func TestFinishesEarlierRun(t *testing.T) {
 		{"opened paused", racingCommit, leavePaused},
 		{"killed in its hold", racingCommit, leaveHeld},
 		{"killed before the exchange", racingCommit, leavePlanned},
-		{"first release opened paused", firstCommit, leavePaused},
-		{"first release killed before the exchange", firstCommit, leavePlanned},
+		{"first release opened paused", command.FirstRelease, leavePaused},
+		{"first release killed before the exchange", command.FirstRelease, leavePlanned},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

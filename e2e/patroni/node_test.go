@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const (
@@ -275,6 +276,7 @@ func needs(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd, Patroni and PostgreSQL")
 	}
+	need.Full(t, "Patroni")
 	if os.Getuid() != 0 {
 		skip("the Patroni lab needs root: each node is a process namespace, with PostgreSQL as user postgres")
 	}

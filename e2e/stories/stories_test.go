@@ -39,7 +39,7 @@ func TestStories(t *testing.T) {
 	}
 	if commit := os.Getenv("REQUORUM_STORIES_WITH"); commit != "" {
 		program = command.AtCommit(t, commit)
-		canCapture = exec.Command("git", "cat-file", "-e", commit+":internal/capture").Run() == nil
+		canCapture = exec.Command("git", "cat-file", "-e", commit+":e2e/capture_test.go").Run() == nil
 	}
 	seeds := parseSeeds(t, os.Getenv("REQUORUM_STORIES"))
 	var mu sync.Mutex

@@ -9,10 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // etcd versions for tests: the newest of each supported minor version in the Go module proxy. For 3.4, which is not
@@ -60,13 +63,18 @@ func (t Tool) source() (get, pkg string, err error) {
 	return pkg, pkg, nil
 }
 
-// Tools returns all programs that tests run.
+// basicTools returns the programs of `make test`.
+func basicTools() []Tool {
+	return []Tool{{"etcd", Latest}, {"etcdctl", Latest}, {"etcdutl", Latest}, {"versitygw", VersityGW}}
+}
+
+// Tools returns the programs that the tests of this run need.
 func Tools() []Tool {
-	tools := []Tool{{"etcdctl", Latest}, {"etcdutl", Latest}}
-	for _, v := range Versions() {
-		tools = append(tools, Tool{"etcd", v})
+	if need.GoOnly() {
+		return basicTools()
 	}
-	return append(tools, Tool{"versitygw", VersityGW}, Tool{"kubemanifests", KubeAPI})
+	further := []Tool{{"etcd", V34}, {"etcd", V35}, {"etcd", V36}, {"kubemanifests", KubeAPI}}
+	return append(basicTools(), further...)
 }
 
 func (t Tool) String() string { return t.Name + " " + t.Version }
@@ -75,7 +83,11 @@ func (t Tool) String() string { return t.Name + " " + t.Version }
 // build all programs before the tests, use `go run ./internal/etcdtest/prepare`.
 func Binary(t testing.TB, name, version string) string {
 	t.Helper()
-	path, err := Tool{name, version}.Install(t.Context())
+	tool := Tool{name, version}
+	if !slices.Contains(basicTools(), tool) {
+		need.Full(t, tool.String())
+	}
+	path, err := tool.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,8 +163,10 @@ func (t Tool) build(ctx context.Context, work string) (string, error) {
 		return "", err
 	}
 	built := filepath.Join(work, "bin", t.Name)
+	if err := t.createModule(ctx, work); err != nil {
+		return "", err
+	}
 	steps := [][]string{
-		{"go", "mod", "init", "build"},
 		{"go", "get", get + "@v" + t.Version},
 		{"go", "build", "-mod=mod", "-trimpath", "-ldflags=-s -w", "-o", built, pkg},
 	}
@@ -162,6 +176,17 @@ func (t Tool) build(ctx context.Context, work string) (string, error) {
 		}
 	}
 	return built, nil
+}
+
+// createModule creates the module in which the tool is built. A basic tool gets the versions of requorum's libraries,
+// because Go has compiled these already. Other tools, and the tests of other modules, use the tool's own versions.
+func (t Tool) createModule(ctx context.Context, work string) error {
+	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Path}} {{.Dir}}").Output()
+	root, isOurs := strings.CutPrefix(strings.TrimSpace(string(out)), "github.com/requorum/requorum ")
+	if err != nil || !isOurs || !slices.Contains(basicTools(), t) {
+		return run(ctx, work, "go", "mod", "init", "build")
+	}
+	return run(ctx, root, "cp", "go.mod", "go.sum", work)
 }
 
 // extractDebian downloads Debian's package and extracts the server without installing the package.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/files"
-	"github.com/requorum/requorum/internal/kube"
-	"github.com/requorum/requorum/internal/kubeadm"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 )
 
 // findComponent returns the pod of a program from the first manifest in dirs that runs it, or nil.

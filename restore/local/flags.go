@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/etcdflags"
+	"github.com/requorum/requorum/internal/etcd/etcdflags"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -23,6 +23,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -220,9 +221,7 @@ func TestEveryLayout(t *testing.T) {
 			return r
 		},
 		"mount point": func(t *testing.T) *rig {
-			if os.Geteuid() != 0 {
-				t.Skip("mounts a file system: needs root")
-			}
+			need.Root(t)
 			r := newRig(t, t.TempDir())
 			if err := os.Mkdir(r.member.DataDir, 0o700); err != nil {
 				t.Fatal(err)

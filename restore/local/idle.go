@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
 

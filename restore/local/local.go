@@ -26,7 +26,7 @@ import (
 	"os/user"
 	"time"
 
-	"github.com/requorum/requorum/internal/files"
+	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -40,7 +40,7 @@ func (p *memberDirs) refuseOtherMachine(ctx context.Context, cluster []restore.M
 	}
 	if len(found.ClientURLs) > 0 && !slices.ContainsFunc(urls, isThere) {
 		return fmt.Errorf("%w, or correct its URLs; the data in %s is that of %s at %s", wrong, p.data, found.Name,
-			printed.Line(strings.Join(urls, ", ")))
+			safetext.Line(strings.Join(urls, ", ")))
 	}
 	_, data := os.Lstat(p.data)
 	_, state := os.Lstat(p.state)

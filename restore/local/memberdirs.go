@@ -10,8 +10,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // A mount is a place where a machine expects a disk, or another directory.

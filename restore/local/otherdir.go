@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // etcd's user decides what is in a data dir, and gets what a restore reads there. So a link must not lead to a file

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -11,9 +11,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/requorum/requorum/internal/cluster"
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 

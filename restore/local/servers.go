@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/etcdflags"
-	"github.com/requorum/requorum/internal/kubeadm"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/etcd/etcdflags"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -282,7 +282,7 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 		argv = append([]string{program}, argv[1:]...)
 	}
 	argv = slices.DeleteFunc(slices.Clone(argv), forceFlag.MatchString) // it was meant for one start
-	if all := cwd + strings.Join(argv, ""); !filepath.IsAbs(set[flag]) || printed.Line(all) != all {
+	if all := cwd + strings.Join(argv, ""); !filepath.IsAbs(set[flag]) || safetext.Line(all) != all {
 		return s
 	}
 	nextFlag := "--" // another path can begin with this one and a space
@@ -290,8 +290,8 @@ func repeatCommand(argv []string, program, cwd string) (s restore.Service) {
 		nextFlag = "--?[a-z]"
 	}
 	// The etcd of a container can have the same arguments.
-	find := "pgrep --ns $$ --nslist pid " + printed.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--",
+	find := "pgrep --ns $$ --nslist pid " + safetext.Command("-U", strconv.Itoa(os.Geteuid()), "-f", "--",
 		"(^|/)etcd[^ /]* (.* )?--?"+flag+"[= ]"+regexp.QuoteMeta(set[flag])+"( "+nextFlag+"|$)")
-	return restore.Service{Start: printed.Command("cd", cwd) + " && exec " + printed.Command(argv...) + " &",
+	return restore.Service{Start: safetext.Command("cd", cwd) + " && exec " + safetext.Command(argv...) + " &",
 		Stop: "kill $(" + find + ")", Status: find}
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -87,7 +87,7 @@ func (c commands) readStart(words []string, plain bool) (o startForecast) {
 				from.cwd = filepath.Join("/", before)
 				if _, err := os.Stat(from.cwd); plain && isMissing(err) && !disk.IsInside(from.cwd, c.data) {
 					o.problem("service", "the start command changes to a directory that is gone: %s",
-						printed.Command("mkdir", "-p", from.cwd))
+						safetext.Command("mkdir", "-p", from.cwd))
 				}
 			case !slices.Contains([]string{"cd", "&", "exec", "nohup", "setsid"}, before):
 				from.prepared = true

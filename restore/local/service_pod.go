@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/requorum/requorum/internal/dbfile"
-	"github.com/requorum/requorum/internal/podstate"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -29,7 +29,7 @@ const (
 // describes it with each request.
 type sharedPod struct {
 	*memberDirs
-	*podstate.Pod
+	*kube.MemberPod
 }
 
 func (p sharedPod) status(context.Context) (serviceStatus, error) {

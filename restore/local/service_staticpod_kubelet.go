@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/internal/clock"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
 

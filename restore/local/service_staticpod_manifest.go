@@ -9,8 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/requorum/requorum/internal/disk"
-	"github.com/requorum/requorum/internal/etcdflags"
+	"github.com/requorum/requorum/internal/etcd/etcdflags"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // pod is the part of a static pod's manifest, in YAML or JSON, that matters here.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/clock"
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
 

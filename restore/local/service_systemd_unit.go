@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/requorum/requorum/internal/disk"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // command is one as systemctl show writes it.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/cluster"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/requorum/requorum/internal/dbfile"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/restore"
 )
 

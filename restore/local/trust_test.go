@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -69,9 +70,7 @@ type machine struct {
 
 func newMachine(t *testing.T) machine {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("it takes root to start processes of other users")
-	}
+	need.Root(t)
 	m := machine{t, t.TempDir()}
 	m.must(errors.Join(os.Chmod(filepath.Dir(m.dir), 0o755), os.Chmod(m.dir, 0o755)))
 	m.must(os.Chmod(m.mkdir("bin", 0), 0o777))

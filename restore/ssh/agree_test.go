@@ -11,14 +11,13 @@ import (
 	sshagent "golang.org/x/crypto/ssh/agent"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
 // requorum logs in exactly if ssh does, apart from the differences in docs/hosts.md.
 func TestLoginAgreesWithSSH(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("ssh is not installed")
-	}
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	right, secret := newSigner(t)
 	authority, _ := newSigner(t)

@@ -11,7 +11,7 @@ import (
 
 	gossh "golang.org/x/crypto/ssh"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 )
 
 const (
@@ -29,14 +29,14 @@ type LostError struct {
 	Err  error
 }
 
-func (e *LostError) Error() string { return (*remote.LostError)(e).Error() }
+func (e *LostError) Error() string { return (*hostrpc.LostError)(e).Error() }
 func (e *LostError) Unwrap() error { return e.Err }
 
 // As lets the protocol recognize the error.
 func (e *LostError) As(target any) bool {
-	lost, ok := target.(**remote.LostError)
+	lost, ok := target.(**hostrpc.LostError)
 	if ok {
-		*lost = (*remote.LostError)(e)
+		*lost = (*hostrpc.LostError)(e)
 	}
 	return ok
 }
@@ -51,8 +51,8 @@ func connect(ctx context.Context, s settings) (*chain, error) {
 			continue
 		}
 		c.close()
-		wasLost := remote.IsLost(err)
-		err = hop.config.mention(remote.StripLost(err))
+		wasLost := hostrpc.IsLost(err)
+		err = hop.config.mention(hostrpc.StripLost(err))
 		if i < len(s.jumps) {
 			err = fmt.Errorf("jump host %s: %w", hop.name, err)
 		}

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 )
 
 const (
@@ -138,7 +138,7 @@ func (q hostQuery) evaluate(ctx context.Context) (*evaluated, error) {
 func complaint(stderr string) string {
 	lines := strings.FieldsFunc(stderr, func(r rune) bool { return r == '\r' || r == '\n' })
 	lines = slices.DeleteFunc(lines, func(l string) bool { return strings.Contains(l, ": terminating, ") })
-	return remote.Shorten([]byte(strings.Join(lines, "; ")))
+	return hostrpc.Shorten([]byte(strings.Join(lines, "; ")))
 }
 
 // configFile returns the file that ssh(1) must read, empty for its usual files, and a function that removes a temporary

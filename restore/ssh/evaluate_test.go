@@ -5,22 +5,15 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-)
 
-// needSSH skips a test on a machine without ssh(1).
-func needSSH(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("this machine has no ssh program to evaluate settings")
-	}
-}
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
 
 // resolve returns the settings for a URL.
 func resolve(t *testing.T, o Options, url string) settings {
@@ -199,7 +192,7 @@ func TestSettingsFor(t *testing.T) {
 
 // TestEvaluationEnds shows that a command of the configuration that hangs does not outlive the call.
 func TestEvaluationEnds(t *testing.T) {
-	needSSH(t)
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	pidFile := filepath.Join(c.home, "pid")
 	c.file("config", `Match exec "echo $$ . >`+pidFile+`; exec sleep 600"`+"\nUser u\n")

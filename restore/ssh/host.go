@@ -17,7 +17,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -45,7 +45,7 @@ type Options struct {
 type Hosts struct {
 	opt      Options
 	programs []*program
-	pool     *remote.Pool
+	pool     *hostrpc.Pool
 
 	mu   sync.Mutex
 	open map[string]*Host
@@ -72,8 +72,8 @@ func New(o Options) (*Hosts, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool := &remote.Pool{Version: o.Version, Setting: "ssh.binaries", SpoolDir: o.SpoolDir, Dead: o.Dead,
-		Progress: o.Progress, Log: o.Log, Lost: func(e *remote.LostError) error { return (*LostError)(e) }}
+	pool := &hostrpc.Pool{Version: o.Version, Setting: "ssh.binaries", SpoolDir: o.SpoolDir, Dead: o.Dead,
+		Progress: o.Progress, Log: o.Log, Lost: func(e *hostrpc.LostError) error { return (*LostError)(e) }}
 	return &Hosts{opt: o.withCache(), programs: programs, pool: pool, open: map[string]*Host{}}, nil
 }
 
@@ -119,7 +119,7 @@ type Host struct {
 	hosts    *Hosts
 	url      string
 	settings settings
-	agents   *remote.Host
+	agents   *hostrpc.Host
 }
 
 var _ restore.Host = (*Host)(nil)
@@ -141,7 +141,7 @@ func (h *Host) Check(ctx context.Context) error {
 // Output runs a command of host-agent on the machine and returns the last line that it wrote to stdout. Login shells
 // may write other lines before.
 func (h *Host) Output(ctx context.Context, command string) (line []byte, err error) {
-	err = h.agents.WithLink(ctx, false, func(ctx context.Context, open *remote.Link) error {
+	err = h.agents.WithLink(ctx, false, func(ctx context.Context, open *hostrpc.Link) error {
 		l := open.Transport.(*link)
 		out, err := runCommand(ctx, l.chain.client(), l.installation.command(command), nil)
 		out = bytes.TrimSpace(out)

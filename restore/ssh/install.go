@@ -22,7 +22,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 )
 
 // probeScript is the first command on a host. It prints the user's ID, the platform, whether sudo works (if SUDO is
@@ -228,7 +228,7 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, name string, siz
 	switch {
 	case !complete:
 		return m, fmt.Errorf("inspect host %s: its shell answered %q: a host needs /bin/sh, id, uname and sha256sum",
-			h.url, remote.Shorten(out))
+			h.url, hostrpc.Shorten(out))
 	case sudo == "yes" && m.uid != "0" && m.sudo != "ok":
 		return m, fmt.Errorf("host %s: user %s may not become root by sudo without a password and a terminal "+
 			"(%s): log in as root, or allow it there with a line such as %q in /etc/sudoers.d%s, or, if etcd belongs "+
@@ -355,7 +355,7 @@ func runCommand(ctx context.Context, client *gossh.Client, command string, in io
 	var exit *gossh.ExitError
 	switch {
 	case errors.As(err, &exit):
-		return nil, fmt.Errorf("it ended with code %d: %s", exit.ExitStatus(), remote.Shorten(stderr.Bytes()))
+		return nil, fmt.Errorf("it ended with code %d: %s", exit.ExitStatus(), hostrpc.Shorten(stderr.Bytes()))
 	case err != nil:
 		return nil, &LostError{Host: client.RemoteAddr().String(), Err: err}
 	}

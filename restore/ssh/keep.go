@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,12 +35,12 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, version string) erro
 		return fmt.Errorf("hold %s: %w", self, err)
 	}
 	if now, err := os.Stat(self); err != nil {
-		return remote.ErrReplaced
+		return hostrpc.ErrReplaced
 	} else if held, err := f.Stat(); err != nil || !os.SameFile(now, held) {
-		return remote.ErrReplaced
+		return hostrpc.ErrReplaced
 	}
 	removeUnused(filepath.Dir(self), self)
-	if err := remote.Attend(ctx, in, out, version); err != nil {
+	if err := hostrpc.Attend(ctx, in, out, version); err != nil {
 		return err
 	}
 	if filepath.Base(filepath.Dir(self)) != fmt.Sprintf("requorum-%d", os.Getuid()) {
@@ -56,11 +56,11 @@ func Keep(ctx context.Context, in io.Reader, out io.Writer, version string) erro
 // Serve runs an agent, which is the other end of [Host]: it reads a coordinator's requests from in, executes them on
 // host, and writes the results to out. It returns when in ends or no heartbeat arrives.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, version string) error {
-	return remote.Serve(ctx, in, out, host, version)
+	return hostrpc.Serve(ctx, in, out, host, version)
 }
 
 // ExitCode returns the exit code of an agent's process for the error of [Keep] or [Serve].
-func ExitCode(err error) int { return remote.ExitCode(err) }
+func ExitCode(err error) int { return hostrpc.ExitCode(err) }
 
 // removeUnused removes the programs in dir that no Keep has locked, except self.
 func removeUnused(dir, self string) {

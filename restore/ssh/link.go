@@ -8,11 +8,11 @@ import (
 
 	gossh "golang.org/x/crypto/ssh"
 
-	"github.com/requorum/requorum/internal/remote"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 )
 
 // A link is a connection to a machine on which the program is installed. Its keeper, an agent that runs [Keep], removes
-// the program when the link ends. It implements [remote.Transport].
+// the program when the link ends. It implements [hostrpc.Transport].
 type link struct {
 	chain        *chain
 	installation installation
@@ -21,7 +21,7 @@ type link struct {
 
 // establish connects and installs the program. If another coordinator's keeper removes the program at the same time,
 // establish installs it again.
-func (h *Host) establish(ctx context.Context) (*remote.Link, error) {
+func (h *Host) establish(ctx context.Context) (*hostrpc.Link, error) {
 	c, err := connect(ctx, h.settings)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (h *Host) establish(ctx context.Context) (*remote.Link, error) {
 			return agents, nil
 		}
 		var installErr *installError
-		if i == attempts || remote.IsLost(err) || !errors.Is(err, remote.ErrReplaced) && !errors.As(err, &installErr) {
+		if i == attempts || hostrpc.IsLost(err) || !errors.Is(err, hostrpc.ErrReplaced) && !errors.As(err, &installErr) {
 			c.close()
 			return nil, err
 		}
@@ -46,12 +46,12 @@ func (h *Host) establish(ctx context.Context) (*remote.Link, error) {
 }
 
 // prepare installs the program and starts its keeper.
-func (h *Host) prepare(ctx context.Context, l *link, agents *remote.Link) (err error) {
+func (h *Host) prepare(ctx context.Context, l *link, agents *hostrpc.Link) (err error) {
 	if l.installation, err = h.ensureInstalled(ctx, l.chain.client()); err != nil {
 		return err
 	}
 	err = agents.Keep(ctx)
-	if err == nil || remote.IsLost(err) || errors.Is(err, remote.ErrReplaced) || ctx.Err() != nil {
+	if err == nil || hostrpc.IsLost(err) || errors.Is(err, hostrpc.ErrReplaced) || ctx.Err() != nil {
 		return err
 	}
 	// The program does not run there, so no keeper removes it.
@@ -60,8 +60,8 @@ func (h *Host) prepare(ctx context.Context, l *link, agents *remote.Link) (err e
 	return errors.Join(fmt.Errorf("run %s, brought to %s: %w", l.installation.from, l.installation.dir, err), removeErr)
 }
 
-// Start implements [remote.Transport].
-func (l *link) Start(command string, stderr io.Writer) (p remote.Process, _ error) {
+// Start implements [hostrpc.Transport].
+func (l *link) Start(command string, stderr io.Writer) (p hostrpc.Process, _ error) {
 	session, err := l.chain.client().NewSession()
 	if err != nil {
 		return p, fmt.Errorf("open a session: %w", err)
@@ -89,8 +89,8 @@ func (l *link) Start(command string, stderr io.Writer) (p remote.Process, _ erro
 	return p, nil
 }
 
-// Done implements [remote.Transport].
+// Done implements [hostrpc.Transport].
 func (l *link) Done() <-chan struct{} { return l.closed }
 
-// Close implements [remote.Transport].
+// Close implements [hostrpc.Transport].
 func (l *link) Close() { l.chain.close() }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // relay is a program for ProxyCommand. It connects its standard input and output with an address, and writes its
@@ -147,10 +149,8 @@ func TestProxyCommand(t *testing.T) {
 	waitFor(t, "the killed program to be reaped", func() bool { return hasEnded(program) })
 
 	// ssh(1) runs the program with the same arguments.
-	ssh, err := exec.LookPath("ssh")
-	if err != nil {
-		t.Skip("ssh is not installed")
-	}
+	const ssh = "ssh"
+	need.Programs(t, ssh)
 	failing, log := c.relayCommand("fail")
 	file := c.file("config", strings.ReplaceAll(config, command, failing))
 	_, h = c.newHost("machine", nil)

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestSettings evaluates a configuration with ssh(1).
 func TestSettings(t *testing.T) {
-	needSSH(t)
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	ssh := func(name string) string { return filepath.Join(c.home, ".ssh", name) }
 	c.file("config", `
@@ -68,7 +70,7 @@ Host db*
 
 // TestRoutes evaluates ProxyJump and ProxyCommand.
 func TestRoutes(t *testing.T) {
-	needSSH(t)
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	c.file("config", `
 Host two
@@ -129,7 +131,7 @@ Host other
 }
 
 func TestWrongSettings(t *testing.T) {
-	needSSH(t)
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	config := c.file("config", "Host circle\n  ProxyJump back\nHost back\n  ProxyJump circle\nHost wrong\n  "+
 		"ProxyCommand nc %h %d\nHost revoked\n  RevokedHostKeys /etc/revoked\n")

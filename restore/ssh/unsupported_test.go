@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	gossh "golang.org/x/crypto/ssh"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestUnsupported shows that an error names the settings that may be its reason, and no others.
 func TestUnsupported(t *testing.T) {
-	needSSH(t)
+	need.Programs(t, "ssh")
 	c := newClient(t)
 	right, _ := newSigner(t)
 	s := startServer(t, right.PublicKey())

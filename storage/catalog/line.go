@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // The sources of a line.
@@ -87,7 +87,7 @@ func ParseLine(key string, b []byte) (Line, error) {
 	}
 	l.Time = l.Time.UTC()
 	if err := l.Check(key); err != nil {
-		return Line{}, fmt.Errorf("%s: %s", key, printed.Line(err.Error()))
+		return Line{}, fmt.Errorf("%s: %s", key, safetext.Line(err.Error()))
 	}
 	return l, nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // The sources of a snapshot.
@@ -280,14 +280,14 @@ func ParseManifest(b []byte) (Manifest, error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return Manifest{}, fmt.Errorf("not a manifest: %w", err)
 	}
-	printed.Lines(&m)
+	safetext.Lines(&m)
 	contained, computed, err := manifestChecksum(b)
 	if err != nil {
 		return Manifest{}, fmt.Errorf("not a manifest: %w", err)
 	}
 	if contained != "" && contained != computed {
 		return Manifest{}, fmt.Errorf("the manifest was changed after it was written: its fields have the "+
-			"checksum %s, expected %.100s", computed, printed.Line(contained))
+			"checksum %s, expected %.100s", computed, safetext.Line(contained))
 	}
 	m.Time = m.Time.UTC()
 	return m, nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // Run is the record of one run: a backup, restore, drill, verification or expiry, or what serve observed.
@@ -133,7 +133,7 @@ func ParseRun(key string, b []byte) (Run, error) {
 		return Run{}, fmt.Errorf("%s: %w", key, err)
 	}
 	if err := r.check(); err != nil {
-		return Run{}, fmt.Errorf("%s: %s", key, printed.Line(err.Error()))
+		return Run{}, fmt.Errorf("%s: %s", key, safetext.Line(err.Error()))
 	}
 	if RunKey(r) != key {
 		return Run{}, fmt.Errorf("%s: it does not agree with its key: it is %s", key, RunKey(r))
@@ -155,10 +155,10 @@ type Hold struct {
 // GoOn returns the command that finishes the run. Whoever can write to a store can write a hold, so it is always one of
 // requorum.
 func (h Hold) GoOn() string {
-	if printed.IsOwnCommand(h.Command) {
+	if safetext.IsOwnCommand(h.Command) {
 		return h.Command
 	}
-	return printed.Command("requorum", "restore", h.Cluster, "--resume")
+	return safetext.Command("requorum", "restore", h.Cluster, "--resume")
 }
 
 // ParseHold reads the hold at key, with which it must agree.
@@ -170,6 +170,6 @@ func ParseHold(key string, b []byte) (Hold, error) {
 	if run, ok := ParseHoldKey(key); !ok || run != h.Run {
 		return Hold{}, fmt.Errorf("%s: it does not agree with its key: it is of run %q", key, h.Run)
 	}
-	h.Owner, h.Member = printed.Line(h.Owner), printed.Line(h.Member)
+	h.Owner, h.Member = safetext.Line(h.Owner), safetext.Line(h.Member)
 	return h, nil
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"github.com/requorum/requorum/internal/setting"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 )
 

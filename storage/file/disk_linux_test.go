@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/storagetest"
 )
@@ -18,6 +19,7 @@ import (
 // smallDisk mounts a disk of 8 MiB.
 func smallDisk(t *testing.T) string {
 	t.Helper()
+	need.Root(t)
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=8m,mode=0700"); err != nil {
 		t.Skipf("a small disk cannot be mounted here, which takes root: %v", err)

@@ -18,8 +18,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/requorum/requorum/internal/owner"
-	"github.com/requorum/requorum/internal/writeback"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -111,7 +110,7 @@ func (s *Store) Put(ctx context.Context, key string, r io.Reader) (storage.Objec
 	stage := filepath.Join(s.dir, unfinished, rand.Text())
 	defer os.RemoveAll(stage)
 	whole := filepath.Join(stage, filepath.FromSlash(key))
-	if err := owner.MkdirAll(filepath.Dir(whole)); err != nil {
+	if err := disk.MkdirAll(filepath.Dir(whole)); err != nil {
 		return storage.Object{}, s.wrapError("put", key, err)
 	}
 	info, err := s.write(ctx, whole, r)
@@ -152,7 +151,7 @@ func (s *source) Read(p []byte) (int, error) {
 // growingFile is a file that is synced while it grows.
 type growingFile struct {
 	f    *os.File
-	disk *writeback.Syncer
+	disk *disk.Syncer
 }
 
 func (g growingFile) Write(p []byte) (int, error) {
@@ -168,8 +167,8 @@ func (s *Store) write(ctx context.Context, name string, r io.Reader) (fs.FileInf
 		return nil, err
 	}
 	defer f.Close()
-	owner.Inherit(name, s.dir)
-	disk := writeback.Start(f)
+	disk.InheritOwner(name, s.dir)
+	disk := disk.StartSyncer(f)
 	_, err = io.CopyBuffer(growingFile{f, disk}, &source{ctx, r}, make([]byte, 256<<10))
 	if err := cmp.Or(disk.Stop(), err); err != nil { // a failed sync explains why later writes fail
 		return nil, err
@@ -192,7 +191,7 @@ func (s *Store) publish(whole, target string) error {
 	dir := filepath.Dir(target)
 	// A Delete may remove a directory that it finds empty between our making it and our using it.
 	for range 100 {
-		err := owner.MkdirAll(dir)
+		err := disk.MkdirAll(dir)
 		if errors.Is(err, fs.ErrExist) {
 			continue // it was made and removed again while MkdirAll looked: the key is not taken by that
 		}
@@ -301,7 +300,7 @@ func (s *Store) makeRoot() error {
 	err := os.Mkdir(s.dir, 0o700)
 	switch {
 	case err == nil:
-		owner.Inherit(s.dir, filepath.Dir(s.dir))
+		disk.InheritOwner(s.dir, filepath.Dir(s.dir))
 		return syncDir(filepath.Dir(s.dir))
 	case errors.Is(err, fs.ErrExist):
 		return nil

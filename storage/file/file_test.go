@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/file"
 	"github.com/requorum/requorum/storage/storagetest"
@@ -253,9 +254,7 @@ func TestSweepEmptyDirectories(t *testing.T) {
 
 // Root may back up once into the store of a service's user, who must be able to read, delete and add afterwards.
 func TestOwner(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can create files for another user")
-	}
+	need.Root(t)
 	const uid, gid = 12345, 23456
 	dir := t.TempDir()
 	if err := os.Chown(dir, uid, gid); err != nil {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/internal/writeback"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -19,7 +19,7 @@ import (
 func (s *Store) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {
 	if storage.CheckKey(key) == nil {
 		if f, err := os.Open(s.path(key)); err == nil { // otherwise, ReadBack returns the error
-			writeback.DropCache(f, 0)
+			disk.DropCache(f, 0)
 			_ = f.Close() // nothing was written to it
 		}
 	}

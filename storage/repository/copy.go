@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )

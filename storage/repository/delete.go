@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -34,7 +34,7 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 			return err
 		}
 		for key, size := range there {
-			if err == nil && size > 0 && !catalog.IsManifest(key) && locked.Is(ctx, s.Store, key) {
+			if err == nil && size > 0 && !catalog.IsManifest(key) && objectlock.Is(ctx, s.Store, key) {
 				err = fmt.Errorf("%s: %w", key, storage.ErrLocked)
 			}
 		}

@@ -15,8 +15,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/requorum/requorum/internal/seal"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )

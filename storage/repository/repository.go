@@ -18,8 +18,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/requorum/requorum/internal/changes"
-	"github.com/requorum/requorum/internal/trust"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/storage/catalog"
 )
 

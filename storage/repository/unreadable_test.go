@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/store/seal"
 )
 
 // A backup is given up only if every store has answered.

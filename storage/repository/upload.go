@@ -13,7 +13,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/requorum/requorum/internal/seal"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/requorum/requorum/internal/locked"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -67,7 +67,7 @@ func shortenError(err error) error {
 		}
 		text += ")"
 	}
-	return &shortError{printed.Line(text), err}
+	return &shortError{safetext.Line(text), err}
 }
 
 // hideToken removes the session token of the configuration or the environment, because a server can quote the request.
@@ -110,7 +110,7 @@ func (s *Store) wrapError(ctx context.Context, op, key string, err error) error 
 	if errors.Is(e.Kind, storage.ErrDenied) && strings.HasPrefix(s.o.SSE, "aws:kms") {
 		e.Advice += "; the KMS key needs kms:GenerateDataKey and kms:Decrypt, also for putting"
 	}
-	switch asked := locked.Requested(ctx); {
+	switch asked := objectlock.Requested(ctx); {
 	case s.o.lock.For > 0 && (asked.Lock || op == "lock") && isDeclined(err):
 		e.Advice = strings.TrimPrefix(e.Advice+"; lock needs a bucket with object lock, and s3:PutObjectRetention", "; ")
 	case asked.Version != "" && op == "get" && errors.Is(e.Kind, storage.ErrDenied):

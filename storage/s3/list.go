@@ -14,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -29,7 +29,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 		var held []storage.Object
 		last, inOrder, passed := "", true, false
 		list := s.listUnsorted
-		if locked.Requested(ctx).History {
+		if objectlock.Requested(ctx).History {
 			list = s.listHistories
 		}
 		for o, err := range list(ctx, prefix, after) {

@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/requorum/requorum/internal/locked"
+	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -20,7 +20,7 @@ import (
 func (s *Store) Probe(ctx context.Context) error {
 	// Below the prefix, like every object: rights may end there.
 	u := &upload{s: s, key: path.Join(s.o.Prefix, storage.ProbeKey)}
-	if err := u.begin(locked.WithLock(ctx)); err != nil {
+	if err := u.begin(objectlock.WithLock(ctx)); err != nil {
 		return err
 	}
 	if err := s.Abort(context.WithoutCancel(ctx), storage.Unfinished{Key: u.key, ID: u.id}); err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/requorum/requorum/internal/locked"
-	"github.com/requorum/requorum/internal/printed"
+	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -79,7 +79,7 @@ func (s *Store) listHistories(ctx context.Context, prefix, after string) iter.Se
 func (s *Store) walkVersions(ctx context.Context, prefix, after string, f func(storage.Object) bool) error {
 	in := &s3.ListObjectVersionsInput{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix),
 		KeyMarker: stringOrNil(findStart(prefix, after)), EncodingType: types.EncodingTypeUrl}
-	open := map[string]locked.History{}
+	open := map[string]objectlock.History{}
 	for {
 		out, err := s.client.ListObjectVersions(ctx, in)
 		if err != nil {
@@ -109,22 +109,22 @@ func (s *Store) walkVersions(ctx context.Context, prefix, after string, f func(s
 }
 
 // addVersions adds a page to the histories, with the newest version first.
-func addVersions(to map[string]locked.History, page *s3.ListObjectVersionsOutput) {
+func addVersions(to map[string]objectlock.History, page *s3.ListObjectVersionsOutput) {
 	for _, v := range page.Versions {
 		key := decodeKey(v.Key, page.EncodingType)
 		h := to[key]
-		h.Versions = append(h.Versions, locked.Version{ID: aws.ToString(v.VersionId), ETag: aws.ToString(v.ETag),
+		h.Versions = append(h.Versions, objectlock.Version{ID: aws.ToString(v.VersionId), ETag: aws.ToString(v.ETag),
 			Size: aws.ToInt64(v.Size), Modified: aws.ToTime(v.LastModified)})
 		to[key] = h
 	}
 	for _, m := range page.DeleteMarkers {
 		if key := decodeKey(m.Key, page.EncodingType); aws.ToBool(m.IsLatest) {
-			to[key] = locked.History{Versions: to[key].Versions, Hidden: true}
+			to[key] = objectlock.History{Versions: to[key].Versions, Hidden: true}
 		}
 	}
 }
 
-func newestOf(key string, h locked.History) storage.Object {
+func newestOf(key string, h objectlock.History) storage.Object {
 	o := storage.Object{Key: key, Size: h.Versions[0].Size, Modified: h.Versions[0].Modified}
 	h.Versions = slices.Compact(h.Versions) // versitygw repeats the last version of a page
 	if slices.Reverse(h.Versions); h.Hidden || len(h.Versions) > 1 {
@@ -135,36 +135,36 @@ func newestOf(key string, h locked.History) storage.Object {
 
 // lockHeaders returns the lock of a new object, or zero values.
 func (s *Store) lockHeaders(ctx context.Context) (types.ObjectLockMode, *time.Time) {
-	if s.o.lock.For <= 0 || !locked.Requested(ctx).Lock {
+	if s.o.lock.For <= 0 || !objectlock.Requested(ctx).Lock {
 		return "", nil
 	}
 	l := s.o.lock.At(time.Now())
 	return types.ObjectLockMode(strings.ToUpper(l.Mode)), &l.Until
 }
 
-// lockable is a Store that implements [locked.Bucket].
+// lockable is a Store that implements [objectlock.Bucket].
 type lockable struct{ *Store }
 
-func (s lockable) Rule() locked.Rule { return s.o.lock }
+func (s lockable) Rule() objectlock.Rule { return s.o.lock }
 
 func (s lockable) Unversioned() string { return cmp.Or(s.versioning.Load(), &versioning{}).lacking }
 
-func (s lockable) Lock(ctx context.Context, key string) (locked.Lock, error) {
+func (s lockable) Lock(ctx context.Context, key string) (objectlock.Lock, error) {
 	out, err := s.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &s.o.Bucket, Key: &key,
-		VersionId: stringOrNil(locked.Requested(ctx).Version)})
+		VersionId: stringOrNil(objectlock.Requested(ctx).Version)})
 	switch {
 	case err == nil && out.Retention != nil:
-		return locked.Lock{Until: aws.ToTime(out.Retention.RetainUntilDate),
-			Mode: printed.Line(strings.ToLower(string(out.Retention.Mode)))}, nil
+		return objectlock.Lock{Until: aws.ToTime(out.Retention.RetainUntilDate),
+			Mode: safetext.Line(strings.ToLower(string(out.Retention.Mode)))}, nil
 	case isDeclined(err) && status(err) != http.StatusForbidden: // servers have many words for "no lock"
-		return locked.Lock{}, nil
+		return objectlock.Lock{}, nil
 	}
-	return locked.Lock{}, s.wrapError(ctx, "read the lock of", key, err)
+	return objectlock.Lock{}, s.wrapError(ctx, "read the lock of", key, err)
 }
 
-func (s lockable) SetLock(ctx context.Context, key string, l locked.Lock) error {
+func (s lockable) SetLock(ctx context.Context, key string, l objectlock.Lock) error {
 	_, err := s.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{Bucket: &s.o.Bucket, Key: &key,
-		VersionId: stringOrNil(locked.Requested(ctx).Version), Retention: &types.ObjectLockRetention{
+		VersionId: stringOrNil(objectlock.Requested(ctx).Version), Retention: &types.ObjectLockRetention{
 			Mode: types.ObjectLockRetentionMode(strings.ToUpper(l.Mode)), RetainUntilDate: &l.Until}})
 	return s.wrapError(ctx, "lock", key, err)
 }

@@ -9,19 +9,21 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
-// releasedCommit is the first released version, which wrote stored format 1.
-const releasedCommit = "5948e9d"
+// The commits that count as released. Every later version must open all that they have stored.
+const (
+	FirstRelease  = "5948e9d" // stored format 1
+	SecondRelease = "06bab32"
+	ThirdRelease  = "c4c21d1" // adds signatures and captured changes
+)
+
+// Releases returns the released commits, oldest first.
+func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease} }
 
 // building lets parallel tests wait for one build.
 var building sync.Mutex
-
-// Released returns the path of the first released requorum, as [AtCommit] does.
-func Released(t testing.TB) string {
-	t.Helper()
-	return AtCommit(t, releasedCommit)
-}
 
 // AtCommit returns the path of the requorum of a commit, which is given by its hash. The program is built from the
 // history of this repository once, and kept in the cache of test programs. Without this history, the test is skipped.
@@ -30,6 +32,7 @@ func AtCommit(t testing.TB, commit string) string {
 	if len(commit) < 7 || strings.Trim(commit, "0123456789abcdef") != "" {
 		t.Fatalf("%q is not the hash of a commit", commit) // a name would keep its first program in the cache
 	}
+	need.Full(t, "released versions of requorum")
 	building.Lock()
 	defer building.Unlock()
 	cache, err := etcdtest.CacheDir()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Point halts processes: while it is active, they wait in the kernel when they open a file. It ends with the test, or
@@ -36,6 +38,7 @@ type Point struct {
 // empty. Files that condition itself opens do not matter. If the kernel does not allow this, the test is skipped.
 func When(t testing.TB, dirs []string, condition func() bool) *Point {
 	t.Helper()
+	need.Root(t)
 	fd, err := unix.FanotifyInit(
 		unix.FAN_CLASS_CONTENT|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, unix.O_RDONLY|unix.O_LARGEFILE|unix.O_CLOEXEC)
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) {

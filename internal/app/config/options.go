@@ -1,0 +1,104 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file turns the settings of a cluster into the options of other packages.
+
+// Policy returns the retention. ok is false if none is configured, so that all backups are kept.
+func (c *Cluster) Policy() (p catalog.Policy, ok bool) {
+	r := c.Retention
+	if r == nil {
+		return catalog.Policy{}, false
+	}
+	return catalog.Policy{Last: r.Last, Within: time.Duration(r.Within), Hourly: r.Hourly, Daily: r.Daily,
+		Weekly:  r.Weekly,
+		Monthly: r.Monthly, Yearly: r.Yearly, Minimum: r.Minimum, OldLines: time.Duration(r.OldLines)}, true
+}
+
+// ChangesFor returns how long captured changes are kept.
+func (c *Cluster) ChangesFor() time.Duration {
+	if c.Retention == nil {
+		return changes.Forever
+	}
+	return time.Duration(c.Retention.Changes)
+}
+
+// HealthThresholds returns the configured thresholds.
+func (c *Cluster) HealthThresholds() health.Thresholds {
+	h := c.Thresholds
+	return health.Thresholds{
+		Margin: h.QuorumMargin, DatabaseWarning: h.DatabaseWarning.Share(),
+		DatabaseCritical: h.DatabaseCritical.Share(),
+		Quota:            int64(h.Quota),
+		Fragmentation:    h.Fragmentation.Share(), Lag: h.Lag, ClockSkew: time.Duration(h.ClockSkew),
+		CertificateWarning:  time.Duration(h.CertificateWarning),
+		CertificateCritical: time.Duration(h.CertificateCritical),
+		LeaderChanges:       h.LeaderChanges, Streak: h.Observations,
+	}
+}
+
+// HealthObjectives returns the configured objectives for stored backups.
+func (c *Cluster) HealthObjectives() health.Objectives {
+	return health.Objectives{
+		RPO: time.Duration(c.Objectives.RPO), DrillAge: time.Duration(c.Objectives.DrillAge),
+		VerificationAge: time.Duration(c.Thresholds.VerificationAge),
+	}
+}
+
+// MemberNames returns the names of the configured members by their client URLs.
+func (c *Cluster) MemberNames() map[string]string {
+	names := map[string]string{}
+	for _, m := range c.Members {
+		names[string(m.ClientURL)] = m.Name
+	}
+	return names
+}
+
+// Identity returns the configured members, to compare them with the cluster that connect reaches.
+func (c *Cluster) Identity(connect func(endpoints []string) (*cluster.Client, error)) identity.Configuration {
+	id := identity.Configuration{Connect: connect}
+	here := slices.ContainsFunc(c.Endpoints, func(e URL) bool { return loopback.URL(string(e)) })
+	for _, m := range c.Members {
+		id.Members = append(id.Members, identity.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)}})
+		// On this machine another etcd may have the port of a member that is elsewhere.
+		if here || !loopback.URL(string(m.ClientURL)) {
+			id.ClientURLs = append(id.ClientURLs, string(m.ClientURL))
+		}
+	}
+	return id
+}
+
+// NewAgents returns the configured agents of the cluster, those for programs that are not configured, and the deadline
+// of each configured agent by its name. dial is the result of [Cluster.AgentDialer].
+func (c *Cluster) NewAgents(dial Dialer) ([]agents.Configured, map[string]time.Duration, error) {
+	var all []agents.Configured
+	var errs []error
+	deadlines := make(map[string]time.Duration)
+	for _, a := range c.Agents {
+		settings := a.Settings()
+		if settings == nil {
+			continue // config check reports it
+		}
+		agent, deadline, err := settings.Agent(dial)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		name := a.Kind() + " " + a.Name()
+		all = append(all, agents.Configured{Name: name, Kind: a.Kind(), Agent: agent})
+		deadlines[name] = deadline
+	}
+	return append(all, UnconfiguredAgents(all)...), deadlines, errors.Join(errs...)
+}

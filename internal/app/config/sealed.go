@@ -1,0 +1,58 @@
+package config
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"filippo.io/age"
+
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/setting"
+)
+
+var (
+	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump|listen)(\[\d+\])?$`)
+	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$`)
+	filesKey    = regexp.MustCompile(`\.files(\[\d+\])?$`)
+	templateKey = regexp.MustCompile(`\.webhook\.template$`)
+	onlyProgram = regexp.MustCompile(`^[\w/.-]+$`)
+)
+
+// mayHaveSecret reports whether a value is free text, in which a password cannot be recognized.
+func mayHaveSecret(key, value string) bool {
+	return !soleVariable.MatchString(value) &&
+		(templateKey.MatchString(key) || commandKey.MatchString(key) && !onlyProgram.MatchString(value))
+}
+
+// sealTo encrypts data to the recipients of a cluster.
+func (c *Cluster) sealTo(data []byte) ([]byte, error) {
+	to, err := seal.ParseRecipients(setting.Texts(c.Recipients))
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	w, err := age.Encrypt(&b, to...)
+	if err != nil {
+		return nil, err
+	}
+	_, err = w.Write(data)
+	err = errors.Join(err, w.Close())
+	return b.Bytes(), err
+}
+
+// Unseal returns a configuration from a manifest with its commands and templates, if they are encrypted in it.
+func Unseal(raw json.RawMessage, ids []age.Identity) (json.RawMessage, error) {
+	var s stored
+	if json.Unmarshal(raw, &s) != nil || s.Sealed == nil || len(ids) == 0 {
+		return raw, nil //nolint:nilerr // FromManifest reports it
+	}
+	r, err := age.Decrypt(bytes.NewReader(s.Sealed), ids...)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the commands in the configuration: %w", seal.ErrCannotDecrypt, err)
+	}
+	return io.ReadAll(r)
+}

@@ -1,0 +1,135 @@
+package config
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/store/azure"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/file"
+	"github.com/requorum/requorum/storage/s3"
+)
+
+// Store is one place for backups. Its fields besides Name are all kinds of stores, of which exactly one is set. A new
+// kind is a line here: everything else is in its package, as [StoreSettings].
+type Store struct {
+	// Name is the key under stores.
+	Name string `yaml:"-"`
+
+	S3    *s3.Config    `yaml:"s3"`
+	File  *file.Config  `yaml:"file"`
+	Azure *azure.Config `yaml:"azure"`
+}
+
+// StoreSettings are the settings of one kind of store, the Config of its package. They can implement
+// [setting.FileChecker] too.
+type StoreSettings interface {
+	// FromURL returns the values of keys that are in a store's URL before its query. The URL's scheme is the key of
+	// the kind. The query can have further keys. The receiver may be nil.
+	FromURL(u *url.URL) (map[string]string, error)
+	// Check reports values that do not fit each other. It connects to nothing. Values that were reported already are
+	// empty.
+	Check(s setting.Section)
+	// Place distinguishes places of one kind; "" if the place is not known.
+	Place() string
+	// Open returns the store, and reads the files of secrets for it. It connects to nothing.
+	Open(ctx context.Context) (storage.Store, error)
+}
+
+// Open returns the store, and connects to nothing.
+func (s *Store) Open(ctx context.Context) (storage.Store, error) {
+	kind, ok := setKind[StoreSettings](*s)
+	if !ok {
+		return nil, fmt.Errorf("store %s is of no kind", s.Name)
+	}
+	opened, err := kind.settings.Open(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("store %s: %w", s.Name, err)
+	}
+	return opened, nil
+}
+
+// OpenRetrying is like Open, but the requests of the store are repeated after errors that may pass.
+func (s *Store) OpenRetrying(ctx context.Context) (storage.Store, error) {
+	opened, err := s.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return storage.Retry(opened, storage.RetryOptions{}), nil
+}
+
+// Key returns the key of the store's location, such as stores.main.s3.bucket: the first required key of its kind.
+func (s *Store) Key() string {
+	key := "stores." + s.Name
+	if kind, ok := setKind[StoreSettings](*s); ok {
+		key += "." + kind.key
+		for _, f := range fields(kind.typ) {
+			if f.required {
+				return key + "." + f.name
+			}
+		}
+	}
+	return key
+}
+
+// Same reports whether two stores are the same location.
+func (s *Store) Same(o *Store) bool { return s.place() != "" && s.place() == o.place() }
+
+// place returns the location of the store's objects, or "" if it is unknown.
+func (s *Store) place() string {
+	kind, ok := setKind[StoreSettings](*s)
+	if !ok || kind.settings.Place() == "" {
+		return ""
+	}
+	return kind.key + " " + kind.settings.Place()
+}
+
+// Secrets returns the secrets in the settings, and the current content of secret files.
+func (s *Store) Secrets() ([]string, error) {
+	var all []string
+	var errs []error
+	for name, value := range s.written() {
+		switch value := value.(type) {
+		case Secret:
+			all = append(all, name+"="+value.Reveal())
+		case File:
+			if strings.HasSuffix(name, "_file") {
+				secret, err := setting.ReadSecret(value)
+				errs = append(errs, err)
+				all = append(all, name+"="+secret.Reveal())
+			}
+		}
+	}
+	slices.Sort(all)
+	return all, errors.Join(errs...)
+}
+
+// Inline returns the store in the form of a configuration file, as one line of JSON. Secrets are redacted.
+func (s *Store) Inline() (string, error) {
+	kind, _ := setKind[StoreSettings](*s)
+	text, err := json.Marshal(map[string]any{kind.key: s.written()})
+	return string(text), err
+}
+
+// written returns the settings that are not zero, by their keys.
+func (s *Store) written() map[string]any {
+	all := map[string]any{}
+	kind, ok := setKind[StoreSettings](*s)
+	if !ok {
+		return all
+	}
+	v := reflect.ValueOf(kind.settings).Elem()
+	for _, f := range fields(kind.typ) {
+		if value := v.FieldByIndex(f.index); !value.IsZero() {
+			all[f.name] = value.Interface()
+		}
+	}
+	return all
+}

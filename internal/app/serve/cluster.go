@@ -1,0 +1,162 @@
+package serve
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Cluster is a configured cluster with the functions that reach it and its stores.
+type Cluster struct {
+	Config     *config.Cluster
+	Check      check.Target // also for watching
+	Repository *repository.Repository
+	Spool      backup.Spool
+
+	// Agents returns the configured agents, and those for programs that are not configured.
+	Agents func() ([]agents.Configured, error)
+	// Observed receives each observation of the cluster that the service accepts.
+	Observed func(health.Observation)
+	// Take takes a backup under the id of a run, unless a restore holds the cluster.
+	Take func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error)
+	// ExpireOptions returns the options of retention in a repository.
+	ExpireOptions func(*repository.Repository) backup.ExpireOptions
+	// Drill rehearses a restore.
+	Drill daemon.Work
+	// LastDrill is [daemon.Cluster.Drilled].
+	LastDrill func(context.Context) (*daemon.LastDrill, error)
+	// Rows returns backups in the form in which the API lists them.
+	Rows func([]catalog.Snapshot) any
+}
+
+// clusterWork makes the work of the service for one cluster.
+type clusterWork struct {
+	Cluster
+	program  Options
+	events   *events
+	wentBack *atomic.Bool // capture has recorded that, and the watcher does not know it yet
+}
+
+// clusters returns the clusters of a configuration for the service. They share the open stores.
+func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]daemon.Cluster, error) {
+	stores := map[string]storage.Store{}
+	for name, st := range cfg.Stores {
+		opened, err := st.OpenRetrying(ctx)
+		if err != nil {
+			return nil, err
+		}
+		stores[name] = s.events.metrics.Store(name, opened)
+	}
+	var all []daemon.Cluster
+	for _, cl := range cfg.Sorted() {
+		opened, err := s.Open(ctx, cfg, cl, stores)
+		var c daemon.Cluster
+		if err == nil {
+			c, err = clusterWork{opened, s.Options, s.events, new(atomic.Bool)}.serviceCluster(cfg)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cluster %s: %w", cl.Name, err)
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// serviceCluster returns the cluster for the service, with the functions that do its work.
+func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) {
+	cl, repo := c.Config, c.Repository
+	jobs, err := c.jobs()
+	if err != nil {
+		return daemon.Cluster{}, err
+	}
+	settings, err := settingsHash(cfg, cl)
+	if err != nil {
+		return daemon.Cluster{}, err
+	}
+	var capturer daemon.Capturer
+	if cl.Capture > 0 {
+		capturer = c.capture
+	}
+	return daemon.Cluster{
+		Capture: capturer,
+		Drilled: c.LastDrill,
+		RPO:     time.Duration(cl.Objectives.RPO),
+		Name:    cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
+		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
+		Interval: time.Duration(cfg.Serve.Watch),
+		// One observation sends each request to all members at once, but asks one after the other for the member list.
+		// A member that hangs costs the whole timeout, and some seconds to find out why.
+		Patience: time.Duration(len(cl.Endpoints)+3) * (time.Duration(cl.Snapshot.DialTimeout) +
+			3*time.Second),
+		Watch: c.watch,
+		Judge: func(now time.Time, s daemon.Stored) []problem.Problem {
+			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
+				HoldsErr: s.HoldsErr, Verdicts: check.OpenVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr,
+				Tampered: s.Tampered}
+			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
+				found.LastDrill = s.Drill.Time
+			}
+			found.MissingFiles = s.MissingFiles
+			found.Changes = health.Changes{Stored: s.Captured, Began: s.CaptureBegan, Ranges: s.Ranges}
+			if now.Sub(s.Starting) < 2*time.Duration(cl.Capture)+capturePatience { // the cluster may have been idle
+				found.Changes.Stored = now
+			}
+			all := serviceProblems(found.Judge(cl.Name, now, c.Check.Objectives))
+			// The service itself reports the stores that do not answer, once for all clusters.
+			if len(repository.StoreErrors(errors.Join(s.Err, s.HoldsErr))) > 0 {
+				all = slices.DeleteFunc(all, func(p problem.Problem) bool { return p.Name == daemon.Stores })
+			}
+			return all
+		},
+		Unproven: func(r catalog.Run) bool { return check.DescribeUnproven(r, nil, nil) != "" },
+		List: func(ctx context.Context) (any, error) {
+			snaps, err := repo.Marked(ctx)
+			if err != nil && len(snaps) == 0 {
+				return nil, err
+			}
+			return c.Rows(snaps), nil
+		},
+		Schedules: func(ctx context.Context, next int) (any, error) { return Upcoming(ctx, cl, repo, time.Now(), next) },
+		Check:     func(ctx context.Context) (any, error) { return check.Run(ctx, c.Check, 0) },
+	}, nil
+}
+
+// settingsHash returns a hash that changes with any setting of the cluster, and with the secrets that stores read from
+// files when they are opened.
+func settingsHash(cfg *config.Config, cl *config.Cluster) (string, error) {
+	h := sha256.New()
+	add := func(v any) error {
+		text, err := json.Marshal(v)
+		h.Write(text)
+		return err
+	}
+	err := errors.Join(add(cl), add(cfg.SpoolDir), add(cfg.AllowTmpfsSpool), add(cfg.Serve.Watch))
+	_, _ = io.WriteString(h, cl.Password.Reveal())
+	for _, name := range cl.Stores {
+		st := cfg.Stores[name]
+		secrets, secretErr := st.Secrets()
+		err = errors.Join(err, add(st), secretErr)
+		_, _ = io.WriteString(h, strings.Join(secrets, "\n"))
+	}
+	return hex.EncodeToString(h.Sum(nil)), err
+}

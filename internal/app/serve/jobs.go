@@ -1,0 +1,207 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/upkeep/mirror"
+	"github.com/requorum/requorum/schedules"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// jobs returns the scheduled jobs and the jobs that follow others: retention after each backup, if it is configured,
+// and copies, if the cluster has several stores.
+func (c clusterWork) jobs() (map[daemon.Kind]daemon.Job, error) {
+	set, err := parseSchedules(c.Config.Schedules)
+	if err != nil {
+		return nil, err
+	}
+	when := map[daemon.Kind]schedules.Schedule{}
+	for _, s := range set {
+		when[s.kind] = s.Schedule
+	}
+	jobs := map[daemon.Kind]daemon.Job{
+		daemon.Snapshot: {Schedule: when[daemon.Snapshot], Record: "backup", Work: c.snapshot},
+	}
+	if !when[daemon.Verify].IsZero() {
+		jobs[daemon.Verify] = daemon.Job{Schedule: when[daemon.Verify], Record: "verify", Work: c.verify}
+	}
+	if !when[daemon.Drill].IsZero() {
+		jobs[daemon.Drill] = daemon.Job{Schedule: when[daemon.Drill], Record: drills.RecordKind, Work: c.Drill}
+	}
+	_, retained := c.Config.Policy()
+	if retained || !when[daemon.Expire].IsZero() {
+		job := daemon.Job{Schedule: when[daemon.Expire], Record: "expire", Work: c.expire}
+		if retained {
+			job.After = daemon.Snapshot
+		}
+		jobs[daemon.Expire] = job
+	} else if c.Config.Capture > 0 {
+		jobs[daemon.Expire] = daemon.Job{After: daemon.Snapshot, Work: c.joinChanges}
+	}
+	if len(c.Config.Stores) > 1 {
+		job := daemon.Job{After: daemon.Snapshot, Work: c.copy}
+		if retained {
+			job.After = daemon.Expire
+		}
+		jobs[daemon.Copy] = job
+	}
+	return jobs, nil
+}
+
+// snapshot takes a backup.
+func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
+	result, err := c.Take(ctx, log, run)
+	return daemon.Report{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
+		StoredBytes: result.Data.StoredBytes, Keys: result.Keys,
+		Seconds: result.Seconds, Alerts: result.Alerts}, err
+}
+
+// expire applies the retention.
+func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
+	o := c.ExpireOptions(c.Repository.Logging(log))
+	o.ID, o.Log = run, log
+	policy, _ := c.Config.Policy()
+	result, err := backup.Expire(ctx, policy, false, o)
+	if errors.Is(err, backup.ErrUnusual) {
+		err = fmt.Errorf("%w; if that is right: requorum expire %s --accept-unusual", err, c.Config.Name)
+	}
+	for _, v := range result.Verdicts {
+		switch {
+		case v.Deleted:
+			log.Info("a backup is expired", "store", v.Store, "backup", v.Snapshot.ID, "time", v.Snapshot.Time,
+				"why", v.Reasons)
+		case v.Locked:
+			log.Info("a backup should be expired and is locked", "store", v.Store, "backup", v.Snapshot.ID)
+		}
+	}
+	for _, r := range result.Records {
+		if r.Err != nil {
+			log.Warn("old records could not be removed", "store", r.Store, "removed", len(r.Removed), "of",
+				len(r.Runs),
+				"error", r.Err)
+			continue
+		}
+		log.Info("old records are removed", "store", r.Store, "records", len(r.Removed))
+	}
+	c.events.expired(c.Config.Name, result)
+	return daemon.Report{}, err
+}
+
+// copy makes the copies that stores lack.
+func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (daemon.Report, error) {
+	policy, _ := c.Config.Policy()
+	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
+	for _, store := range c.Repository.Stores() {
+		if err == nil {
+			var objects int
+			objects, err = mirror.Changes(ctx, c.Repository, store, c.Config.ChangesFor(), false)
+			if copied += objects; errors.Is(err, storage.ErrDenied) || // capture has taken a backup for the gap
+				errors.Is(err, changes.ErrMarked) { // that is an alert of its own
+				err = nil
+			}
+		}
+	}
+	if copied > 0 {
+		log.Info("copies that stores lacked are made", "copies", copied)
+	}
+	return daemon.Report{}, err
+}
+
+// verify verifies the backups that selectToVerify returns.
+func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (daemon.Report, error) {
+	repo := c.Repository.Logging(log)
+	snaps, err := repo.Snapshots(ctx)
+	if err != nil && len(snaps) == 0 {
+		return daemon.Report{}, err
+	}
+	var errs []error
+	for _, snap := range selectToVerify(snaps, c.Config.Schedules.VerifyCount) {
+		scope := backup.ScopeFull
+		if snap.Encrypted && c.Config.IdentityFile == "" {
+			scope = backup.ScopeStored
+		}
+		own := log.With("backup", snap.ID)
+		result, err := backup.Verify(ctx, snap, backup.VerifyOptions{Repository: repo, Spool: c.Spool, Scope: scope,
+			Version: c.program.Version, Host: c.program.Host, User: c.program.User,
+			Progress: c.program.Progress(own), Log: log})
+		switch {
+		case err == nil:
+			own.Info("the backup is verified", "scope", string(result.Scope))
+		case errors.Is(err, backup.ErrGone): // by retention
+			continue
+		}
+		errs = append(errs, err)
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	if failed := errors.Join(errs...); failed != nil || err == nil {
+		return daemon.Report{}, errors.Join(failed, err)
+	}
+	return daemon.Report{}, fmt.Errorf("%w: what could be read is verified: %w", backup.ErrPartial, err)
+}
+
+// selectToVerify returns at most count backups: the newest, then those without a verdict, the newest first, then those
+// with the oldest verdicts.
+func selectToVerify(snaps []catalog.Snapshot, count int) []catalog.Snapshot {
+	snaps = slices.Clone(snaps)
+	verdict := func(s catalog.Snapshot) time.Time {
+		if s.FailedAt.After(s.VerifiedAt) {
+			return s.FailedAt
+		}
+		return s.VerifiedAt
+	}
+	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	if len(snaps) > 1 {
+		slices.SortStableFunc(snaps[1:],
+			func(a, b catalog.Snapshot) int { return cmp.Or(verdict(a).Compare(verdict(b)), b.Time.Compare(a.Time)) })
+	}
+	return snaps[:min(len(snaps), count)]
+}
+
+// classify returns the outcome and the reason of a run that returned err.
+func classify(err error) (daemon.Outcome, daemon.Reason) {
+	var check *dbfile.CheckError
+	var unusable *cluster.Unusable
+	var store *storage.Error
+	var inStore *repository.StoreError
+	outcome := daemon.Failed
+	if errors.Is(err, backup.ErrPartial) || errors.Is(err, drills.ErrObjective) {
+		outcome = daemon.Partly
+	}
+	switch {
+	case errors.Is(err, backup.ErrHeld):
+		return daemon.Skipped, daemon.Held
+	case errors.Is(err, backup.ErrUnusual):
+		return outcome, daemon.Unusual
+	case errors.Is(err, seal.ErrCannotDecrypt):
+		return outcome, daemon.Decryption
+	case errors.Is(err, backup.ErrVerify), errors.Is(err, seal.ErrDamaged), errors.As(err, &check):
+		return outcome, daemon.Verification
+	case errors.Is(err, storage.ErrDenied), errors.Is(err, storage.ErrNoCredentials),
+		errors.Is(err, storage.ErrAccessKey), errors.Is(err, storage.ErrSecretKey),
+		errors.Is(err, storage.ErrExpired), errors.Is(err, cluster.ErrAuth), errors.Is(err, cluster.ErrNeedsRoot):
+		return outcome, daemon.Denied
+	case errors.As(err, &unusable), errors.Is(err, cluster.ErrUnreachable), errors.Is(err, cluster.ErrNoLeader),
+		errors.Is(err, cluster.ErrStalled), errors.Is(err, cluster.ErrTLS):
+		return outcome, daemon.Unreachable
+	case errors.As(err, &store), errors.As(err, &inStore), errors.Is(err, repository.ErrNoStore):
+		return outcome, daemon.StoreFailed
+	}
+	return outcome, daemon.Other
+}

@@ -1,0 +1,94 @@
+package serve
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+)
+
+// leaderlessAfter is how long an agent can be without a leader, or held by a restore, before serve reports that. An
+// ordinary failover takes less than a minute.
+const leaderlessAfter = 2 * time.Minute
+
+// leaderWatcher adds a problem to the observations of a cluster if agents in it have lost their leader, or cannot elect
+// one because a restore holds them.
+type leaderWatcher struct {
+	daemon.Watcher
+	release func(context.Context) string // returns the command that ends a hold
+	now     func() time.Time
+	states  map[string]*leaderState // by the name of the agent
+}
+
+// leaderState is what is known about the leader of one agent.
+type leaderState struct {
+	lost     time.Time // when it was first observed without a leader or held; zero: it is fine, or unknown
+	held     bool
+	reported bool
+	problem  string
+}
+
+func newLeaderWatcher(w daemon.Watcher, release func(context.Context) string) *leaderWatcher {
+	return &leaderWatcher{Watcher: w, release: release, now: time.Now, states: map[string]*leaderState{}}
+}
+
+// Observe implements [daemon.Watcher]. An agent whose state is unknown stays reported, but begins to wait again if it
+// is not reported yet.
+func (l *leaderWatcher) Observe(ctx context.Context) (daemon.Observation, error) {
+	o, err := l.Watcher.Observe(ctx)
+	if err != nil {
+		return o, err
+	}
+	if o.Agents == nil {
+		maps.DeleteFunc(l.states, func(_ string, s *leaderState) bool { return !s.reported })
+	}
+	for _, a := range o.Agents {
+		s := l.states[a.Name]
+		switch {
+		case !a.Leaderless && !a.Held:
+			delete(l.states, a.Name)
+		case s == nil:
+			l.states[a.Name] = &leaderState{lost: l.now(), held: a.Held}
+		default:
+			s.held, s.problem, s.reported = a.Held, a.Problem, l.now().Sub(s.lost) >= leaderlessAfter
+		}
+	}
+	if p, found := l.problem(ctx); found {
+		o.Problems = append(o.Problems, p)
+	}
+	decided, undecided := o.Agents != nil && len(l.states) == 0, o.Undecided
+	o.Undecided = func(name string) bool {
+		return name == health.Agents && !decided || undecided != nil && undecided(name)
+	}
+	return o, nil
+}
+
+// problem returns one problem for all agents that are reported.
+func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found bool) {
+	var held, lost, what []string
+	for _, name := range slices.Sorted(maps.Keys(l.states)) {
+		if s := l.states[name]; s.reported && s.held {
+			held = append(held, name)
+		} else if s.reported && strings.HasPrefix(name, "kubernetes ") {
+			what = append(what, name+": "+s.problem)
+		} else if s.reported {
+			lost = append(lost, name)
+		}
+	}
+	p = problem.Problem{Name: health.Agents, Severity: problem.Critical,
+		Advice: "the logs of the nodes have the reason why none of them leads"}
+	if len(lost) > 0 {
+		what = append(what, strings.Join(lost, ", ")+": no leader, so the database accepts no writes")
+	}
+	if len(held) > 0 {
+		what = append(what, strings.Join(held, ", ")+": held by a restore that has not ended, so no node is promoted")
+		p.Advice = l.release(ctx)
+	}
+	p.What = strings.Join(what, "; ")
+	return p, len(what) > 0
+}

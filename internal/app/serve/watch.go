@@ -1,0 +1,344 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+const (
+	// detailsInterval is the time between checks of clocks and certificates. Each check opens a connection to each
+	// member.
+	detailsInterval = 10 * time.Minute
+	// detailsAgainInterval is the time between these checks while a clock or certificate is a problem, so that the
+	// alert ends soon after its cause.
+	detailsAgainInterval = time.Minute
+	// agentInterval is the time between two reads of the agents' keys.
+	agentInterval = 30 * time.Second
+	// historyAgainInterval is the time between two comparisons with the backups while the cluster lacks their data.
+	historyAgainInterval = 10 * time.Second
+	// rebootTime is how long members can be unreachable, while the cluster serves, before people are notified.
+	rebootTime = 5 * time.Minute
+)
+
+// watcher observes one cluster for serve. It applies the rules of check to a series of observations.
+type watcher struct {
+	client       *cluster.Client
+	tracker      *health.Tracker
+	details      health.Details
+	detailsValid time.Duration     // how long details is valid
+	names        map[string]string // of the configured members, by their client URLs
+	voters       int               // in the last member list
+	quota        int64             // configured, or 0
+	agents       []agents.Configured
+	reports      []daemon.AgentState // on the agents; nil: unknown
+	reportsAt    time.Time
+	accepted     func(health.Observation)
+
+	name       string
+	previous   health.Observation // the last one with a healthy member
+	difference cluster.Difference // between the members, when their hashes were last compared
+	history    identity.Continuity
+	last       catalog.Seen // of a cluster with a healthy member
+	fall       catalog.Seen // a lower revision than before, until it is compared with the backups
+	wentBack   *atomic.Bool // see clusterWork
+	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
+
+	repo     *repository.Repository
+	readAt   time.Time      // when readStores was last called
+	restores []catalog.Hold // that run, when they were last read
+	log      *slog.Logger
+}
+
+// watch returns a watcher of the cluster and its agents, and the function that closes it.
+func (c clusterWork) watch() (daemon.Watcher, func(), error) {
+	name := c.Config.Name
+	client, err := c.Check.Connect(nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	log := c.program.Log.With("cluster", name)
+	configured, err := c.Agents()
+	if err != nil {
+		log.Warn("the page shows no agents", "error", err) // check reports it, too
+	}
+	thresholds := c.Check.Thresholds
+	thresholds.Reboot = rebootTime
+	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
+		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
+		wentBack: c.wentBack,
+		accepted: func(o health.Observation) {
+			c.events.metrics.Observed(name, o)
+			c.Observed(o)
+		}}
+	if len(c.Config.Agents) > 0 {
+		w = newLeaderWatcher(w, func(ctx context.Context) string {
+			advice, _ := check.AdviseRelease(ctx, c.Repository, name)
+			return advice
+		})
+	}
+	return w, func() { _ = client.Close() }, nil
+}
+
+// Observe implements [daemon.Watcher].
+func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
+	now := time.Now()
+	if now.Sub(w.details.At) >= w.detailsValid {
+		w.details = health.ReadDetails(ctx, w.client, now)
+	}
+	o, err := health.Observe(ctx, w.client, w.details, now)
+	if err != nil {
+		return daemon.Observation{}, err
+	}
+	o.Rename(w.names)
+	o.Recall(w.voters)
+	w.voters = o.Voters
+	switch {
+	case o.Healthy+o.Unasked >= o.Voters:
+		w.restores = nil
+	case now.Sub(w.readAt) >= time.Minute:
+		w.readAt = now
+		w.readStores(ctx, now)
+	}
+	w.compare(ctx, &o)
+	w.tracker.Replace(o, func(id string) bool { return w.isRestored(ctx, id) })
+	found := w.tracker.Add(o)
+	if len(w.restores) == 0 || o.Healthy > 0 {
+		found = check.WentBack(w.name, w.history, found)
+	}
+	if len(w.restores) > 0 {
+		found = health.DuringRestore(found, w.restores[0])
+	}
+	w.detailsValid = detailsValidFor(found)
+	out := daemon.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
+		Down:     o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
+		Quorum:   quorums[o.Serving()],
+		Accepted: func() { w.accepted(o) },
+	}
+	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
+		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,
+			Time: now.UTC()}
+	}
+	for _, m := range o.Members {
+		out.Members = append(out.Members, memberState(m, w.quota))
+	}
+	out.Agents = w.reportAgents(ctx, o)
+	slices.SortFunc(out.Members, func(a, b daemon.MemberState) int { return strings.Compare(a.Name, b.Name) })
+	out.Detail, err = json.Marshal(o)
+	return out, err
+}
+
+// compare compares the members with each other, and the cluster with its backups. Hashes and listings are expensive, so
+// they are read with the details, and after every sign that members were restarted or replaced.
+func (w *watcher) compare(ctx context.Context, o *health.Observation) {
+	if o.Healthy == 0 {
+		w.previous = health.Observation{}
+		return
+	}
+	was := w.previous
+	w.previous = *o
+	due := w.details.At.Equal(o.Time) || o.Healthy != was.Healthy || o.Revision < was.Revision ||
+		raftIndex(*o) < raftIndex(was) || o.RaftTerm != was.RaftTerm ||
+		!slices.Equal(o.ClusterIDs, was.ClusterIDs) || !slices.Equal(o.Alarms, was.Alarms)
+	if due {
+		w.difference = w.client.CompareData(ctx, o.Statuses)
+	}
+	if o.Difference = w.difference; !due && o.Difference.What == "" {
+		o.Difference = w.client.CompareRevisions(ctx, o.Statuses)
+	}
+	if len(o.ClusterIDs) == 1 {
+		seen := catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, Time: o.Time}
+		if seen.ClusterID == w.last.ClusterID && seen.Revision < w.last.Revision {
+			w.fall = seen
+		}
+		w.last = seen
+	}
+	if w.wentBack.Swap(false) || due || !w.fall.Time.IsZero() || !w.historyDue.IsZero() && !o.Time.Before(w.historyDue) {
+		w.compareHistory(ctx, o)
+	}
+}
+
+// raftIndex returns the highest one of the members.
+func raftIndex(o health.Observation) (index uint64) {
+	for _, s := range o.Statuses {
+		index = max(index, s.RaftIndex)
+	}
+	return index
+}
+
+// compareHistory compares the cluster with its backups. It stores the line of a cluster that went back or has returned,
+// because writes and a compaction can remove every sign of that before the next backup.
+func (w *watcher) compareHistory(ctx context.Context, o *health.Observation) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	compare := func() identity.Continuity {
+		return identity.CompareAfterFall(ctx, w.client, o.Statuses, w.repo, o.Time, w.fall)
+	}
+	isNews := func(h identity.Continuity) bool { return h.New && (h.WentBack != "" || h.Returned) }
+	h := compare()
+	if h.Unknown { // what was known remains valid
+		w.historyDue = o.Time.Add(detailsAgainInterval)
+		return
+	}
+	if w.history, w.historyDue = h, (time.Time{}); h.WentBack != "" {
+		w.historyDue = o.Time.Add(historyAgainInterval)
+	}
+	// A restore or a rollback opens its own line before it ends its hold, which every store that answers has.
+	if isNews(h) {
+		if holds, _ := w.repo.Holds(ctx); len(holds) == 0 {
+			if h = compare(); isNews(h) && !w.record(ctx, h.Line) {
+				return
+			}
+		}
+	}
+	w.fall = catalog.Seen{}
+}
+
+// record stores a line, and reports whether a store has taken it.
+func (w *watcher) record(ctx context.Context, line catalog.Line) bool {
+	line.Cluster = w.repo.Cluster()
+	err := w.repo.OpenLine(ctx, line)
+	if err != nil {
+		w.log.Warn("not every store has the record that the cluster went back", "error", err)
+	}
+	return !errors.Is(err, repository.ErrNoStore)
+}
+
+// reportAgents describes the agents for the page, by their keys in a cluster that serves. It reads them every
+// agentInterval.
+func (w *watcher) reportAgents(ctx context.Context, o health.Observation) []daemon.AgentState {
+	if o.Healthy == 0 {
+		w.reports, w.reportsAt = nil, time.Time{}
+		return nil
+	}
+	if o.Time.Sub(w.reportsAt) < agentInterval {
+		return w.reports
+	}
+	w.reports, w.reportsAt = nil, o.Time
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	reports, err := agents.Reports(ctx, w.agents, w.client)
+	if err != nil {
+		w.log.Warn("the page shows no agents", "error", err)
+		return nil
+	}
+	for _, r := range reports {
+		w.reports = append(w.reports, agentState(r))
+	}
+	return w.reports
+}
+
+// agentState describes an agent of the running cluster.
+func agentState(r agents.Report) daemon.AgentState {
+	return daemon.AgentState{Name: r.Name, Leader: r.Leader, Problem: r.Problem, Live: true,
+		Leaderless: r.Leaderless, Held: r.Held}
+}
+
+// quorums translates what is known about a quorum for the page.
+var quorums = map[health.Serving]daemon.Quorum{
+	health.ServingYes: daemon.QuorumExists, health.ServingNo: daemon.QuorumLost,
+}
+
+// memberState describes a member for the page. quota counts if the member reports no quota.
+func memberState(m health.Member, quota int64) daemon.MemberState {
+	s := daemon.MemberState{Name: m.Name, Leader: m.Leader, State: "no answer", Class: "fair",
+		Version: m.Version, Size: m.DBBytes, Quota: cmp.Or(m.QuotaBytes, quota)}
+	switch {
+	case m.Healthy:
+		s.State, s.Class = "healthy", "good"
+	case m.Proves == cluster.AnswerNothingListens:
+		s.State, s.Class = "stopped", "bad"
+	case m.Proves == cluster.AnswerNoLeader:
+		s.State, s.Class = "runs without a leader", "bad"
+	case m.Learner && m.Answered: // it rejects the read that proves health
+		s.State, s.Class = "answers", "quiet"
+	}
+	if m.Learner {
+		s.State += ", learner"
+	}
+	return s
+}
+
+// readStores reads why members may be down on purpose: announced maintenance, or a restore. What was known before
+// remains valid if the stores do not answer.
+func (w *watcher) readStores(ctx context.Context, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	until, err := maintenanceEnd(ctx, w.repo, now)
+	if err != nil {
+		w.log.Warn("whether maintenance was announced is unknown", "error", err)
+	}
+	if err == nil || !until.IsZero() {
+		w.tracker.Maintain(until)
+	}
+	restores, err := w.repo.Holds(ctx)
+	if err != nil {
+		w.log.Warn("whether a restore runs is unknown", "error", err)
+	}
+	if err == nil || len(restores) > 0 {
+		w.restores = restores
+	}
+}
+
+// isRestored reports whether a restore or a rollback runs, or has opened the current line for the cluster with this id.
+func (w *watcher) isRestored(ctx context.Context, clusterID string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	holds, _ := w.repo.Holds(ctx) // what cannot be read explains nothing
+	lines, _ := w.repo.Lines(ctx) // after the holds, because a run opens its line before it ends its hold
+	current, _ := catalog.Current(lines)
+	return len(holds) > 0 || current.Run != "" && current.ClusterID == clusterID
+}
+
+// detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.
+func detailsValidFor(found []health.Finding) time.Duration {
+	if hasProblem(found, health.Certificate) || hasProblem(found, health.Clock) ||
+		hasProblem(found, health.Diverged) {
+		return detailsAgainInterval
+	}
+	return detailsInterval
+}
+
+// hasProblem reports whether one of the problems has that name.
+func hasProblem(found []health.Finding, name string) bool {
+	return slices.ContainsFunc(found, func(p health.Finding) bool { return p.Name == name })
+}
+
+// serviceProblems returns one problem for each name among the findings.
+func serviceProblems(found []health.Finding) (all []problem.Problem) {
+	for _, f := range health.ByName(found) {
+		if f.Name == health.MemberDown { // the problem of the quorum names the members
+			f.Cause = health.Quorum
+		}
+		all = append(all, f.Problem)
+	}
+	return all
+}
+
+// LongestMaintenance limits an announcement, because a forgotten one would hide a dead member.
+const LongestMaintenance = 7 * 24 * time.Hour
+
+// maintenanceEnd returns when the last announced maintenance ends, or zero without an announcement.
+func maintenanceEnd(ctx context.Context, repo *repository.Repository, now time.Time) (time.Time, error) {
+	announced, err := repo.RunsOf(ctx, catalog.MaintenanceRecords, now.Add(-LongestMaintenance))
+	if len(announced) == 0 {
+		return time.Time{}, err
+	}
+	return announced[len(announced)-1].Ended, err
+}

@@ -1,0 +1,275 @@
+// Package setup finds out what a configuration must contain: from a running cluster and its machines for requorum init,
+// and from a store for requorum config recover.
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A Cluster is what init has found out about a cluster.
+type Cluster struct {
+	reached config.Flags // how it answered
+	members []foundMember
+	scopes  []foundScope
+	// kubernetes is the prefix of the API servers, or "".
+	kubernetes string
+	// unusable is why a configuration cannot have the members as they run.
+	unusable error
+}
+
+// A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
+// the reason.
+type foundMember struct {
+	cluster.Member
+	host    string // as ssh://USER@HOST; empty for this machine
+	flags   *restore.Flags
+	service restore.Service
+	problem error
+	// fleeting is [local.Server.Fleeting].
+	fleeting string
+	files    []string // of its control plane
+}
+
+// runBy records the server of the member.
+func (m *foundMember) runBy(s local.Server) {
+	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
+	if s.APIServer != nil {
+		m.files = s.APIServer.Files
+	}
+}
+
+// complete reports whether a restore could rebuild the member.
+func (m foundMember) complete() bool {
+	return m.flags != nil && m.flags.DataDir != "" && m.service != restore.Service{}
+}
+
+func (c *Cluster) complete() bool {
+	return c.reached.StatefulSet != nil ||
+		c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
+}
+
+// checkMembers makes the members a comment if the configuration would be rejected with them, so that backups work.
+func (c *Cluster) checkMembers() {
+	parse := func() error {
+		_, err := config.Parse("", []byte(c.Draft(c.reached, "").Text()), os.LookupEnv)
+		return err
+	}
+	if c.unusable = parse(); c.unusable != nil && parse() != nil {
+		c.unusable = nil // the members are not the cause
+	}
+}
+
+// String describes the cluster for a person, with warnings.
+func (c *Cluster) String() string {
+	var names, here []string
+	for _, m := range c.members {
+		names = append(names, cmp.Or(m.Name, "one that was never started"))
+		if m.host == "" && m.flags != nil {
+			here = append(here, m.Name)
+		}
+	}
+	text := fmt.Sprintf("found an etcd cluster with %s: %s", catalog.Count(len(names), "member"),
+		strings.Join(names, ", "))
+	if len(here) < len(names) && len(here) > 0 {
+		text += "; on this machine: " + strings.Join(here, ", ")
+	}
+	for _, m := range c.members {
+		if m.problem != nil {
+			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
+				oneLine(m.problem))
+		}
+		if m.fleeting != "" {
+			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
+				"needs them: %s", m.Name, safetext.Line(m.fleeting))
+		}
+	}
+	if c.unusable != nil {
+		text += "\nwarning: backups work, but a restore cannot rebuild the members as they run: " + oneLine(c.unusable)
+	}
+	if c.kubernetes != "" {
+		text += "\nfound Kubernetes below " + safetext.Line(c.kubernetes)
+	}
+	for _, s := range c.scopes {
+		text += "\nfound " + s.String()
+	}
+	return text
+}
+
+// Options are what [Inspect] needs from the program.
+type Options struct {
+	Dial  func(*config.Config) (*cluster.Client, error) // to the only cluster of a configuration
+	Hosts func(*config.Config) (*ssh.Hosts, error)
+	User  string // tried before root on other machines
+}
+
+// A ChoiceError means that the user must name the cluster, because there is not exactly one on this machine.
+type ChoiceError string
+
+func (e ChoiceError) Error() string { return string(e) }
+
+// Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
+// members. Then it inspects the machines of the other members.
+func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
+	servers, err := local.Servers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	named := len(f.Endpoints) > 0
+	if !named {
+		if len(servers) == 0 {
+			return nil, ChoiceError("no etcd runs on this machine: run init on one of its members, as root or as etcd's " +
+				"user, or give --endpoints")
+		}
+		f.Endpoints = clientURLs(servers[0])
+	}
+	var found *Cluster
+	var cfg *config.Config
+	for _, way := range connectionOptions(f, servers) {
+		if len(way.Stores) == 0 {
+			way.Stores = []string{"file:///"} // it is not opened
+		}
+		if cfg, err = config.FromFlags(way); err != nil {
+			continue
+		}
+		found = &Cluster{reached: way}
+		if err = found.ask(ctx, cfg, servers, o); err == nil {
+			break
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if f.StatefulSet != nil {
+		return found, nil
+	}
+	endsWithServer := func(file config.File) bool { return strings.HasPrefix(string(file), "/proc/") }
+	if tls := found.reached.TLS; slices.ContainsFunc([]config.File{tls.CA, tls.Cert, tls.Key}, endsWithServer) {
+		return nil, ChoiceError("etcd's certificates are in its container, and have other paths on this machine: name " +
+			"them with --ca, --cert and --key")
+	}
+	others := slices.DeleteFunc(servers, func(s local.Server) bool {
+		at := slices.IndexFunc(found.members, func(m foundMember) bool { return m.isRunBy(s) })
+		if at >= 0 {
+			found.members[at].runBy(s)
+		}
+		return at >= 0
+	})
+	if !named && len(others) > 0 {
+		return nil, ChoiceError(fmt.Sprintf(
+			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
+			safetext.Command(f.Endpoints[0]), safetext.Command(clientURLs(others[0])[0])))
+	}
+	hosts, err := o.Hosts(cfg)
+	if err != nil {
+		return nil, err
+	}
+	err = inspectHosts(ctx, hosts, o.User, found.members)
+	found.checkMembers()
+	return found, err
+}
+
+func clientURLs(s local.Server) []string {
+	isSocket := func(u string) bool { return strings.HasPrefix(u, "unix") }
+	if urls := slices.DeleteFunc(slices.Clone(s.Flags.AdvertiseClient), isSocket); len(urls) > 0 {
+		return urls
+	}
+	return []string{"http://localhost:2379"}
+}
+
+// isRunBy reports whether a server is this member. A running member publishes its name and its client URLs. Its peer
+// URLs can be etcd's default, which other servers have too.
+func (m foundMember) isRunBy(s local.Server) bool {
+	f := s.Flags
+	if f == nil {
+		return false
+	}
+	hasURLs := len(f.AdvertisePeer) > 0 && len(f.AdvertiseClient) > 0 && len(m.ClientURLs) > 0
+	if !hasURLs && f.Name != "" && m.Name != "" && safetext.Line(f.Name) != m.Name { // its file may have a new name
+		return false
+	}
+	if len(f.AdvertisePeer) == 0 {
+		return shareElement(m.ClientURLs, clientURLs(s))
+	}
+	return shareElement(m.PeerURLs, f.AdvertisePeer) &&
+		(len(f.AdvertiseClient) == 0 || len(m.ClientURLs) == 0 || shareElement(m.ClientURLs, f.AdvertiseClient))
+}
+
+func shareElement(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+// findURL returns the one of urls that is an endpoint, perhaps with another name for loopback, or "".
+func findURL(urls []string, endpoint string) string {
+	want, err := url.Parse(endpoint)
+	for _, raw := range urls {
+		if u, other := url.Parse(raw); raw == endpoint || err == nil && other == nil && u.Scheme == want.Scheme &&
+			u.Port() == want.Port() && loopback.URL(raw) && loopback.URL(endpoint) {
+			return raw
+		}
+	}
+	return ""
+}
+
+// connectionOptions returns the flags with each way to connect: as they are or, for TLS without files from the user,
+// with those of the server that has one of the endpoints.
+func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Flags) {
+	if f.TLS.CA == "" && f.TLS.Cert == "" && strings.HasPrefix(f.Endpoints[0], "https:") {
+		for _, s := range servers {
+			if !slices.ContainsFunc(f.Endpoints, func(e string) bool { return findURL(clientURLs(s), e) != "" }) {
+				continue
+			}
+			f.TLS.CA = config.File(s.Flags.ClientCA)
+			for _, pair := range s.Flags.KeyPairs {
+				f.TLS.Cert, f.TLS.Key = config.File(pair.Cert), config.File(pair.Key)
+				ways = append(ways, f)
+			}
+		}
+	}
+	if len(ways) == 0 {
+		ways = append(ways, f)
+	}
+	return ways
+}
+
+// ask asks for members, and for the keys of agents.
+func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
+	client, err := o.Dial(cfg)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	_, members, err := client.CurrentMembers(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		if !m.IsLearner {
+			c.members = append(c.members, foundMember{Member: m})
+		}
+	}
+	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
+		return err
+	}
+	keys, err := client.Get(ctx, defaultNamespace+"/")
+	if err != nil {
+		return err
+	}
+	c.scopes, err = findScopes(ctx, keys)
+	return err
+}

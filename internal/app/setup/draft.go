@@ -1,0 +1,260 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore"
+)
+
+// A Draft is a configuration that init writes.
+type Draft struct {
+	config.Flags
+	Host  string // the name of this machine
+	found *Cluster
+
+	SigningKey string // the file, or ""
+	Signer     config.Signer
+}
+
+// Draft returns the configuration with the settings of flags, but with the endpoints and TLS files by which the cluster
+// was reached.
+func (c *Cluster) Draft(f config.Flags, host string) Draft {
+	f.Endpoints, f.TLS, f.IdentityFile = c.reached.Endpoints, c.reached.TLS, absolute(f.IdentityFile)
+	return Draft{Flags: f, Host: host, found: c}
+}
+
+// Complete reports whether the configuration has all that a restore needs to know about the members.
+func (d Draft) Complete() bool { return d.found.complete() }
+
+// Text returns the configuration file. It has only keys whose defaults do not fit.
+func (d Draft) Text() string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
+	line("clusters:\n  %s:", setting.Scalar(d.Cluster))
+	switch {
+	case !d.Complete():
+		line("    endpoints: %s", inlineList(d.allEndpoints()))
+	case !d.reachedAsListed() || d.found.reached.StatefulSet != nil:
+		line("    endpoints: %s", inlineList(d.Endpoints))
+	}
+	if tls := inlineMap("ca", absolute(d.TLS.CA), "cert", absolute(d.TLS.Cert), "key", absolute(d.TLS.Key),
+		"server_name", d.TLS.ServerName); tls != "{}" {
+		line("    tls: %s", tls)
+	}
+	if d.Username != "" {
+		line("    username: %s\n    password_file: %s", setting.Scalar(d.Username), setting.Scalar(absolute(d.PasswordFile)))
+	}
+	var names []string
+	for i := range d.Stores {
+		names = append(names, storeName(i))
+	}
+	line("    stores: %s", inlineList(names))
+	if d.Path != "" {
+		line("    path: %s", setting.Scalar(d.Path))
+	}
+	if len(d.Recipients) > 0 {
+		line("    recipients: %s", inlineList(d.Recipients))
+	}
+	if d.IdentityFile != "" {
+		line("    identity_file: %s # without it, nobody can read the backups: keep a copy elsewhere",
+			setting.Scalar(d.IdentityFile))
+	}
+	if d.SigningKey != "" {
+		line("    signing_key_file: %s\n    signers: [%q]", d.SigningKey, d.Signer)
+	}
+	line("    schedules: # in UTC, for requorum serve")
+	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
+		"this machine")
+	line("    capture: 5s # requorum serve stores every change within this time")
+	line("    retention: {hourly: 48, daily: 14, weekly: 8}")
+	d.writeMembers(line)
+	d.writeKubernetes(line)
+	d.writeAgents(line)
+	line("stores:")
+	for i, s := range d.Stores {
+		line("  %s: %s", storeName(i), storeText(s))
+	}
+	if d.SpoolDir != "" {
+		line("spool_dir: %s", setting.Scalar(absolute(d.SpoolDir)))
+	}
+	if d.AllowTmpfsSpool {
+		line("allow_tmpfs_spool: true")
+	}
+	return b.String()
+}
+
+func (d Draft) writeAgents(line func(string, ...any)) {
+	if len(d.found.scopes) > 0 || d.found.kubernetes != "" {
+		line("    agents: # clients that a restore waits for")
+	}
+	if d.found.kubernetes != "" {
+		line("      - kubernetes: %s", inlineMap("prefix", d.found.kubernetes))
+	}
+	for _, s := range d.found.scopes {
+		line("      - %s", s.entry())
+	}
+}
+
+// allEndpoints returns the endpoints that were asked, and those of the other members.
+func (d Draft) allEndpoints() []string {
+	all := slices.Clone(d.Endpoints)
+	for _, m := range d.found.members {
+		if len(m.ClientURLs) > 0 && !slices.ContainsFunc(all, m.isAt) {
+			all = append(all, m.ClientURLs[0])
+		}
+	}
+	return all
+}
+
+// reachedAsListed reports whether the endpoints are client URLs of the members, which are the default.
+func (d Draft) reachedAsListed() bool {
+	return !slices.ContainsFunc(d.Endpoints, func(e string) bool {
+		return !slices.ContainsFunc(d.found.members, func(m foundMember) bool {
+			return slices.Contains(m.ClientURLs, e) || m.isAt(e) && strings.HasPrefix(e, "http:") // no name is verified
+		})
+	})
+}
+
+func (m foundMember) isAt(endpoint string) bool { return findURL(m.ClientURLs, endpoint) != "" }
+
+// writeMembers writes the members. If something about them is unknown, all are a comment, because a restore rebuilds
+// exactly those that are listed.
+func (d Draft) writeMembers(line func(string, ...any)) {
+	if s := d.found.reached.StatefulSet; s != nil {
+		line("    statefulset:\n      name: %s\n      image: %s # of this version of requorum, for the pods of a restore",
+			setting.Scalar(s.Name), setting.Scalar(s.Image))
+		for _, key := range [][2]string{{"kubeconfig", absolute(s.Kubeconfig)}, {"context", s.Context}} {
+			if key[1] != "" {
+				line("      %s: %s", key[0], setting.Scalar(key[1]))
+			}
+		}
+		if len(s.Flags) > 0 {
+			line("      flags: %s", inlineList(s.Flags))
+		}
+		return
+	}
+	comment := ""
+	if !d.Complete() {
+		what := "init could not see all of them: replace each ?"
+		if d.found.unusable != nil {
+			what = "init has warned of one: correct it"
+		}
+		line("    # A restore needs the members. %s and remove the # before these lines.", what)
+		comment = "# "
+	}
+	known := func(value string) string {
+		if value == "" {
+			return "?"
+		}
+		return setting.Scalar(value)
+	}
+	line("    %smembers:", comment)
+	for _, m := range d.found.members {
+		var flags restore.Flags
+		if m.flags != nil {
+			flags = *m.flags
+		}
+		line("    %s  - name: %s", comment, known(cmp.Or(flags.Name, m.Name))) // with its control characters
+		if m.problem != nil {
+			line("    %s    # %s", comment, oneLine(m.problem))
+		}
+		if m.host != "" || m.flags == nil {
+			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.PeerURLs))))
+		}
+		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
+		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
+		line("    %s    data_dir: %s", comment, known(flags.DataDir))
+		if flags.WALDir != "" {
+			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
+		}
+		switch s := m.service; {
+		case s == restore.Service{}:
+			if m.flags != nil {
+				line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
+				line("    %s    # --data-dir or --config-file and no ETCD_ variables. Write start, stop and status.", comment)
+			}
+			line("    %s    service: {systemd: ?}", comment)
+		case s.Start == "":
+			line("    %s    service: %s", comment, inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod))
+		default:
+			line("    %s    service: # it was started by hand: these commands repeat that", comment)
+			line("    %s      start: %s", comment, setting.Scalar(s.Start))
+			line("    %s      stop: %s", comment, setting.Scalar(s.Stop))
+			line("    %s      status: %s", comment, setting.Scalar(s.Status))
+		}
+	}
+}
+
+func first(list []string) string {
+	if len(list) == 0 {
+		return ""
+	}
+	return list[0]
+}
+
+func storeName(i int) string {
+	if i == 0 {
+		return "main"
+	}
+	return fmt.Sprintf("store%d", i+1)
+}
+
+// storeText writes a store from its URL, which was checked before. The parameters of a bucket are the keys of its
+// configuration.
+func storeText(raw string) string {
+	u, err := url.Parse(raw)
+	if err != nil || u.Scheme == "file" {
+		return "{file: " + inlineMap("path", absolute(u.Path)) + "}"
+	}
+	all := []string{"bucket", u.Host, "prefix", strings.Trim(u.Path, "/")}
+	if u.Scheme == "azure" {
+		all[0] = "container"
+	}
+	query := u.Query()
+	for _, name := range []string{"account", "region", "endpoint", "ca", "profile", "storage_class", "sse", "kms_key",
+		"lock", "lock_mode"} {
+		all = append(all, name, query.Get(name))
+	}
+	text := inlineMap(all...)
+	if style := query.Get("path_style"); style != "" { // a truth value, so without quotes
+		text = strings.TrimSuffix(text, "}") + ", path_style: " + style + "}"
+	}
+	return "{" + u.Scheme + ": " + text + "}"
+}
+
+// absolute returns a path that depends neither on the working directory nor on a process, or "" for an empty one.
+func absolute[P ~string](path P) string {
+	if abs, err := filepath.Abs(string(path)); err == nil && path != "" {
+		return disk.Lasting(abs)
+	}
+	return string(path)
+}
+
+// inlineList writes a list on one line.
+func inlineList(items []string) string {
+	written := make([]string, len(items))
+	for i, item := range items {
+		written[i] = setting.Scalar(item)
+	}
+	return "[" + strings.Join(written, ", ") + "]"
+}
+
+// inlineMap writes a mapping on one line, from names and values. Empty values are left out.
+func inlineMap(all ...string) string {
+	var written []string
+	for i := 0; i+1 < len(all); i += 2 {
+		if all[i+1] != "" {
+			written = append(written, all[i]+": "+setting.Scalar(all[i+1]))
+		}
+	}
+	return "{" + strings.Join(written, ", ") + "}"
+}

@@ -1,0 +1,85 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// HostTimeout limits the wait for a host that is asked what runs on it.
+const HostTimeout = 30 * time.Second
+
+// inspectHosts finds out by SSH how the members on other machines run. It records for each member what prevented that.
+func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []foundMember) error {
+	var wg sync.WaitGroup
+	for i := range members {
+		m := &members[i]
+		if m.flags != nil || SSHHost("root", m.PeerURLs) == "" {
+			continue
+		}
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeoutCause(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+			defer cancel()
+			m.problem = inspectHost(ctx, hosts, user, m)
+		})
+	}
+	wg.Wait()
+	return ctx.Err()
+}
+
+// inspectHost logs in as user, as root, or as the SSH configuration has it, whichever works.
+func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMember) error {
+	var failed error
+	for _, user := range slices.Compact([]string{user, "root", ""}) {
+		m.host = SSHHost(user, m.PeerURLs)
+		host, err := hosts.Host(m.host)
+		var line []byte
+		if err == nil {
+			line, err = host.Output(ctx, "servers")
+		}
+		if err != nil {
+			failed = errors.Join(failed, err)
+			continue
+		}
+		var servers []local.Server
+		if err := json.Unmarshal(line, &servers); err != nil {
+			return fmt.Errorf("%s: unexpected output: %w", m.host, err)
+		}
+		for _, s := range servers {
+			if m.isRunBy(s) {
+				m.runBy(s)
+				return nil
+			}
+		}
+		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
+	}
+	m.host = SSHHost("root", m.PeerURLs)
+	return failed
+}
+
+// SSHHost returns the URL by which a user reaches the machine with a peer URL, or "".
+func SSHHost(user string, peerURLs []string) string {
+	u, err := url.Parse(first(peerURLs))
+	if err != nil || u.Hostname() == "" {
+		return ""
+	}
+	host := u.Hostname()
+	if ip := net.ParseIP(host); ip != nil && ip.To4() == nil {
+		host = "[" + host + "]"
+	}
+	return "ssh://" + strings.TrimPrefix(user+"@", "@") + host
+}
+
+// oneLine returns the text of an error for a comment or a warning.
+func oneLine(err error) string { return safetext.Line(strings.Join(strings.Fields(err.Error()), " ")) }

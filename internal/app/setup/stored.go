@@ -1,0 +1,103 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// NewestConfigured returns the newest manifest with a configuration. It skips damaged manifests, and reports their
+// errors to skipped. With signers, it uses only a signed one.
+func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped func(error)) (catalog.Manifest, error) {
+	snaps, err := repo.Snapshots(ctx)
+	if err != nil {
+		return catalog.Manifest{}, err
+	}
+	var damaged error
+	guard := repo.Changes().Trust
+	for _, snap := range guard.Last().Newer() {
+		skipped(fmt.Errorf("backup %s has no valid signature", snap.ID))
+	}
+	for _, snap := range slices.Backward(snaps) {
+		m, err := repo.Manifest(ctx, snap)
+		switch {
+		case errors.Is(err, repository.ErrVerify):
+			skipped(err)
+			damaged = errors.Join(damaged, err)
+		case err != nil:
+			return catalog.Manifest{}, err
+		case guard.Enforces() && !m.Signed:
+			damaged = agents.Refusal{What: "no backup with a configuration has the signature of the given key",
+				Risk: "whoever can write to the store could have written the others", Flag: trust.Flag}
+		case len(m.Config) > 0:
+			return m, nil
+		}
+	}
+	switch {
+	case damaged != nil:
+		return catalog.Manifest{}, damaged
+	case len(snaps) == 0:
+		return catalog.Manifest{}, fmt.Errorf("%w: there is no backup of %s", catalog.ErrNothingToRestore,
+			repo.Cluster())
+	}
+	return catalog.Manifest{}, fmt.Errorf("%w: none of %s keeps a configuration", catalog.ErrNothingToRestore,
+		catalog.Count(len(snaps), "backup"))
+}
+
+// UsesStores reports whether a recovered configuration has its backups where the configuration found has them. It asks
+// no store, because the recovered one is not trusted. It is false if recovered is nil.
+func UsesStores(recovered, found *config.Config) bool {
+	return recovered != nil && slices.ContainsFunc(recovered.Sorted(), func(cl *config.Cluster) bool {
+		return slices.ContainsFunc(cl.Stores, func(name string) bool {
+			return recovered.Stores[name] != nil && usesStore(found, recovered.Stores[name], cl.Path)
+		})
+	})
+}
+
+// usesStore reports whether a cluster of cfg has its backups at a path in a store.
+func usesStore(cfg *config.Config, st *config.Store, path string) bool {
+	return slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool {
+		return cl.Path == path && slices.ContainsFunc(cl.Stores, func(s string) bool { return cfg.Stores[s].Same(st) })
+	})
+}
+
+// StoredPaths returns the paths of all clusters in the stores of a cluster.
+func StoredPaths(ctx context.Context, cfg *config.Config, cl *config.Cluster) []string {
+	var names []string
+	for _, name := range cl.Stores {
+		if s, err := cfg.Stores[name].OpenRetrying(ctx); err == nil {
+			names = append(names, pathsIn(ctx, s)...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// pathsIn returns the paths of all clusters in a store. It finds them by their lines, which come early in a listing.
+func pathsIn(ctx context.Context, s storage.Store) []string {
+	var names []string
+	after := ""
+	for range 1000 {
+		path, found, skipped := "", false, 0
+		for o, err := range s.List(ctx, "", after) {
+			path, _, found = strings.Cut(o.Key, "/lines/")
+			if skipped++; err != nil || found || skipped > 1000 {
+				break
+			}
+		}
+		if !found {
+			break
+		}
+		names, after = append(names, path), path+"0" // beyond what else it has: 0 follows /
+	}
+	return names
+}

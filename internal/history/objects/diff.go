@@ -1,0 +1,73 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"path"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+)
+
+// A Difference is the unified diff of the YAML of one object.
+type Difference struct {
+	ID
+	Text   string
+	Unread error // why there is no text
+}
+
+// Diff yields the selected objects that differ between two points. An error is yielded last.
+func (r *Reader) Diff(ctx context.Context, from, to state.Point, q Query, f Form) iter.Seq2[Difference, error] {
+	return func(yield func(Difference, error) bool) {
+		a, errA := r.Open(ctx, from.Source)
+		b, errB := r.Open(ctx, to.Source)
+		if err := cmp.Or(errA, errB); err != nil {
+			yield(Difference{}, err)
+			return
+		}
+		for pair, err := range keydiff.CompareFiles(ctx, dbfile.State{File: a, Revision: from.Revision},
+			dbfile.State{File: b, Revision: to.Revision}, r.rangeOf(q)) {
+			if err != nil {
+				yield(Difference{}, err)
+				return
+			}
+			if id, ok := parseID(pair.Key()[len(r.Prefix):]); ok && q.Selects(id) {
+				text, err := r.compare(ctx, id, pair, q, f)
+				if (text != "" || err != nil) && !yield(Difference{id, text, err}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// compare returns the diff of two versions, or "" if they look the same, or the labels of neither match.
+func (r *Reader) compare(ctx context.Context, id ID, pair keydiff.Difference, q Query, f Form) (_ string, err error) {
+	var sides [2]kubeapi.Object
+	var texts [2]string
+	names, matches := [2]string{"/dev/null", "/dev/null"}, false
+	for i, k := range []*keydiff.Key{pair.Before, pair.After} {
+		if k != nil && err == nil {
+			s := r.read(ctx, id, *k)
+			sides[i], err = f.show(s)
+			names[i], matches = fmt.Sprintf("%s@%d", path.Join(id.Namespace, id.Ref()), s.Revision), matches || s.matches(q)
+		}
+	}
+	f.hide(id, sides[1], sides[0])
+	f.hide(id, sides[0], sides[0])
+	for i, o := range sides {
+		if o.Part("metadata").Remove("resourceVersion"); o != nil && err == nil {
+			texts[i], err = o.YAML()
+		}
+	}
+	if err != nil || !matches {
+		return "", err
+	}
+	return string(diff.Diff(names[0], []byte(texts[0]), names[1], []byte(texts[1]))), nil
+}

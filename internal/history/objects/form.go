@@ -1,0 +1,87 @@
+package objects
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+)
+
+// TokenType is the type of Secrets into which a controller writes the token of a service account.
+const TokenType = "kubernetes.io/service-account-token"
+
+// Annotations.
+const (
+	AccountUID  = "kubernetes.io/service-account.uid" // of a token Secret
+	LastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+)
+
+// Renew removes from an object what ties it to its earlier life, so that it can be created again.
+func Renew(id ID, o kubeapi.Object) {
+	o.Remove("status")
+	o.Part("metadata").Remove("uid", "resourceVersion", "generation", "selfLink", "creationTimestamp",
+		"deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences", "managedFields")
+	switch spec := o.Part("spec"); {
+	case id.Dir == Pods:
+		spec.Remove("nodeName", "priority", "ephemeralContainers")
+	case id.Dir == Jobs && spec["manualSelector"] != true:
+		spec.Remove("selector")
+		for _, labeled := range []kubeapi.Object{o, spec.Part("template")} {
+			labeled.Part("metadata", "labels").Remove("controller-uid", "batch.kubernetes.io/controller-uid")
+		}
+	case id.Dir == Claims:
+		o.Annotations().Remove("pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller",
+			"volume.kubernetes.io/selected-node")
+	case id.Dir == Volumes:
+		spec.Part("claimRef").Remove("uid", "resourceVersion")
+		o.Annotations().Remove("pv.kubernetes.io/bound-by-controller")
+	case id.Dir == Secrets && o.Text("type") == TokenType:
+		o.Part("data").Remove("token", "ca.crt", "namespace")
+		o.Annotations().Remove(AccountUID)
+	}
+}
+
+// A Form is how objects are shown.
+type Form struct {
+	Clean   bool // for kubectl apply
+	Secrets bool // with their data
+}
+
+// Show returns an object as kubectl get prints it.
+func (f Form) Show(s Stored) (kubeapi.Object, error) {
+	o, err := f.show(s)
+	f.hide(s.ID, o, o)
+	return o, err
+}
+
+func (f Form) show(s Stored) (kubeapi.Object, error) {
+	o, err := s.Decode()
+	if o.Part("metadata").Remove("managedFields"); f.Clean {
+		Renew(s.ID, o)
+		o.Annotations().Remove(LastApplied)
+		if spec := o.Part("spec"); s.Dir == Services && spec.Text("clusterIP") != "None" {
+			spec.Remove("clusterIP", "clusterIPs")
+		}
+	}
+	return o, err
+}
+
+// hide replaces the data of a Secret, and marks what differs from an earlier version. The texts are no base64, so an
+// API server rejects them.
+func (f Form) hide(id ID, o, earlier kubeapi.Object) {
+	if id.Dir != Secrets || f.Secrets {
+		return
+	}
+	for name, value := range o.Part("data") {
+		text := "(hidden without --show-secrets)"
+		if was := earlier.Text("data", name); was != "" && was != fmt.Sprint(value) {
+			text = "(changed; hidden without --show-secrets)"
+		}
+		o.Set(text, "data", name)
+	}
+	for name := range o.Annotations() { // tools store whole manifests there
+		if text := o.Annotations().Text(name); strings.Contains(text, `"data"`) || strings.Contains(text, `"stringData"`) {
+			o.Annotations()[name] = "(hidden without --show-secrets)"
+		}
+	}
+}

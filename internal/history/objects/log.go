@@ -1,0 +1,144 @@
+package objects
+
+import (
+	"context"
+	"iter"
+	"reflect"
+	"strconv"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+)
+
+// What can happen to an object.
+const (
+	Created  = "created"
+	Changed  = "changed"
+	Status   = "status"   // nothing else has changed
+	Deleting = "deleting" // it stays until its finalizers are done
+	Deleted  = "deleted"
+)
+
+// A Change is one write of an object, between two times. They are zero if unknown.
+type Change struct {
+	ID
+	What          string
+	Revision      int64
+	After, Before time.Time
+}
+
+// Changes yields the changes of selected objects, the oldest first. An error is yielded last. A change whose earlier
+// version cannot be read is Changed, and matches all labels if it is a deletion. keep selects further by ID.
+func (r *Reader) Changes(ctx context.Context, parts []state.Part, q Query,
+	keep func(ID) bool) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		l := log{Reader: r, q: q, last: map[string]keydiff.Key{}}
+		for _, l.part = range parts {
+			if l.part.IsGap() {
+				l.last, l.hasBase = map[string]keydiff.Key{}, false
+			}
+			for k, err := range keydiff.Changes(ctx, r.Finder, l.part, r.rangeOf(q)) {
+				if err != nil {
+					yield(Change{}, err)
+					return
+				}
+				id, ok := parseID(k.Key[len(r.Prefix):])
+				if !ok || !q.Selects(id) || !keep(id) {
+					continue
+				}
+				c := Change{ID: id, What: l.describe(ctx, id, k), Revision: k.ModRevision}
+				if l.last[k.Key] = k; k.Deleted {
+					delete(l.last, k.Key)
+				}
+				if c.After, c.Before = l.part.Written(k.ModRevision); c.After.Before(l.after) {
+					c.After = l.after
+				}
+				if l.after = c.After; c.What != "" && !yield(c, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// A log compares each version of an object with the one before.
+type log struct {
+	*Reader
+	q       Query
+	part    state.Part
+	last    map[string]keydiff.Key
+	after   time.Time // of the last change
+	hasBase bool      // last also has the state before the changes, as far as it can be read
+}
+
+// describe returns what a write has done, or "" if the labels do not match.
+func (l *log) describe(ctx context.Context, id ID, k keydiff.Key) string {
+	what := map[bool]string{true: Deleted, false: Created}[k.Deleted]
+	if k.Version.Version <= 1 && l.q.Labels == nil {
+		return what
+	}
+	var before, after Stored
+	if k.Version.Version != 1 {
+		before = l.readEarlier(ctx, id, k)
+	}
+	if !k.Deleted {
+		after = l.read(ctx, id, k)
+	}
+	switch {
+	case (k.Deleted || !after.matches(l.q)) &&
+		(before.Revision > 0 && !before.matches(l.q) || before.Revision == 0 && !k.Deleted):
+		return ""
+	case k.Version.Version <= 1:
+		return what
+	case after.Terminating && !before.Terminating:
+		return Deleting
+	}
+	if a, b := before.essence(), after.essence(); a != nil && reflect.DeepEqual(a, b) {
+		return Status
+	}
+	return Changed
+}
+
+// readEarlier returns the version before a write, or the zero value.
+func (l *log) readEarlier(ctx context.Context, id ID, k keydiff.Key) Stored {
+	if _, known := l.last[k.Key]; !known && !l.hasBase {
+		l.hasBase = true
+		l.readBase(ctx)
+	}
+	earlier, known := l.last[k.Key]
+	if !known || !k.Deleted && (earlier.CreateRevision != k.CreateRevision ||
+		earlier.Version.Version+1 != k.Version.Version) {
+		return Stored{}
+	}
+	return l.read(ctx, id, earlier)
+}
+
+func (l *log) readBase(ctx context.Context) {
+	p, err := l.part.Source.At(l.part.First-1), error(nil)
+	if p.Kind == state.KindChanges {
+		p, err = l.Resolve(ctx, state.Request{At: strconv.FormatInt(p.Revision, 10)})
+	}
+	var keys iter.Seq2[keydiff.Key, error]
+	if err == nil {
+		keys, err = keydiff.Keys(ctx, l.Finder, p, l.rangeOf(l.q))
+	}
+	if err != nil {
+		l.Say("warning: the first change of each object may be one of its status: %v", err)
+		return
+	}
+	for k, err := range keys {
+		if _, known := l.last[k.Key]; !known && err == nil {
+			l.last[k.Key] = k
+		}
+	}
+}
+
+// essence returns the object without its status, and what changes with it. It is nil if the object cannot be read.
+func (s Stored) essence() kubeapi.Object {
+	o, _ := s.Decode()
+	o.Remove("status")
+	o.Part("metadata").Remove("managedFields", "resourceVersion", "generation")
+	return o
+}

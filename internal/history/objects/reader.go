@@ -1,0 +1,234 @@
+// Package objects reads the objects of Kubernetes in past states, without an API server.
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A Reader reads the objects of one cluster. All fields are needed. It is not safe for concurrent use.
+type Reader struct {
+	*state.Finder
+	Prefix string    // of the API servers, with its last slash
+	Keys   kube.Keys // those of backups are added when a value needs them
+	// KeysOf returns the encryption keys that are stored with a backup.
+	KeysOf func(context.Context, catalog.Snapshot) (kube.Keys, error)
+
+	loaded map[string]bool // the backups whose keys were read
+}
+
+// A Query selects objects. The zero value selects all.
+type Query struct {
+	Kinds     []Kind
+	Name      string
+	Namespace string // with Kinds, it does not apply to objects without a namespace
+	Labels    func(map[string]string) bool
+}
+
+// Only returns the query for one object.
+func Only(id ID) Query {
+	return Query{Kinds: []Kind{{Dir: id.Dir}}, Name: id.Name, Namespace: id.Namespace}
+}
+
+// String describes a query with kinds.
+func (q Query) String() string {
+	text := "such object"
+	if len(q.Kinds) == 1 {
+		text = strings.TrimSuffix(ID{Dir: q.Kinds[0].Dir, Name: q.Name}.Ref(), "/")
+	}
+	if q.Namespace != "" && slices.ContainsFunc(q.Kinds, func(k Kind) bool { return !k.Global }) {
+		text += " in namespace " + q.Namespace
+	}
+	return text
+}
+
+// Selects reports whether the query selects an object by its key.
+func (q Query) Selects(id ID) bool {
+	isInside := q.Namespace == "" || id.Namespace == q.Namespace || id == ID{Dir: Namespaces, Name: q.Namespace}
+	if q.Kinds == nil {
+		return isInside
+	}
+	return slices.ContainsFunc(q.Kinds, func(k Kind) bool { return k.Dir == id.Dir }) &&
+		(q.Name == "" || q.Name == id.Name) && (isInside || id.Namespace == "")
+}
+
+// rangeOf returns a range with all keys of a query.
+func (r *Reader) rangeOf(q Query) dbfile.KeyRange {
+	if len(q.Kinds) != 1 {
+		return dbfile.WithPrefix(r.Prefix)
+	}
+	dir := r.Prefix + q.Kinds[0].Dir + "/"
+	if k := q.Kinds[0]; k.Name == "" || k.Global || q.Namespace == "" {
+		return dbfile.WithPrefix(dir)
+	} else if q.Name == "" {
+		return dbfile.WithPrefix(dir + q.Namespace + "/")
+	}
+	return dbfile.OneKey(dir + q.Namespace + "/" + q.Name)
+}
+
+// ErrKind means that a word names no kind, or several.
+var ErrKind = errors.New("unknown kind")
+
+// FindKinds returns the kinds in a list such as "deploy,svc". Custom kinds are those that are defined in one of the
+// states that points returns, or are written as PLURAL.GROUP.
+func (r *Reader) FindKinds(ctx context.Context, list string, points func() []state.Point) (kinds []Kind, err error) {
+	for word := range strings.SplitSeq(strings.ToLower(list), ",") {
+		called := func(all map[string]Kind) []Kind {
+			return slices.DeleteFunc(slices.Collect(maps.Values(all)), func(k Kind) bool {
+				return !k.isCalled(word) && (word != "all" || !slices.Contains(categoryAll, k.Dir))
+			})
+		}
+		found := called(builtInKinds())
+		if len(found) == 0 {
+			defined, err := r.readDefinitions(ctx, points())
+			if err != nil {
+				return nil, err
+			}
+			found = called(defined)
+		}
+		switch resource, group, _ := strings.Cut(word, "."); {
+		case len(found) > 1 && word != "all":
+			return nil, fmt.Errorf("%w: %q can be %s or %s", ErrKind, word, ID{Dir: found[0].Dir}.Kind(),
+				ID{Dir: found[1].Dir}.Kind())
+		case len(found) == 0 && strings.Contains(group, "."):
+			found = []Kind{{Dir: path.Join(group, resource)}}
+		case len(found) == 0:
+			return nil, fmt.Errorf("%w %q; if its definition was deleted, write it as PLURAL.GROUP", ErrKind, word)
+		}
+		kinds = append(kinds, found...)
+	}
+	return kinds, nil
+}
+
+func (r *Reader) readDefinitions(ctx context.Context, points []state.Point) (map[string]Kind, error) {
+	defined := map[string]Kind{}
+	for _, p := range points {
+		for s, err := range r.List(ctx, p, Only(ID{Dir: Definitions})) {
+			if err != nil {
+				return nil, err
+			}
+			if o, err := s.Decode(); err == nil {
+				defined[DefinedBy(o).Dir] = DefinedBy(o)
+			}
+		}
+	}
+	return defined, nil
+}
+
+// A Stored is one version of an object.
+type Stored struct {
+	ID
+	kube.Metadata
+	Revision int64
+	Unread   error // why only ID and Revision are known
+
+	plain []byte
+}
+
+// Decode returns the object as an API server does, without the defaults of later versions.
+func (s Stored) Decode() (kubeapi.Object, error) {
+	if s.Unread != nil {
+		return nil, s.Unread
+	}
+	o, err := kubeapi.Decode(s.plain)
+	if err != nil {
+		return nil, err
+	}
+	return o.Set(strconv.FormatInt(s.Revision, 10), "metadata", "resourceVersion"), nil
+}
+
+// List yields the selected objects at a point, in the order of their keys. An error is yielded last. Objects that
+// cannot be read match all labels.
+func (r *Reader) List(ctx context.Context, p state.Point, q Query) iter.Seq2[Stored, error] {
+	return func(yield func(Stored, error) bool) {
+		keys, err := keydiff.Keys(ctx, r.Finder, p, r.rangeOf(q))
+		if err != nil {
+			yield(Stored{}, err)
+			return
+		}
+		for k, err := range keys {
+			if err != nil {
+				yield(Stored{}, err)
+				return
+			}
+			if id, ok := parseID(k.Key[len(r.Prefix):]); ok && q.Selects(id) {
+				if s := r.read(ctx, id, k); s.matches(q) && !yield(s, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Get returns the first selected object at a point, or the zero value.
+func (r *Reader) Get(ctx context.Context, p state.Point, q Query) (Stored, error) {
+	for s, err := range r.List(ctx, p, q) {
+		return s, err
+	}
+	return Stored{}, nil
+}
+
+func (s Stored) matches(q Query) bool {
+	return q.Labels == nil || s.Unread != nil || q.Labels(s.Labels)
+}
+
+func (r *Reader) read(ctx context.Context, id ID, k keydiff.Key) Stored {
+	s := Stored{ID: id, Revision: k.ModRevision}
+	if s.plain, s.Unread = r.decrypt(ctx, k); s.Unread != nil {
+		return s
+	}
+	if s.Metadata, s.Unread = kube.ReadMetadata(s.plain); s.Unread != nil {
+		if o, err := kubeapi.Decode(s.plain); err == nil { // CBOR
+			s.plain, _ = json.Marshal(o) // it has the types of JSON
+			s.Metadata, s.Unread = kube.ReadMetadata(s.plain)
+		}
+	}
+	return s
+}
+
+// decrypt returns the plain value of a key. Keys are rotated, so it tries the backups around the write, and the newest.
+func (r *Reader) decrypt(ctx context.Context, k keydiff.Key) ([]byte, error) {
+	value, err := k.Value()
+	if _, encrypted := kube.KeyOf(value); !encrypted {
+		return value, err
+	}
+	plain, err := r.Keys.Decrypt([]byte(k.Key), value)
+	if err == nil || errors.Is(err, kube.ErrKMS) {
+		return plain, err
+	}
+	if r.loaded == nil {
+		r.loaded = map[string]bool{}
+	}
+	for i, snap := range r.Snaps {
+		isEarlier := func(j int) bool { return j < 0 || r.Snaps[j].Revision < k.ModRevision }
+		if r.loaded[snap.ID] || i+1 < len(r.Snaps) && isEarlier(i-1) == isEarlier(i+1) {
+			continue
+		}
+		keys, err := r.KeysOf(ctx, snap)
+		if r.loaded[snap.ID] = true; err != nil {
+			r.Say("warning: the keys in backup %s cannot be read: %v", snap.ID, err)
+		}
+		for name, secrets := range keys {
+			r.Keys[name] = append(r.Keys[name], secrets...)
+		}
+	}
+	if plain, err = r.Keys.Decrypt([]byte(k.Key), value); err != nil {
+		return nil, fmt.Errorf("%w: give --encryption-config", err)
+	}
+	return plain, nil
+}

@@ -1,0 +1,88 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// include adds the backups with an ID that count only if they are named.
+func (f *Finder) include(id string) {
+	isNamed := func(b catalog.Snapshot) bool { return id != "" && strings.HasPrefix(b.ID, id) }
+	if slices.ContainsFunc(f.Snaps, isNamed) {
+		return
+	}
+	survey := changes.Of(f.Backups).Trust.Last()
+	for _, b := range slices.Concat(survey.Suspect, survey.Retired) {
+		if isNamed(b) && (f.Store == "" || slices.Contains(b.Stores, f.Store)) {
+			f.Snaps = append(slices.Clone(f.Snaps), b)
+			trust.Sort(f.Snaps)
+		}
+	}
+}
+
+// admit decides whether a stored state may be used, if the cluster has signers. The point is valid with a refusal, too.
+func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
+	g := changes.Of(f.Backups).Trust
+	if g.Requires() && r.Whole && r.Damaged && !g.Last().IsSigned(p.Backup) { // its manifest was not read
+		f.say("warning: there is no valid signature for %s", p.Source)
+	}
+	if !g.Requires() || p.Manifest == nil {
+		return p, nil
+	}
+	if !p.Manifest.Signed || p.Chain.HasUnsigned() {
+		if g.Enforces() && (r.Replaces || r.Writes || r.Installs) {
+			return p, agents.Refusal{What: p.Source.String() + " has no valid signature",
+				Risk: "whoever can write to the store could have made it, and would own the cluster", Flag: trust.Flag}
+		}
+		f.warnUnsigned(p.Source)
+	}
+	survey := g.Last()
+	if !survey.Doubted[p.Backup.Prefix].IsZero() {
+		p.Note = JoinNotes(p.Note, "it is marked as failed, but not by a signer")
+	}
+	if r.Before != "" || ref.Name != latest && ref.Moment.IsZero() {
+		return p, nil
+	}
+	if b, ok := lastBetween(survey.Own(f.Snaps), p, ref.Moment); ok {
+		f.say("warning: the signed backup %s is newer, and is passed over because of its line or verdict", b.ID)
+	}
+	b, ok := lastBetween(survey.Suspect, p, ref.Moment)
+	if !ok {
+		return p, nil
+	}
+	what := fmt.Sprintf("backup %s of %s has no valid signature, and is newer than %s", b.ID, b.Time.Format(time.RFC3339),
+		p.ID)
+	if r.Replaces {
+		return p, agents.Refusal{What: what,
+			Risk: "an intruder may have planted it; if a machine of yours without the signing key took it, it has newer data",
+			Flag: fmt.Sprintf("--at %s or --at %s %s", p.Ref(), f.captured.Ref(b), trust.Flag)}
+	}
+	f.say("warning: %s", what)
+	return p, nil
+}
+
+// lastBetween returns the last backup that is newer than a point, and older than a moment unless that is zero.
+func lastBetween(snaps []catalog.Snapshot, p Point, moment time.Time) (catalog.Snapshot, bool) {
+	for _, b := range slices.Backward(snaps) {
+		if trust.IsAhead(b, p.Backup) && (moment.IsZero() || b.Time.Before(moment.Truncate(time.Second))) {
+			return b, true
+		}
+	}
+	return catalog.Snapshot{}, false
+}
+
+// warnUnsigned warns once of a stored source that lacks the required signature.
+func (f *Finder) warnUnsigned(s *Source) {
+	isUnsigned := s.Manifest != nil && !s.Manifest.Signed || s.Chain.HasUnsigned()
+	if isUnsigned && !s.warned && changes.Of(f.Backups).Trust.Requires() {
+		s.warned = true
+		f.say("warning: there is no valid signature for %s", s)
+	}
+}

@@ -1,0 +1,156 @@
+package files
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// A File is a file of a host, in a form that can be sent between machines.
+type File struct {
+	Path       string `json:"path"`
+	Data       []byte `json:"data"`
+	Missing    bool   `json:"missing,omitempty"`
+	Unwritable string `json:"unwritable,omitempty"` // why [Write] would refuse the path
+}
+
+// Inspect reads a file of this machine. A missing file is no error.
+func Inspect(path string) (f File, err error) {
+	f.Path = path
+	if err := checkPath(path); err != nil {
+		f.Unwritable = err.Error()
+	}
+	if f.Data, err = Read(path); errors.Is(err, fs.ErrNotExist) {
+		f.Missing, err = true, nil
+	}
+	return f, err
+}
+
+// Read returns the contents of a regular file of at most [MaxSize] bytes.
+func Read(path string) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe must not block
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, errors.Join(err, fmt.Errorf("%s is no regular file", path))
+	}
+	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
+	if len(data) > MaxSize {
+		return nil, fmt.Errorf("%s is larger than %d KiB", path, MaxSize>>10)
+	}
+	return data, err
+}
+
+// CopyPath returns where a run keeps a file that it replaces. The dot hides it from a kubelet.
+func CopyPath(path, run string) string {
+	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".before-"+run)
+}
+
+// Write gives a file of this machine new contents, durably and in one step. An existing file with other contents stays
+// at its [CopyPath], and passes on its owner and mode. Write can be repeated after a kill.
+func Write(path string, data []byte, run string) error {
+	dir := filepath.Dir(path)
+	err := checkPath(path)
+	if err == nil {
+		err = errors.Join(os.MkdirAll(dir, 0o755), checkPath(path)) // again, for a directory below /tmp
+	}
+	if err != nil {
+		return err
+	}
+	old, err := Read(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return create(path, data, nil)
+	case err != nil || bytes.Equal(old, data):
+		return err
+	}
+	like, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	kept := CopyPath(path, run)
+	if earlier, err := Read(kept); err != nil || !bytes.Equal(earlier, old) {
+		if err := create(kept, old, like); err != nil {
+			return fmt.Errorf("keep a copy of %s: %w", path, err)
+		}
+	}
+	staged := filepath.Join(dir, "."+filepath.Base(path)+".requorum")
+	_ = os.Remove(staged) // of a killed run; create fails if it stays
+	if err := create(staged, data, like); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(staged, path), disk.SyncDir(dir))
+}
+
+// create writes a file that must not exist, with the owner and mode of like. If that is nil, only certificates and
+// public keys are readable for others.
+func create(path string, data []byte, like fs.FileInfo) error {
+	f, err := disk.CreatePending(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	mode := fs.FileMode(0o600)
+	if like != nil {
+		mode, err = like.Mode().Perm(), f.Chown(ownerOf(like))
+	} else if ext := filepath.Ext(path); (ext == ".crt" || ext == ".pub") && !bytes.Contains(data, []byte("PRIVATE")) {
+		mode = 0o644
+	}
+	_, writeErr := f.Write(data)
+	if err := errors.Join(err, writeErr, f.Chmod(mode), f.Sync()); err != nil {
+		return err
+	}
+	return errors.Join(f.Publish(path), disk.SyncDir(filepath.Dir(path)))
+}
+
+func ownerOf(info fs.FileInfo) (uid, gid int) {
+	st, _ := info.Sys().(*syscall.Stat_t)
+	return int(st.Uid), int(st.Gid)
+}
+
+// checkPath returns an error if the file is a link, or if another user than root and the caller could redirect it.
+func checkPath(path string) error {
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is a link, or no regular file: move it away", path)
+	}
+	return checkDirs(filepath.Dir(path))
+}
+
+// checkDirs checks a directory, all above it, and those to which links lead.
+func checkDirs(dir string) error {
+	if dir == filepath.Dir(dir) {
+		return nil
+	}
+	if err := checkDirs(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	info, err := os.Lstat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	uid, gid := ownerOf(info)
+	mode := info.Mode()
+	open := mode.IsDir() && mode&fs.ModeSticky == 0 && (mode&0o002 != 0 || mode&0o020 != 0 && gid != os.Getegid())
+	if open || uid != 0 && uid != os.Geteuid() {
+		return fmt.Errorf("another user can change %s, and could redirect the file: let root own it, with mode 755", dir)
+	}
+	if mode&fs.ModeSymlink == 0 {
+		return nil
+	}
+	target, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
+	return checkDirs(target)
+}

@@ -1,0 +1,62 @@
+// Package files reads and writes the files that are stored with each backup, such as the certificates and keys of a
+// Kubernetes control plane. Their contents are secret, and are in no error.
+package files
+
+import (
+	"context"
+
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// These limits keep the facts of a backup below the size that every version reads.
+const (
+	MaxSize  = 256 << 10 // bytes of one file
+	MaxCount = 100
+)
+
+// A Set is the contents of files by their absolute paths.
+type Set map[string][]byte
+
+// Keys returns the keys of all encryption configurations in the set.
+func (s Set) Keys() kube.Keys {
+	keys := kube.Keys{}
+	for _, data := range s {
+		_ = keys.Add(data) // most files are something else
+	}
+	return keys
+}
+
+// Backups reads stored backups. *repository.Repository implements it.
+type Backups interface {
+	Manifest(ctx context.Context, snap catalog.Snapshot) (catalog.Manifest, error)
+	Facts(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest) (catalog.Facts, error)
+}
+
+// Load returns the files of a backup. The set is empty for a backup without files, and for the zero snapshot.
+func Load(ctx context.Context, backups Backups, snap catalog.Snapshot) (Set, error) {
+	if snap.ID == "" {
+		return nil, nil
+	}
+	m, err := backups.Manifest(ctx, snap)
+	if err != nil || len(m.Files) == 0 {
+		return nil, err
+	}
+	facts, err := backups.Facts(ctx, snap, m)
+	return facts.Files, err
+}
+
+// Nearest returns the backup whose files belong to a revision of a line. That is base, the backup from which the state
+// was read, if it contains the revision. base and the result can be zero.
+func Nearest(all []catalog.Snapshot, base catalog.Snapshot, line string, revision int64) catalog.Snapshot {
+	if base.Revision >= revision {
+		return base
+	}
+	distance := func(s catalog.Snapshot) int64 { return max(s.Revision-revision, revision-s.Revision) }
+	for _, s := range all {
+		if s.Line == line && !s.Failed() && (base.ID == "" || distance(s) <= distance(base)) {
+			base = s
+		}
+	}
+	return base
+}

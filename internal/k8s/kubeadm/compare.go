@@ -1,0 +1,141 @@
+package kubeadm
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/files"
+)
+
+// A Host is what the static pods of a control plane are configured with. Empty fields are unknown. It contains secrets,
+// so it must not be stored.
+type Host struct {
+	CA             files.Set `json:"ca"`              // that the controller manager publishes
+	ServiceAccount files.Set `json:"service_account"` // that the API server verifies tokens with
+	Encryption     files.Set `json:"encryption"`      // not nil, but empty, if the API server has no keys
+}
+
+// An APIServer is what init needs of the manifest of an API server.
+type APIServer struct {
+	Files    []string // that all machines of its control plane share
+	Prefixes []string // --etcd-prefix
+}
+
+// Answers are the flags that allow hosts which do not fit.
+type Answers struct{ OtherCA, OtherServiceAccountKey, MissingKeys bool }
+
+const caFlag, serviceAccountFlag, keysFlag = "--other-ca", "--other-service-account-key", "--missing-encryption-keys"
+
+// Flags returns the given flags.
+func (a Answers) Flags() []string {
+	given := map[string]bool{caFlag: a.OtherCA, serviceAccountFlag: a.OtherServiceAccountKey, keysFlag: a.MissingKeys}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(flag string) bool { return !given[flag] })
+}
+
+// A Comparison compares a state with the hosts on which it will run.
+type Comparison struct {
+	Answers
+	Hosts   map[string]Host // by member
+	Stored  files.Set       // of the nearest backup
+	Command string          // that writes these files
+	// Fitting returns the command that writes the files of another backup, whose keys decrypt the state, or "".
+	Fitting func() string
+}
+
+// Refuse returns a refusal for each thing that is known to differ.
+func (c Comparison) Refuse(s *State) (refusals []agents.Refusal) {
+	var otherCA, otherKey, keyless []string
+	var failure string
+	trials := map[string]Trial{} // by configuration, which is usually the same on all hosts
+	for _, name := range slices.Sorted(maps.Keys(c.Hosts)) {
+		h := c.Hosts[name]
+		keys := h.Encryption.Keys()
+		maps.Copy(keys, c.Stored.Keys())
+		published := publicKeys([]byte(s.setting(keys, "kube-root-ca.crt", "ca.crt")))
+		if areDisjoint(published, publicKeys(slices.Collect(maps.Values(h.CA))...)) ||
+			len(published) == 0 && HaveOtherKeys(h.CA, c.Stored) {
+			otherCA = append(otherCA, name)
+		}
+		if HaveOtherKeys(h.ServiceAccount, c.Stored) {
+			otherKey = append(otherKey, name)
+		}
+		if h.Encryption == nil || c.MissingKeys {
+			continue
+		}
+		id := fmt.Sprint(h.Encryption)
+		if _, tried := trials[id]; !tried {
+			trials[id] = s.Try(h.Encryption.Keys())
+		}
+		if trials[id].Failure != "" {
+			keyless, failure = append(keyless, name), trials[id].Failure
+		}
+	}
+	advice := "Put the old files there; those that restore-files has replaced are beside the new ones, as .NAME.before-RUN"
+	switch {
+	case len(c.Stored) == 0:
+	case len(otherCA) > 0 && !c.OtherCA:
+		advice = StartOver(c.Command)
+	case len(keyless) > 0 && s.Try(c.Stored.Keys()).Failure != "":
+		advice = "The backup lacks a key, too: add it to the encryption configuration from your own copy"
+		if command := c.Fitting(); command != "" {
+			advice = "Another backup has the keys: " + command
+		}
+	default:
+		advice = "To put the old files back: " + c.Command
+	}
+	add := func(allowed bool, members []string, what, risk, flag string) {
+		if !allowed && len(members) > 0 {
+			refusals = append(refusals, agents.Refusal{What: "Kubernetes on " + strings.Join(members, ", ") + " " + what,
+				Risk: risk, Flag: flag})
+		}
+	}
+	add(c.OtherCA, otherCA, "has another CA than the state to restore",
+		"old kubeconfigs stop working, and every worker must join again", caFlag)
+	add(c.OtherServiceAccountKey, otherKey, "has another service-account key than the backup",
+		"all service-account tokens of that time are rejected", serviceAccountFlag)
+	add(c.MissingKeys, keyless, "cannot decrypt "+failure,
+		"the API server can list none of their kind, and may not become ready", keysFlag)
+	if len(refusals) > 0 {
+		refusals[0].Risk += ". " + advice
+	}
+	return refusals
+}
+
+// StartOver returns the steps from a control plane with a new CA to one with the stored files, which command writes.
+func StartOver(command string) string {
+	return "To delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
+		"kubeadm reset -f; 2. " + command + "; 3. on each machine: " + InitCommand
+}
+
+// HaveOtherKeys reports whether the files of a host share no public key with the stored files at the same paths. It is
+// false if either has no key.
+func HaveOtherKeys(host, stored files.Set) bool {
+	var has, wanted [][]byte
+	for path, data := range host {
+		has, wanted = append(has, data), append(wanted, stored[path])
+	}
+	return areDisjoint(publicKeys(has...), publicKeys(wanted...))
+}
+
+func areDisjoint(a, b []string) bool {
+	return len(a) > 0 && len(b) > 0 && !slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
+}
+
+// publicKeys returns the public keys in PEM files. A renewed certificate has the same key.
+func publicKeys(contents ...[]byte) (keys []string) {
+	for _, data := range contents {
+		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+			if block.Type == "PUBLIC KEY" {
+				keys = append(keys, string(block.Bytes))
+			} else if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+				keys = append(keys, string(cert.RawSubjectPublicKeyInfo))
+			}
+		}
+	}
+	return keys
+}

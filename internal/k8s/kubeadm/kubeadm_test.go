@@ -1,0 +1,84 @@
+package kubeadm
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/files"
+)
+
+// newState returns a state with one ConfigMap, and a Secret for the KMS plugin "vault".
+func newState(t *testing.T, configMap, entry, text string) *State {
+	t.Helper()
+	const secret = "k8s:enc:kms:v2:vault:x"
+	value, _ := json.Marshal(map[string]any{"data": map[string]string{entry: text}})
+	f, err := os.Create(filepath.Join(t.TempDir(), "db"))
+	if err == nil {
+		_, err = f.WriteString(string(value) + secret)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+	return &State{db: dbfile.State{File: f},
+		system:    map[string]dbfile.Version{systemConfigMaps + configMap: {ValueSize: int64(len(value))}},
+		encrypted: []dbfile.Version{{ValueAt: int64(len(value)), ValueSize: int64(len(secret))}}}
+}
+
+func TestRefusals(t *testing.T) {
+	keys := func(names ...string) files.Set {
+		var text []byte
+		for _, name := range names {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: []byte(name)})...)
+		}
+		return files.Set{"/key": text}
+	}
+	vault := files.Set{"/e": []byte("{kind: EncryptionConfiguration, resources: [providers: [kms: {name: vault}]]}")}
+	s := newState(t, "kube-root-ca.crt", "ca.crt", string(keys("old")["/key"]))
+	other := Host{keys("new"), keys("new"), files.Set{}}
+	for name, c := range map[string]struct {
+		host    Host
+		stored  files.Set
+		answers Answers
+		want    string
+	}{
+		"unknown":       {stored: keys("old")},
+		"in a rotation": {host: Host{keys("new", "old"), keys("new", "old"), vault}, stored: keys("old")},
+		"all differ":    {host: other, stored: keys("old"), want: caFlag + serviceAccountFlag + keysFlag},
+		"without files": {host: other, want: caFlag + keysFlag},
+		"one answer":    {other, keys("old"), Answers{OtherCA: true}, serviceAccountFlag + keysFlag},
+		"all answers":   {other, keys("old"), Answers{true, true, true}, ""},
+	} {
+		got := ""
+		for _, r := range (Comparison{Answers: c.answers, Hosts: map[string]Host{"a": c.host}, Stored: c.stored,
+			Fitting: func() string { return "" }}).Refuse(s) {
+			got += r.Flag
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestEmptyEtcdCannotStart(t *testing.T) {
+	for stored, want := range map[string]string{
+		"v1beta3, etcd: {local: {}}":                  "extraArgs: initial-cluster-state: existing",
+		"v1beta3, etcd: {local: {extraArgs: {a: b}}}": "extraArgs: a: b initial-cluster-state: existing",
+		"v1beta4, etcd: {local: {extraArgs: [{name: initial-cluster-state, value: new}, name: a]}}": "extraArgs: " +
+			"- name: a - name: initial-cluster-state value: existing",
+	} {
+		c, err := newState(t, "kubeadm-config", "ClusterConfiguration", "{apiVersion: kubeadm.k8s.io/"+stored+"}").Config(nil)
+		if c == nil {
+			t.Fatalf("%s: no configuration: %v", stored, err)
+		}
+		text, err := c.ForNode("cp1", "https://192.0.2.1:2380")
+		if !strings.Contains(strings.Join(strings.Fields(string(text)), " "), want) {
+			t.Errorf("%s: %q is missing: %v\n%s", stored, want, err, text)
+		}
+	}
+}

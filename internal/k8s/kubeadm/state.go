@@ -1,0 +1,121 @@
+// Package kubeadm relates a state of etcd to the machines of its Kubernetes control plane: whether their certificates
+// and keys fit it, and how kubeadm sets up new machines for it.
+package kubeadm
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Marker is the end of a key that every Kubernetes cluster has below its prefix.
+const Marker = "namespaces/kube-system"
+
+// A State is what is needed of a Kubernetes cluster in a database. Its file must stay open.
+type State struct {
+	db        dbfile.State
+	prefix    string
+	system    map[string]dbfile.Version // the ConfigMaps and pods of kube-system, by key without the prefix
+	encrypted []dbfile.Version
+}
+
+// Prefix returns the prefix of the Kubernetes cluster in an index that selects the suffix [Marker]. It returns ""
+// unless there is exactly one.
+func Prefix(index *dbfile.Index) (prefix string) {
+	for kv := range index.Keys("") {
+		p, found := strings.CutSuffix(string(kv.Key), "/"+Marker)
+		switch p += "/"; {
+		case !found, prefix != "" && strings.HasPrefix(p, prefix): // a custom resource can be called namespaces
+		case strings.HasPrefix(prefix, p), prefix == "":
+			prefix = p
+		default:
+			return ""
+		}
+	}
+	return prefix
+}
+
+// ReadState reads the cluster with a prefix.
+func ReadState(ctx context.Context, db dbfile.State, prefix string) (*State, error) {
+	s := &State{db: db, prefix: prefix, system: map[string]dbfile.Version{}}
+	buffer := make([]byte, 512) // enough for the name of a key
+	all := dbfile.HistoryOptions{Keys: dbfile.WithPrefix(prefix)}
+	for v, err := range dbfile.ReadState(ctx, db.File, db.Revision, all) {
+		head := buffer[:min(v.ValueSize, int64(len(buffer)))]
+		if err == nil {
+			_, err = db.File.ReadAt(head, v.ValueAt)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the objects of Kubernetes: %w", err)
+		}
+		if _, encrypted := kube.KeyOf(head); encrypted {
+			s.encrypted = append(s.encrypted, v)
+		}
+		if name := v.Key[len(prefix):]; strings.HasPrefix(name, systemConfigMaps) || strings.HasPrefix(name, systemPods) {
+			s.system[name] = v
+		}
+	}
+	return s, nil
+}
+
+const (
+	systemConfigMaps = "configmaps/kube-system/"
+	systemPods       = "pods/kube-system/"
+)
+
+// object returns a plain object of kube-system, or nothing if it is missing or cannot be read.
+func (s *State) object(keys kube.Keys, name string) []byte {
+	v := s.system[name]
+	value, _ := v.ReadValue(s.db.File)
+	plain, _ := keys.Decrypt([]byte(v.Key), value)
+	return plain
+}
+
+// setting returns an entry of a ConfigMap in kube-system, or "".
+func (s *State) setting(keys kube.Keys, configMap, entry string) string {
+	return kube.ConfigMapData(s.object(keys, systemConfigMaps+configMap))[entry]
+}
+
+// KeysCheck is the name of the check that reports a [Trial] of the stored keys.
+const KeysCheck = "encryption keys"
+
+// A Trial is the result of decrypting all encrypted objects.
+type Trial struct {
+	Decrypted int
+	KMS       int    // objects for a configured KMS plugin, which cannot be tried
+	Failure   string // describes the other objects, or is empty
+}
+
+// Try decrypts all encrypted objects.
+func (s *State) Try(keys kube.Keys) (t Trial) {
+	const maxExamples = 3
+	failed, seen, examples := 0, map[kube.KeyName]bool{}, []string{}
+	for _, v := range s.encrypted {
+		value, err := v.ReadValue(s.db.File)
+		name, _ := kube.KeyOf(value)
+		switch {
+		case err != nil:
+		case keys[name] == nil:
+			err = fmt.Errorf("it needs %s", name)
+		case name.Provider == "kms":
+			t.KMS++
+			continue
+		default:
+			_, err = keys.Decrypt([]byte(v.Key), value)
+		}
+		if err == nil {
+			t.Decrypted++
+		} else if failed++; !seen[name] && len(seen) < maxExamples {
+			seen[name], examples = true, append(examples, safetext.Line(v.Key+": "+err.Error()))
+		}
+	}
+	if failed > 0 {
+		t.Failure = fmt.Sprintf("%s (%s)", catalog.Count(failed, "object"), strings.Join(examples, "; "))
+	}
+	return t
+}

@@ -1,0 +1,92 @@
+// Package internal has no code. Its test checks the layers that DESIGN.md shows.
+package internal
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/requorum/requorum/"
+
+// layers are ordered from the top. A package imports only its own layer and those below.
+var layers = [][]string{
+	{"cmd"},
+	{"internal/app"},
+	{"internal/monitor"},
+	{"internal/recovery"},
+	{"internal/upkeep"},
+	{"internal/hosts", "backup", "restore", "drills"},
+	{"internal/history"},
+	{"internal/k8s", "agents", "schedules"},
+	{"internal/etcd"},
+	{"internal/store", "storage"},
+	{"internal/text"},
+	{"internal/sys"},
+}
+
+// forTests are outside of the layers. They may import anything, and only tests import them.
+var forTests = []string{"e2e", "internal/etcdtest", "storage/storagetest", "agents/agentstest"}
+
+// confined lists the only packages that may import a library or a kind of agent.
+var confined = map[string][]string{
+	"go.etcd.io/bbolt":        {"internal/etcd/dbfile"}, // a damaged page kills the process that opens it
+	"go.etcd.io/etcd/etcdutl": {"internal/etcd/dbfile"},
+	"go.etcd.io/etcd/server":  {"internal/etcd/dbfile", "internal/etcd/embedded", "internal/etcd/etcdflags"},
+	"github.com/aws":          {"storage/s3"},
+	"github.com/Azure":        {"internal/store/azure"},
+	"github.com/prometheus":   {"internal/monitor/metrics"},
+	"github.com/spf13":        {"cmd"},
+	"k8s.io":                  {"internal/k8s/kubeapi"},
+	"agents/patroni":          {"cmd", "internal/app", "internal/recovery"}, // all others take an agents.Agent
+	"agents/kubernetes":       {"cmd", "internal/app", "internal/recovery"},
+	"agents/leased":           {"cmd", "internal/app"},
+	"testing":                 nil,
+}
+
+// forbidden lists what a package must not import, although the layers would allow it.
+var forbidden = map[string][]string{
+	"backup":          {"restore"},
+	"restore":         {"backup"},
+	"storage/catalog": {"os", "net", "storage"}, // it has no side effects
+}
+
+func isBelow(pkg string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") })
+}
+
+func layerOf(pkg string) int {
+	return slices.IndexFunc(layers, func(folders []string) bool { return isBelow(pkg, folders...) })
+}
+
+func TestLayers(t *testing.T) {
+	out, err := exec.Command("go", "list", "-f", `{{if .GoFiles}}{{.ImportPath}} {{join .Imports " "}}{{end}}`,
+		"../...").Output()
+	if err != nil || len(out) == 0 {
+		t.Fatalf("list the packages: %v", err)
+	}
+	for line := range strings.Lines(strings.ReplaceAll(string(out), module, "")) {
+		words := strings.Fields(line)
+		pkg, imports := words[0], words[1:]
+		if isBelow(pkg, forTests...) {
+			continue
+		}
+		if layerOf(pkg) < 0 {
+			t.Errorf("%s is in no layer", pkg)
+		}
+		for _, imported := range imports {
+			if layer := layerOf(imported); layer >= 0 && layer < layerOf(pkg) {
+				t.Errorf("%s imports %s from a higher layer", pkg, imported)
+			}
+			if isBelow(imported, forTests...) || isBelow(imported, forbidden[pkg]...) {
+				t.Errorf("%s must not import %s", pkg, imported)
+			}
+			for library, users := range confined {
+				if isBelow(imported, library) && !isBelow(pkg, users...) {
+					t.Errorf("%s imports %s, which only %v may import", pkg, imported, users)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// checkAgents judges the agents like the proof after a restore, but accepts every registration that is renewed.
+func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) {
+	configured, err := t.Agents()
+	if err != nil {
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
+		return
+	}
+	client, err := t.Connect(nil)
+	if err != nil {
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
+		return
+	}
+	defer client.Close()
+	look, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	var mu sync.Mutex
+	var unread error
+	keys := func(prefix string) iter.Seq[*mvccpb.KeyValue] { // with the addresses of agents
+		found, err := client.Get(look, prefix)
+		mu.Lock()
+		defer mu.Unlock()
+		unread = errors.Join(unread, err)
+		return slices.Values(found)
+	}
+	bases, err := agents.Gate(look, configured, keys, nil)
+	if err = errors.Join(err, unread); err != nil {
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
+		return
+	}
+	for _, w := range WarnKeyless(look, client, configured) {
+		c.add(health.NewFinding(problem.Warning, health.Agents, w, ""))
+	}
+	verdicts, err := agents.Verify(look, configured, bases, agents.Restored{HealthyAt: time.Now(), Live: client})
+	if err != nil {
+		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
+		return
+	}
+	c.Agents = verdicts
+	for _, v := range verdicts {
+		if v.OK {
+			continue
+		}
+		f := health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
+			cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name)
+		if v.Unfinished != "" {
+			repo, _ := t.Repository(ctx) // checkBackups reports the error
+			f.Advice, f.Verbatim = AdviseRelease(ctx, repo, t.Name)
+		}
+		c.add(f)
+	}
+}
+
+// AdviseRelease returns the advice for agents that an unfinished run holds. verbatim is as in [health.Finding]. repo
+// can be nil.
+func AdviseRelease(ctx context.Context, repo *repository.Repository, name string) (advice string, verbatim bool) {
+	command := "requorum restore " + name
+	if repo != nil {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		// Without a store, restore names the right command itself.
+		if runs, _ := repo.Holds(ctx); len(runs) > 0 {
+			last := runs[len(runs)-1]
+			command, verbatim = last.GoOn(), last.Command != ""
+		}
+	}
+	return "unless the run still works, end the hold with: " + command, verbatim
+}
+
+// WarnKeyless warns of configured agents that have no keys in the running cluster, and of nothing if that does not
+// answer.
+func WarnKeyless(ctx context.Context, client *cluster.Client, configured []agents.Configured) []string {
+	var failed error
+	warnings := agents.Keyless(configured, func(prefix string) iter.Seq[*mvccpb.KeyValue] {
+		found, err := client.Get(ctx, prefix)
+		failed = errors.Join(failed, err)
+		return slices.Values(found)
+	})
+	if failed != nil {
+		return nil
+	}
+	return warnings
+}

@@ -1,0 +1,161 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// checkBackups judges what the stores contain, and whether it belongs to the cluster that answers.
+func (t Target) checkBackups(ctx context.Context, c *Result) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		c.Unread = true
+		c.add(health.Failure(problem.Unknown, health.Stores, "backups", err))
+		return
+	}
+	var s health.Stored
+	s.Snapshots, s.SnapshotsErr = repo.Marked(ctx)
+	repo.FailUnreadable(ctx, s.Snapshots)
+	s.Holds, s.HoldsErr = repo.Holds(ctx)
+	lines, err := repo.Lines(ctx)
+	if err != nil && s.SnapshotsErr == nil { // an unreachable store is reported with the backups
+		c.add(health.NewFinding(problem.Warning, health.Stores, "backups can fail, because a line cannot be read: "+
+			err.Error(), ""))
+	} else if missing := identity.RequireLines(lines, s.Snapshots); err == nil && missing != nil {
+		c.add(health.NewFinding(problem.Warning, health.Stores, missing.Error(), ""))
+	}
+	unconfirmed := unconfirmedLines(c.Cluster, lines)
+	c.add(unconfirmed...)
+	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" }) {
+		for _, f := range t.CompareRunning(ctx, repo) {
+			switch {
+			case f.Kind == identity.MixedUp:
+				c.add(health.NewFinding(problem.Critical, health.Mixed, f.What, f.Advice(t.Name)))
+			case len(unconfirmed) == 0: // otherwise it is reported already
+				c.add(health.NewFinding(problem.Warning, health.Rebuilt, f.What, f.Advice(t.Name)))
+			}
+		}
+	}
+	var h identity.Continuity
+	if c.Serving == health.ServingYes {
+		h = t.history(ctx, repo, c.statuses)
+		c.found = WentBack(c.Cluster, h, c.found)
+		if h.New && h.WentBack == "" && h.Line.Parent == "" && len(s.Holds) == 0 { // its cluster id is new
+			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
+				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
+				"if it has the right data: requorum backup "+c.Cluster))
+		}
+	}
+	restores, err := repo.Restores(ctx)
+	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snapshots), err
+	if t.Objectives.DrillAge > 0 {
+		var last *drills.Past
+		if last, s.LastDrillErr = new(drills.Memory).Last(ctx, repo); last != nil {
+			s.LastDrill = last.Started
+		}
+	}
+	now := time.Now()
+	if newest, ok := s.Newest(); ok {
+		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
+		if t.Capture > 0 {
+			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.statuses), c)
+			c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
+		}
+		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
+		s.MissingFiles = m.MissingFiles
+		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
+			c.add(health.NewFinding(problem.Warning, health.Stores, wrong, "requorum config check"))
+		}
+		if s.SnapshotsErr == nil {
+			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
+			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)
+		}
+	}
+	s.Tampered = repo.Changes().Trust.Audit(ctx)
+	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
+	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
+	if len(s.Holds) > 0 {
+		c.found = health.DuringRestore(c.found, s.Holds[0])
+	}
+}
+
+// missingCopies returns a problem for each store that lacks the newest backup. A copy may be under way for an hour, to
+// a store that has backups, until the run has left its record.
+func missingCopies(ctx context.Context, repo *repository.Repository, name string, newest catalog.Snapshot,
+	all []catalog.Snapshot) (problems []health.Finding) {
+	lacking := slices.DeleteFunc(repo.Stores(), func(store string) bool { return slices.Contains(newest.Stores, store) })
+	if len(lacking) == 0 {
+		return nil
+	}
+	runs, _ := repo.RunsOf(ctx, "backup", newest.Time.Add(-time.Hour)) // without records, less is known
+	mayRun := time.Since(newest.Time) < time.Hour &&
+		!slices.ContainsFunc(runs, func(r catalog.Run) bool { return r.Snapshot == newest.ID })
+	for _, store := range lacking {
+		if mayRun && slices.ContainsFunc(all, func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }) {
+			continue
+		}
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			fmt.Sprintf("store %s has not taken backup %s, has lost it, or is not mounted", store, newest.ID),
+			safetext.Command("requorum", "copy", name, "--to", store)).About(store))
+	}
+	return problems
+}
+
+// missingBackups returns a problem for each backup that no store lists, although a record shows it to be the last one,
+// or a mark protects it. The last one is what shows whether an etcd that was started empty has lost data.
+func missingBackups(ctx context.Context, repo *repository.Repository, name string, lines []catalog.Line,
+	snaps []catalog.Snapshot, newest catalog.Snapshot) (problems []health.Finding) {
+	current, _ := catalog.Current(lines)
+	isUndecided := func(l catalog.Line) bool { // unless a later line has replaced it
+		return l.Line == newest.Line && l.Empty && l.Unconfirmed() && l.Time.After(current.Time)
+	}
+	isGood := func(s catalog.Snapshot) bool { return s.Current && !s.Failed() }
+	switch lost := repo.LostBackup(ctx, lines, snaps); {
+	case slices.ContainsFunc(lines, isUndecided) && !slices.ContainsFunc(snaps, isGood):
+		problems = append(problems, health.NewFinding(problem.Critical, health.Stores,
+			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
+			"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line))
+	case current.Accepted && !slices.ContainsFunc(snaps, isGood):
+		problems = append(problems, health.NewFinding(problem.Warning, health.Rebuilt,
+			"the accepted line "+current.Line+" has no good backup", "requorum backup "+name))
+	case lost != "":
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			"backup "+lost+" was taken after the others of its line, and is in no store",
+			"put it back, or: requorum backup "+name+"; and find out what has removed it"))
+	}
+	marks, _ := repo.Marks(ctx) // Marked has warned
+	for _, id := range marks.Missing(snaps) {
+		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+			"the protected backup "+id+" is in no store",
+			"put it back; if it is gone for good: requorum keep --release "+name+" "+id).About(id))
+	}
+	return problems
+}
+
+// unconfirmedLines returns a problem if there are histories at other addresses that no one has confirmed.
+func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Finding) {
+	var ids []string
+	for _, l := range lines {
+		if l.Elsewhere && l.Unconfirmed() {
+			ids = append(ids, l.Line)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return []health.Finding{health.NewFinding(problem.Warning, health.Rebuilt,
+		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
+			"addresses", name, strings.Join(ids, ", ")),
+		"correct the configuration of the other cluster, or: requorum lines accept "+name+" "+ids[0])}
+}

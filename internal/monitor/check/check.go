@@ -1,0 +1,53 @@
+// Package check examines the members, backups and agents of a cluster once, for requorum check and for the API.
+package check
+
+import (
+	"context"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Target is a cluster with what is expected of it.
+type Target struct {
+	Name string
+	// Command calls this program with the cluster's configuration, such as "requorum -c FILE". It replaces "requorum"
+	// in advice, unless it is empty.
+	Command string
+
+	Thresholds  health.Thresholds
+	Objectives  health.Objectives
+	Capture     time.Duration     // the interval; 0 without capture
+	MemberNames map[string]string // of the configured members, by their client URLs
+
+	// Configuration has the configured members, and connects to endpoints.
+	identity.Configuration
+
+	Repository func(context.Context) (*repository.Repository, error)
+	Restorer   func(context.Context) (*restore.Restorer, error) // nil without configured members
+	Agents     func() ([]agents.Configured, error)              // nil without configured agents
+}
+
+// Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
+// that of ctx.
+func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
+	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
+		Problems: []Entry{}}
+	serving := t.checkMembers(ctx, c)
+	t.checkBackups(ctx, c)
+	switch {
+	case wait <= 0 || t.Agents == nil:
+	case serving:
+		t.checkAgents(ctx, c, wait)
+	default:
+		c.add(health.NewFinding(problem.Unknown, health.Agents,
+			"agents: they cannot be judged while no member is healthy", ""))
+	}
+	c.finish(t.Command)
+	return c, context.Cause(ctx)
+}

@@ -1,0 +1,218 @@
+package check
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+const (
+	// electionPatience is how long members that run without a leader may be electing one. It is longer than etcd's
+	// election timeout, 1 s unless configured.
+	electionPatience = 5 * time.Second
+	// HostPatience limits the wait for the members' own hosts, which may be unreachable.
+	HostPatience = 40 * time.Second
+)
+
+// checkMembers asks every member, and reports whether any is healthy.
+func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
+	client, err := t.Connect(nil)
+	if err != nil {
+		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
+		return false
+	}
+	defer client.Close()
+	o, err := t.observe(ctx, client)
+	if err != nil {
+		return false // interrupted
+	}
+	var unnamed []string
+	var diagnosis *restore.Diagnosis
+	switch {
+	case o.Serving() == health.ServingYes:
+		isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
+		if t.Restorer != nil && slices.ContainsFunc(o.Members, isStopped) { // its disk decides whether it may start
+			diagnosis = t.diagnose(ctx)
+		}
+	case t.Restorer != nil:
+		diagnosis = t.diagnose(ctx)
+		if diagnosis != nil && diagnosis.State == restore.StateServing { // perhaps it was an election, which has ended
+			if again, err := t.observe(ctx, client); err == nil && again.Healthy > 0 {
+				o, diagnosis = again, nil
+			}
+		}
+	default:
+		o, unnamed = t.observeListed(ctx, client, o)
+	}
+	for _, m := range o.Members {
+		c.Members = append(c.Members, Member{Name: m.Name, Endpoint: m.Endpoint, Healthy: m.Healthy,
+			Leader:  m.Leader,
+			Learner: m.Learner,
+			Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
+	}
+	c.Serving, c.statuses = o.Serving(), o.Statuses
+	problems := health.Judge(c.Cluster, o, t.Thresholds)
+	whole := slices.IndexFunc(problems, func(p health.Finding) bool {
+		return p.Name == health.Quorum || p.Name == health.Access && p.Subject == ""
+	})
+	if whole >= 0 { // what is wrong with the cluster as a whole comes before the members
+		p := problems[whole]
+		switch {
+		case diagnosis == nil:
+		case c.Serving != health.ServingYes:
+			p = c.diagnosed(*diagnosis, o)
+		case p.Name == health.Quorum && len(diagnosis.Unfit)+len(diagnosis.Empty) > 0:
+			p.Advice = "" // each member has its own
+		}
+		c.add(p)
+		problems = slices.Delete(problems, whole, whole+1)
+	}
+	if diagnosis != nil {
+		adviseStopped(c.Cluster, problems, o.Members, *diagnosis)
+	}
+	c.add(problems...)
+	if len(unnamed) > 0 {
+		c.add(health.NewFinding(problem.Warning, health.Unasked,
+			"the newest backup names members that the configuration does not: "+strings.Join(unnamed, ", "),
+			"add the client URL of every member to endpoints"))
+	}
+	return o.Healthy > 0
+}
+
+// observe asks the members for their state. While members may be electing a leader, it asks again, unless diagnose
+// follows. The only error is that of ctx.
+func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Observation, error) {
+	details := health.ReadDetails(ctx, client, time.Now())
+	for first := time.Now(); ; {
+		now := time.Now()
+		o, err := health.Observe(ctx, client, details, now)
+		if err != nil || !o.Electing() || t.Restorer != nil || now.Sub(first) > electionPatience {
+			o.Rename(t.MemberNames)
+			if o.Healthy > 0 {
+				o.Difference = client.CompareData(ctx, o.Statuses)
+			}
+			return o, err
+		}
+		if err := clock.Sleep(ctx, time.Second); err != nil {
+			return o, err
+		}
+	}
+}
+
+// observeListed observes the cluster again, including members that are in the newest backup but not in the
+// configuration: after a replacement, they may be the cluster. Without such members, it returns o.
+func (t Target) observeListed(ctx context.Context, client *cluster.Client,
+	o health.Observation) (all health.Observation, unnamed []string) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return o, nil
+	}
+	var stored health.Stored
+	stored.Snapshots, _ = repo.Marked(ctx) // checkBackups reports what cannot be listed
+	newest, ok := stored.Newest()
+	if !ok {
+		return o, nil
+	}
+	manifest, err := repo.Manifest(ctx, newest)
+	if err != nil {
+		return o, nil
+	}
+	endpoints := client.Endpoints()
+	here := slices.ContainsFunc(endpoints, loopback.URL)
+	for _, m := range manifest.Members {
+		if slices.ContainsFunc(m.ClientURLs, func(u string) bool { return slices.Contains(endpoints, u) }) {
+			continue
+		}
+		// On this machine another etcd may have the port of a member that is elsewhere.
+		if i := slices.IndexFunc(m.ClientURLs, func(u string) bool { return here || !loopback.URL(u) }); i >= 0 {
+			unnamed = append(unnamed, m.ClientURLs[i])
+		}
+	}
+	if len(unnamed) == 0 {
+		return o, nil
+	}
+	more, err := t.Connect(slices.Concat(endpoints, unnamed))
+	if err != nil {
+		return o, nil
+	}
+	defer more.Close()
+	if all, err = t.observe(ctx, more); err != nil {
+		return o, nil
+	}
+	return all, unnamed
+}
+
+// diagnose asks the hosts of the members whether the cluster serves. It returns nil if that is unknown after
+// HostPatience.
+func (t Target) diagnose(ctx context.Context) *restore.Diagnosis {
+	r, err := t.Restorer(ctx)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, HostPatience)
+	defer cancel()
+	d, err := r.Diagnose(ctx)
+	if err != nil {
+		return nil
+	}
+	return &d
+}
+
+// adviseStopped replaces the advice to start etcd where a start can lose writes. A member without its data would vote
+// without what it has acknowledged, and one with other data would be overwritten.
+func adviseStopped(name string, problems []health.Finding, members []health.Member, d restore.Diagnosis) {
+	for _, m := range members {
+		i := slices.IndexFunc(problems, func(p health.Finding) bool {
+			return p.Name == health.MemberDown && p.Subject == m.Endpoint
+		})
+		if i < 0 || m.Proves != cluster.AnswerNothingListens {
+			continue
+		}
+		p, replace := &problems[i], safetext.Command("requorum", "replace-member", name, m.Name)
+		switch {
+		case d.State == restore.StateLost:
+			p.Advice = "do not start it before the restore"
+		case slices.Contains(d.Empty, m.Name):
+			p.What += ", and its data dir has no database"
+			p.Advice = "do not start it; once the cluster serves: " + replace
+		case d.Unfit[m.Name] != "":
+			p.What += ", and " + d.Unfit[m.Name]
+			p.Advice = "do not start it; once the cluster serves, this keeps its data dir: " + replace
+		}
+	}
+}
+
+// diagnosed returns the problem that a diagnosis describes.
+func (c *Result) diagnosed(d restore.Diagnosis, o health.Observation) health.Finding {
+	p := health.NewFinding(problem.Critical, health.Quorum, d.What, d.Advice)
+	p.Verbatim = true // the restorer knows the whole command
+	switch d.State {
+	case restore.StateServing:
+		c.Serving = health.ServingYes
+		p = health.NewFinding(problem.Unknown, health.Access, d.What, "requorum config check")
+	case restore.StateStopped:
+		c.Serving = health.ServingNo
+		p.What, p.Advice = "quorum lost: "+d.Advice, "systemctl start etcd on the host, or however it is run "+
+			"there: the members' data is there"
+		if _, caution, ok := strings.Cut(d.What, ". "); ok {
+			p.Advice += ". " + caution
+		}
+	case restore.StateLost:
+		c.Serving = health.ServingNo
+	case restore.StateUnknown:
+		c.Serving = health.ServingUnknown
+		if !o.Electing() { // no member reports that it has lost the quorum
+			p.Severity = problem.Unknown
+		}
+	}
+	return p
+}

@@ -1,0 +1,111 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Result is the JSON contract of check.
+type Result struct {
+	Cluster    string           `json:"cluster"`
+	OK         bool             `json:"ok"`
+	Serving    health.Serving   `json:"serving"` // whether the cluster has a quorum: yes, no, unknown
+	Members    []Member         `json:"members"`
+	Agents     []agents.Verdict `json:"agents"`
+	LastBackup *Backup          `json:"last_backup"`
+	Capture    *Capture         `json:"capture,omitempty"`
+	Problems   []Entry          `json:"problems"`
+
+	// Unread reports that not every store could be listed, and that the others have no backup.
+	Unread bool `json:"-"`
+
+	found    []health.Finding
+	statuses []cluster.MemberStatus // of the members, so that those that hang are asked only once
+}
+
+// A Member is the state of one member.
+type Member struct {
+	Name     string `json:"name"`
+	Endpoint string `json:"endpoint"`
+	Healthy  bool   `json:"healthy"`
+	Leader   bool   `json:"leader"`
+	Learner  bool   `json:"learner"`
+	Version  string `json:"version"`
+	Revision int64  `json:"revision"`
+	DBBytes  int64  `json:"db_bytes"`
+	Error    string `json:"error,omitempty"`
+}
+
+// Backup is the newest backup.
+type Backup struct {
+	ID         string  `json:"id"`
+	AgeSeconds float64 `json:"age_seconds"`
+}
+
+// Capture is the last moment at which everything was known to be stored.
+type Capture struct {
+	StoredUntil time.Time `json:"stored_until"`
+	AgeSeconds  float64   `json:"age_seconds"`
+}
+
+// An Entry is a problem as check prints it.
+type Entry struct {
+	Severity problem.Severity `json:"severity"`
+	Name     string           `json:"name"` // see docs/alerts.md
+	What     string           `json:"what"`
+	Advice   string           `json:"advice,omitempty"`
+}
+
+func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
+
+// finish sets Problems and OK from all findings, the worst first. command is as in [Target].
+func (c *Result) finish(command string) {
+	slices.SortStableFunc(c.found, func(a, b health.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+	for _, f := range c.found {
+		if command != "" && !f.Verbatim { // it must work as it is printed
+			f.Advice = strings.ReplaceAll(f.Advice, "requorum ", command+" ")
+		}
+		c.Problems = append(c.Problems, Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice})
+	}
+	c.OK = c.Worst() == ""
+}
+
+// Worst returns the highest severity, or "" without problems.
+func (c *Result) Worst() problem.Severity { return health.Worst(c.found) }
+
+// DescribeMembers returns how many voting members are healthy, and how many learners there are.
+func DescribeMembers(all []Member, serving health.Serving) string {
+	voters, healthy, learners, silent := 0, 0, 0, 0
+	for _, m := range all {
+		switch {
+		case m.Learner && m.Version != "": // it answered; no learner can answer the read that shows a healthy member
+			learners++
+		case m.Learner:
+			silent++
+		case m.Healthy:
+			voters++
+			healthy++
+		default:
+			voters++
+		}
+	}
+	if healthy == 0 && serving != health.ServingNo {
+		return fmt.Sprintf("health of %s unknown", catalog.Count(len(all), "member"))
+	}
+	text := fmt.Sprintf("%d of %d members healthy", healthy, voters)
+	if learners > 0 {
+		text += ", and " + catalog.Count(learners, "learner")
+	}
+	if silent > 0 {
+		text += ", and " + catalog.Count(silent, "learner") + " without an answer"
+	}
+	return text
+}

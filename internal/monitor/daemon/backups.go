@@ -1,0 +1,247 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+const (
+	// listInterval is the time between two listings of the stores if nothing runs. retryInterval is the time while a
+	// store does not answer.
+	listInterval  = 10 * time.Minute
+	retryInterval = time.Minute
+	// judgeInterval is the time between two judgements of the backups without a new listing, because backups become
+	// too old without any event.
+	judgeInterval = time.Minute
+	// lateAfter is how long a run can be due, and wait for others, before that is reported.
+	lateAfter = 15 * time.Minute
+	// smallTimeout limits small requests to stores.
+	smallTimeout = time.Minute
+)
+
+// backupSource is the source of the problems of stored backups.
+const backupSource = "stored"
+
+// watchBackups lists the stores regularly. It judges the backups after each listing, and each minute, also while a
+// store hangs.
+func (u *unit) watchBackups(ctx context.Context, stop <-chan struct{}, c Cluster, term int) {
+	if c.Capture != nil && c.Judge != nil {
+		c.Judge = u.judgeWithCapture(c)
+	}
+	listed := make(chan struct{}, 1)
+	var listing sync.WaitGroup
+	defer listing.Wait()
+	listing.Go(func() { u.listRegularly(ctx, stop, c, term, listed) })
+	tick := time.NewTicker(judgeInterval)
+	defer tick.Stop()
+	var unsure time.Time // since when a listing is awaited, or zero
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-stop:
+			return
+		case <-listed:
+		case <-tick.C:
+		}
+		u.duringTerm(term, func() { unsure = u.judgeBackups(c, unsure) })
+	}
+}
+
+// judgeBackups reports the problems of backups and runs. If a problem may only be due to an old listing, judgeBackups
+// requests a new one, and reports the problem when that has not ended in time. unsure and the result are since when
+// such a listing is awaited, or zero.
+func (u *unit) judgeBackups(c Cluster, unsure time.Time) time.Time {
+	state, now := u.current(), u.s.o.Now()
+	if c.Judge != nil && state.Stored != nil {
+		found, outdated := judgeStored(c, *state.Stored, now)
+		switch {
+		case len(outdated) == 0:
+			unsure = time.Time{}
+		case unsure.IsZero():
+			unsure = now
+			signal(u.listNow)
+		case now.Sub(unsure) >= smallTimeout: // a store hangs
+			found = append(found, outdated...)
+		}
+		u.s.problems.set(c.Name, backupSource, u.addCause(found)...)
+	}
+	u.reportRuns(c, state.Stored, now)
+	u.s.problems.set(c.Name, "due", u.missedRuns(state.Next, now)...)
+	return unsure
+}
+
+// judgeStored returns the problems of the backups. outdated are the problems that only the time since the last
+// listing has made: another replica, or a person, may have taken a backup meanwhile.
+func judgeStored(c Cluster, stored Stored, now time.Time) (found, outdated []problem.Problem) {
+	found = c.Judge(now, stored)
+	if now.Sub(stored.At) < judgeInterval {
+		return found, nil
+	}
+	then := c.Judge(stored.At, stored)
+	found = slices.DeleteFunc(found, func(p problem.Problem) bool {
+		if slices.ContainsFunc(then, func(t problem.Problem) bool { return t.Name == p.Name }) {
+			return false
+		}
+		outdated = append(outdated, p)
+		return true
+	})
+	return found, outdated
+}
+
+// addCause sets the cause of a missed RPO if the cluster is down, so that no backup can be taken.
+func (u *unit) addCause(problems []problem.Problem) []problem.Problem {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i, p := range problems {
+		if u.seen.Down && p.Name == rpo {
+			problems[i].Cause = quorum
+		}
+	}
+	return problems
+}
+
+// missedRuns returns the problem that runs are due but have not begun, or nothing.
+func (u *unit) missedRuns(next map[Kind]time.Time, now time.Time) []problem.Problem {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	var waiting []string
+	for _, kind := range Kinds {
+		if at := next[kind]; !at.IsZero() && now.Sub(at) > lateAfter && u.started[kind].Before(at) {
+			waiting = append(waiting, fmt.Sprintf("%s of %s has been due since %s and has not begun", kind, u.name,
+				at.UTC().Format(time.RFC3339)))
+		}
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	return []problem.Problem{{Name: RunMissed, Severity: problem.Warning, What: strings.Join(waiting, "; "),
+		Advice: "see what other runs are under way: they may hold all places, which serve.runs_at_once counts"}}
+}
+
+// listRegularly lists the stores now, on request, and in intervals. It sends a signal to listed after each listing.
+func (u *unit) listRegularly(ctx context.Context, stop <-chan struct{}, c Cluster, term int, listed chan<- struct{}) {
+	recalled := false
+	for {
+		if !recalled || len(u.doubted()) > 0 { // a person can have acknowledged them
+			recalled = u.recall(ctx, c, term)
+		}
+		next := listInterval
+		if !u.listStores(ctx, stop, c, term) {
+			next = retryInterval
+		}
+		signal(listed)
+		if !u.waitListing(ctx, stop, c, next) {
+			return
+		}
+	}
+}
+
+// waitListing waits until the stores must be listed again: after the duration next, or on request. It waits for at most
+// a minute if the backups have a critical problem, which a person or another replica may solve, or if a person has
+// acknowledged a restore or a suspicious backup. It returns false if stop is closed or ctx ends.
+func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c Cluster, next time.Duration) bool {
+	due := time.After(next)
+	tick := time.NewTicker(retryInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-stop:
+			return false
+		case <-u.listNow:
+			return true
+		case <-due:
+			return true
+		case <-tick.C:
+			if u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
+				return true
+			}
+		}
+	}
+}
+
+// acknowledged reports whether a restore or a suspicious backup that is reported has been acknowledged since the last
+// listing.
+func (u *unit) acknowledged(ctx context.Context, c Cluster) bool {
+	open := u.doubted()
+	if stored := u.current().Stored; stored != nil && c.Unproven != nil {
+		for _, r := range stored.Restores {
+			if r.Acknowledged == nil && c.Unproven(r) {
+				open = append(open, r)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
+	defer cancel()
+	return slices.ContainsFunc(open, func(r catalog.Run) bool { return c.Repository.Acknowledged(ctx, r) })
+}
+
+// listStores lists the stores once, and reports whether all of them answered. It ignores the result if stop was closed
+// meanwhile, because another configuration can have other stores.
+func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, term int) bool {
+	leave, err := u.s.small.Enter(ctx, "listings")
+	if err != nil {
+		return false
+	}
+	defer leave()
+	list, cancel := context.WithTimeout(ctx, smallTimeout)
+	defer cancel()
+	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
+	stored.Backups, stored.Err = c.Repository.Marked(list)
+	c.Repository.FailUnreadable(list, stored.Backups)
+	stored.Holds, stored.HoldsErr = c.Repository.Holds(list)
+	stored.Restores, stored.RestoresErr = c.Repository.Restores(list)
+	runs, err := c.Repository.Recorded(list, u.s.o.Now().Add(-historyHours*time.Hour))
+	if err == nil {
+		stored.History = NewHistory(runs, u.s.o.Now())
+	}
+	for _, r := range runs {
+		if isFailure(r) {
+			stored.failures = append(stored.failures, r)
+		}
+	}
+	stored.readAgents(list, c.Repository, u.current().Stored)
+	if c.Drilled != nil {
+		stored.Drill, stored.DrillErr = c.Drilled(list)
+	}
+	if c.Capture != nil {
+		stored.readChanges(list, c.Repository)
+	}
+	stored.readRanges(list, c.Repository)
+	stored.readTrust(list, c.Repository)
+	select {
+	case <-ctx.Done():
+		return false
+	case <-stop:
+		return false
+	default:
+	}
+	stored.At, stored.Complete = u.s.o.Now(), stored.Err == nil
+	for _, name := range c.Repository.Stores() {
+		stored.StoreErr[name] = nil
+	}
+	for _, e := range repository.StoreErrors(errors.Join(stored.Err, stored.HoldsErr)) {
+		stored.StoreErr[e.Store] = e.Err
+	}
+	u.duringTerm(term, func() {
+		u.update(func(s *State) {
+			if s.Stored != nil {
+				stored.addEarlier(*s.Stored)
+			}
+			s.Stored, s.Held = stored, len(stored.Holds) > 0
+		})
+		u.s.reportStores(c.Name, stored.StoreErr)
+	})
+	return stored.Err == nil && stored.HoldsErr == nil
+}

@@ -1,0 +1,263 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/schedules"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// The classes of the gate. Backups have their own, so that they never wait for other runs.
+const (
+	classBackup = "backup"
+	classOther  = "other"
+)
+
+const (
+	// patience is how many attempts must fail before the failure is reported, if further ones follow.
+	patience = 3
+	// orphanDelay is the longest time that orphans wait for each other.
+	orphanDelay = 10 * time.Minute
+)
+
+func class(k Kind) string {
+	if k == Snapshot {
+		return classBackup
+	}
+	return classOther
+}
+
+// Key returns the key of a kind of runs. Runs with the same key never overlap, and jitter depends on the key.
+func Key(cluster string, kind Kind) string { return cluster + "/" + string(kind) }
+
+// job returns a job of the cluster for the scheduler.
+func (u *unit) job(
+	c Cluster, kind Kind, job Job, orphan bool, term int, triggers map[Kind]chan struct{},
+) schedules.Job {
+	now := u.s.o.Now()
+	var run Run
+	var result Result
+	sj := schedules.Job{
+		Key: Key(c.Name, kind), Class: class(kind), Schedule: job.Schedule, Trigger: triggers[kind], Shared: orphan,
+		Deadline: c.Deadline, Offset: job.Schedule.Offset(Key(c.Name, kind), c.Jitter, now),
+		Run: func(ctx context.Context, a schedules.Attempt) error {
+			if !u.s.beginRun() {
+				return ErrStopping
+			}
+			defer u.s.endRun()
+			run = Run{Cluster: c.Name, Kind: kind, Due: a.Due, Attempt: a.Number, Started: a.Started}
+			u.mu.Lock()
+			u.started[kind] = a.Started
+			u.mu.Unlock()
+			result = u.s.execute(ctx, c, run, job.Work)
+			return result.Err
+		},
+		Retry: func(error) bool { return shouldRetry(kind, result) },
+		Ended: func(a schedules.Attempt, _ error, again bool) {
+			if !run.Started.Equal(a.Started) {
+				return // the attempt was not started
+			}
+			result.Again = again
+			u.ended(run, result, term)
+			// Retention that did nothing because its result would be unusual is followed by copies, too.
+			if !again && (result.Outcome == OK || result.Outcome == Partly || result.Reason == Unusual) {
+				for next, j := range c.Jobs {
+					if j.After == kind && j.Work != nil {
+						signal(triggers[next])
+					}
+				}
+			}
+		},
+		Planned: func(at time.Time) { u.duringTerm(term, func() { u.update(func(s *State) { s.Next[kind] = at }) }) },
+	}
+	if kind == Verify || kind == Drill {
+		sj.Early = func(since time.Time) bool { return u.waitsForBackup(c, since) }
+	}
+	if job.Record != "" {
+		sj.Last = func(ctx context.Context, since time.Time) (time.Time, error) {
+			return u.s.lastRecord(ctx, c, job.Record, since)
+		}
+	}
+	if orphan && u.s.o.Elector != nil && !job.Schedule.IsZero() {
+		next := job.Schedule.Next(now)
+		sj.Stagger = u.s.o.Elector.Stagger(sj.Key, min(orphanDelay, job.Schedule.Next(next).Sub(next)/3))
+	}
+	return sj
+}
+
+// waitsForBackup reports whether a verification or drill that has been due since the given time must wait: there is no
+// backup yet, or one is due and has not been tried since.
+func (u *unit) waitsForBackup(c Cluster, since time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if stored := u.state.Stored; stored == nil || stored.Err == nil && len(stored.Backups) == 0 {
+		return true
+	}
+	next, planned := u.state.Next[Snapshot]
+	return !c.Jobs[Snapshot].Schedule.IsZero() && u.tried.Before(since) && (!planned || !next.After(u.s.o.Now()))
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// lastRecord returns when the newest recorded run of a kind started, or zero if there is no run since the given time.
+func (s *Service) lastRecord(ctx context.Context, c Cluster, kind string, since time.Time) (time.Time, error) {
+	leave, err := s.small.Enter(ctx, "records")
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer leave()
+	ctx, cancel := context.WithTimeout(ctx, smallTimeout) // after an error, the run counts as missing
+	defer cancel()
+	runs, err := c.Repository.Recorded(ctx, since)
+	last, ok := Last(runs, kind)
+	if ok && !last.Started.Before(since) {
+		return last.Started, nil // a store that did not answer can only have an earlier one
+	}
+	return time.Time{}, err
+}
+
+// Last returns the newest run that counts for a schedule. runs must be sorted by time. Cancelled runs and failed
+// backups do not count, so they are repeated. A failed verification counts, because it has found something.
+func Last(runs []catalog.Run, kind string) (last catalog.Run, ok bool) {
+	for _, r := range slices.Backward(runs) {
+		if r.Kind == kind && r.Outcome != "cancelled" && (r.Outcome != "failed" || kind != "backup") {
+			return r, true
+		}
+	}
+	return catalog.Run{}, false
+}
+
+// execute runs one attempt.
+func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Result {
+	id := catalog.NewID(catalog.KindRun)
+	if run.Kind == Drill {
+		id = catalog.NewID(catalog.KindDrill)
+	}
+	log := s.o.Log.With("cluster", run.Cluster, "kind", string(run.Kind), "run", id)
+	log.Info("run starts", "due", run.Due.UTC(), "late", run.Started.Sub(run.Due).Round(time.Millisecond),
+		"attempt", run.Attempt)
+	s.events().RunStarted(run)
+	report, err := work(ctx, log, id)
+	r := Result{Ended: s.o.Now(), Outcome: OK, Err: err, RunID: id, Backup: report.Backup, Time: report.Time,
+		Bytes: report.Bytes, StoredBytes: report.StoredBytes,
+		Keys: report.Keys, Seconds: report.Seconds, Alerts: report.Alerts, News: report.News}
+	switch cause := context.Cause(ctx); {
+	case err == nil:
+	case ctx.Err() == nil || report.Backup != "": // the backup exists, although the context has ended
+		r.Outcome, r.Reason = s.o.Classify(err)
+	case errors.Is(cause, context.DeadlineExceeded):
+		r.Outcome, r.Reason, r.Err = Failed, Deadline, fmt.Errorf("%w: %w", cause, err)
+	default:
+		r.Outcome, r.Reason, r.Err = Stopped, Interrupted, fmt.Errorf("%w: %w", cause, err)
+	}
+	if len(r.Alerts) > 0 && r.Backup != "" {
+		r.doubts = s.recordDoubts(ctx, log, c, r)
+	}
+	took := r.Ended.Sub(run.Started).Round(time.Millisecond)
+	switch r.Outcome {
+	case OK:
+		log.Info("run is done", "took", took, "backup", r.Backup)
+	case Skipped:
+		log.Warn("run is left out", "reason", string(r.Reason), "error", r.Err)
+	default:
+		log.Error("run ended with an error", "outcome", string(r.Outcome), "reason", string(r.Reason), "took", took,
+			"error", r.Err)
+	}
+	return r
+}
+
+// shouldRetry reports whether another attempt can succeed.
+func shouldRetry(kind Kind, r Result) bool {
+	if r.Outcome != Failed {
+		return false
+	}
+	if kind == Drill { // another drill finds the same, unless a store did not answer
+		return r.Reason == StoreFailed
+	}
+	switch r.Reason {
+	case Held, Unusual, Denied, Decryption:
+		return false
+	case Verification:
+		return kind == Snapshot
+	}
+	return true
+}
+
+// ended reports an attempt, and records its problems unless the term has ended in which it began.
+func (u *unit) ended(run Run, r Result, term int) {
+	u.s.events().RunEnded(run, r)
+	if run.Kind == Snapshot {
+		u.mu.Lock()
+		u.tried = r.Ended
+		u.mu.Unlock()
+	}
+	u.rememberFailure(run, r)
+	u.duringTerm(term, func() { u.judge(run, r) })
+	signal(u.listNow)
+}
+
+// Errors of Demand.
+var (
+	ErrNoCluster = errors.New("there is no such cluster")
+	ErrBusy      = errors.New("one is being taken right now")
+)
+
+// Demand begins a backup on this replica, even if another one leads, and returns immediately. The result is in the
+// events, records and alerts.
+func (s *Service) Demand(cluster string) error {
+	_, err := s.demand(cluster)
+	return err
+}
+
+// demand is Demand, and returns a channel that is closed when the backup has ended.
+func (s *Service) demand(cluster string) (<-chan struct{}, error) {
+	u, err := s.unit(cluster)
+	if err != nil {
+		return nil, err
+	}
+	c, _ := u.configuration()
+	job := c.Jobs[Snapshot]
+	if job.Work == nil {
+		return nil, fmt.Errorf("cluster %s: no backups are configured", cluster)
+	}
+	release, ok := s.gate.TryHold(Key(cluster, Snapshot))
+	if !ok {
+		return nil, fmt.Errorf("a backup of %s: %w", cluster, ErrBusy)
+	}
+	if !s.beginRun() {
+		release()
+		return nil, ErrStopping
+	}
+	ended := make(chan struct{})
+	s.group.Go(func() {
+		defer close(ended)
+		defer s.endRun()
+		defer release()
+		s.mu.Lock()
+		ctx, cancel := context.WithCancel(s.parent)
+		s.mu.Unlock()
+		defer cancel()
+		if c.Deadline > 0 {
+			ctx, cancel = context.WithTimeout(ctx, c.Deadline)
+			defer cancel()
+		}
+		due := s.o.Now()
+		leave, err := s.gate.Enter(ctx, classBackup)
+		if err != nil {
+			return
+		}
+		defer leave()
+		run := Run{Cluster: cluster, Kind: Snapshot, Due: due, Attempt: 1, Started: s.o.Now()}
+		u.ended(run, s.execute(ctx, c, run, job.Work), 0)
+	})
+	return ended, nil
+}

@@ -1,0 +1,53 @@
+package daemon
+
+import (
+	"cmp"
+	"strings"
+)
+
+// runbookURL is the page that the rules for Prometheus name, too.
+const runbookURL = "https://github.com/requorum/requorum/blob/main/docs/alerts.md"
+
+// runbookSections are the sections of the runbook by the names of problems.
+var runbookSections = map[string]string{
+	"rpo":               "no-proven-backup-within-the-objective",
+	"capture":           "changes-are-not-stored",
+	"capture_gap":       "changes-are-not-stored",
+	"run_missed":        "a-run-was-missed",
+	"suspicious_backup": "a-backup-shrank-or-is-foreign",
+	"bad_backup":        "a-backup-failed-its-verification",
+	"tampered":          "backups-were-tampered-with",
+	"unverified":        "no-recent-verification",
+	"drill_age":         "no-drill-within-the-objective",
+	"stores":            "a-store-is-unreachable",
+	"held":              "a-restore-is-under-way",
+	"restore_verdict":   "a-restore-did-not-prove-everything",
+	"reload_refused":    "the-configuration-was-refused",
+	"cluster_removed":   "a-cluster-was-removed",
+	"notifications":     "notifications-do-not-arrive",
+	"access":            "members-cannot-be-asked",
+	"no_space":          "nospace",
+	"corrupt":           "corrupt",
+	"diverged":          "members-have-different-data",
+	"went_back":         "the-cluster-went-back",
+	"database_size":     "the-database-is-near-its-quota",
+	"certificate":       "a-certificate-expires",
+	"not_watched":       "a-cluster-is-not-watched",
+}
+
+// runbook returns the URL that explains what to do about a problem of a cluster with this quorum.
+func runbook(name string, q Quorum) string {
+	section := cmp.Or(runbookSections[name], "other-problems")
+	switch {
+	case strings.HasSuffix(name, failedName("")), strings.HasSuffix(name, partlyName("")):
+		section = "a-run-fails"
+	case name != quorum && name != "member_down":
+	case q == QuorumLost:
+		section = "the-quorum-is-lost"
+	case q == QuorumExists:
+		section = "the-quorum-is-at-risk"
+	default:
+		section = "members-cannot-be-asked"
+	}
+	return runbookURL + "#" + section
+}

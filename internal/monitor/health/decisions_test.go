@@ -1,0 +1,256 @@
+package health
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// unreachable are ways in which a member does not answer, and what each proves.
+var unreachable = map[string]struct {
+	proves cluster.Answer
+	err    error
+}{
+	"stopped":   {cluster.AnswerNothingListens, errors.Join(cluster.ErrUnreachable, syscall.ECONNREFUSED)},
+	"alone":     {cluster.AnswerNoLeader, errors.Join(cluster.ErrUnreachable)},
+	"untrusted": {cluster.AnswerUnknown, errors.Join(cluster.ErrUnreachable, cluster.ErrTLS)},
+	"unnamed": {cluster.AnswerUnknown, errors.Join(cluster.ErrUnreachable,
+		&net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "m"}})},
+	"destroyed": {cluster.AnswerUnknown, errors.Join(cluster.ErrUnreachable,
+		&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH})},
+	"hung":   {cluster.AnswerUnknown, errors.Join(cluster.ErrUnreachable)},
+	"locked": {cluster.AnswerQuorum, errors.Join(cluster.ErrAuth)},
+}
+
+// members is an observation of three members, each of which serves or does not answer in one of these ways.
+func members(how ...string) Observation {
+	return three(func(o *Observation) {
+		for i, way := range how {
+			if u, ok := unreachable[way]; ok {
+				m := &o.Members[i]
+				m.Healthy, m.Answered, m.Proves = false, way == "alone", u.proves
+				m.err = &cluster.Error{Op: "status", Endpoint: m.Endpoint, What: way, Advice: "repair " +
+					way, Err: u.err}
+				o.Healthy--
+			}
+		}
+		if !o.Answered() {
+			o.ClusterIDs, o.LeaderID = nil, ""
+		}
+	})
+}
+
+// What the members' answers prove about the quorum. Only members that answer so, or that are surely stopped, prove that
+// it is lost.
+func TestServing(t *testing.T) {
+	const serves = "serves"
+	for _, tc := range []struct {
+		how      []string
+		serving  Serving
+		severity problem.Severity // of the problem with the quorum, or with the access to the cluster
+		what     string
+		advice   string
+	}{
+		{[]string{serves, serves, serves}, ServingYes, "", "", ""},
+		{[]string{serves, serves, "stopped"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
+			"may fail", "start the others"},
+		{[]string{serves, serves, "destroyed"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
+			"may fail", "requorum replace-member dcs MEMBER"},
+		{[]string{serves, serves, "untrusted"}, ServingYes, problem.Unknown, "whether more may fail is unknown",
+			"requorum config check"},
+		{[]string{"locked", "locked", "locked"}, ServingYes, problem.Unknown,
+			"the cluster has a quorum, but no member lets " +
+				"requorum in", "username and password_file"},
+		{[]string{"locked", "untrusted", "stopped"}, ServingYes, problem.Unknown, "the cluster has a quorum", "username"},
+
+		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
+			"systemctl start etcd"},
+		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2",
+			"systemctl start etcd"},
+		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd1, etcd2 " +
+			"and etcd3", "systemctl start etcd"},
+		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
+			"systemctl start etcd"},
+		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, problem.Critical,
+			"quorum lost: start etcd on etcd1 or etcd2",
+			"systemctl start etcd"},
+		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
+			"requorum restore dcs --plan"},
+		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
+			"requorum restore dcs --plan --fenced etcd3"},
+
+		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, problem.Unknown,
+			"unknown whether the cluster serves: etcd1, etcd2 and etcd3 could not be asked", "repair untrusted"},
+		{[]string{"unnamed", "unnamed", "unnamed"}, ServingUnknown, problem.Unknown, "could not be asked", "repair unnamed"},
+		{[]string{"hung", "hung", "stopped"}, ServingUnknown, problem.Unknown, "etcd1 and etcd2 could not be asked",
+			"repair hung"},
+		{[]string{"destroyed", "destroyed", "destroyed"}, ServingUnknown, problem.Unknown,
+			"it is unknown whether the cluster serves", "requorum restore dcs --plan --fenced etcd1 --fenced etcd2 " +
+				"--fenced etcd3"},
+		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, problem.Critical,
+			"etcd1 lost the quorum, and whether " +
+				"the others serve is unknown", "requorum restore dcs --plan --fenced etcd2 --fenced etcd3"},
+		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, problem.Critical, "etcd2 and etcd3 could not be asked",
+			"repair untrusted"},
+	} {
+		o := members(tc.how...)
+		if got := o.Serving(); got != tc.serving {
+			t.Errorf("%v: serving %q, want %q", tc.how, got, tc.serving)
+		}
+		var found Finding
+		for _, p := range Judge("dcs", o, usual) {
+			if p.Name == Quorum || p.Name == Access && p.Subject == "" {
+				found = p
+			}
+		}
+		if found.Severity != tc.severity || !contains(found.What, tc.what) || !contains(found.Advice, tc.advice) {
+			t.Errorf("%v: %s: %s (%s)\nwant %s: %s (%s)", tc.how, found.Severity, found.What, found.Advice, tc.severity,
+				tc.what, tc.advice)
+		}
+		if tc.serving == ServingUnknown && contains(found.What, "quorum lost") {
+			t.Errorf("%v: a cluster that could not be asked is called lost: %s", tc.how, found.What)
+		}
+	}
+
+	// One endpoint of three members reveals nothing about the others.
+	o := members("alone")
+	o.Members, o.Healthy, o.Unasked = o.Members[:1], 0, 2
+	if p := Judge("dcs", o, usual); o.Serving() != ServingUnknown ||
+		!contains(p[len(p)-1].What, "etcd1 lost the quorum, and whether the others serve is unknown: 2 of 3") {
+		t.Errorf("one endpoint of three: %q, %+v", o.Serving(), p)
+	}
+	o = members("alone", "destroyed")
+	o.Members, o.Healthy, o.Voters = o.Members[:2], 0, 2
+	if p := Judge("dcs", o, usual); !contains(p[len(p)-1].What, "quorum lost: too few members are left") ||
+		!contains(p[len(p)-1].Advice, "--fenced etcd2") {
+		t.Errorf("one of two members is destroyed: %+v", p)
+	}
+	o = members("stopped")
+	o.Members, o.Healthy, o.Voters = o.Members[:1], 0, 1
+	if o.Recall(3); o.Serving() != ServingUnknown || o.Unasked != 2 {
+		t.Errorf("the only endpoint of a cluster that had three members is stopped: serving %q, %d not asked",
+			o.Serving(), o.Unasked)
+	}
+}
+
+// Every decision has three results: what is asked is so, is not so, or cannot be told. The last is never taken for one
+// of the others.
+func TestDecisions(t *testing.T) {
+	const day = 24 * time.Hour
+	seconds := func(s float64) *float64 { return &s }
+	silent := func(change func(*Observation)) Observation { // no member's status is known
+		o := members("hung", "hung", "hung")
+		for i := range o.Members {
+			o.Members[i] = Member{Name: o.Members[i].Name, Endpoint: o.Members[i].Endpoint,
+				Proves: cluster.AnswerUnknown, err: o.Members[i].err}
+		}
+		if change != nil {
+			change(&o)
+		}
+		return o
+	}
+	observed := func(o Observation) []Finding { return Judge("dcs", o, usual) }
+	tracked := func(after ...Observation) (problems []Finding) {
+		k := NewTracker("dcs", usual)
+		for _, o := range append([]Observation{three(nil)}, after...) {
+			problems = k.Add(o)
+		}
+		return problems
+	}
+	led := func(by string) Observation { return three(func(o *Observation) { o.LeaderID = by }) }
+	if worst := Worst(observed(silent(nil))); worst != problem.Unknown {
+		t.Errorf("a cluster of which nothing is known is %q", worst)
+	}
+	asked := Objectives{RPO: time.Hour, DrillAge: 100 * day, VerificationAge: 7 * day}
+	stored := func(s Stored) []Finding { return s.Judge("dcs", start, asked) }
+	fresh := catalog.Snapshot{ID: "b1", Time: start.Add(-time.Minute)}
+	old := catalog.Snapshot{ID: "b0", Time: start.Add(-30 * day)}
+	proven := Stored{Snapshots: []catalog.Snapshot{fresh}, LastDrill: start}
+	with := func(change func(*Stored)) []Finding {
+		s := proven
+		change(&s)
+		return stored(s)
+	}
+	away := errors.New("gone")
+	for name, tc := range map[string]struct {
+		problem          string // name
+		yes, no, unknown []Finding
+		severity         problem.Severity // while it is unknown; "" if other problems report that nothing is known
+	}{
+		"does the cluster serve": {Quorum, observed(members("stopped", "stopped", "stopped")), observed(three(nil)),
+			observed(members("untrusted", "untrusted", "untrusted")), problem.Unknown},
+		"may no more fail": {Quorum, observed(members("serves", "serves", "stopped")), observed(three(nil)),
+			observed(members("serves", "serves", "untrusted")), problem.Unknown},
+		"is a member down": {MemberDown, observed(members("serves", "serves", "stopped")), observed(three(nil)),
+			observed(members("serves", "serves", "untrusted")), problem.Unknown},
+		"is requorum let in": {Access, observed(members("locked", "locked", "locked")), observed(three(nil)),
+			observed(silent(nil)), ""},
+		"is a member not asked": {Unasked, observed(three(func(o *Observation) { o.Voters, o.Unasked = 5, 2 })),
+			observed(three(nil)), observed(silent(nil)), ""},
+		"are clusters mixed": {Mixed, observed(three(func(o *Observation) { o.ClusterIDs = []string{"a", "b"} })),
+			observed(three(nil)), observed(silent(nil)), ""},
+		"is there no space": {NoSpace,
+			observed(three(func(o *Observation) { o.Alarms = []Alarm{{"NOSPACE", ""}} })), observed(three(nil)),
+			observed(silent(nil)), ""},
+		"is data corrupt": {Corrupt,
+			observed(three(func(o *Observation) { o.Alarms = []Alarm{{"CORRUPT", ""}} })), observed(three(nil)),
+			observed(silent(nil)), ""},
+		"is the database full": {Database, observed(three(func(o *Observation) { o.Members[0].DBBytes = 8 << 30 })),
+			observed(three(nil)),
+			observed(three(func(o *Observation) { o.Members[0].DBBytes, o.Members[0].QuotaBytes = 8<<30, 0 })), ""},
+		"is it fragmented": {Fragmentation, observed(three(func(o *Observation) { o.Members[0].InUseBytes = 1 })),
+			observed(three(nil)), observed(silent(nil)), ""},
+		"does a member lag": {Lag, observed(three(func(o *Observation) { o.Members[0].Lag = 9000 })),
+			observed(three(nil)), observed(silent(nil)), ""},
+		"is a clock wrong": {Clock,
+			observed(three(func(o *Observation) { o.Members[0].SkewSeconds = seconds(9) })),
+			observed(three(func(o *Observation) { o.Members[0].SkewSeconds = seconds(0) })), observed(three(nil)), ""},
+		"ends a certificate": {Certificate, observed(three(func(o *Observation) { o.ClientCertificate = start })),
+			observed(three(func(o *Observation) { o.ClientCertificate = start.Add(90 * day) })),
+			observed(three(nil)), ""},
+		"does the leader change": {Leaders, tracked(led("a"), led("b"), led("c")), tracked(three(nil)),
+			tracked(silent(nil), silent(nil), silent(nil)), ""},
+		"was it rebuilt": {Rebuilt, tracked(three(func(o *Observation) { o.ClusterIDs = []string{"b"} })),
+			tracked(three(nil)), tracked(silent(nil), three(nil)), ""},
+		"is a backup missing": {RPO, with(func(s *Stored) { s.Snapshots = nil }), stored(proven),
+			with(func(s *Stored) { s.Snapshots, s.SnapshotsErr = nil, away }), ""},
+		"is the backup too old": {RPO, with(func(s *Stored) { s.Snapshots = []catalog.Snapshot{old} }), stored(proven),
+			with(func(s *Stored) {
+				s.Snapshots, s.SnapshotsErr = []catalog.Snapshot{old}, away
+			}), problem.Unknown},
+		"is none verified": {Unverified, with(func(s *Stored) { s.Snapshots = []catalog.Snapshot{old, fresh} }),
+			stored(proven),
+			with(func(s *Stored) { s.Snapshots, s.SnapshotsErr = []catalog.Snapshot{old, fresh}, away }), ""},
+		"is none rehearsed": {DrillAge, with(func(s *Stored) { s.LastDrill = time.Time{} }), stored(proven),
+			with(func(s *Stored) { s.LastDrill, s.LastDrillErr = time.Time{}, away }), problem.Unknown},
+		"is a restore under way": {Held, with(func(s *Stored) { s.Holds = []catalog.Hold{{Run: "r1"}} }),
+			stored(proven), with(func(s *Stored) { s.HoldsErr = away }), ""},
+		"is a restore unconfirmed": {Unproven, with(func(s *Stored) { s.Verdicts = []Verdict{{Run: "r1"}} }),
+			stored(proven), with(func(s *Stored) { s.VerdictsErr = away }), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			find := func(problems []Finding) problem.Severity {
+				if i := slices.IndexFunc(problems, func(p Finding) bool { return p.Name == tc.problem }); i >= 0 {
+					return problems[i].Severity
+				}
+				return ""
+			}
+			if s := find(tc.yes); s == "" {
+				t.Errorf("yes: no problem %s among %s", tc.problem, said(tc.yes))
+			}
+			if s := find(tc.no); s != "" {
+				t.Errorf("no: a problem of severity %s", s)
+			}
+			if s := find(tc.unknown); s != tc.severity {
+				t.Errorf("unknown: severity %q, want %q", s, tc.severity)
+			}
+		})
+	}
+}

@@ -1,0 +1,160 @@
+// Package health finds the problems of a cluster and of its backups, for requorum check and for serve.
+//
+// [Observe] asks every member once and returns facts. [Judge] compares them with thresholds and returns problems. A
+// [Tracker] does the same for a series of observations: it also finds what only time shows, such as a leader that often
+// changes, and it raises and drops a problem only if several observations agree. [Stored] judges the backups. Only
+// Observe uses a connection, and nothing here uses a clock.
+//
+// A value that could not be measured is unknown. It causes no problem, and does not count as zero.
+package health
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/problem"
+)
+
+// The names of problems. They are labels of metrics.
+const (
+	Quorum        = "quorum"          // too few more members can fail, or the quorum is lost
+	Access        = "access"          // the cluster rejects requorum, so it cannot be judged
+	MemberDown    = "member_down"     // one endpoint does not serve
+	Unasked       = "unasked"         // voting members without an endpoint
+	Mixed         = "mixed_clusters"  // endpoints of several clusters
+	NoSpace       = "no_space"        // a NOSPACE alarm
+	Corrupt       = "corrupt"         // a CORRUPT alarm
+	Diverged      = "diverged"        // members with the same raft entries have other data
+	WentBack      = "went_back"       // the cluster lacks what its latest backup has
+	Capture       = "capture"         // changes are not stored
+	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
+	Files         = "files"           // the newest backup lacks configured files
+	Database      = "database_size"   // against the quota
+	Fragmentation = "fragmentation"   // of the database file
+	Lag           = "lag"             // entries that a member has not applied
+	Clock         = "clock_skew"      // of a member, against this machine
+	Certificate   = "certificate"     // of a member or our own, near its end
+	Leaders       = "leader_changes"  // too many within an hour
+	Rebuilt       = "rebuilt"         // another cluster or an older state answers than before
+	RPO           = "rpo"             // no proven backup within the objective, or none at all
+	BadBackup     = "bad_backup"      // a backup failed its verification, or in its latest drill
+	Tampered      = "tampered"        // others have hidden, replaced, planted or removed backups
+	Unverified    = "unverified"      // no backup was verified for too long
+	DrillAge      = "drill_age"       // no drill within the objective
+	Stores        = "stores"          // backups could not be listed everywhere
+	Held          = "held"            // a restore is under way
+	Unproven      = "restore_verdict" // a restore did not prove everything, and no one has acknowledged that
+	Agents        = "agents"          // programs with leased keys are missing, or have no leader
+)
+
+// Names are the names of all problems.
+var Names = []string{
+	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
+	Leaders, Rebuilt, Diverged, WentBack, Tampered,
+	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
+}
+
+// A Finding is a problem with what it is about. Its Name is one of Names.
+type Finding struct {
+	problem.Problem
+	Subject string // the endpoint or backup that it is about, or ""
+
+	// Verbatim reports that the commands in Advice name their configuration, so that they work as they are.
+	Verbatim bool
+
+	degree  int      // of two with the same severity, the higher one is worse
+	members []string // that What names
+	serving bool     // the problem is that members do not serve, and the cluster serves without them
+}
+
+// NewFinding returns a finding without a subject.
+func NewFinding(severity problem.Severity, name, what, advice string) Finding {
+	return Finding{Problem: problem.Problem{Severity: severity, Name: name, What: what, Advice: advice}}
+}
+
+// About returns the finding with a subject.
+func (f Finding) About(subject string) Finding {
+	f.Subject = subject
+	return f
+}
+
+// Worst returns the highest severity, or "" without problems.
+func Worst(problems []Finding) problem.Severity {
+	var worst problem.Severity
+	for _, p := range problems {
+		if p.Severity.Rank() > worst.Rank() {
+			worst = p.Severity
+		}
+	}
+	return worst
+}
+
+// ByName combines all problems with the same name into one, with the worst severity and the texts of all. The combined
+// problem has no subject.
+func ByName(problems []Finding) []Finding {
+	var out []Finding
+	at := map[string]int{}
+	for _, p := range problems {
+		i, seen := at[p.Name]
+		if !seen {
+			at[p.Name] = len(out)
+			out = append(out, p)
+			continue
+		}
+		o := &out[i]
+		o.Subject = ""
+		o.What += "; " + p.What
+		switch {
+		case o.Advice == "":
+			o.Advice = p.Advice
+		case p.Advice != "" && !strings.Contains(o.Advice, p.Advice):
+			o.Advice += "; " + p.Advice
+		}
+		if p.Severity.Rank() > o.Severity.Rank() {
+			o.Severity = p.Severity
+		}
+	}
+	return out
+}
+
+// Failure returns the problem for an error, with the advice in the error.
+func Failure(severity problem.Severity, name, what string, err error) Finding {
+	p := NewFinding(severity, name, fmt.Sprintf("%s: %v", what, err), "")
+	if e, ok := errors.AsType[*cluster.Error](err); ok {
+		if !strings.HasSuffix(what, e.Endpoint) { // a member of unknown name is named after it
+			what += ": " + e.Endpoint
+		}
+		p.What, p.Advice = what+": "+e.What, e.Advice
+	}
+	return p
+}
+
+// Thresholds are the values from which on a finding is a problem. A zero threshold is not applied.
+type Thresholds struct {
+	Margin int // so many more members should be able to fail; clusters of three and more
+
+	DatabaseWarning, DatabaseCritical float64 // share of the quota
+	Quota                             int64   // bytes, for servers before 3.6, which do not report it; 0: unknown
+	Fragmentation                     float64 // share of the file that is not in use, of files beyond fragmentedFrom
+
+	Lag       int           // raft entries
+	ClockSkew time.Duration // against this machine
+
+	CertificateWarning, CertificateCritical time.Duration // before the end
+
+	LeaderChanges int // within an hour
+
+	// Reboot is how long members of a cluster that serves can be unreachable before a Tracker raises a problem; 0: as
+	// long as for other problems.
+	Reboot time.Duration
+
+	// Streak is how many successive observations must agree before a Tracker raises a problem, reduces its severity, or
+	// drops it; 0 is 1.
+	Streak int
+}
+
+// fragmentedFrom is the size in bytes from which on fragmentation is judged.
+const fragmentedFrom = 256 << 20

@@ -1,0 +1,173 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/problem"
+)
+
+// slack is the share of its threshold below which a value must fall to end a problem.
+const slack = 0.9
+
+// Judge returns the problems that a single observation shows. name is the cluster's, for the commands in the advice.
+func Judge(name string, o Observation, t Thresholds) []Finding {
+	return judge(name, o, t, func(string, string) problem.Severity { return "" })
+}
+
+// judge returns the problems of an observation. raised returns the severity that a problem already has, so that a value
+// near its threshold does not raise and end it again and again.
+func judge(name string, o Observation, t Thresholds, raised func(name, subject string) problem.Severity) []Finding {
+	j := &judgement{name: name, Observation: o, t: t, raised: raised}
+	j.members()
+	j.quorum()
+	j.alarms()
+	j.difference()
+	j.database()
+	for _, m := range o.Members {
+		j.member(m)
+	}
+	j.certificate("the client certificate", "", o.ClientCertificate)
+	return j.problems
+}
+
+type judgement struct {
+	Observation
+	name     string
+	t        Thresholds
+	raised   func(name, subject string) problem.Severity
+	problems []Finding
+}
+
+func (j *judgement) add(severity problem.Severity, name, subject, what, advice string) {
+	j.problems = append(j.problems, NewFinding(severity, name, what, advice).About(subject))
+}
+
+// above reports whether a value has reached its threshold. If the problem already has this severity, the threshold is
+// lower by slack.
+func (j *judgement) above(value, limit float64, severity problem.Severity, name, subject string) bool {
+	if limit <= 0 {
+		return false
+	}
+	if j.raised(name, subject).Rank() >= severity.Rank() {
+		limit *= slack
+	}
+	return value >= limit
+}
+
+func (j *judgement) members() {
+	for _, m := range j.Members {
+		if m.err != nil {
+			p := m.problem()
+			p.serving = p.Name == MemberDown && j.Serving() == ServingYes
+			j.problems = append(j.problems, p)
+		}
+	}
+	if len(j.ClusterIDs) > 1 {
+		j.add(problem.Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
+			strings.Join(j.ClusterIDs, ", ")),
+			"correct endpoints in the configuration; if a member was started as a cluster of its own, stop it, and "+
+				"check again")
+	}
+	if j.proxied {
+		j.add(problem.Unknown, Unasked, "", "the endpoint is a gRPC proxy, so it is unknown whether all members run",
+			"name the client URL of every member in endpoints")
+	} else if j.Unasked > 0 && j.Answered() {
+		j.add(problem.Warning, Unasked, "", fmt.Sprintf("%d of %d voting members are not among the endpoints, so it is "+
+			"unknown whether they run", j.Unasked, j.Voters),
+			"add the client URL of every member to endpoints")
+	}
+}
+
+func (j *judgement) alarms() {
+	for _, a := range j.Alarms {
+		what := "alarm " + a.Type + " is raised"
+		if a.Member != "" {
+			what += " by " + a.Member
+		}
+		switch a.Type {
+		case cluster.AlarmNoSpace:
+			j.add(problem.Critical, NoSpace, a.Member, what+": the cluster takes no writes",
+				"compact and defragment, then: etcdctl alarm disarm")
+		case cluster.AlarmCorrupt:
+			j.add(problem.Critical, Corrupt, a.Member, what+": members hold different data",
+				"see docs/alerts.md before anything is disarmed")
+		}
+	}
+}
+
+// database judges the fullest member, since the first that is full stops the cluster, and the most fragmented one.
+func (j *judgement) database() {
+	var fullest, loosest Member
+	var full, loose float64
+	for _, m := range j.Members {
+		quota := m.QuotaBytes
+		if quota == 0 {
+			quota = j.t.Quota
+		}
+		if share := float64(m.DBBytes) / float64(max(quota, 1)); quota > 0 && m.Answered && share > full {
+			full, fullest = share, m
+		}
+		if m.Answered && m.DBBytes >= fragmentedFrom {
+			if share := 1 - float64(m.InUseBytes)/float64(m.DBBytes); share > loose {
+				loose, loosest = share, m
+			}
+		}
+	}
+	what := fmt.Sprintf("the database of %s has reached %.0f %% of its quota", fullest.Name, 100*full)
+	const advice = "compact and defragment, find out what grows, or raise --quota-backend-bytes; at 100 % " +
+		"the cluster takes no writes"
+	switch {
+	case j.above(full, j.t.DatabaseCritical, problem.Critical, Database, ""):
+		j.add(problem.Critical, Database, "", what, advice)
+	case j.above(full, j.t.DatabaseWarning, problem.Warning, Database, ""):
+		j.add(problem.Warning, Database, "", what, advice)
+	}
+	if j.above(loose, j.t.Fragmentation, problem.Warning, Fragmentation, "") {
+		j.add(problem.Warning, Fragmentation, "", fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose,
+			loosest.Name),
+			"defragment one member after the other, the leader last: etcdctl defrag --endpoints URL")
+	}
+}
+
+func (j *judgement) member(m Member) {
+	if m.Answered && !m.Learner && j.above(float64(m.Lag), float64(j.t.Lag), problem.Warning, Lag, m.Endpoint) {
+		j.add(problem.Warning, Lag, m.Endpoint, fmt.Sprintf("member %s is %d raft entries behind", m.Name, m.Lag),
+			"look at its disk and its network")
+	}
+	if m.SkewSeconds != nil {
+		seconds, word := *m.SkewSeconds, "ahead of"
+		if seconds < 0 {
+			seconds, word = -seconds, "behind"
+		}
+		if j.above(seconds, j.t.ClockSkew.Seconds(), problem.Warning, Clock, m.Endpoint) {
+			j.add(problem.Warning, Clock, m.Endpoint, fmt.Sprintf("the clock of %s is at least %.1f s %s this machine's",
+				m.Name, seconds, word), "check time synchronization on both")
+		}
+	}
+	j.certificate("the certificate of "+m.Name, m.Endpoint, m.Certificate)
+}
+
+func (j *judgement) certificate(whose, subject string, ends time.Time) {
+	if ends.IsZero() {
+		return
+	}
+	left := ends.Sub(j.Time)
+	severity := problem.Severity("")
+	switch {
+	case j.t.CertificateCritical > 0 && left <= j.t.CertificateCritical:
+		severity = problem.Critical
+	case j.t.CertificateWarning > 0 && left <= j.t.CertificateWarning:
+		severity = problem.Warning
+	default:
+		return
+	}
+	word := "expires"
+	if left <= 0 {
+		word = "expired"
+	}
+	j.add(severity, Certificate, subject, fmt.Sprintf("%s %s on %s", whose, word,
+		ends.UTC().Format(time.RFC3339)), "renew it")
+}

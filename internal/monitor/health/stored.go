@@ -1,0 +1,240 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Stored is what the stores contain about a cluster.
+type Stored struct {
+	Snapshots    []catalog.Snapshot // including those marked for deletion, the oldest first
+	SnapshotsErr error              // why some can be missing
+	Complete     bool               // no backup is missing, because an earlier listing had no error
+	Tampered     []problem.Problem  // without names
+	Holds        []catalog.Hold
+	HoldsErr     error
+	Verdicts     []Verdict // of restores that did not prove everything, unless a person acknowledged them
+	VerdictsErr  error     // why some can be missing
+	LastDrill    time.Time // or zero
+	LastDrillErr error     // why it is unknown
+	Changes      Changes   // zero without capture
+	MissingFiles []string  // of the newest backup
+}
+
+// Changes is what is known of the captured changes.
+type Changes struct {
+	Stored time.Time // the last moment at which everything was known to be stored
+	Began  time.Time // when the oldest stream began, or zero
+	Ranges catalog.Ranges
+}
+
+// A Verdict is what a restore or a rollback did not prove.
+type Verdict struct {
+	Run   string
+	Kind  string // of the run
+	Ended time.Time
+	What  string
+}
+
+// Objectives are the objectives of the cluster's owner. If a value is zero, there is no such objective.
+type Objectives struct {
+	RPO             time.Duration
+	DrillAge        time.Duration
+	VerificationAge time.Duration // the longest time without any verification, once there are backups that old
+}
+
+// Newest returns the newest backup that did not fail its verification. It ignores imports, because their data can be of
+// any age.
+func (s Stored) Newest() (newest catalog.Snapshot, ok bool) {
+	for _, snap := range s.Snapshots {
+		if !snap.Failed() && !snap.Imported && !snap.Time.Before(newest.Time) { // the list orders those of one second
+			newest, ok = snap, true
+		}
+	}
+	return newest, ok
+}
+
+// LastVerified returns when any backup was last verified with success, or zero.
+func (s Stored) LastVerified() time.Time {
+	var last time.Time
+	for _, snap := range s.Snapshots {
+		if snap.VerifiedAt.After(last) {
+			last = snap.VerifiedAt
+		}
+	}
+	return last
+}
+
+// Judge returns the problems of the cluster's backups. Their texts do not change with time alone, because they contain
+// dates instead of ages. name is the cluster's, for the commands in the advice.
+func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
+	j := &storedJudgement{Stored: s, name: name, now: now, objectives: o}
+	if s.SnapshotsErr != nil {
+		severity := problem.Warning
+		if len(s.Snapshots) == 0 {
+			severity = problem.Unknown
+		}
+		j.fail(severity, Stores, "backups", s.SnapshotsErr)
+	}
+	for _, p := range s.Tampered {
+		j.add(p.Severity, Tampered, "", p.What, p.Advice)
+	}
+	j.badBackups()
+	j.age()
+	j.gaps()
+	if len(s.MissingFiles) > 0 {
+		j.add(problem.Warning, Files, "", "the newest backup lacks "+safetext.Line(strings.Join(s.MissingFiles, ", ")),
+			"to see why: requorum show "+name+" latest")
+	}
+	j.verification()
+	j.drills()
+	j.restores()
+	return j.problems
+}
+
+type storedJudgement struct {
+	Stored
+	name       string
+	now        time.Time
+	objectives Objectives
+	problems   []Finding
+}
+
+func (j *storedJudgement) add(severity problem.Severity, kind, subject, what, advice string) {
+	j.problems = append(j.problems, NewFinding(severity, kind, what, advice).About(subject))
+}
+
+// fail adds the problem that something could not be read.
+func (j *storedJudgement) fail(severity problem.Severity, kind, what string, err error) {
+	j.problems = append(j.problems, Failure(severity, kind, what, err))
+}
+
+// known reports whether Snapshots has all backups.
+func (j *storedJudgement) known() bool { return j.SnapshotsErr == nil || j.Complete }
+
+// badBackups finds backups that failed their last verification, in any store, or their last drill.
+func (j *storedJudgement) badBackups() {
+	for _, snap := range j.Snapshots {
+		if snap.Failed() {
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
+				"requorum verify "+j.name+" "+snap.ID)
+		} else if len(snap.Damaged) > 0 {
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("the copy of backup %s in store %s is damaged", snap.ID,
+				strings.Join(snap.Damaged, " and ")), "requorum verify "+j.name+" "+snap.ID)
+		} else if d := snap.Drilled; d.Failed {
+			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
+				fmt.Sprintf("to see why: requorum show %s %s; to try again: requorum drill %s --at %s", j.name, snap.ID,
+					j.name, snap.ID))
+		}
+	}
+}
+
+// age compares the age of the newest good backup with the objective.
+func (j *storedJudgement) age() {
+	newest, ok := j.Newest()
+	switch {
+	case !ok && j.known():
+		what := "there is no backup"
+		if slices.ContainsFunc(j.Snapshots, func(s catalog.Snapshot) bool { return s.Imported }) {
+			what += " but imported ones"
+		}
+		j.add(problem.Critical, RPO, "", what, "requorum backup "+j.name)
+	case ok && newest.Time.Sub(j.now) > 5*time.Minute:
+		j.add(problem.Warning, RPO, "", fmt.Sprintf("the age of the backups is unknown, because %s shows %s, which is in "+
+			"the future", newest.ID, moment(newest.Time)), "correct the clock of this machine, or of the one that took it")
+	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO &&
+		j.now.Sub(j.Changes.Stored) > j.objectives.RPO:
+		severity, which := problem.Critical, "the newest backup"
+		if !j.known() { // a store that did not answer may have a newer one
+			severity, which = problem.Unknown, "the newest backup that could be listed,"
+		}
+		if j.Changes.Stored.After(newest.Time) {
+			newest.ID, newest.Time = newest.ID+" with its captured changes", j.Changes.Stored
+		}
+		j.add(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
+			newest.ID, moment(newest.Time), short(j.objectives.RPO)), "requorum backup "+j.name)
+	}
+}
+
+// gapTime is how long a gap is a problem. Nothing can close it.
+const gapTime = time.Hour
+
+// gaps finds the last revisions that cannot be restored, although capture had begun before them.
+func (j *storedJudgement) gaps() {
+	began := j.Changes.Began
+	for _, r := range slices.Backward(j.Changes.Ranges) {
+		if r.State == catalog.RangeGap && !began.IsZero() && !r.From.Before(began) && j.now.Sub(r.Until) < gapTime {
+			j.add(problem.Warning, CaptureGap, "", fmt.Sprintf("the captured changes have a gap: revisions %d to %d, "+
+				"after %s, cannot be restored", r.First, r.Last, moment(r.From)), "requorum list "+j.name+" --ranges")
+			return
+		}
+	}
+}
+
+// verification finds out whether any backup was verified recently, once there are backups that are old enough.
+func (j *storedJudgement) verification() {
+	limit, last := j.objectives.VerificationAge, j.LastVerified()
+	if _, ok := j.Newest(); !ok || !j.known() || limit <= 0 || j.now.Sub(j.Snapshots[0].Time) <= limit ||
+		j.now.Sub(last) <= limit {
+		return
+	}
+	what := "no backup was ever verified"
+	if !last.IsZero() {
+		what = "no backup was verified since " + moment(last)
+	}
+	j.add(problem.Warning, Unverified, "", what, "requorum verify "+j.name+", or schedules.verify in the configuration")
+}
+
+// drills compares the age of the last drill with the objective.
+func (j *storedJudgement) drills() {
+	limit := j.objectives.DrillAge
+	switch {
+	case limit <= 0:
+	case j.LastDrillErr != nil && j.SnapshotsErr == nil:
+		j.fail(problem.Unknown, DrillAge, "whether a restore was rehearsed is unknown", j.LastDrillErr)
+	case j.LastDrillErr == nil && j.now.Sub(j.LastDrill) > limit:
+		what := "no restore was ever rehearsed"
+		if !j.LastDrill.IsZero() {
+			what = "no restore was rehearsed since " + moment(j.LastDrill)
+		}
+		j.add(problem.Warning, DrillAge, "", what+", the objective is "+short(limit), "requorum drill "+j.name)
+	}
+}
+
+// restores finds restores that run, and restores that did not prove everything.
+func (j *storedJudgement) restores() {
+	if j.HoldsErr != nil && len(j.Snapshots) > 0 {
+		j.fail(problem.Unknown, Stores, "holds", j.HoldsErr)
+	}
+	if j.VerdictsErr != nil && j.SnapshotsErr == nil {
+		j.fail(problem.Unknown, Stores, "verdicts of restores", j.VerdictsErr)
+	}
+	for _, v := range j.Verdicts {
+		j.add(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
+			moment(v.Ended), v.What),
+			fmt.Sprintf("once you know what is missing: requorum runs acknowledge %s %s", j.name, v.Run))
+	}
+	for _, h := range j.Holds {
+		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
+			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
+			"if it is dead: "+h.GoOn())
+		j.problems[len(j.problems)-1].Verbatim = h.Command != ""
+	}
+}
+
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+// short returns a duration in the form of the configuration, such as 1h30m or 100d.
+func short(d time.Duration) string {
+	text := catalog.Age(d)
+	if same, err := catalog.ParseDuration(text); err != nil || same != d {
+		return d.String()
+	}
+	return text
+}

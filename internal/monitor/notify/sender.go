@@ -1,0 +1,221 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/problem"
+)
+
+// A sender sends its target the changes since the last message.
+type sender struct {
+	n *Notifier
+	Target
+	known   map[key]sentProblem
+	changed chan struct{} // signals that there may be something to send
+	news    []News        // to send; protected by the notifier's mutex
+	unsent  Message       // the last one if it was not accepted, otherwise zero
+}
+
+// sentProblem is a problem as it was last sent to a target.
+type sentProblem struct {
+	Alert
+	at    time.Time
+	times int
+}
+
+func (t *sender) run(ctx context.Context) {
+	pause := shortPause
+	repeat := time.NewTimer(t.nextRepeat())
+	defer repeat.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			t.sendRemaining(ctx)
+			return
+		case <-t.changed:
+		case <-repeat.C:
+		}
+		if t.next().empty() {
+			repeat.Reset(t.nextRepeat())
+			continue
+		}
+		wait, _ := t.n.patience()
+		if clock.Sleep(ctx, wait) != nil { // for more problems
+			t.sendRemaining(ctx)
+			return
+		}
+		m := t.next()
+		switch {
+		case m.empty():
+		case t.n.deliver(ctx, t.Name, t.Receiver, m, t.between(ctx, m)):
+			t.markSent(m)
+			t.unsent, pause = Message{}, shortPause
+			signal(t.changed) // which pauses may have taken
+		default:
+			t.unsent = m
+			if !t.pause(ctx, pause, m) {
+				t.sendRemaining(ctx)
+				return
+			}
+			pause = min(2*pause, longPause)
+			repeat.Reset(0) // with the current state
+			continue
+		}
+		repeat.Reset(t.nextRepeat())
+	}
+}
+
+// between returns the pause between two attempts to send m. An attempt is not repeated if m lacks something urgent.
+func (t *sender) between(ctx context.Context, m Message) func(time.Duration) bool {
+	return func(d time.Duration) bool { return t.pause(ctx, d, m) && !t.urgent(m) }
+}
+
+// pause waits for d, or until an urgent problem begins that is not in m. It returns false if ctx has ended.
+func (t *sender) pause(ctx context.Context, d time.Duration, m Message) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	for !t.urgent(m) {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-timer.C:
+			return true
+		case <-t.changed:
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// urgent reports whether there is a new critical problem that is not in m.
+func (t *sender) urgent(m Message) bool {
+	return slices.ContainsFunc(t.difference(time.Now()).Problems, func(p Entry) bool {
+		return p.Severity == problem.Critical && !p.Reminder && !slices.ContainsFunc(m.Problems, func(tried Entry) bool {
+			return tried.Cluster == p.Cluster && tried.Name == p.Name && tried.Severity == p.Severity &&
+				(tried.What == p.What || p.Happens)
+		})
+	})
+}
+
+// next returns the message to send now. A receiver that failed gets one as soon as it accepts messages again, also if
+// all problems have ended.
+func (t *sender) next() Message {
+	m := t.difference(time.Now())
+	t.n.mu.Lock()
+	failure, failing := t.n.failures[t.Receiver]
+	t.n.mu.Unlock()
+	if failing && m.empty() {
+		m.News = []News{{Name: "notifications", Time: m.Time, What: "this receiver accepts messages again; it " +
+			"accepted none since " +
+			failure.Since.UTC().Format("2006-01-02 15:04 MST") + ", and has missed no problem that still exists"}}
+		m.describe()
+	}
+	if m.repeats(t.unsent) {
+		m.ID = t.unsent.ID
+	}
+	return m
+}
+
+// sendRemaining tries once to send the last changes, because the service ends.
+func (t *sender) sendRemaining(ctx context.Context) {
+	m := t.difference(time.Now())
+	if m.repeats(t.unsent) {
+		m.ID = t.unsent.ID
+	}
+	if m.empty() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalWait)
+	defer cancel()
+	err := t.Receiver.Send(ctx, m)
+	t.n.recordResult(t.Name, t.Receiver, err)
+	if err != nil {
+		t.n.log.Error("a notification was not taken", "receiver", t.Name, "attempts", 1, "error", err)
+	}
+}
+
+// difference returns a message with all changes since the last one, and with reminders.
+func (t *sender) difference(now time.Time) Message {
+	t.n.mu.Lock()
+	defer t.n.mu.Unlock()
+	m := Message{ID: rand.Text(), Time: now.UTC(), Host: t.n.host,
+		Problems: []Entry{}, Recovered: []Entry{}, News: append([]News{}, t.news...)}
+	_, failing := t.n.failures[t.Receiver]
+	explained := map[key][]Entry{} // by their cause
+	for k, s := range t.n.open {
+		if s.times == forgotten {
+			delete(t.known, k)
+			continue
+		}
+		if !t.wants(s.Alert) || failing && s.Receivers {
+			continue
+		}
+		cause := key{s.Cluster, s.Cause}
+		if c := t.n.open[cause]; c != nil && c.times != forgotten && t.wants(c.Alert) {
+			explained[cause] = append(explained[cause], Entry{Alert: s.Alert, Times: s.times})
+			continue
+		}
+		m.Standing++
+		known, ok := t.known[k]
+		again := ok && t.n.repeat > 0 && now.Sub(known.at) >= t.n.repeat
+		if !ok || again || s.Severity.Rank() > known.Severity.Rank() || s.What != known.What && !s.Happens {
+			m.Problems = append(m.Problems, Entry{Alert: s.Alert, Times: s.times, Reminder: again})
+		}
+	}
+	for _, p := range m.Problems {
+		effects := explained[key{p.Cluster, p.Name}]
+		m.Problems = append(m.Problems, effects...)
+		m.Standing += len(effects)
+	}
+	for k, known := range t.known {
+		if s := t.n.open[k]; s == nil || !t.wants(s.Alert) {
+			seconds := now.Sub(known.Since).Seconds()
+			m.Recovered = append(m.Recovered, Entry{Alert: known.Alert, Times: known.times, Seconds: seconds})
+		}
+	}
+	order := func(a, b Entry) int {
+		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), boolRank(b.Urgent)-boolRank(a.Urgent),
+			cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name))
+	}
+	slices.SortFunc(m.Problems, order)
+	slices.SortFunc(m.Recovered, order)
+	m.describe()
+	return m
+}
+
+func boolRank(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// markSent records that the target has accepted m.
+func (t *sender) markSent(m Message) {
+	for _, p := range m.Problems {
+		t.known[key{p.Cluster, p.Name}] = sentProblem{p.Alert, m.Time, p.Times}
+	}
+	for _, p := range m.Recovered {
+		delete(t.known, key{p.Cluster, p.Name})
+	}
+	t.n.mu.Lock()
+	defer t.n.mu.Unlock()
+	t.news = slices.DeleteFunc(t.news, func(n News) bool { return slices.Contains(m.News, n) })
+}
+
+// nextRepeat returns the time until the next reminder.
+func (t *sender) nextRepeat() time.Duration {
+	next := 365 * 24 * time.Hour // the timer must be set to something
+	_, repeat := t.n.patience()
+	if repeat <= 0 {
+		return next
+	}
+	for _, known := range t.known {
+		next = min(next, time.Until(known.at.Add(repeat)))
+	}
+	return max(next, time.Second) // a reminder that cannot be sent must not keep the processor busy
+}

@@ -1,0 +1,196 @@
+// Package restorefiles moves the files of a backup from and to the hosts of the members.
+package restorefiles
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A Request is what restore-files is asked to do.
+type Request struct {
+	Members []restore.Placed
+	Paths   []string // of the configuration; the backup decides about no path
+	Backup  string
+	Stored  files.Set
+	// Kubeadm returns kubeadm's configuration, or nil. It is called for each machine that needs it.
+	Kubeadm func() (*kubeadm.Config, error)
+	OtherCA bool
+	Command string // repeats the request
+}
+
+// A Plan is the files to write. Its JSON form is the output of restore-files.
+type Plan struct {
+	Backup      string   `json:"backup"`
+	Files       []Change `json:"files"`
+	Unlisted    []string `json:"unlisted,omitempty"`     // only in the backup
+	Missing     []string `json:"missing,omitempty"`      // only in the configuration
+	NewMachines []string `json:"new_machines,omitempty"` // members that wait for kubeadm init
+	LostKeys    []string `json:"lost_keys,omitempty"`    // encryption keys that only the copies will have
+	Written     int      `json:"written"`
+
+	run string
+}
+
+// A Change is a file that a host lacks, or has with other contents.
+type Change struct {
+	Member string `json:"member"`
+	Path   string `json:"path"`
+	Copy   string `json:"copy,omitempty"` // where the replaced file is kept
+
+	host restore.Placed
+	data []byte
+}
+
+// Plan compares the stored files with those of all hosts. It changes nothing.
+func (r Request) Plan(ctx context.Context) (*Plan, error) {
+	p := &Plan{Backup: r.Backup, Files: []Change{}, run: catalog.NewID(catalog.KindRun)}
+	listed := files.Set{}
+	for _, path := range slices.Sorted(maps.Keys(r.Stored)) {
+		if slices.Contains(r.Paths, path) {
+			listed[path] = r.Stored[path]
+		} else {
+			p.Unlisted = append(p.Unlisted, path)
+		}
+	}
+	if len(listed) == 0 {
+		return nil, fmt.Errorf("%w: backup %s has none of the configured files; --at chooses another one",
+			catalog.ErrNothingToRestore, r.Backup)
+	}
+	p.Missing = slices.DeleteFunc(slices.Clone(r.Paths), func(path string) bool { _, ok := listed[path]; return ok })
+	var otherCA []string
+	for _, m := range r.Members {
+		s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, ControlPlane: true})
+		if err != nil {
+			return nil, fmt.Errorf("%w; %s leaves it out", err, safetext.Command("--without", m.Name))
+		}
+		if s.ControlPlane != nil && kubeadm.HaveOtherKeys(s.ControlPlane.CA, listed) {
+			otherCA = append(otherCA, m.Name)
+		}
+		for _, path := range slices.Sorted(maps.Keys(listed)) {
+			if err := p.add(ctx, m, path, listed[path]); err != nil {
+				return nil, err
+			}
+		}
+		if s.ControlPlane == nil && m.Service.StaticPod != "" {
+			if err := p.addKubeadm(ctx, m, r); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if len(otherCA) > 0 && !r.OtherCA {
+		return nil, agents.Refusal{Flag: "--other-ca",
+			What: "Kubernetes on " + strings.Join(otherCA, ", ") + " was set up with another CA than backup " + r.Backup,
+			Risk: "its certificates and kubeconfigs stop working. " + kubeadm.StartOver(r.Command)}
+	}
+	return p, nil
+}
+
+// addKubeadm adds kubeadm's configuration for a machine without a control plane.
+func (p *Plan) addKubeadm(ctx context.Context, m restore.Placed, r Request) error {
+	c, err := r.Kubeadm()
+	if c == nil {
+		return err
+	}
+	text, err := c.ForNode(m.Name, m.PeerURL)
+	if err != nil {
+		return err
+	}
+	p.NewMachines = append(p.NewMachines, m.Name)
+	return p.add(ctx, m, kubeadm.ConfigPath, text)
+}
+
+func (p *Plan) add(ctx context.Context, m restore.Placed, path string, data []byte) error {
+	f, err := inspect(ctx, m, path)
+	c := Change{Member: m.Name, Path: path, host: m, data: data}
+	switch {
+	case err != nil:
+		return err
+	case !f.Missing && bytes.Equal(f.Data, data),
+		slices.ContainsFunc(p.Files, func(o Change) bool { return o.host.Host == m.Host && o.Path == path }):
+		return nil
+	case f.Unwritable != "":
+		return errors.New(m.Name + ": " + f.Unwritable)
+	case !f.Missing:
+		c.Copy = files.CopyPath(path, p.run)
+	}
+	stored := files.Set{path: data}.Keys()
+	for name, secrets := range (files.Set{path: f.Data}).Keys() {
+		if !slices.EqualFunc(secrets, stored[name], bytes.Equal) && !slices.Contains(p.LostKeys, name.String()) {
+			p.LostKeys = append(p.LostKeys, name.String())
+		}
+	}
+	slices.Sort(p.LostKeys)
+	p.Files = append(p.Files, c)
+	return nil
+}
+
+// Text describes the plan for a person.
+func (p *Plan) Text() string {
+	var b strings.Builder
+	safetext.Linef(&b, "files of backup %s", p.Backup)
+	for _, c := range p.Files {
+		if c.Copy == "" {
+			safetext.Linef(&b, "  %s: create  %s", c.Member, c.Path)
+		} else {
+			safetext.Linef(&b, "  %s: replace %s, and keep it as %s", c.Member, c.Path, c.Copy)
+		}
+	}
+	for _, name := range p.LostKeys {
+		safetext.Linef(&b, "warning: only the copy keeps %s, which the running cluster and a rollback may need", name)
+	}
+	for _, path := range p.Unlisted {
+		safetext.Linef(&b, "warning: %s is not written, because the configuration does not list it", path)
+	}
+	for _, path := range p.Missing {
+		safetext.Linef(&b, "warning: %s is not in this backup; --at chooses another one", path)
+	}
+	return b.String()
+}
+
+// Apply writes the files, and counts them in Written.
+func (p *Plan) Apply(ctx context.Context) error {
+	for _, c := range p.Files {
+		req := restore.ApplyRequest{Member: c.host.Member, Run: p.run, File: &files.File{Path: c.Path, Data: c.data}}
+		if err := c.host.On.Apply(ctx, req); err != nil {
+			return fmt.Errorf("write %s on %s: %w; the same command writes what is missing", c.Path, c.Member, err)
+		}
+		p.Written++
+	}
+	return nil
+}
+
+// ReadKubeadm returns kubeadm's configuration at a point, or nil. It can be used until the finder is closed.
+func ReadKubeadm(ctx context.Context, f *state.Finder, p state.Point, stored files.Set) (*kubeadm.Config, error) {
+	file, err := f.Temp()
+	if err != nil {
+		return nil, err
+	}
+	db, err := state.Open(ctx, p, file, state.OpenOptions{Progress: f.Progress,
+		Select: dbfile.Select{Suffixes: []string{kubeadm.Marker}}})
+	if err != nil {
+		return nil, err
+	}
+	prefix := kubeadm.Prefix(db.State.Index)
+	if prefix == "" {
+		return nil, nil
+	}
+	s, err := kubeadm.ReadState(ctx, dbfile.State{File: file, Revision: db.State.Revision}, prefix)
+	if err != nil {
+		return nil, err
+	}
+	return s.Config(stored.Keys())
+}

@@ -1,0 +1,254 @@
+package summary
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// stillServes is the basis of [restore.Plan].LastServed for a cluster with a quorum, as stored plans have it.
+const stillServes = "the cluster still serves"
+
+// Plan writes what a plan does, what it loses, and all its warnings.
+func (w *Writer) Plan(p restore.Plan) {
+	w.plan = p
+	switch {
+	case p.Replace != nil:
+		w.line("Replace member %s of %s, while %s keep serving", p.Replace.Member, p.Cluster, join(p.Replace.Serving))
+		for _, c := range p.Checks {
+			if c.Name == "quorum" && c.Status == restore.CheckOK { // how many more may fail meanwhile
+				w.line("  %s", c)
+			}
+		}
+	case reverts(p):
+		w.line("Put the old data dirs of %s back, on %s", p.Cluster, join(memberNames(p)))
+	default:
+		if p.Kind == restore.PlanRollback {
+			w.line("Roll %s back to %s", p.Cluster, w.describeSource(p))
+		} else {
+			w.line("Restore %s from %s", p.Cluster, w.describeSource(p))
+		}
+		w.describeCluster(p)
+		w.describeLoss(p)
+		w.describeAgents(p)
+	}
+	if len(p.Without) > 0 && p.Replace == nil {
+		w.line("  Left out: %s.", join(p.Without))
+	}
+	w.checks(p.Checks)
+	w.Note(p.Notes...)
+}
+
+// reverts reports whether a plan only renames the old data dirs back.
+func reverts(p restore.Plan) bool {
+	return slices.ContainsFunc(p.Steps, func(s restore.Step) bool { return s.Kind == restore.StepRevert })
+}
+
+func memberNames(p restore.Plan) (names []string) {
+	for _, m := range p.Members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+func (w *Writer) describeSource(p restore.Plan) string {
+	s := p.Source
+	var facts []string
+	what := map[string]string{
+		"store": "backup " + s.ID, "survivor": "the disk of " + s.ID, "file": "the file " + s.ID,
+		"before": "its data dirs from before run " + s.ID, "cluster": "the history of member " + s.ID,
+	}[s.Kind]
+	switch {
+	case s.Kind == restore.FromEmpty:
+		return "nothing: the new etcd is empty"
+	case s.Past:
+		what = fmt.Sprintf("revision %d in %s", s.Revision, what)
+	case s.Captured > 0:
+		what, facts = what+" and its changes up to "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+		if p.Request.At != "" {
+			facts = append(facts, fmt.Sprint("revision ", s.Revision))
+		}
+	case s.Kind == "store" && !s.Time.IsZero():
+		what, facts = what+" of "+Moment(s.Time, w.Now), []string{Ago(s.Time, w.Now)}
+	}
+	if p.Prepared != nil {
+		facts = append(facts, Keys(p.Prepared.Keys))
+	}
+	if p.Elsewhere != "" {
+		facts = append(facts, "a copy of "+p.Elsewhere)
+	}
+	if len(facts) > 0 {
+		what += " (" + join(facts) + ")"
+	}
+	return what
+}
+
+// describeCluster writes what is replaced, unless the run has begun to change that.
+func (w *Writer) describeCluster(p restore.Plan) {
+	members, disks := join(memberNames(p)), slices.Sorted(maps.Keys(p.Disks))
+	switch {
+	case w.resumes:
+		w.line("  This continues run %s of %s.", p.Run, Moment(p.Started, w.Now))
+	case p.LastServed.Basis == stillServes:
+		w.line("  etcd still serves clients. It will be stopped on %s, and the old data is kept.", members)
+	case p.Elsewhere != "":
+		w.line("  Its members are %s.", members)
+	case len(disks) == 0:
+		w.line("  No quorum answers on %s, and no data was found on disk.", members)
+	default:
+		w.line("  No quorum answers on %s. The old data on %s is kept.", members, join(disks))
+	}
+}
+
+// describeLoss writes which writes are lost. A backup alone never shows that there were none.
+func (w *Writer) describeLoss(p restore.Plan) {
+	s, e := p.Source, p.Effect
+	isCompared := p.LastServed.Basis == stillServes || s.Gap == "" &&
+		slices.ContainsFunc(slices.Collect(maps.Values(p.Disks)), func(l restore.RaftLog) bool {
+			return l.DBRevision > 1 || l.Change > 0 // a member that was started empty shows nothing
+		})
+	isClean := e != nil && e.IsEmpty() && !e.Forked && e.Unknown+e.Later+e.Doubt == ""
+	switch {
+	case s.Kind == restore.FromEmpty:
+		w.line("  All keys are lost, except the settings of Patroni.")
+	case p.Elsewhere != "", isCompared && e != nil && e.Unknown == "":
+	case s.Captured > 0:
+		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
+	case s.Kind == "store" && !s.Past && !s.Time.IsZero():
+		w.line("  Writes after %s are lost.", Moment(s.Time, w.Now))
+	default:
+		w.line("  Writes after revision %d are lost.", s.Revision)
+	}
+	if isCompared || !isClean {
+		w.effect(e)
+	} else {
+		w.quietEffect = e.Summary
+	}
+	if s.Note != "" {
+		w.line("  Source: %s.", s.Note)
+	}
+	if s.Gap != "" {
+		w.line("  warning: %s", s.Gap)
+	}
+	if d := p.Discards; d != nil && (d.Revisions > 0 || !d.Known) {
+		w.line("  Given up: %s.", d.Detail)
+	}
+}
+
+// describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.
+func (w *Writer) describeAgents(p restore.Plan) {
+	var removed []string
+	owned := 0
+	for _, g := range p.Ghosts {
+		if g.Agent != "" {
+			owned += g.Count
+			continue
+		}
+		removed = append(removed, fmt.Sprintf("%d below %s", g.Count, g.Prefix))
+	}
+	if owned > 0 {
+		removed = append(removed, fmt.Sprintf("%d that agents create again", owned))
+	}
+	if len(removed) > 0 {
+		w.line("  Leased keys are left out: %s.", join(removed))
+	}
+	var warnings groups
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Gate)), func(n string) bool { return p.Gate[n].Detail == "" })
+	fine := 0
+	for _, name := range names {
+		b := p.Gate[name]
+		first, _, _ := strings.Cut(b.Detail, "; ") // the positions of the nodes follow
+		switch {
+		case w.resumes:
+		case len(b.Missing) > 0 && len(names) <= few:
+			w.line("  %s: %s. No answer from %s.", title(name), first, join(b.Missing))
+		case len(names) <= few:
+			w.line("  %s: %s.", title(name), first)
+		case len(b.Missing) > 0:
+			warnings.add(title(name), "not all nodes answer")
+		default:
+			fine++
+		}
+	}
+	if fine > 0 {
+		w.line("  %s: all nodes answer.", catalog.Count(fine, "agent"))
+	}
+	if scopes := p.Request.Answers.AcceptUnverified; len(scopes) > 0 && !w.resumes {
+		warnings.add("scope "+join(scopes), "nodes that do not answer are given up, with the rows that only they have")
+	}
+	for _, e := range p.Edits { // a scope that is not configured has an empty baseline
+		if len(p.Gate[e.Agent].Data) == 0 && e.Action == "write" {
+			warnings.add(e.Key, e.Reason)
+		}
+	}
+	for _, g := range warnings {
+		w.line("  warning: %s", g)
+	}
+	w.warnOfAgents(p)
+}
+
+// warnOfAgents writes what a person must do before etcd starts.
+func (w *Writer) warnOfAgents(p restore.Plan) {
+	var warnings groups
+	for _, name := range slices.Sorted(maps.Keys(p.Gate)) {
+		for _, text := range p.Gate[name].Warnings {
+			warnings.add(title(name), text)
+		}
+	}
+	for _, g := range warnings {
+		w.line("  warning: %s", g)
+	}
+}
+
+// checks writes every check that has not passed. Members with the same result share a line.
+func (w *Writer) checks(all []restore.Check) {
+	for _, status := range []restore.CheckStatus{restore.CheckFailed, restore.CheckWarning, restore.CheckUnknown} {
+		var found groups
+		for _, c := range all {
+			if c.Status == status {
+				found.add(c.Member, c.Name+": "+c.Detail)
+			}
+		}
+		for _, g := range found {
+			w.line("  %s: %s", status, g)
+		}
+	}
+}
+
+// Moment returns a time in the zone of now, with its date unless that is today.
+func Moment(t, now time.Time) string {
+	if t = t.In(now.Location()); t.Format(time.DateOnly) == now.Format(time.DateOnly) {
+		return t.Format("15:04:05 MST")
+	}
+	return t.Format("2006-01-02 15:04:05 MST")
+}
+
+// Ago returns how long before now a time was.
+func Ago(t, now time.Time) string {
+	switch d := now.Sub(t); {
+	case d < -time.Minute:
+		return "IN THE FUTURE"
+	case d < 2*time.Minute:
+		return catalog.Count(max(0, int(d.Seconds())), "second") + " ago"
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d minutes ago", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d hours ago", int(d.Hours()))
+	default:
+		return fmt.Sprintf("%d days ago", int(d.Hours()/24))
+	}
+}
+
+// Keys returns a number of keys, such as "12,408 keys".
+func Keys(n int64) string {
+	text := catalog.Count(n, "key")
+	for i := strings.Index(text, " ") - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}

@@ -1,0 +1,163 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// patience is how long agents may take before a line shows what is waited for, and the least time between such lines.
+const patience = 15 * time.Second
+
+// Begin writes what a person has not seen of a plan, before the run changes anything.
+func (w *Writer) Begin(p restore.Plan, resumed bool) {
+	w.resumes, w.since = resumed, time.Now()
+	w.Plan(p)
+	w.line("")
+}
+
+// Done implements [restore.Progress]. Only steps that a person waits for get a line.
+func (w *Writer) Done(stage, detail string) {
+	w.Reporter.Done(stage, detail)
+	if restore.StepKind(stage) == restore.StepStart && detail != "" {
+		w.unstarted = ", but " + detail
+	}
+	members := catalog.Count(len(w.plan.Members), "member")
+	texts := map[restore.StepKind]string{
+		restore.StepExchange: "new data on " + members,
+		restore.StepRevert:   "old data on " + members,
+		restore.StepProve:    "etcd is healthy",
+	}
+	if r := w.plan.Replace; r != nil {
+		texts = map[restore.StepKind]string{
+			restore.StepAdd: r.Member + " is added as a learner", restore.StepProve: r.Member + " is healthy, and votes",
+		}
+	}
+	if text := texts[restore.StepKind(stage)]; text != "" {
+		w.line("  ok  %-33s %.1f s", text, time.Since(w.since).Seconds())
+		w.since = time.Now()
+	}
+}
+
+// Waiting shows from time to time why a verdict is not final. It is safe for concurrent use.
+func (w *Writer) Waiting(v agents.Verdict) {
+	failed := failedChecks(v)
+	if len(failed) == 0 {
+		return
+	}
+	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), cmp.Or(failed[0].Detail, failed[0].Name))
+	w.waiting.Lock()
+	defer w.waiting.Unlock()
+	if w.waited.IsZero() {
+		w.waited = time.Now()
+	}
+	if time.Since(w.waited) >= patience && w.isNew(text) {
+		w.waited = time.Now()
+		w.Say("%s", text)
+	}
+}
+
+// Report writes what the run has found since its plan, and the result. The caller adds the error of a failed run.
+func (w *Writer) Report(r restore.Report, cluster string) {
+	for _, m := range r.Members {
+		if !m.Healthy {
+			w.line("  NO  %s is not healthy: %s", m.Name, m.Detail)
+		}
+	}
+	if slices.ContainsFunc(r.Proof, func(c restore.Check) bool {
+		return c.Name == "content" && c.Status == restore.CheckOK
+	}) {
+		w.line("  ok  the hash of the data is right")
+	}
+	w.checks(r.Proof)
+	w.verdicts(r.Agents)
+	w.effect(r.Effect)
+	isInError := func(note string) bool { return r.OK && slices.Contains(r.Partly, note) }
+	w.Note(slices.DeleteFunc(slices.Clone(r.Notes), isInError)...)
+	w.line("")
+	took := fmt.Sprintf("in %.0f s", max(1, r.RTOSeconds))
+	if slices.ContainsFunc(r.Agents, func(v agents.Verdict) bool { return len(failedChecks(v)) > 0 }) {
+		took += ", but see the remarks above"
+	}
+	switch {
+	case !r.OK:
+	case w.plan.Replace != nil:
+		w.line("%s is replaced, %s.", w.plan.Replace.Member, took)
+	case reverts(w.plan):
+		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
+	case r.Kind == restore.PlanRollback:
+		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
+	case len(w.plan.Disks) == 0 || r.Elsewhere != "": // there is nothing to go back to
+		w.line("%s is restored, %s.", cluster, took)
+	default:
+		w.line("%s is restored, %s. To undo it: %s", cluster, took, w.Undo)
+	}
+}
+
+// verdicts writes a line for each agent, and all its checks that have not passed. Many agents without such a check
+// share a line.
+func (w *Writer) verdicts(all []agents.Verdict) {
+	var fine groups
+	for _, v := range all {
+		failed := failedChecks(v)
+		switch {
+		case v.Unfinished != "": // the error has the reason, from which the failed checks follow
+			w.line("  NO  %s: not released yet", title(v.Name))
+			continue
+		case !v.OK:
+			w.line("  NO  %s: %s", title(v.Name), v.Verdict)
+		case v.Verdict == agents.Unknown:
+			w.line("  ?   %s: unknown", title(v.Name))
+		case len(all) > few && len(failed) == 0:
+			fine.add(v.Name, strings.ToLower(cmp.Or(v.Verdict, "nothing to prove")))
+		default:
+			w.line("  ok  %s: %s", title(v.Name), describeVerdict(v))
+		}
+		for _, c := range failed {
+			w.line("      %s: %s", title(v.Name), cmp.Or(c.Detail, "not proven: "+c.Name))
+		}
+		if v.Next != "" {
+			w.line("      next for %s: %s", title(v.Name), v.Next)
+		}
+	}
+	for _, g := range fine {
+		w.line("  ok  %s: %s", catalog.Count(len(g.subjects), "agent"), g.text)
+	}
+}
+
+// describeVerdict returns what a verdict that is OK has proven.
+func describeVerdict(v agents.Verdict) string {
+	passed := map[string]string{}
+	for _, c := range v.Checks {
+		if c.OK {
+			passed[c.Name] = c.Detail
+		}
+	}
+	leader := passed["one leader"]
+	if leader == "" {
+		return cmp.Or(strings.ToLower(v.Verdict), passed["reported only"], "nothing to prove")
+	}
+	parts := []string{leader + " is the leader"}
+	if v.WritableSeconds != nil {
+		parts[0] = leader + " accepts writes"
+	}
+	if replicas := passed["replicas stream"]; replicas != "" {
+		parts = append(parts, "replicated to "+replicas)
+	}
+	if v.Verdict == agents.NoLoss {
+		parts = append(parts, "no loss detected")
+	} else {
+		parts = append(parts, "a loss of rows is not excluded")
+	}
+	return strings.Join(parts, "; ")
+}
+
+func failedChecks(v agents.Verdict) []agents.Check {
+	return slices.DeleteFunc(slices.Clone(v.Checks), func(c agents.Check) bool { return c.OK })
+}

@@ -1,0 +1,108 @@
+// Package summary writes the default output of restores: what will happen, what has happened, and the result.
+//
+// It leaves out only what has passed. Every warning, doubt, note and failed check is written in full, and once.
+package summary
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+// few is the number of agents up to which each has a line of its own.
+const few = 3
+
+// A Writer describes one restore, rollback or replacement. It is the [restore.Progress] of the run.
+type Writer struct {
+	*progress.Reporter           // for bars and waits; can be nil
+	Out                io.Writer // it wraps the lines
+	Now                time.Time // in the zone of the reader
+	Undo               string    // the command that rolls the run back
+
+	plan        restore.Plan
+	resumes     bool
+	quietEffect string    // an effect that adds nothing to the plan's sentence about lost writes
+	unstarted   string    // why a rollback has started no member, for the last line
+	since       time.Time // when the last step ended
+
+	mu      sync.Mutex
+	written map[string]bool
+
+	waiting sync.Mutex
+	waited  time.Time // when a wait began, or was last reported
+}
+
+// line writes a line above the bars, unless it was written before.
+func (w *Writer) line(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); text == "" || w.isNew(text) {
+		w.Aside(func() { safetext.Linef(w.Out, "%s", text) })
+	}
+}
+
+// isNew reports whether it is called with a text for the first time.
+func (w *Writer) isNew(text string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.written == nil {
+		w.written = map[string]bool{}
+	}
+	seen := w.written[text]
+	w.written[text] = true
+	return !seen
+}
+
+func (w *Writer) effect(e *effect.Finding) {
+	switch {
+	case e == nil, e.Summary == w.quietEffect:
+	case e.Unknown != "":
+		w.line("  What this undoes %s.", e.Summary)
+	case e.IsEmpty() && e.Later == "" && e.Doubt != "":
+		w.line("  Writes may be lost: %s.", e.Doubt)
+	default:
+		w.line("  This %s.", e.Summary)
+	}
+}
+
+// Note writes notes of the run.
+func (w *Writer) Note(notes ...string) {
+	for _, note := range notes {
+		label := "note:"
+		for text := range strings.Lines(note) { // such as commands
+			w.line("  %s %s", label, strings.TrimSpace(text))
+			label = "     "
+		}
+	}
+}
+
+// A group is a text, and all that it applies to.
+type group struct {
+	subjects []string
+	text     string
+}
+
+func (g group) String() string { return strings.TrimPrefix(join(g.subjects)+": ", ": ") + g.text }
+
+type groups []group
+
+func (all *groups) add(subject, text string) {
+	if i := slices.IndexFunc(*all, func(g group) bool { return g.text == text }); i >= 0 {
+		(*all)[i].subjects = append((*all)[i].subjects, subject)
+		return
+	}
+	*all = append(*all, group{[]string{subject}, text})
+}
+
+// title returns the name of an agent as its users know it.
+func title(agent string) string {
+	return strings.NewReplacer("patroni /service/", "Patroni ", "patroni /", "Patroni /").Replace(agent)
+}
+
+func join(items []string) string { return strings.Join(items, ", ") }

@@ -1,0 +1,115 @@
+package summary
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/agentstest"
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+var _ = flag.Bool("update", false, "write the golden files")
+
+var taken = time.Date(2026, 12, 25, 21, 7, 5, 0, time.UTC)
+
+// plainRestore returns a restore of lost disks, after which all Patroni scopes are back.
+func plainRestore(scopes int) (restore.Plan, restore.Report) {
+	p := restore.Plan{Cluster: "dcs", Kind: restore.PlanRestore, Effect: new(effect.Finding).Summarize(),
+		Source:   restore.Source{Kind: "store", ID: "b0123456789a", Time: taken},
+		Members:  []restore.Member{{Name: "etcd1"}, {Name: "etcd2"}, {Name: "etcd3"}},
+		Prepared: &restore.Prepared{Keys: 12408}, Gate: map[string]agents.Baseline{}}
+	r := restore.Report{OK: true, RTOSeconds: 9, Effect: p.Effect,
+		Proof: []restore.Check{{Name: "content", Status: restore.CheckOK}}}
+	for i := range scopes {
+		name := fmt.Sprint("patroni /service/db", i)
+		p.Gate[name] = agents.Baseline{Detail: "pg2 was the primary, and will be again; pg1: replica"}
+		r.Agents = append(r.Agents, agents.Verdict{Name: name, Verdict: agents.NoLoss, OK: true, WritableSeconds: new(3.0),
+			Checks: []agents.Check{{Name: "one leader", OK: true, Detail: "pg2"},
+				{Name: "replicas stream", OK: true, Detail: "pg1, pg3"}}})
+	}
+	return p, r
+}
+
+// play returns the output of a run whose plan was shown for the question.
+func play(t *testing.T, p restore.Plan, r restore.Report) string {
+	var out strings.Builder
+	synctest.Test(t, func(*testing.T) {
+		w := Writer{Out: &out, Now: taken.Add(4 * time.Minute)}
+		w.Plan(p)
+		w.Begin(p, false)
+		for _, step := range []string{"stop", "exchange", "prove"} {
+			time.Sleep(time.Second)
+			w.Done(step, "")
+		}
+		w.Report(r, "dcs")
+	})
+	return safetext.Wrap(out.String())
+}
+
+func TestPatroni(t *testing.T) {
+	for scopes, most := range map[int]int{1: 20, 50: 30} {
+		p, r := plainRestore(scopes)
+		text := play(t, p, r)
+		if agentstest.Golden(t, fmt.Sprint("scopes", scopes), text); strings.Count(text, "\n") >= most {
+			t.Errorf("%d scopes need more than %d lines with the question:\n%s", scopes, most, text)
+		}
+	}
+}
+
+func TestNoWarningIsLeftOut(t *testing.T) {
+	for _, scopes := range []int{2, 50} {
+		count := 0
+		next := func() string { count++; return fmt.Sprintf("<%d>", count) }
+		p, r := plainRestore(scopes)
+		p.Source.Note, p.Source.Gap, p.Notes, p.Without = next(), next(), []string{next()}, []string{next()}
+		p.Effect, p.Discards = (&effect.Finding{Doubt: next()}).Summarize(), &restore.Discards{Detail: next()}
+		p.Checks = []restore.Check{{Status: restore.CheckWarning, Detail: next()}, {Status: "unknown", Detail: next()}}
+		p.Gate[r.Agents[0].Name] = agents.Baseline{Warnings: []string{next(), next()}}
+		r.Effect, r.Notes = (&effect.Finding{Later: next()}).Summarize(), []string{p.Notes[0], next()}
+		r.Proof[0] = restore.Check{Name: "content", Status: restore.CheckUnknown, Detail: next()}
+		r.Agents[0].Checks = []agents.Check{{Detail: next()}}
+		r.OK, r.Agents[1].OK, r.Agents[1].Verdict, r.Agents[1].Next = false, false, next(), next()
+		text := play(t, p, r)
+		for i := range count {
+			if strings.Count(text, fmt.Sprintf("<%d>", i+1)) != 1 {
+				t.Errorf("<%d> is missing or repeated:\n%s", i+1, text)
+			}
+		}
+		if strings.Contains(text, "is restored") || strings.Contains(text, "is right") {
+			t.Errorf("a success is claimed:\n%s", text)
+		}
+	}
+}
+
+func TestWaitIsShownOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		w := Writer{Reporter: progress.New(&out, nil)}
+		for second := range 100 {
+			w.Waiting(agents.Verdict{Name: "a", Checks: []agents.Check{{Detail: fmt.Sprint("reason ", min(second, 5))}}})
+			time.Sleep(time.Second)
+		}
+		if out.String() != "  waiting for a: reason 5\n" {
+			t.Errorf("got %q", out.String())
+		}
+	})
+}
+
+func TestPauseOfUnconfiguredScopeIsShown(t *testing.T) {
+	p, r := plainRestore(0)
+	p.Gate = map[string]agents.Baseline{"unconfigured": {}, "asked": {Data: []byte("{}")}}
+	for agent := range p.Gate {
+		p.Edits = append(p.Edits, restore.EditNote{Agent: agent, Action: "write", Key: "/" + agent, Reason: "paused"})
+	}
+	if text := play(t, p, r); !strings.Contains(text, "warning: /unconfigured: paused") {
+		t.Errorf("want a warning about the scope that is not asked, and no other:\n%s", text)
+	}
+}

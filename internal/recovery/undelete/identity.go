@@ -1,0 +1,75 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+)
+
+// API is an API server. *kubeapi.Client implements it, and has the contracts.
+type API interface {
+	Get(ctx context.Context, path string) (kubeapi.Object, error)
+	Create(ctx context.Context, path string, o kubeapi.Object) (kubeapi.Object, error)
+	Patch(ctx context.Context, path string, patch kubeapi.Object) (kubeapi.Object, error)
+	Server() string
+}
+
+// RefuseForeign returns an [agents.Refusal] unless the API server is shown to be that of the backups: by the uid of an
+// object that is never deleted, and that the caller may read.
+func RefuseForeign(ctx context.Context, r *objects.Reader, api API, past Past) error {
+	why := "you may not read namespace/kube-system, which shows that"
+	for _, id := range []objects.ID{{Dir: objects.Namespaces, Name: "kube-system"},
+		{Dir: objects.ConfigMaps, Namespace: "kube-public", Name: "cluster-info"},
+		{Dir: objects.Namespaces, Name: cmp.Or(past.Root.Namespace, "default")}} {
+		live, err := api.Get(ctx, pathOf(id, "v1"))
+		if code := kubeapi.Code(err); err != nil && code != http.StatusForbidden {
+			return fmt.Errorf("ask the API server %s: %w", api.Server(), err)
+		} else if live == nil {
+			continue
+		}
+		stored, err := r.Get(ctx, past.Point, objects.Only(id))
+		if err != nil {
+			return err
+		}
+		if why = id.String() + " has another uid there"; stored.UID == live.UID() {
+			why = describeCopy(ctx, r, api, past)
+		}
+		break
+	}
+	if why == "" {
+		return nil
+	}
+	return agents.Refusal{
+		What: fmt.Sprintf("the API server %s may not be that of the backups: %s; see --context", api.Server(), why),
+		Risk: "the objects, also Secrets, are created in another cluster", Flag: "--other-cluster",
+	}
+}
+
+// describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by
+// a billion.
+func describeCopy(ctx context.Context, r *objects.Reader, api API, past Past) string {
+	const far = 500_000_000
+	own := past.Last
+	if live, err := r.Live(ctx); err == nil {
+		own = live.Last
+	} else if p, err := r.Resolve(ctx, state.Request{}); err == nil {
+		own = p.Revision
+	}
+	list, _ := api.Get(ctx, kubeapi.Path("v1", objects.Accounts, past.Root.Namespace, "")+"?limit=1") // else it is unknown
+	other, err := strconv.ParseInt(list.Text("metadata", "resourceVersion"), 10, 64)
+	if err != nil || max(other-own, own-other) < far {
+		return ""
+	}
+	return fmt.Sprintf("it is at revision %d instead of %d, like a restored copy", other, own)
+}
+
+func pathOf(id objects.ID, apiVersion string) string {
+	return kubeapi.Path(apiVersion, id.Resource(), id.Namespace, id.Name)
+}

@@ -1,0 +1,359 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+)
+
+// What a plan does with an object.
+const (
+	Create = "create"
+	Bind   = "bind"   // a released volume to its claim
+	Exists = "exists" // it stays as it is
+	Leave  = "leave"  // a controller creates it
+	Skip   = "skip"   // it does not return
+)
+
+// A Step is the plan for one object, and its result.
+type Step struct {
+	objects.ID
+	Action  string
+	Note    string // what does not come back, or ""
+	Problem string // why the result is not complete, or ""
+
+	past         kubeapi.Object // nil if it cannot be read
+	fresh        kubeapi.Object // what is created
+	live         kubeapi.Object // nil if it does not exist
+	volume       *Step          // that binds the volume of a claim
+	done         bool
+	hasStatus    bool   // this call has written it
+	isUnfinished bool   // an earlier call has left it marked
+	shown        string // the Note in the plan
+}
+
+func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
+
+// A Plan brings an object back.
+type Plan struct {
+	Past
+	Steps []*Step // in the order of their creation
+
+	api    API
+	ids    map[string]objects.ID // of all objects in the past state, by uid
+	steps  map[objects.ID]*Step
+	unread []objects.ID // beside the root; their owners are unknown
+}
+
+// NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
+// skip selects do not return.
+func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []objects.Query) (*Plan, error) {
+	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
+	belongs, err := p.findMembers(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	volumes := map[string]objects.Stored{}
+	for s, err := range r.List(ctx, past.Point, objects.Query{}) {
+		switch {
+		case err != nil:
+			return nil, err
+		case belongs[s.ID]:
+			p.add(s)
+		case s.Dir == objects.Volumes:
+			volumes[s.Name] = s
+		}
+	}
+	p.addEarlierClaims(ctx, volumes)
+	for _, q := range skip {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(p.steps)), q.Selects) {
+			return nil, fmt.Errorf("--skip: %s has no %s", past.Root.ID, q)
+		}
+	}
+	for _, s := range p.Steps {
+		if s.past != nil {
+			s.Action, s.Note = p.decide(s)
+		} else if slices.Contains(p.unread, s.ID) && s.ID != p.Root.ID {
+			s.Problem = "it may belong to " + p.Root.Ref() + ": " + s.Problem
+		}
+		if slices.ContainsFunc(skip, func(q objects.Query) bool { return q.Selects(s.ID) }) {
+			s.Action, s.Note, s.Problem = Skip, "as --skip asks", ""
+		}
+		if err := p.readLive(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range p.Steps {
+		if s.live != nil && !p.isDoomed(s) && !p.lacksSettings(s) {
+			p.keep(s)
+		}
+		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() &&
+			(s.Action != Exists || s.live.UID() != s.past.UID()) {
+			if err := p.planVolume(ctx, s, v); err != nil {
+				return nil, err
+			}
+		}
+	}
+	p.planAddresses(ctx)
+	slices.SortStableFunc(p.Steps, func(a, b *Step) int {
+		return cmp.Or(cmp.Compare(p.depth(a, maxDepth), p.depth(b, maxDepth)), cmp.Compare(rank(a.Dir), rank(b.Dir)))
+	})
+	return p, nil
+}
+
+// returns reports whether the object is to exist in the end because of this plan, or an earlier one.
+func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
+
+// findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
+// the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a workload count,
+// so that it gets no empty ones. An object that cannot be read counts unless it exists and has other owners.
+func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
+	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
+	var claims []objects.ID
+	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
+		if err != nil {
+			return nil, err
+		}
+		if s.IsNoise() {
+			continue
+		}
+		if p.ids[s.UID], uids[s.ID] = s.ID, s.UID; s.Unread != nil && p.Root.Dir != objects.Namespaces &&
+			cmp.Or(p.Root.Namespace, s.Namespace) == s.Namespace {
+			p.unread = append(p.unread, s.ID)
+		}
+		var above []any
+		for _, id := range containersOf(s.ID) {
+			above = append(above, id)
+		}
+		if s.Dir == objects.Claims {
+			claims = append(claims, s.ID)
+		}
+		if s.Dir == objects.Endpoints {
+			above = append(above, objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name})
+		}
+		if uid := s.Annotations[objects.AccountUID]; uid != "" {
+			above = append(above, uid)
+		}
+		for _, uid := range s.Owners {
+			above = append(above, uid)
+		}
+		for _, key := range above {
+			below[key] = append(below[key], s.ID)
+		}
+	}
+	root, _ := p.Root.Decode() // its step reports the error
+	belongs := map[objects.ID]bool{}
+	below[p.Root.ID] = append(below[p.Root.ID], claimsOf(p.Root.ID, root, claims)...)
+	for queue := []objects.ID{p.Root.ID}; len(queue) > 0; queue = queue[1:] {
+		if id := queue[0]; !belongs[id] {
+			belongs[id], queue = true, append(append(queue, below[id]...), below[uids[id]]...)
+		}
+	}
+	for _, id := range p.unread {
+		live, _ := p.api.Get(ctx, pathOf(id, "v1")) // only kinds of v1 are found without their version
+		if live == nil || slices.ContainsFunc(live.Owners(), func(owner kubeapi.Object) bool {
+			return belongs[p.ids[owner.Text("uid")]]
+		}) {
+			belongs[id] = true
+		}
+	}
+	return belongs, nil
+}
+
+func (p *Plan) add(stored objects.Stored) *Step {
+	s := &Step{ID: stored.ID}
+	var err error
+	if s.past, err = stored.Decode(); err != nil {
+		s.Action, s.Problem = Skip, err.Error()
+	}
+	s.fresh = s.past.Clone()
+	objects.Renew(s.ID, s.fresh)
+	p.Steps, p.steps[s.ID] = append(p.Steps, s), s
+	return s
+}
+
+// hasData reports whether a controller would create the object with other contents, such as a new password.
+func (s *Step) hasData() bool {
+	return s.Dir == objects.Secrets || s.Dir == objects.ConfigMaps || s.Dir == objects.Claims
+}
+
+// controller returns the kind of the object's controller, or "".
+func (s *Step) controller() string {
+	for _, owner := range s.past.Owners() {
+		if owner["controller"] == true {
+			return owner.Text("kind")
+		}
+	}
+	return ""
+}
+
+// decide returns what to do with an object if it does not exist.
+func (p *Plan) decide(s *Step) (action, note string) {
+	o := s.past
+	service := p.steps[objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name}]
+	switch phase := o.Text("status", "phase"); {
+	case s.controller() != "" && (!s.hasData() || s.controller() == "Pod") && (s.ID != p.Root.ID || s.Dir == objects.Pods),
+		s.Dir == objects.Endpoints && service != nil && len(service.past.Part("spec", "selector")) > 0,
+		s.Dir == objects.ConfigMaps && s.Name == "kube-root-ca.crt",
+		s.isDefaultAccount() && len(s.findMissing()) == 0:
+		return Leave, ""
+	case s.Dir == "minions" || s.Dir == "csinodes":
+		return Skip, "its kubelet registers it at the next start"
+	case o.IsTerminating() && s.Dir == objects.Claims:
+		return Create, "its own deletion had begun, but waited for the pods that used it"
+	case o.IsTerminating():
+		return Skip, "its own deletion had begun before"
+	case s.Dir == objects.Jobs && o.Is("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"),
+		s.Dir == objects.Pods && (phase == "Succeeded" || phase == "Failed"):
+		return Skip, "it has ended, and would run again"
+	case s.Dir == objects.Pods && cmp.Or(o.Text("spec", "restartPolicy"), "Always") != "Always" && s.ID != p.Root.ID:
+		return Skip, "it may have ended since; to run it anew, undelete it by its name with --at " + p.Ref()
+	case s.Dir == objects.Jobs && o.Field("spec", "suspend") != true:
+		s.fresh.Set(true, "spec", "suspend")
+		return Create, "suspended, because it may have completed since; spec.suspend: false starts it anew"
+	case s.Dir == objects.Secrets && o.Text("type") == objects.TokenType:
+		return Create, "it gets a new token"
+	case s.Dir == objects.Accounts:
+		return Create, "its old tokens stay invalid"
+	case s.Dir == objects.Services && o.Text("spec", "type") == "LoadBalancer":
+		return Create, "its load balancer can get another address"
+	}
+	return Create, ""
+}
+
+// readLive reads the object that has the name of a step now.
+func (p *Plan) readLive(ctx context.Context, s *Step) (err error) {
+	if s.Action != Create {
+		return nil
+	}
+	if s.live, err = p.api.Get(ctx, s.path()); kubeapi.Code(err) == http.StatusForbidden {
+		return nil // its creation shows whether it exists
+	} else if err != nil {
+		return fmt.Errorf("ask %s for %s: %w", p.api.Server(), s.ID, err)
+	}
+	return nil
+}
+
+// isDoomed reports whether the deletion has only not reached an existing object yet.
+func (p *Plan) isDoomed(s *Step) bool {
+	if s.live == nil || s.live.IsTerminating() {
+		return s.live != nil
+	}
+	isGoing := func(id objects.ID, uid string) bool {
+		other := p.steps[id]
+		return other != nil && other.returns() && (other.live.IsTerminating() || uid != "" && other.live.UID() != uid)
+	}
+	return isGoing(objects.ID{Dir: objects.Namespaces, Name: s.Namespace}, "") ||
+		isGoing(objects.ID{Dir: objects.Definitions, Name: s.Kind()}, "") ||
+		len(s.live.Owners()) > 0 && !slices.ContainsFunc(s.live.Owners(), func(owner kubeapi.Object) bool {
+			return !isGoing(p.ids[owner.Text("uid")], owner.Text("uid"))
+		})
+}
+
+func (s *Step) isDefaultAccount() bool { return s.Dir == objects.Accounts && s.Name == "default" }
+
+// lacksSettings reports whether the step is the default account of a namespace that an interrupted call has created.
+func (p *Plan) lacksSettings(s *Step) bool {
+	namespace := p.steps[objects.ID{Dir: objects.Namespaces, Name: s.Namespace}]
+	return s.isDefaultAccount() && namespace != nil && namespace.isMarked()
+}
+
+const unfinished = "an earlier undelete has created it; it gets its owners, and its status if it has none"
+
+// keep leaves an existing object as it is, and reports what it lacks if it has only taken the name.
+func (p *Plan) keep(s *Step) {
+	if s.Action, s.Note = Exists, ""; s.isMarked() {
+		if s.Note, s.isUnfinished = unfinished, true; s.IsCustom() { // finish compares it
+			return
+		}
+	}
+	missing := s.findMissing()
+	differs := s.Dir == policies && !reflect.DeepEqual(s.past["spec"], s.live["spec"]) || // more fields can allow more
+		s.Dir == objects.Volumes && !reflect.DeepEqual(sourceOf(s.past), sourceOf(s.live))
+	if differs && !slices.Contains(missing, "spec") {
+		missing = append(missing, "spec")
+	}
+	if len(missing) > 0 && s.live.UID() != s.past.UID() {
+		s.Note = fmt.Sprintf("it was created anew, with other %s; the old one is shown by %s --clean",
+			strings.Join(missing, ", "), p.getCommand(s))
+		if s.Dir == objects.Secrets {
+			s.Note += " --show-secrets"
+		}
+		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") ||
+			s.Dir == objects.Accounts {
+			s.Note, s.Problem = "", s.Note+"; to get that back, delete the new one and repeat this"
+		}
+	}
+}
+
+// getCommand returns the command that shows the past object.
+func (p *Plan) getCommand(s *Step) string {
+	return fmt.Sprintf("requorum kube get %s %s --at %s -o yaml", p.Cluster, s.ID, p.Ref())
+}
+
+// findMissing returns the fields of the past object that the existing one does not contain.
+func (s *Step) findMissing() (fields []string) {
+	want, have := s.fresh.Clone(), maps.Collect(maps.All(s.live))
+	want.Annotations().Remove(mark, objects.LastApplied, "deployment.kubernetes.io/revision")
+	for _, field := range []string{"labels", "annotations"} {
+		want[field], have[field] = want.Field("metadata", field), s.live.Field("metadata", field)
+	}
+	want.Remove("apiVersion", "kind", "metadata")
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(f string) bool { return contains(have[f], want[f]) })
+}
+
+// contains reports whether a value of JSON has all fields of another one.
+func contains(whole, part any) bool {
+	fields, isObject := part.(map[string]any)
+	own, _ := whole.(map[string]any)
+	for name, value := range fields {
+		if !contains(own[name], value) {
+			return false
+		}
+	}
+	return isObject || part == nil || reflect.DeepEqual(whole, part)
+}
+
+const policies = "networkpolicies"
+
+// order lists the kinds that others need. Workloads and custom kinds follow them.
+var order = []string{objects.Definitions, objects.Namespaces, objects.Accounts, objects.Volumes, objects.Claims,
+	objects.Secrets, objects.ConfigMaps, policies, "limitranges", "roles", "rolebindings", objects.Endpoints,
+	objects.Services}
+
+func rank(dir string) int {
+	if i := slices.Index(order, dir); i >= 0 {
+		return i
+	}
+	if dir == "resourcequotas" { // a new quota admits nothing until its controller has counted
+		return len(order) + 1
+	}
+	return len(order)
+}
+
+// maxDepth ends the search if objects own each other.
+const maxDepth = 6
+
+// depth returns how many owners must be created before an object. Data comes before its controller, which would
+// otherwise replace it; it gets its reference afterwards. So does what contains other objects.
+func (p *Plan) depth(s *Step, limit int) (depth int) {
+	if limit == 0 || rank(s.Dir) <= rank(objects.Claims) || s.hasData() && s.controller() != "" {
+		return 0
+	}
+	for _, reference := range s.past.Owners() {
+		if owner := p.steps[p.ids[reference.Text("uid")]]; owner != nil && owner.IsCustom() && s.hasData() {
+			return 0
+		} else if owner != nil {
+			depth = max(depth, 1+p.depth(owner, limit-1))
+		}
+	}
+	return depth
+}

@@ -1,0 +1,96 @@
+package undelete
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// AwaitGone waits until the deletion of the root has ended, because nothing can be created before.
+func AwaitGone(ctx context.Context, api API, root objects.Stored, limit time.Duration, waits func()) error {
+	o, err := root.Decode()
+	if err != nil {
+		return fmt.Errorf("read %s: %w", root.ID, err)
+	}
+	for end, waits := time.Now().Add(limit), sync.OnceFunc(waits); ; {
+		if live, _ := api.Get(ctx, pathOf(root.ID, o.Text("apiVersion"))); !live.IsTerminating() { // the plan asks again
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%s is still being deleted, which cannot be stopped: repeat this when it is gone; "+
+				"kubectl describe %[1]s shows what it waits for", root.ID)
+		}
+		if waits(); clock.Sleep(ctx, time.Second) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// renamed are the kinds that their controllers create under other names, or only when they are due.
+var renamed = []string{objects.Pods, objects.Jobs, "replicasets", "controllerrevisions", "endpointslices"}
+
+// Await waits until all objects exist and the workloads are ready. After the limit, those that are not have a Problem.
+// If that takes a while, waits is called once.
+func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what string)) error {
+	all := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool {
+		isKept := slices.Contains([]string{"deployments", "statefulsets", "daemonsets"}, s.Dir) // by an operator
+		return s.Problem != "" || s.Action == Skip || s.Action == Leave && !isKept
+	})
+	isReady := func(s *Step) bool {
+		live, err := p.api.Get(ctx, s.path())
+		if s.Problem = s.describeUnready(live); err != nil {
+			s.Problem = err.Error()
+		}
+		return s.Problem == ""
+	}
+	end, open := time.Now().Add(limit), slices.Clone(all)
+	for round := 0; len(open) > 0 && time.Now().Before(end); round++ {
+		if open = slices.DeleteFunc(open, isReady); round == 3 && len(open) > 0 {
+			waits(fmt.Sprintf("%s, such as %s", catalog.Count(len(open), "object"), open[0].ID))
+		}
+		if err := clock.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	_ = slices.DeleteFunc(all, isReady) // a controller may have deleted one again
+	for _, s := range p.Steps {
+		if s.Action != Leave || s.controller() == "" || s.Problem != "" || slices.Contains(renamed, s.Dir) {
+			continue
+		}
+		if live, _ := p.api.Get(ctx, s.path()); live == nil {
+			s.Note = "its " + s.controller() + " has not created it yet; if it never does, undelete it by its name"
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// describeUnready returns why an object does not work yet, or "".
+func (s *Step) describeUnready(live kubeapi.Object) string {
+	status, want, ready := live.Part("status"), live.Number("spec", "replicas"), live.Number("status", "readyReplicas")
+	switch phase := status.Text("phase"); {
+	case live == nil && s.Action == Leave:
+		return "its " + s.controller() + " has not created it; if it never does, undelete it by its name"
+	case live == nil:
+		return "it does not exist"
+	case live.IsTerminating():
+		return "it is being deleted"
+	case s.Dir == objects.Claims && s.fresh.Text("spec", "volumeName") != "" && phase != "Bound",
+		s.Dir == objects.Pods && !live.Is("Ready") && phase != "Succeeded":
+		return "it is not ready: " + phase
+	case s.Dir == "daemonsets":
+		want, ready = status.Number("desiredNumberScheduled"), status.Number("numberReady")
+	case !slices.Contains([]string{"deployments", "statefulsets", "replicasets", "controllers"}, s.Dir):
+		return ""
+	}
+	if ready < want || status.Number("observedGeneration") < live.Number("metadata", "generation") {
+		return fmt.Sprintf("%d of %d pods are ready", ready, want)
+	}
+	return ""
+}

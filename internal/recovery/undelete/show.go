@@ -1,0 +1,111 @@
+package undelete
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// ErrPartly means that some objects have not returned, or are not ready.
+var ErrPartly = errors.New("partly done")
+
+// Writes returns the number of objects that the plan creates or changes.
+func (p *Plan) Writes() (n int) {
+	for _, s := range p.Steps {
+		if s.Action == Create || s.Action == Bind || s.isUnfinished {
+			n++
+		}
+	}
+	return n
+}
+
+// Show writes the plan. Objects that need no attention are only counted.
+func (p *Plan) Show(w io.Writer) {
+	when := fmt.Sprint("at revision ", p.Revision)
+	if at := p.Deletion.Before; !at.IsZero() {
+		when += ", before its deletion by " + at.Format(time.RFC3339)
+	}
+	safetext.Linef(w, "Undelete %s on %s, as it was %s", p.Root.ID, p.api.Server(), when)
+	counts := map[string]map[string]int{Exists: {}, Leave: {}}
+	for _, s := range p.Steps {
+		if s.shown = s.Note; counts[s.Action] != nil && s.Note+s.Problem == "" {
+			counts[s.Action][s.Kind()]++
+			continue
+		}
+		p.showStep(w, s.Action, s, state.JoinNotes(s.Note, s.Problem))
+	}
+	for _, line := range [][2]string{{Exists, "These exist, and stay as they are"}, {Leave, "Left to their controllers"}} {
+		var kinds []string
+		for _, kind := range slices.Sorted(maps.Keys(counts[line[0]])) {
+			kinds = append(kinds, fmt.Sprintf("%s (%d)", kind, counts[line[0]][kind]))
+		}
+		if kinds != nil {
+			safetext.Linef(w, "  %s: %s.", line[1], strings.Join(kinds, ", "))
+		}
+	}
+	for _, doubt := range p.Doubts {
+		safetext.Linef(w, "  warning: %s", doubt)
+	}
+}
+
+func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
+	name := s.String()
+	if s.Namespace == p.Root.Namespace || s.Namespace == p.Root.Name {
+		name = s.Ref()
+	}
+	safetext.Linef(w, "  %-7s %s", word, strings.TrimSuffix(name+": "+note, ": "))
+}
+
+// Report writes what was found since [Plan.Show], and the result. It returns [ErrPartly] if an object has a problem.
+func (p *Plan) Report(w io.Writer) error {
+	problems, remark := 0, ""
+	for _, s := range p.Steps {
+		if s.Note != "" && s.Note != unfinished && (s.Dir == objects.Claims || s.Action == Exists || s.Action == Leave) {
+			remark = ", but see the remarks above"
+		}
+		if s.Problem != "" {
+			problems++
+			p.showStep(w, "NO", s, s.Problem)
+		} else if s.Note != s.shown && s.Note != "" {
+			p.showStep(w, "note", s, s.Note)
+		}
+	}
+	if len(p.Doubts) > 0 {
+		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
+	}
+	if i := slices.IndexFunc(p.Steps, func(s *Step) bool { return strings.Contains(s.Note, "was DELETED") }); i >= 0 {
+		remark = ", but without the data of " + p.Steps[i].Ref() + ": see the remarks above"
+	}
+	switch root := p.steps[p.Root.ID]; {
+	case problems > 0:
+		return fmt.Errorf("%w: %s not back or not ready; when the cause is removed, repeat the command with --at %s",
+			ErrPartly, catalog.Count(problems, "object"), p.Ref())
+	case root.Action == Leave:
+		return fmt.Errorf("%w: %s is left to its %s; if that was deleted, undelete it", ErrPartly, root.ID,
+			cmp.Or(root.controller(), "controller"))
+	case root.Action == Skip:
+		return fmt.Errorf("%w: %s was not created: %s", ErrPartly, root.ID, root.Note)
+	case p.Writes() == 0:
+		safetext.Linef(w, "Nothing of %s was missing%s.", root.ID, remark)
+	default:
+		safetext.Linef(w, "%s is back%s.", root.ID, remark)
+	}
+	return nil
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (s *Step) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"kind": s.Kind(), "namespace": s.Namespace, "name": s.Name,
+		"action": s.Action, "note": s.Note, "problem": s.Problem})
+}

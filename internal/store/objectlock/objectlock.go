@@ -1,0 +1,114 @@
+// Package objectlock reaches the object locks and versions of a store, through all its decorators.
+package objectlock
+
+import (
+	"context"
+	"time"
+)
+
+// A decorator is a store that adds a prefix, which can be empty, to the keys of another one.
+type decorator interface {
+	Unwrap() (store any, prefix string)
+}
+
+// find returns the store below all decorators, if it is a T, and the prefix that keys have there.
+func find[T any](store any) (layer T, prefix string, ok bool) {
+	if d, wraps := store.(decorator); wraps {
+		inner, own := d.Unwrap()
+		layer, prefix, ok = find[T](inner)
+		return layer, prefix + own, ok
+	}
+	layer, ok = store.(T)
+	return layer, "", ok
+}
+
+// Is reports whether a retention or a legal hold is known to protect an object. Most servers and roles cannot tell.
+func Is(ctx context.Context, store any, key string) bool {
+	t, prefix, ok := find[interface {
+		IsLocked(ctx context.Context, key string) bool
+	}](store)
+	return ok && t.IsLocked(ctx, prefix+key)
+}
+
+// A Lock forbids the deletion of a version. The zero value is no lock.
+type Lock struct {
+	Until time.Time
+	Mode  string // governance or compliance
+}
+
+// A Rule is how a store locks new objects. The zero value locks nothing.
+type Rule struct {
+	For  time.Duration
+	Mode string
+}
+
+// Period returns the day of a moment, or less for a shorter lock.
+func (r Rule) Period(t time.Time) (start, end time.Time) {
+	length := min(r.For, 24*time.Hour)
+	return t.Truncate(length), t.Truncate(length).Add(length)
+}
+
+// At returns the lock of an object that is written at a moment. All locks of a period end together, so that a backup
+// and the changes after it seldom need an extension.
+func (r Rule) At(t time.Time) Lock {
+	_, end := r.Period(t)
+	return Lock{end.Add(r.For), r.Mode}
+}
+
+// A Bucket is a store that can have locks and versions. Calls can run at once, and follow [WithVersion].
+type Bucket interface {
+	// Rule returns the configured lock.
+	Rule() Rule
+	// Lock returns the lock that the server reports for an object. It can have ended.
+	Lock(ctx context.Context, key string) (Lock, error)
+	// SetLock replaces the lock of an object. Servers refuse a weaker one.
+	SetLock(ctx context.Context, key string, l Lock) error
+	// Unversioned returns why the last listing with [WithHistory] had no versions, or "".
+	Unversioned() string
+}
+
+// BucketOf returns the bucket below a store, and the prefix that the store's keys have in it.
+func BucketOf(store any) (b Bucket, prefix string, ok bool) { return find[Bucket](store) }
+
+// A Version is one content that a key has had.
+type Version struct {
+	ID, ETag string
+	Size     int64
+	Modified time.Time
+}
+
+// A History describes a key that has more than one version or delete marker.
+type History struct {
+	Versions []Version // the oldest first; never empty
+	Hidden   bool      // by a delete marker
+}
+
+// A Request changes the calls of a store that get its context. Stores without locks and versions ignore it.
+type Request struct {
+	History bool
+	Version string
+	Lock    bool
+}
+
+type requestKey struct{}
+
+// WithHistory makes List include hidden keys and set Object.History, if versions can be listed.
+func WithHistory(ctx context.Context) context.Context {
+	return context.WithValue(ctx, requestKey{}, Request{History: true})
+}
+
+// WithVersion makes Get read one version.
+func WithVersion(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, requestKey{}, Request{Version: id})
+}
+
+// WithLock makes Put lock the object by the store's [Rule].
+func WithLock(ctx context.Context) context.Context {
+	return context.WithValue(ctx, requestKey{}, Request{Lock: true})
+}
+
+// Requested returns the request of a context.
+func Requested(ctx context.Context) Request {
+	r, _ := ctx.Value(requestKey{}).(Request)
+	return r
+}

@@ -1,0 +1,22 @@
+package safetext
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestWrapKeepsWordsAndCommands(t *testing.T) {
+	for _, command := range []string{"/bin/requorum -c '/a; b.yaml' restore dcs --at b1", "`patronictl resume main`",
+		"--accept-unverified main", "etcdctl --endpoints a,b user add root"} {
+		for words := range 50 {
+			text := "  risk:   " + strings.Repeat("née ", words) + command + "; " + strings.Repeat("and more ", 20) + "\n"
+			got := Wrap(text)
+			isLong := func(line string) bool { return len([]rune(line)) > Width }
+			if !strings.Contains(got, command) || !slices.Equal(strings.Fields(got), strings.Fields(text)) ||
+				slices.ContainsFunc(strings.Split(got, "\n"), isLong) {
+				t.Fatalf("got\n%s", got)
+			}
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package capture
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// extendLocks keeps what new changes need locked for as long as these. That takes requests once in a period of a lock.
+func (c *capture) extendLocks(ctx context.Context, done map[string]time.Time) {
+	c.mu.Lock()
+	stream := c.stream
+	c.mu.Unlock()
+	for _, store := range c.archive.Stores {
+		v, ok := store.Store.(*trust.View)
+		if !ok || stream == nil || v.Rule().For == 0 {
+			continue
+		}
+		start, _ := v.Rule().Period(time.Now())
+		if done[v.Name].Equal(start) {
+			continue
+		}
+		keys, err := briefly(ctx, func(ctx context.Context) ([]string, error) { return c.neededFrom(ctx, v, stream, start) })
+		if err = errors.Join(err, v.Extend(ctx, time.Now(), keys...)); err == nil || errors.Is(err, storage.ErrDenied) {
+			done[v.Name] = start
+		}
+		if err != nil && ctx.Err() == nil {
+			c.Log.Warn("new changes may be locked for longer than the backup that they need", "store", v.Name, "error", err)
+		}
+	}
+}
+
+// neededFrom returns the keys of the older objects that the changes from a moment on need in one store: the last backup
+// before it, its line, and the changes in between.
+func (c *capture) neededFrom(ctx context.Context, v *trust.View, s *changes.Stream, start time.Time) ([]string, error) {
+	backups, listErr := c.Repository.Snapshots(ctx)
+	lines, lineErr := c.Repository.Lines(ctx)
+	for _, b := range slices.Backward(backups) {
+		if b.Failed() || !b.Time.Before(start) || !slices.Contains(b.Stores, v.Name) ||
+			!(changes.Listing{Lines: lines}).MayInclude(s, b) {
+			continue
+		}
+		line := lines[slices.IndexFunc(lines, func(l catalog.Line) bool { return l.Line == b.Line })]
+		keys := []string{b.ManifestKey(), b.DataKey(), b.FactsKey(), catalog.LineKey(line)}
+		listed := c.archive.In(v.Name).List(ctx, nil, b.Revision)
+		for _, o := range listed.Named(s.Name).Objects {
+			if o.Time.Before(start) {
+				keys = append(keys, s.Key(o.Label))
+			}
+		}
+		return keys, listed.Err
+	}
+	return nil, cmp.Or(listErr, lineErr)
+}

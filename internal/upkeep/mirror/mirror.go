@@ -1,0 +1,89 @@
+// Package mirror finds out what one store lacks of the others.
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Lack is what a store lacks.
+type Lack struct {
+	Missing []catalog.Snapshot // the good backups of the other stores
+	// Unknown is why it may lack more: a copy in it is damaged, or another store is empty and may not be mounted.
+	Unknown error
+}
+
+// FindLack returns what a store lacks. It is an error if no other store has a backup.
+func FindLack(ctx context.Context, repo *repository.Repository, store string) (lack Lack, err error) {
+	snaps, err := repo.Snapshots(ctx)
+	if err != nil {
+		return lack, err
+	}
+	empty := slices.DeleteFunc(repo.Stores(), func(name string) bool { return name == store })
+	others := len(empty)
+	for _, s := range snaps {
+		empty = slices.DeleteFunc(empty, func(name string) bool { return slices.Contains(s.Stores, name) })
+		switch {
+		case s.Failed():
+		case slices.Contains(s.Damaged, store):
+			lack.Unknown = errors.Join(lack.Unknown, fmt.Errorf("%w: the copy of %s in %s is damaged, and is never "+
+				"overwritten: take a new backup", backup.ErrPartial, s.ID, store))
+		case !slices.Contains(s.Stores, store):
+			lack.Missing = append(lack.Missing, s)
+		}
+	}
+	if len(empty) == 0 {
+		return lack, nil
+	}
+	why := fmt.Sprintf("store %s is empty, so nothing is copied from there: is it mounted, with the right path or "+
+		"bucket?", strings.Join(empty, ", "))
+	if len(empty) == others {
+		return lack, fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, why)
+	}
+	lack.Unknown = errors.Join(lack.Unknown, fmt.Errorf("%w: %s", backup.ErrPartial, why))
+	return lack, nil
+}
+
+// Protect writes the marks of protected backups that a store lacks, also for the backups that it had before.
+func Protect(ctx context.Context, repo *repository.Repository, store string) error {
+	marks, err := repo.Marks(ctx)
+	for _, m := range marks.Lacks(store) {
+		err = errors.Join(err, repo.PutMark(ctx, m, "copied from another store", store))
+	}
+	return err
+}
+
+// Changes copies the captured changes of the last time to a store, with the backups that they need. It returns the
+// number of objects with changes.
+func Changes(ctx context.Context, repo *repository.Repository, store string, keep time.Duration, dryRun bool) (
+	int, error,
+) {
+	r := changes.Retention{Listing: repo.Changes().List(ctx, nil, 0), Keep: keep, Now: time.Now()}
+	if len(r.Streams) == 0 || r.Err != nil {
+		return 0, r.Err
+	}
+	snaps, err := repo.Snapshots(ctx)
+	if err == nil {
+		r.Lines, err = repo.Lines(ctx)
+	}
+	r.Backups = slices.DeleteFunc(snaps, catalog.Snapshot.Failed)
+	needed := r.Needed()
+	for _, s := range r.Backups {
+		if err == nil && !dryRun && needed[s.ID] && !slices.Contains(s.Stores, store) {
+			err = repo.Copy(ctx, s, store, func(int64) {})
+		}
+	}
+	if err != nil {
+		return 0, err
+	}
+	return r.Copy(ctx, store, dryRun)
+}

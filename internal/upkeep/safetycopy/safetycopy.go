@@ -1,0 +1,58 @@
+// Package safetycopy stores data that a command is about to destroy.
+package safetycopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+)
+
+// KeptFor is the time after which a saved import expires, unless a person protects it.
+const KeptFor = 30 * 24 * time.Hour
+
+// Store checks an etcd database, with or without a sha256 trailer, and stores it as a saved import: a backup on a line
+// of its own that is never "latest", is read and restored by its ID, counts for no rule of the retention, and expires
+// after [KeptFor]. list shows the reason, such as "data dir of m3 before run r4f…". The file is only read.
+//
+// A nil error means that a store with backups of the cluster has confirmed the import: an empty store can be the mount
+// point of a missing disk. Failures of the other stores are in Result.Warnings.
+func Store(ctx context.Context, file *os.File, reason string, o backup.TakeOptions) (backup.Result, error) {
+	snaps, err := o.Repository.Marked(ctx)
+	var used []string
+	for _, s := range snaps {
+		if s.SavedFor == "" {
+			used = append(used, s.Stores...)
+		}
+	}
+	if len(used) == 0 {
+		return backup.Result{}, cmp.Or(err, errors.New("no store has a backup of this cluster: mount the store, or "+
+			"take a backup if it is new"))
+	}
+	result, err := store(ctx, file, reason, o)
+	if err == nil && !slices.ContainsFunc(result.Stores, func(s string) bool { return slices.Contains(used, s) }) {
+		err = fmt.Errorf("only the empty store %s has accepted it: %s", result.Stores[0],
+			strings.Join(result.Warnings, "; "))
+	}
+	return result, err
+}
+
+// store is [Store] in any store.
+func store(ctx context.Context, file *os.File, reason string, o backup.TakeOptions) (backup.Result, error) {
+	now := time.Now
+	if o.Now != nil {
+		now = o.Now
+	}
+	o.Saved.File, o.Saved.Until = file, now().Add(KeptFor)
+	result, err := backup.Import(ctx, reason, o)
+	if errors.Is(err, backup.ErrPartial) {
+		result.Warnings, err = append(result.Warnings, err.Error()), nil
+	}
+	return result, err
+}

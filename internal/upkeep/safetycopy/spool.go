@@ -1,0 +1,108 @@
+package safetycopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/file"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// Places are where a cluster's data can be saved: its stores, and a directory store in the spool.
+type Places struct {
+	Stores repository.Options
+	Take   backup.TakeOptions // without Repository
+}
+
+// spoolStore returns the directory of the store in a spool.
+func spoolStore(spool string) string { return filepath.Join(spool, "saved") }
+
+// inSpool returns a repository like that of o, in the spool.
+func inSpool(spool string, o repository.Options) (*repository.Repository, error) {
+	dir, err := file.New(file.Options{Dir: spoolStore(spool)})
+	if err != nil {
+		return nil, err
+	}
+	o.Path, o.Stores = "", []repository.Named{{Name: spoolStore(spool), Store: dir}}
+	return repository.New(o)
+}
+
+// Store is [Store] in the stores or, if none accepts the database, in the spool. Without recipients, it encrypts to the
+// identities, because a configuration that only restores can lack the recipients. If there are no identities either and
+// the stores have encrypted backups, the database stays in the spool.
+func (p Places) Store(ctx context.Context, db *os.File, reason string) (result backup.Result, err error) {
+	if len(p.Stores.Recipients) == 0 && p.Stores.Identities != nil {
+		identities, _ := p.Stores.Identities() // unreadable ones count as none
+		for _, id := range identities {
+			if id, ok := id.(*age.X25519Identity); ok {
+				p.Stores.Recipients = append(p.Stores.Recipients, id.Recipient())
+			}
+		}
+	}
+	if p.Take.Repository, err = repository.New(p.Stores); err != nil {
+		return result, err
+	}
+	refused := p.refusePlain(ctx)
+	if refused == nil {
+		if result, refused = Store(ctx, db, reason, p.Take); refused == nil || ctx.Err() != nil {
+			return result, refused
+		}
+	}
+	if p.Take.Repository, err = inSpool(p.Take.Spool.Dir, p.Stores); err == nil {
+		result, err = store(ctx, db, reason, p.Take)
+	}
+	if err != nil {
+		return result, errors.Join(refused, err)
+	}
+	result.Warnings = append(result.Warnings, fmt.Sprintf("%s is only on this machine: %v", result.ID, refused))
+	return result, nil
+}
+
+// refusePlain returns an error if the stores have encrypted backups, and a new one would not be encrypted.
+func (p Places) refusePlain(ctx context.Context) error {
+	if len(p.Stores.Recipients) > 0 {
+		return nil
+	}
+	snaps, _ := p.Take.Repository.Snapshots(ctx) // storing reports a store that does not answer
+	if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Encrypted }) {
+		return errors.New("the stores have encrypted backups, and the configuration has no recipients")
+	}
+	return nil
+}
+
+// Containing returns the repository in the spool if it has the backup with this ID, and otherwise that of the stores.
+func (p Places) Containing(ctx context.Context, id string) (*repository.Repository, error) {
+	if repo, err := inSpool(p.Take.Spool.Dir, p.Stores); err == nil && id != "" {
+		snaps, _ := repo.Snapshots(ctx) // the directory seldom exists
+		if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.ID == id }) {
+			return repo, nil
+		}
+	}
+	return repository.New(p.Stores)
+}
+
+// Sweep deletes the saved imports in a spool that have expired. What it cannot delete is left to the next call.
+func Sweep(ctx context.Context, spool string, now time.Time) {
+	clusters, _ := os.ReadDir(spoolStore(spool))
+	for _, c := range clusters {
+		repo, err := inSpool(spool, repository.Options{Cluster: c.Name()})
+		if err != nil {
+			continue
+		}
+		snaps, _ := repo.Marked(ctx)
+		for _, d := range (catalog.Policy{}).Decide(now, "", snaps) {
+			if !d.Keep {
+				_ = repo.Delete(ctx, d.Snapshot)
+			}
+		}
+	}
+}
