@@ -1,0 +1,121 @@
+# Benchmarks, labs and other long runs, included by the Makefile.
+
+# The S3 servers of lab-stores. The directory gets a new number when the packages change.
+STORE_PACKAGES := minio-server=2025.01.20.14.49.07 seaweedfs=4.18 rclone=1.73.3
+STORES         := $(CACHE)/stores-1
+AZURITE_VERSION := 3.35.0
+AZURITE         := $(CACHE)/azurite-$(AZURITE_VERSION)/node_modules/.bin/azurite-blob
+
+# What lab-release runs. These Debian packages are only unpacked, so that no daemon starts on this machine.
+RUNTIME_PACKAGES := containerd runc qemu-user-static
+RUNTIMES         := $(CACHE)/runtimes-1
+
+# What lab-kubernetes runs: Kubernetes from conda-forge, and Debian packages that are only unpacked.
+KUBE_VERSION  := 1.34.3
+KUBE          := $(CACHE)/kubeadm-$(KUBE_VERSION)
+NODE_PACKAGES := containerd runc containernetworking-plugins busybox-static tini
+NODE          := $(CACHE)/node-1
+HELM_VERSION  := 4.2.0
+HELM          := $(CACHE)/helm-$(HELM_VERSION)/bin/helm
+RUN           := .
+
+FUZZTIME  := 10s
+SOAK      := 4m
+ROUNDS    := 1000
+SEED      := $(shell date +%s)
+MBPS      := 125
+HISTORIES := 40
+BENCH     := Tools|Capture
+# For lab and stories: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, the commit
+# whose program runs instead of this tree's, and whether a failing story is shrunk.
+SEEDS     :=
+LABS      := $(if $(SEEDS),6,3)
+WITH      :=
+SHRINK    := yes
+
+.PHONY: bench bench-fast bench-disk fuzz soak chaos stories kubernetes manifests
+.PHONY: lab lab-danger lab-kubernetes lab-stores lab-release
+
+bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
+	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
+	REQUORUM_HISTORIES=$(HISTORIES) $(GO) test $(TESTFLAGS) -run 'AgreeWithServer$$' -timeout 60m ./internal/etcd/dbfile
+
+bench-fast: packages servers ## speed against etcd's own tools, and the cost of capture (BENCH=. measures more)
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m ./e2e/bench
+
+bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
+	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
+
+lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
+	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
+	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$') ./e2e/patroni
+
+lab-danger: packages servers ## rows that Patroni loses if etcd is restored by hand or created anew, and with requorum
+	REQUORUM_LAB=danger REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
+	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
+
+lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
+	REQUORUM_LAB=kubernetes REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
+	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
+
+kubernetes: # fails if this machine cannot run or install lab-kubernetes
+	@e2e/kubernetes/lab.sh possible
+	@$(MAKE) --no-print-directory -s -j 2 $(KUBE) $(NODE)
+	@$(MAKE) --no-print-directory -s $(HELM)
+
+manifests: $(HELM) ## write deploy/kubernetes from the Helm chart (needs micromamba)
+	deploy/helm/manifests.sh $(HELM) deploy/kubernetes
+
+$(HELM):
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Helm from conda-forge"; exit 1; }
+	micromamba create -y -q -p $(CACHE)/helm-$(HELM_VERSION) --override-channels -c conda-forge kubernetes-helm=$(HELM_VERSION)
+
+$(KUBE):
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Kubernetes from conda-forge"; exit 1; }
+	rm -rf $@.part
+	micromamba create -y -q -p $@.part --override-channels -c conda-forge \
+	  $(foreach p,server node client,kubernetes-$(p)=$(KUBE_VERSION))
+	mv $@.part $@
+
+lab-stores: servers $(STORES)/bin/minio $(AZURITE) ## the store suite and the life of a cluster on MinIO, SeaweedFS, rclone and Azurite (needs micromamba and npm)
+	REQUORUM_LAB_STORES=$(STORES)/bin REQUORUM_LAB_AZURITE=$(AZURITE) $(GO) test -v -count 1 -timeout 60m -run '^TestLabStores' ./e2e
+
+$(AZURITE):
+	npm install --silent --prefix $(CACHE)/azurite-$(AZURITE_VERSION) azurite@$(AZURITE_VERSION)
+
+$(STORES)/bin/minio:
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings the servers from conda-forge"; exit 1; }
+	micromamba create -y -q -p $(STORES) --override-channels -c conda-forge $(STORE_PACKAGES)
+
+fuzz: ## every fuzz target for a moment (FUZZTIME=10s)
+	@grep -rlE --include='*_test.go' '^func Fuzz' . | while read -r file; do \
+	  for target in $$(sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$$file"); do \
+	    echo "$$(dirname "$$file") $$target"; \
+	    $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname "$$file")" </dev/null; \
+	  done; \
+	done
+
+soak: servers ## serve under load while members, store and replicas fail at random (SOAK=4m)
+	REQUORUM_SOAK=$(SOAK) $(GO) test ./e2e -run '^TestSoak$$' -v -timeout 60m
+
+chaos: servers ## kill backups, capture, restores and rollbacks at random moments, and compare every row (ROUNDS=1000, SEED=n continues)
+	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
+	  -parallel $$((2 * $(AT_ONCE))) -timeout 10h
+
+stories: servers ## a confused operator in a changing world, and five invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
+	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
+	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
+
+lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
+	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }
+	REQUORUM_LAB_RELEASE='$(VERSION)' REQUORUM_LAB_RUNTIMES=$(RUNTIMES) \
+	  $(GO) test -v $(TESTFLAGS) -timeout 60m -run '^TestRelease' ./e2e/hosts
+
+$(RUNTIMES): UNPACKED := $(RUNTIME_PACKAGES)
+$(NODE): UNPACKED := $(NODE_PACKAGES)
+$(RUNTIMES) $(NODE):
+	rm -rf $@.part && mkdir -p $@.part
+	apt-get update -qq
+	cd $@.part && apt-get download $(UNPACKED) && for p in *.deb; do dpkg -x "$$p" .; done && rm *.deb
+	find $@.part -name 'qemu-*-static' -type f ! -name qemu-aarch64-static ! -name qemu-x86_64-static -delete
+	mv $@.part $@
