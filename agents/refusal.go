@@ -3,6 +3,8 @@ package agents
 import (
 	"errors"
 	"fmt"
+
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // Refusal is a question that only the operator can answer. As an error it stops the restore before any change, with
@@ -11,8 +13,17 @@ type Refusal struct {
 	What string `json:"what"` // what was found, and where
 	Risk string `json:"risk"` // what can happen with the flag, or with each of the alternatives
 	Flag string `json:"flag"` // the flag to give, or the alternatives joined by " or "
+	// Offer has the alternatives of Flag as values. It is nil in the refusals of other programs.
+	Offer *advice.Offer `json:"choices,omitempty"`
 	// Configurable reports that the configuration can also answer the question.
 	Configurable bool `json:"-"`
+}
+
+// Offering returns the refusal with the choices that answer it, in Offer and in Flag.
+func (r Refusal) Offering(choices ...advice.Choice) Refusal {
+	r.Offer = advice.Of(choices...)
+	r.Flag = r.Offer.String()
+	return r
 }
 
 func (r Refusal) Error() string {
