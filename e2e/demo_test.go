@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/halt"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The demo succeeds, explains its steps, and leaves no files or processes.
@@ -67,6 +68,7 @@ func TestDemo(t *testing.T) {
 
 // After a signal, also SIGKILL, the demo leaves no running server.
 func TestDemoInterrupted(t *testing.T) {
+	need.Time(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string

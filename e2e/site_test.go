@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
@@ -47,8 +48,17 @@ type siteOptions struct {
 	cluster string // more lines of the cluster's configuration, each indented by four
 }
 
+// mainJobs are the tests with a site that `make test` runs: each command in its ordinary case.
+var mainJobs = []string{
+	"TestInit", "TestTotalLoss", "TestTwoStores", "TestLockedBackup", "TestExportAndImport", "TestCapturedPast",
+	"TestCapturedRestore", "TestDrillPastRevision", "TestRollbackAfterWrites", "TestRestoreBeforeMistake",
+	"TestRestoreKeysIsUndone", "TestReadThePast", "TestRecoverConfiguration", "TestJSONContract", "TestDefaultOutput",
+	"TestRefusals", "TestServe",
+}
+
 func newSite(t *testing.T, o siteOptions) *site {
 	t.Helper()
+	need.Time(t, mainJobs...)
 	s := &site{t: t, program: program, dir: t.TempDir(), cluster: o.cluster}
 	s.Cluster = etcdtest.StartCluster(t, o.etcd)
 	s.endpoints, s.spool = s.Endpoints(), filepath.Join(s.dir, "spool")

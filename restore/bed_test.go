@@ -28,6 +28,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcd/trial"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
@@ -211,6 +212,7 @@ type bed struct {
 // newBed starts a cluster. Tests with one run in parallel, because they wait for elections and leases most of the time.
 func newBed(t *testing.T, o etcdtest.Options) *bed {
 	t.Helper()
+	need.Time(t, "TestRestoreAfterTotalLoss", "TestSurvivorOfPowerLoss", "TestRollbackAfterClientsWrote")
 	b := &bed{Cluster: etcdtest.StartCluster(t, o), t: t}
 	b.Store, b.Spool = filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "spool")
 	for _, m := range b.Members() {

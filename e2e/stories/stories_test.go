@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // fixedSeeds are the stories of an ordinary test run.
@@ -37,6 +38,7 @@ func TestStories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd servers")
 	}
+	need.Time(t)
 	if commit := os.Getenv("REQUORUM_STORIES_WITH"); commit != "" {
 		program = command.AtCommit(t, commit)
 		canCapture = exec.Command("git", "cat-file", "-e", commit+":e2e/capture_test.go").Run() == nil

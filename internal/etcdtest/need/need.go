@@ -1,4 +1,4 @@
-// Package need lets a test state what it needs from outside of Go.
+// Package need lets a test state what it needs from outside of Go, or that it takes long.
 //
 // `make test` leaves such tests out on every machine, and `make test-full` then runs exactly these. A plain `go test`
 // runs each test for which this machine has what it needs.
@@ -7,6 +7,8 @@ package need
 import (
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -21,6 +23,14 @@ func Full(t testing.TB, what string) {
 	t.Helper()
 	if GoOnly() {
 		t.Skip(LeftOut + what)
+	}
+}
+
+// Time leaves a long scenario to `make test-full`, unless it is one of the named tests or a part of one.
+func Time(t testing.TB, except ...string) {
+	t.Helper()
+	if name, _, _ := strings.Cut(t.Name(), "/"); !slices.Contains(except, name) {
+		Full(t, "time for further disasters")
 	}
 }
 
