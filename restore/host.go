@@ -165,8 +165,8 @@ type FetchRequest struct {
 	// database.
 	Log   bool   `json:"log,omitempty"`
 	After uint64 `json:"after,omitempty"`
-	// Staged asks a host on this machine for the database that the run Before has staged.
-	Staged bool `json:"-"`
+	// Staged asks for the database that the run Before has staged.
+	Staged bool `json:"staged,omitempty"`
 }
 
 // Place is the data at a member's configured paths, from the view of a run: a state of the directories, not a

@@ -121,6 +121,11 @@ func TestRequests(t *testing.T) {
 	if err != nil || got.Len() != int(stage.Size) {
 		t.Errorf("Fetch: %d bytes, %v", got.Len(), err)
 	}
+	got.Reset()
+	err = h.Fetch(t.Context(), restore.FetchRequest{Member: stage.Member, Before: "r1", Staged: true}, &got)
+	if err != nil || got.String() != "staged by r1" {
+		t.Errorf("a rollback gets %d other bytes instead of the staged database: %v", got.Len(), err)
+	}
 	err = h.Fetch(t.Context(), restore.FetchRequest{Member: member("etcd1", "/nonexistent")}, io.Discard)
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing database is %v, not fs.ErrNotExist", err)

@@ -113,6 +113,10 @@ func (fakeHost) Stage(_ context.Context, req restore.StageRequest, db io.Reader)
 }
 
 func (fakeHost) Fetch(_ context.Context, req restore.FetchRequest, w io.Writer) error {
+	if req.Staged {
+		_, err := io.WriteString(w, "staged by "+req.Before)
+		return err
+	}
 	f, err := os.Open(req.Member.DataDir)
 	if err != nil {
 		return err
