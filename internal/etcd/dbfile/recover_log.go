@@ -143,6 +143,7 @@ type logReader struct {
 	after   uint64
 	visit   func(*raftpb.Entry) // gets every entry, also one that is replaced later; may be nil
 	entries []*raftpb.Entry     // entries above after, without entries that were replaced later
+	terms   []position          // the first entry of each term, without those that were replaced later
 	crc     uint32              // checksum at the end of the last file, with which the next file begins
 	end     int64               // offset after the last whole record of that file
 }
@@ -354,8 +355,9 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 		if err := proto.Unmarshal(rec.Data, &s); err != nil {
 			return err
 		}
-		if s.GetIndex() > r.Index { // a snapshot from the leader, which replaces all entries before
-			r.Term, r.Index, r.entries, r.Change = s.GetTerm(), s.GetIndex(), nil, 0
+		if at := (position{index: s.GetIndex(), term: s.GetTerm()}); r.isReplacedBy(at) {
+			r.Term, r.Index, r.entries, r.Change = at.term, at.index, nil, 0
+			r.terms = []position{at}
 		}
 	case wal.EntryType:
 		e := new(raftpb.Entry)
@@ -367,12 +369,32 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 	return nil
 }
 
+// isReplacedBy reports whether a snapshot is from the leader, and replaces all entries: the log ends before it, or has
+// an entry of another term in its place, which was never committed.
+func (r *logReader) isReplacedBy(snapshot position) bool {
+	if snapshot.index > r.Index {
+		return true
+	}
+	for _, first := range slices.Backward(r.terms) {
+		if first.index <= snapshot.index {
+			return first.term != snapshot.term
+		}
+	}
+	return len(r.terms) > 0 && r.terms[0].term < snapshot.term // the entry was in a removed file, and terms only rise
+}
+
 // addEntry appends an entry and removes earlier entries with the same or a higher index, as raft does.
 func (r *logReader) addEntry(e *raftpb.Entry) {
 	if r.visit != nil {
 		r.visit(e)
 	}
 	r.Term, r.Index = e.GetTerm(), e.GetIndex()
+	for len(r.terms) > 0 && r.terms[len(r.terms)-1].index >= r.Index {
+		r.terms = r.terms[:len(r.terms)-1]
+	}
+	if len(r.terms) == 0 || r.terms[len(r.terms)-1].term != r.Term {
+		r.terms = append(r.terms, position{index: r.Index, term: r.Term})
+	}
 	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
 		r.Change, r.ChangeSum = r.Index, crc32.ChecksumIEEE(e.Data)
 	} else if r.Index <= r.Change {
