@@ -288,7 +288,7 @@ func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []
 // refuseUnusual returns an [UnusualError] if the verdicts may come from a mistake. In a dry run, or if a person accepts
 // that, it only keeps the last backup before a large loss of keys.
 func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (err error) {
-	if r.out.Unusual, err = findUnusual(ctx, r.Repository, r.out.Verdicts, r.marks, r.now); err != nil {
+	if r.out.Unusual, err = findUnusual(ctx, r.Repository, r.policy, r.out.Verdicts, r.marks, r.now); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(r.out.Verdicts, func(v Verdict) bool { return !v.Keep }) {

@@ -35,8 +35,8 @@ const (
 )
 
 // findUnusual returns the reasons why these verdicts may come from a mistake.
-func findUnusual(ctx context.Context, repo *repository.Repository, verdicts []Verdict, marks catalog.Marks,
-	now time.Time) (findings []string, err error) {
+func findUnusual(ctx context.Context, repo *repository.Repository, policy catalog.Policy, verdicts []Verdict,
+	marks catalog.Marks, now time.Time) (findings []string, err error) {
 	add := func(format string, args ...any) { findings = append(findings, fmt.Sprintf(format, args...)) }
 	offsets := repo.ClockOffsets(ctx)
 	for _, store := range repo.Stores() {
@@ -68,7 +68,7 @@ func findUnusual(ctx context.Context, repo *repository.Repository, verdicts []Ve
 		if in.leaving <= fewBackups || in.leaving*2 <= in.leaving+in.kept {
 			continue
 		}
-		routine, err := isRoutine(ctx, repo, verdicts, store, marks, in.kept)
+		routine, err := isRoutine(ctx, repo, policy, verdicts, store, marks, in.kept)
 		if err != nil {
 			return nil, err
 		}
@@ -115,9 +115,9 @@ func countBackups(verdicts []Verdict, store string, marks catalog.Marks) (c back
 }
 
 // isRoutine reports whether the policy keeps at least half as many backups as the last expiry left: then many are given
-// up only because many were taken since.
-func isRoutine(ctx context.Context, repo *repository.Repository, verdicts []Verdict, store string, marks catalog.Marks,
-	kept int) (bool, error) {
+// up only because many were taken since. The first expiry with an hourly rule is compared with one backup of each hour.
+func isRoutine(ctx context.Context, repo *repository.Repository, policy catalog.Policy, verdicts []Verdict,
+	store string, marks catalog.Marks, kept int) (bool, error) {
 	runs, err := repo.Recorded(ctx, time.Time{})
 	if err != nil {
 		return false, fmt.Errorf("nothing is expired, because not all is known: %w", err)
@@ -126,7 +126,7 @@ func isRoutine(ctx context.Context, repo *repository.Repository, verdicts []Verd
 		return r.Kind != "expire" || r.Outcome != "ok" && r.Outcome != "partly"
 	})
 	if len(runs) == 0 {
-		return false, nil
+		return policy.Hourly > 0 && kept*2 >= countHours(verdicts, store), nil
 	}
 	last, left := runs[len(runs)-1].Started, 0
 	for _, v := range verdicts {
@@ -137,6 +137,17 @@ func isRoutine(ctx context.Context, repo *repository.Repository, verdicts []Verd
 		}
 	}
 	return kept*2 >= left, nil
+}
+
+// countHours returns the number of hours that have a backup in a store.
+func countHours(verdicts []Verdict, store string) int {
+	hours := map[int64]bool{}
+	for _, v := range verdicts {
+		if v.Store == store {
+			hours[v.Snapshot.Time.Truncate(time.Hour).Unix()] = true
+		}
+	}
+	return len(hours)
 }
 
 // keepFailedOnce keeps the backups in a store that the policy gives up only because they failed their verification, if

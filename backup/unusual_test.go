@@ -61,6 +61,18 @@ func TestExpireAsksNothingInOrdinaryCases(t *testing.T) {
 	}
 }
 
+// A new user tries many backups, and the retention that init writes keeps one of each hour.
+func TestFirstExpiryThinsOutAnHour(t *testing.T) {
+	s := newTestStores(t, 0, memory.New(nil))
+	for i := range 8 {
+		s.add(t, s.now.Add(time.Duration(i-8)*time.Minute), int64(10+i))
+	}
+	if _, err := s.cautiously(t, catalog.Policy{Hourly: 48, Daily: 14, Weekly: 8, Minimum: 3}); err != nil {
+		t.Errorf("eight backups in one hour: %v", err)
+	}
+	newTestStores(t, 9, memory.New(nil)).refused(t, catalog.Policy{Hourly: 2}, "gives up more than half")
+}
+
 func TestExpireRefusesImplausibleTimes(t *testing.T) {
 	t.Run("a backup from the future", func(t *testing.T) {
 		s := newTestStores(t, 5, memory.New(nil))
