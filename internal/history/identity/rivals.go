@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -40,6 +41,7 @@ type Manifests interface {
 // Rivals returns the good backups that may be of another history than m, although no line shows that, the newest
 // first. These were out of sight when m, one before it or another rival was taken, and have not been compared since.
 // The newest of the line is a rival too if its revision is lower: the cluster went back while m was out of sight.
+// A backup from which captured changes lead to m is no rival.
 func Rivals(ctx context.Context, stored Manifests, lines []catalog.Line, snaps []catalog.Snapshot, m catalog.Manifest,
 	now time.Time) (rivals []catalog.Snapshot) {
 	gaps, snaps := slices.Concat(m.Gaps, m.BlindGaps), slices.Clone(snaps)
@@ -61,12 +63,38 @@ func Rivals(ctx context.Context, stored Manifests, lines []catalog.Line, snaps [
 		if s.ID == m.ID || s.Failed() || !slices.ContainsFunc(gaps, hides) {
 			continue
 		}
-		rivals = append(rivals, s)
-		if own, err := stored.Manifest(ctx, s); err == nil { // else it may have missed every earlier one
+		own, err := stored.Manifest(ctx, s)
+		if err != nil || own.ClusterID != m.ClusterID || !shareStream(ctx, changes.Of(stored), s, m) {
+			rivals = append(rivals, s)
+		}
+		if err == nil { // else it may have missed every earlier one
 			gaps = closeGaps(gaps, s.Time, slices.Concat(own.Gaps, own.BlindGaps))
 		}
 	}
 	return rivals
+}
+
+// shareStream reports whether one stream of captured changes leads from an earlier backup of the cluster to m.
+func shareStream(ctx context.Context, archive *changes.Archive, earlier catalog.Snapshot, m catalog.Manifest) bool {
+	if earlier.Line != m.Line || earlier.Revision > m.Revision {
+		return false
+	}
+	later, line := m.Snapshot(), catalog.Line{Line: m.Line, ClusterID: m.ClusterID, Source: catalog.LineLive}
+	listed := archive.List(ctx, []catalog.Line{line}, earlier.Revision-1)
+	return slices.ContainsFunc(listed.Streams, func(s *changes.Stream) bool {
+		// The stream of an idle cluster ends before its last backup, at the same revision.
+		isIdle := s.End().Last == later.Revision && !later.Time.After(earlier.Modified)
+		lasts := listed.MayInclude(s, earlier) && (listed.Includes(s, later) || isIdle)
+		isUnbroken := s.Reach(catalog.Moment{Revision: earlier.Revision}).Revision >= later.Revision
+		return lasts && isUnbroken && !isBehind(earlier, s) && !isBehind(later, s)
+	})
+}
+
+// isBehind reports whether a backup lacks revisions that a stream had received before it was taken.
+func isBehind(b catalog.Snapshot, s *changes.Stream) bool {
+	return slices.ContainsFunc(s.Objects, func(o changes.Object) bool {
+		return o.Last > b.Revision && o.Time.Before(b.Time)
+	})
 }
 
 // closeGaps returns what is left of gaps when the backup of a time is compared. missed are its own gaps.

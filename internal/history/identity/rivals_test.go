@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
 )
 
 func hour(n int) time.Time { return time.Date(2026, 1, 1, n, 0, 0, 0, time.UTC) }
@@ -71,6 +74,53 @@ func TestRivals(t *testing.T) {
 			var next Gaps
 			next.Inherit(m, compared)
 			m.Gaps = next.Last
+		}
+	}
+}
+
+const clusterID = "00000000000000c1"
+
+// captured is a repository with captured changes.
+type captured struct{ archive *changes.Archive }
+
+func (c captured) Changes() *changes.Archive { return c.archive }
+
+func (captured) Manifest(context.Context, catalog.Snapshot) (catalog.Manifest, error) {
+	return catalog.Manifest{ClusterID: clusterID}, nil
+}
+
+// The backup of hour 2 and revision 20 is complete only after that of hour 4 and revision 40.
+func TestOverlappingBackupsOfOneStream(t *testing.T) {
+	slow := catalog.Snapshot{ID: "slow", Line: "line", Time: hour(2), Modified: hour(5), Revision: 20}
+	m := catalog.Manifest{ID: "quick", Line: "line", ClusterID: clusterID, Time: hour(4), Revision: 40,
+		Gaps: []gap{{hour(0), hour(4)}}}
+	object := func(first, last int64, at int) changes.Label {
+		return changes.Label{Span: changes.Span{First: first, Last: last}, Time: hour(at), Tag: clusterID}
+	}
+	for name, c := range map[string]struct {
+		began   int
+		objects []changes.Label
+		rivals  int
+	}{
+		"it covers both":                 {0, []changes.Label{object(10, 30, 3), object(31, 50, 5)}, 0},
+		"nothing was written since":      {0, []changes.Label{object(10, 40, 3)}, 0},
+		"no changes":                     {0, nil, 1},
+		"it ends between them":           {0, []changes.Label{object(10, 30, 3)}, 1},
+		"it begins between them":         {3, []changes.Label{object(10, 50, 5)}, 1},
+		"it has a gap":                   {0, []changes.Label{object(10, 30, 3), object(35, 50, 5)}, 1},
+		"a backup lacks what it had got": {0, []changes.Label{object(10, 30, 1), object(31, 50, 5)}, 1},
+	} {
+		store := memory.New(nil)
+		archive := &changes.Archive{Stores: []changes.Store{{Name: "main", Store: store}}}
+		stream := archive.NewStream(clusterID, hour(c.began))
+		for _, label := range c.objects {
+			if _, err := store.Put(t.Context(), stream.Key(label), strings.NewReader("rows")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := Rivals(t.Context(), captured{archive}, nil, []catalog.Snapshot{slow, m.Snapshot()}, m, hour(23))
+		if len(got) != c.rivals {
+			t.Errorf("%s: the rivals are %v, want %d", name, got, c.rivals)
 		}
 	}
 }
