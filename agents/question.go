@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -49,13 +50,9 @@ func (g *group) question(shortLived []string) Refusal {
 	if n := countPrefixed(shortLived, prefixes); n > 0 {
 		r.Risk += fmt.Sprintf("; --keep-leased also keeps %d keys there whose leases are shorter", n)
 	}
-	var keep, drop []string
-	for _, p := range prefixes {
-		keep = append(keep, "--keep-leased "+safetext.Command(p))
-		drop = append(drop, "--drop-leased "+safetext.Command(p))
-	}
-	r.Flag = strings.Join(keep, " ") + " or " + strings.Join(drop, " ")
-	return r
+	values := "the leased keys under " + safetext.Command(g.Prefix)
+	return r.Offering(advice.Repeat(advice.Each("--keep-leased", prefixes...)...).Keeping(values),
+		advice.Repeat(advice.Each("--drop-leased", prefixes...)...).Losing(values))
 }
 
 // countPrefixed counts the keys that begin with one of the prefixes. keys must be sorted.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"time"
+
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // Seeder is implemented by kinds whose programs can continue on a new, empty cluster. The programs of other kinds keep
@@ -59,8 +61,7 @@ func SeedsFor(ctx context.Context, configured []Configured, opt Options) (Seeds,
 			refusals = append(refusals, Refusal{
 				What: fmt.Sprintf("agent %s keeps data in this etcd, and a new one is empty", c.Name),
 				Risk: "all of that data is lost",
-				Flag: "find a backup, or a snapshot file for --from file:FILE",
-			})
+			}.Offering(advice.Run("restore").With(advice.From("file:FILE")).After("find a snapshot file for FILE")))
 			continue
 		}
 		seed, err := s.Seed(ctx, opt)

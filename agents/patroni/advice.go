@@ -7,10 +7,25 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // noReinit warns of a command that Patroni refuses without a leader, but accepts while the leader key is reserved.
 const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that patronictl shows is not real"
+
+// laggingRows is what a scope can lose that opens without a hold.
+const laggingRows = "committed rows, if a node that lags behind elects itself"
+
+// offerUnverified returns the choice to restore scopes without the proof that this is safe.
+func offerUnverified(scopes ...string) advice.Choice {
+	return advice.Repeat(advice.Each("--accept-unverified", scopes...)...)
+}
+
+// offerSettings returns the choice to give the settings of a scope in a file.
+func offerSettings(scope string) advice.Choice {
+	return advice.Repeat(advice.Flag{Name: "--patroni-config", Value: scope + "=FILE"}).
+		After("copy a node's patroni.dynamic.json to FILE")
+}
 
 // adviseCopy returns the advice for nodes that may have rows which the primary lacks, or "" without nodes.
 func adviseCopy(nodes []string) string {
@@ -118,15 +133,15 @@ func (p *proof) next(v agents.Verdict) string {
 			"it already. Start PostgreSQL on the copy, with another port and archive_mode=off, and compare its newest "+
 			"rows with the primary's", cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case len(p.now.silent()) > 0:
-		advice := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
+		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"
 		if s.keys["leader"] == nil && s.config.isPaused() {
-			advice += ". " + p.adviseResume()
+			text += ". " + p.adviseResume()
 		} else if s.keys["leader"] == nil && s.config.isSynchronous() {
-			advice += ". Patroni promotes only a synchronous standby. If the primary is lost for good, give up the rows " +
+			text += ". Patroni promotes only a synchronous standby. If the primary is lost for good, give up the rows " +
 				"that only it has: `patronictl failover " + ctlWord(p.dir) + " --candidate NODE`, with the most advanced one"
 		}
-		return advice
+		return text
 	case p.held[converged] != nil && p.now.at.Sub(p.held[converged].at) < s.config.loopWait():
 		return "the time ran out before the checks had passed twice: check again"
 	case s.keys["leader"] == nil && s.config.isPaused():

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // scopeEdits are the changes to the keys of one scope, configured or not.
@@ -29,9 +30,9 @@ func (t *scopeEdits) write(rel string, value []byte, format string, args ...any)
 		Group: t.dir})
 }
 
-func (t *scopeEdits) refuse(what, risk, flag string) {
-	t.refusals = append(t.refusals, agents.Refusal{What: "Patroni scope " + t.name() + ": " + what,
-		Risk: risk, Flag: flag})
+func (t *scopeEdits) refuse(what, risk string, choices ...advice.Choice) {
+	refusal := agents.Refusal{What: "Patroni scope " + t.name() + ": " + what, Risk: risk}
+	t.refusals = append(t.refusals, refusal.Offering(choices...))
 }
 
 // sorted returns the edits in key order.
@@ -179,7 +180,7 @@ func (t *scopeEdits) refuseForeign(known baseline) {
 	t.refuse(fmt.Sprintf("initialize holds system identifier %s, but PostgreSQL runs with %s", id, ids),
 		"this may be the backup of another cluster. After a major upgrade of PostgreSQL it is right: with the flag, "+
 			"initialize gets the identifier that all nodes report",
-		"--accept-unverified "+t.word())
+		offerUnverified(t.name()).OnlyIf("PostgreSQL had a major upgrade since the backup"))
 }
 
 // isAccepted reports whether --accept-unverified names the scope, by its directory or by its last part.

@@ -187,7 +187,7 @@ func (a *Scope) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edit, erro
 		t.refuse(why+"; and its settings cannot be read from its nodes",
 			"without settings it cannot be held, so a node that lags behind may elect itself, and committed rows are "+
 				"lost; every node has them in patroni.dynamic.json in its PostgreSQL data directory",
-			"--patroni-config "+t.word()+"=FILE or --accept-unverified "+t.word())
+			offerSettings(t.name()), offerUnverified(t.name()).Losing(laggingRows))
 	}
 	t.refuseForeign(known)
 	return t.sorted(), agents.JoinRefusals(t.refusals)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 var (
@@ -39,15 +39,14 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 	case opt.Baseline != nil:
 		return a.newerSettings(ctx, opt)
 	}
-	refuse := func(what, risk, answer string) error {
-		return agents.JoinRefusals([]agents.Refusal{{What: "Patroni scope " + name + ": " + what, Risk: risk,
-			Flag: answer}})
+	refuse := func(what, risk string, answer advice.Choice) error {
+		return agents.Refusal{What: "Patroni scope " + name + ": " + what, Risk: risk}.Offering(answer)
 	}
 	if len(a.rest) == 0 {
 		return seed, refuse("the configuration does not name its nodes",
 			"requorum cannot check whether all of them are back, and one that lags behind may elect itself: "+
 				"committed rows are lost",
-			"rest: [URL of each node] in the configuration of the agent")
+			advice.After("set rest: [URL of each node] in the configuration of the agent"))
 	}
 	answers := a.ask(ctx)
 	var disks []disk
@@ -82,12 +81,12 @@ func (a *Scope) Seed(ctx context.Context, opt agents.Options) (seed agents.Seed,
 			"no node has reported its settings, which Patroni remembers for one ttl without etcd"+problems(disks),
 			"with incomplete settings every node would change how it runs; each has them in "+
 				"patroni.dynamic.json in its PostgreSQL data directory",
-			"--patroni-config "+safetext.Command(name)+"=FILE, with that file")
+			offerSettings(name))
 	}
 	if len(ids) > 1 {
 		return seed, refuse("its nodes belong to different PostgreSQL clusters: "+ids.String(),
 			"a node whose system identifier differs from the scope's stops PostgreSQL",
-			"correct rest in the configuration")
+			advice.After("correct rest in the configuration"))
 	}
 	seed.Keys = map[string][]byte{a.dir + "config": config}
 	for id := range ids {

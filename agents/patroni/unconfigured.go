@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -81,19 +81,18 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 						"of them are configured, each as a scope of its own", whole),
 					Risk: "restored unverified, its groups elect leaders each by itself, and the coordinator's " +
 						"record of the workers is not checked",
-					Flag: safetext.Command("--accept-unverified", whole),
-				})
+				}.Offering(offerUnverified(whole).Losing(laggingRows)))
 			}
 			citus[s.citus] = true
 		case t.isAccepted():
 		case s.config.isStandby():
 			t.refuse("it is a standby cluster, which follows a primary elsewhere, and is not configured here",
 				"restored unverified, its new leader may follow a primary that has moved or gone, and nobody checks",
-				"--accept-unverified "+s.word())
+				offerUnverified(s.name()).OnlyIf("its primary is where it was at the backup"))
 		case opt.OpenPaused && s.config == nil:
 			t.refuse("it cannot be opened paused, because the backup has no settings of it",
 				"opened unpaused, a node that lags behind may elect itself, and committed rows are lost",
-				"--accept-unverified "+s.word())
+				offerUnverified(s.name()).Losing(laggingRows))
 		case s.isInUse() && !opt.OpenPaused && !opt.Elsewhere:
 			unasked = append(unasked, s)
 		}
@@ -108,9 +107,9 @@ func (u *Unconfigured) Edits(kv agents.Reader, opt agents.Options) ([]agents.Edi
 
 // refuseUnasked returns one question about all scopes in use that are not configured.
 func refuseUnasked(scopes []*scope) agents.Refusal {
-	var names []string
+	var names, paths []string
 	for _, s := range scopes {
-		names = append(names, s.word())
+		names, paths = append(names, s.word()), append(paths, s.name())
 	}
 	what, each := "Patroni scope "+names[0]+": it is not configured here, so that nobody asks its agents", ""
 	if len(scopes) > 1 {
@@ -123,9 +122,9 @@ func refuseUnasked(scopes []*scope) agents.Refusal {
 		Risk: fmt.Sprintf("opened unverified, a node that lags behind may elect itself, and committed rows are lost: "+
 			"add \"patroni: %s\" to agents in the configuration%s, and the last primary stays the primary; with "+
 			"--open-paused no node is promoted until `patronictl resume`", scopes[0].configuration(), each),
-		Flag:         "--open-paused or --accept-unverified " + strings.Join(names, " --accept-unverified "),
 		Configurable: true,
-	}
+	}.Offering(advice.Repeat(advice.Switch("--open-paused")).Noting("promotes no node until `patronictl resume`"),
+		offerUnverified(paths...).Losing(laggingRows))
 }
 
 // decideSync decides about the key sync. In synchronous mode, only nodes that it names can be promoted, and the key of
@@ -153,7 +152,11 @@ func (t *scopeEdits) decideSync() {
 		}
 		t.refuse(what, "kept, only the nodes that it names may be promoted, although others may have newer rows; "+
 			"removed, any node may be promoted, which is right only if the one with the newest rows runs. A configured "+
-			"scope needs no answer", "--patroni-sync remove or --patroni-sync keep")
+			"scope needs no answer",
+			advice.Repeat(advice.Flag{Name: "--patroni-sync", Value: agents.PatroniSyncRemove}).
+				OnlyIf("the node with the newest rows runs"),
+			advice.Repeat(advice.Flag{Name: "--patroni-sync", Value: agents.PatroniSyncKeep}).
+				Losing("the rows that the nodes in sync lack"))
 	}
 }
 

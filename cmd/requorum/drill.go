@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -150,8 +151,7 @@ func (t *target) drillLive(ctx context.Context, f drillFlags) error {
 			What: fmt.Sprintf("cluster %s is not marked for live drills", name),
 			Risk: "a live drill stops etcd on every member and restores the cluster from a backup: all " +
 				"clients have an outage, and what they write after the backup is lost",
-			Flag: "live_drills: allowed in the configuration of a staging cluster",
-		}
+		}.Offering(advice.After("set live_drills: allowed in the configuration").OnlyIf(name + " is a staging cluster"))
 	}
 	if f.dryRun {
 		fmt.Fprintf(t.out, "would take a backup of %s, stop etcd on its %s, restore them from that backup, "+
@@ -182,8 +182,8 @@ func (t *target) confirmLive(ctx context.Context, given string) error {
 	case given != "":
 		return agents.Refusal{
 			What: fmt.Sprintf("the name %q is not that of the cluster, %s", given, name),
-			Risk: "nothing was done", Flag: "--confirm " + name,
-		}
+			Risk: "nothing was done",
+		}.Offering(advice.Repeat(advice.Flag{Name: "--confirm", Value: name}).OnlyIf("you mean " + name))
 	case !isTerminal(t.in):
 		return usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
 			"to ask on, so give --confirm %s", name, name)

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/expiry"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -180,8 +181,7 @@ func (t *target) refuseUnusual(err error) error {
 	return agents.Refusal{
 		What: err.Error(),
 		Risk: "backups that are needed may be deleted; requorum expire " + t.cluster.Name + " --dry-run shows which",
-		Flag: "--accept-unusual",
-	}
+	}.Offering(advice.Repeat(advice.Switch("--accept-unusual")).Losing("the backups that --dry-run shows"))
 }
 
 // confirmDeletion asks before backups are deleted without delay. If no backup would be deleted, it does not ask.

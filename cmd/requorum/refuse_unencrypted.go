@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -31,8 +32,8 @@ func (t *target) refuseUnencrypted(ctx context.Context, repo *repository.Reposit
 			t.cluster.Name, newest.ID),
 		Risk: "stored unencrypted, everything in etcd can be read by whoever reads the store; set recipients, as the " +
 			"configuration that took that backup has them",
-		Flag: "--unencrypted",
-	}
+	}.Offering(advice.After("set recipients in the configuration"),
+		advice.Repeat(advice.Switch("--unencrypted")).OnlyIf("whoever reads the store may read all keys"))
 }
 
 // refuseUnencryptedFlags rejects an unencrypted backup from flags if the configuration sets recipients for the cluster.

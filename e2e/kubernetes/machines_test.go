@@ -161,5 +161,5 @@ func TestRotatedKey(t *testing.T) {
 	}
 	n.encryptWith(t, "k3")
 	n.requorum(t, "restore", "dcs", "--replace-healthy", "dcs", "--plan").
-		Exits(t, command.ExitRefused, "Another backup has the keys")
+		Exits(t, command.ExitRefused, "another backup, which has the keys")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -37,7 +38,8 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 			return catalog.Manifest{}, err
 		case guard.Enforces() && !m.Signed:
 			damaged = agents.Refusal{What: "no backup with a configuration has the signature of the given key",
-				Risk: "whoever can write to the store could have written the others", Flag: trust.Flag}
+				Risk: "whoever can write to the store could have written the others"}.Offering(
+				advice.After("give the key that has signed the backups"), trust.OfferUnsigned())
 		case len(m.Config) > 0:
 			return m, nil
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/census"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -40,8 +41,19 @@ func (h Continuity) RestoreFlags(name string) string {
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
 func (h Continuity) Advice(name string) string {
-	return fmt.Sprintf("requorum restore %s %s; or, to keep what runs now: requorum lines accept %[1]s %[3]s", name,
-		h.RestoreFlags(name), h.Line.Line)
+	return advice.Of(h.OfferRestore(name), h.OfferAccept(name)).Sentence()
+}
+
+// OfferRestore returns the choice to undo that the cluster with this name went back.
+func (h Continuity) OfferRestore(name string) advice.Choice {
+	return advice.Run("restore", name).
+		With(advice.At(changes.RefUpTo(h.Backup, h.Reached)), advice.Flag{Name: "--replace-healthy", Value: name}).
+		Keeping("the stored data").Losing("what only the running cluster has")
+}
+
+// OfferAccept returns the choice to confirm that the cluster with this name went back on purpose.
+func (h Continuity) OfferAccept(name string) advice.Choice {
+	return advice.Run("lines accept", name, h.Line.Line).Keeping("what runs now")
 }
 
 // RequireLines returns an error if there are backups but no lines. An empty restart looks like any backup then.

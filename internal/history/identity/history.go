@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -42,15 +43,16 @@ func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Find
 
 // Refusal returns a finding of [History.FindForeign] as the refusal to write into the cluster with this name.
 func (f Finding) Refusal(name string) agents.Refusal {
-	flag := "--other-cluster"
+	var choices []advice.Choice
 	if f.Backup != "" {
-		flag = "--at " + f.Backup + " or " + flag
+		choices = append(choices, advice.Repeat(advice.At(f.Backup)).Keeping("the newest stored data of "+name))
 	}
+	choices = append(choices, advice.Repeat(advice.Switch("--other-cluster")).
+		OnlyIf(name+" is meant to get the data of another cluster").Losing("the data that it replaces"))
 	return agents.Refusal{
 		What: fmt.Sprintf("this data is not of cluster %s: %s", name, f.What),
 		Risk: "the data of " + name + " is replaced by another cluster's",
-		Flag: flag,
-	}
+	}.Offering(choices...)
 }
 
 // clustersOfLines returns the clusters of the newest backups of all lines except one. Lines that began at other

@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -39,7 +40,8 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 	if !p.Manifest.Signed || p.Chain.HasUnsigned() {
 		if g.Enforces() && (r.Replaces || r.Writes || r.Installs) {
 			return p, agents.Refusal{What: p.Source.String() + " has no valid signature",
-				Risk: "whoever can write to the store could have made it, and would own the cluster", Flag: trust.Flag}
+				Risk: "whoever can write to the store could have made it, and would own the cluster"}.Offering(
+				advice.Run("list").Noting("shows the other backups, for --at"), trust.OfferUnsigned())
 		}
 		f.warnUnsigned(p.Source)
 	}
@@ -62,7 +64,7 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 	if r.Replaces {
 		return p, agents.Refusal{What: what,
 			Risk: "an intruder may have planted it; if a machine of yours without the signing key took it, it has newer data",
-			Flag: fmt.Sprintf("--at %s or --at %s %s", p.Ref(), f.captured.Ref(b), trust.Flag)}
+		}.Offering(p.Offer().Losing("what only backup "+b.ID+" has"), trust.OfferUnsigned(advice.At(f.captured.Ref(b))))
 	}
 	f.say("warning: %s", what)
 	return p, nil

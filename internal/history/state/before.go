@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -31,8 +32,7 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 			What: fmt.Sprintf("%s, before the restore or rollback that opened line %s; no backup is known to have the "+
 				"history of its source", c.text, line),
 			Risk: "the same key and revision can mean another state in each history",
-			Flag: fmt.Sprintf("instead of --before, --at ID@%d with a backup of that history", c.before),
-		}
+		}.Offering(offerRevision("ID", c.before).After("choose a backup of that history for ID"))
 	}
 	if c.doubt != "" {
 		c.text = "as far as is known, " + c.text
@@ -55,15 +55,14 @@ func (f *Finder) before(ctx context.Context, r Request) (Point, error) {
 		p.Note = JoinNotes(c.doubt, p.Note)
 		return p, nil
 	}
-	refusal := agents.Refusal{
+	choices := []advice.Choice{p.Offer().Losing("what was written after it")}
+	if c.in.Kind == KindStore && p.Revision < c.in.Last {
+		choices = slices.Insert(choices, 0, c.in.Whole().Offer().OnlyIf("the mistake came after this backup"))
+	}
+	return Point{}, agents.Refusal{
 		What: fmt.Sprintf("the state before the last change of %s is not known: %s", ShowKey(r.Before), c.doubt),
 		Risk: "an earlier state lacks what was written after it, perhaps the key itself",
-		Flag: fmt.Sprintf("instead of --before, --at %s for revision %d", p.Ref(), p.Revision),
-	}
-	if c.in.Kind == KindStore && p.Revision < c.in.Last {
-		refusal.Flag += fmt.Sprintf(", or --at %s if the mistake came after this backup", c.in.Whole().Ref())
-	}
-	return Point{}, refusal
+	}.Offering(choices...)
 }
 
 // locate returns the state before a change, or the last known one before that.
@@ -198,15 +197,15 @@ func (f *Finder) newestSources(ctx context.Context) (sources []*Source, doubt st
 	live, liveErr := f.liveAfter(ctx, stored.Source)
 	switch {
 	case errors.Is(liveErr, errOtherHistory):
-		own := "if the running cluster is meant, take a backup and confirm its line with requorum lines accept"
+		own := advice.After("take a backup, and confirm its line with requorum lines accept").
+			OnlyIf("the running cluster is meant")
 		if f.live.Kind != KindCluster {
-			own = "add " + f.live.flag()
+			own = advice.Repeat(f.live.flag()).OnlyIf("the history on the disk of " + f.live.ID + " is meant")
 		}
 		return nil, "", agents.Refusal{
 			What: liveErr.Error(),
 			Risk: "the same key and revision can mean another state in each history",
-			Flag: "--at instead of --before; or " + own,
-		}
+		}.Offering(own, advice.Run("list").Noting("shows the backups, for --at instead of --before"))
 	case liveErr != nil && err != nil:
 		return nil, "", fmt.Errorf("%w; %v", err, liveErr) //nolint:errorlint // the exit code is that of err
 	case liveErr != nil:

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/store/changes"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -25,53 +23,53 @@ func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision i
 	}
 	what := fmt.Sprintf("more than one history has revision %d", revision)
 	if !r.Replaces && !r.Writes {
-		p.Note = JoinNotes(fmt.Sprintf("%s: this is line %s; give %s", what, p.Line, strings.Join(others, ", or ")),
+		p.Note = JoinNotes(fmt.Sprintf("%s: this is line %s; give %s", what, p.Line, describeHistories(others)),
 			p.Note)
 		return p, nil
 	}
-	own := fmt.Sprintf("--at %s for line %s", changes.RefAt(p.ID, p.Revision), p.Line)
+	own := offerRevision(p.ID, p.Revision).Keeping("line " + p.Line)
 	if p.Kind != KindStore {
-		own = adviseLive(p.Source, revision)
+		own = offerLive(p.Source, revision)
 	}
 	return Point{}, agents.Refusal{
 		What: what,
 		Risk: "the same revision means another state in each history",
-		Flag: own + ", or " + strings.Join(others, ", or "),
-	}
+	}.Offering(slices.Insert(others, 0, own)...)
 }
 
 // otherHistories returns how a person names a revision in each history that has it, except a line, which can be "".
-func (f *Finder) otherHistories(ctx context.Context, line string, revision int64) (flags []string) {
+func (f *Finder) otherHistories(ctx context.Context, line string, revision int64) (choices []advice.Choice) {
 	for _, l := range f.Lines {
 		t := f.timeline(l.Line)
 		i := t.FirstWith(revision)
 		if i > 0 && l.Line != line && revision-t[i-1].Revision < tooMany &&
 			f.Captured(ctx, t[i-1].Revision).Reach(t[i-1]).Revision >= revision {
-			flags = append(flags, fmt.Sprintf("--at %s for line %s", changes.RefAt(t[i-1].ID, revision), l.Line))
+			choices = append(choices, offerRevision(t[i-1].ID, revision).Keeping("line "+l.Line))
 			continue
 		}
 		if i == len(t) && line != "" && f.isRebuiltAfter(l, line) && f.mayHaveReached(ctx, revision) {
-			flags = append(flags, fmt.Sprintf("--at ID@%d with the ID of a new backup for line %s", revision, l.Line))
+			choices = append(choices, offerNewBackup(revision).Keeping("line "+l.Line))
 		}
 		if l.Line == line || l.Source == catalog.LineImport || i == len(t) || f.restoredAbove(l.Line, revision) {
 			continue
 		}
 		if s, err := f.backup(ctx, t[i]); err != nil || s.contains(revision) {
-			flags = append(flags, fmt.Sprintf("--at %s for line %s", changes.RefAt(t[i].ID, revision), l.Line))
+			choices = append(choices, offerRevision(t[i].ID, revision).Keeping("line "+l.Line))
 		} else if i > 0 {
-			flags = append(flags, fmt.Sprintf("--at %s for the last backup before it in line %s", t[i-1].ID, l.Line))
+			choices = append(choices,
+				advice.Repeat(advice.At(t[i-1].ID)).Keeping("the last backup before it in line "+l.Line))
 		}
 	}
-	if len(flags) == 0 && errors.Is(f.liveErr, errOtherHistory) && f.live.contains(revision) {
+	if len(choices) == 0 && errors.Is(f.liveErr, errOtherHistory) && f.live.contains(revision) {
 		if _, err := f.Open(ctx, f.live); err != nil || f.live.contains(revision) { // only its file shows the compaction
-			flags = append(flags, adviseLive(f.live, revision))
+			choices = append(choices, offerLive(f.live, revision))
 		}
 	}
-	return flags
+	return choices
 }
 
 // rivalHistories is otherHistories for the line of p, whose backups may not all be of one history.
-func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (flags []string) {
+func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (choices []advice.Choice) {
 	t := f.timeline(p.Line)
 	if len(t) == 0 {
 		return nil
@@ -87,10 +85,10 @@ func (f *Finder) rivalHistories(ctx context.Context, p Point, revision int64) (f
 	}
 	for _, tip := range tips {
 		if s, err := f.backup(ctx, tip); err == nil && tip.ID != p.ID && tip.Line == p.Line && s.contains(revision) {
-			flags = append(flags, "--at "+changes.RefAt(tip.ID, revision)+", which was not compared with it")
+			choices = append(choices, offerRevision(tip.ID, revision).Keeping("a history that was not compared with it"))
 		}
 	}
-	return flags
+	return choices
 }
 
 // isRebuiltAfter reports whether l is the newest line, and began on the members of another line without a restore.
@@ -132,8 +130,10 @@ func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at ti
 		what := fmt.Sprintf("revision %d of backup %s is nearer to this moment, and of another history, line %s",
 			later.Revision, later.ID, later.Line)
 		if r.Replaces || r.Writes {
-			return Point{}, agents.Refusal{What: what, Risk: "the same moment means another state in each history",
-				Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), later.Ref())}
+			return Point{}, agents.Refusal{
+				What: what,
+				Risk: "the same moment means another state in each history",
+			}.Offering(p.Offer(), later.Offer())
 		}
 		p.Note = JoinNotes(what+": --at "+later.Ref(), p.Note)
 		break
@@ -152,8 +152,10 @@ func (f *Finder) nameNewerHistory(r Request, p Point) (Point, error) {
 		}
 		what := fmt.Sprintf("backup %s is newer than %s, and of another history", t[len(t)-1].ID, p.ID)
 		if r.Prepares {
-			return Point{}, agents.Refusal{What: what, Risk: "the history that is not restored is lost, apart from its backups",
-				Flag: fmt.Sprintf("--at %s or --at %s", p.Ref(), l.Line)}
+			return Point{}, agents.Refusal{
+				What: what,
+				Risk: "the history that is not restored is lost, apart from its backups",
+			}.Offering(p.Offer(), advice.Repeat(advice.At(l.Line)).Keeping("the history of backup "+t[len(t)-1].ID))
 		}
 		p.Note = JoinNotes(p.Note, what)
 	}
@@ -174,15 +176,4 @@ func (f *Finder) nameSaved(ctx context.Context, revision int64) string {
 		}
 	}
 	return ""
-}
-
-// flag returns the flag that names a source on a disk.
-func (s *Source) flag() string { return safetext.Command("--from", fmt.Sprint(s.Kind, ":", s.ID)) }
-
-// adviseLive returns how a person names a revision that only the live source has.
-func adviseLive(live *Source, revision int64) string {
-	if live.Kind != KindCluster {
-		return fmt.Sprintf("%s --at %d", live.flag(), revision)
-	}
-	return fmt.Sprintf("--at ID@%d with the ID of a new backup for the running cluster", revision)
 }

@@ -157,8 +157,8 @@ func (f *Finder) named(ctx context.Context, r Request, ref Ref) (Point, error) {
 	case err != nil, p.Chain != nil && p.Revision == ref.Revision:
 		return p, err
 	case p.Break.Why != "" && (r.Replaces || r.Writes):
-		return p, agents.Refusal{What: p.Break.Why, Risk: "an earlier state lacks what was written after it",
-			Flag: "--at " + p.Ref()}
+		return p, agents.Refusal{What: p.Break.Why, Risk: "an earlier state lacks what was written after it"}.Offering(
+			p.Offer().Losing("what was written after it"))
 	case p.Break.Why != "":
 		return p, fmt.Errorf("%w: %s; give --at %s", catalog.ErrNothingToRestore, p.Break.Why, p.Ref())
 	}
@@ -301,7 +301,7 @@ func (f *Finder) refuseRemote(ctx context.Context, revision, found int64) error 
 func (f *Finder) neverHad(ctx context.Context, revision int64, why string) error {
 	if others := f.otherHistories(ctx, "", revision); len(others) > 0 {
 		return badRef("revision %d is not in the current history: %s; give %s", revision, why,
-			strings.Join(others, ", or "))
+			describeHistories(others))
 	}
 	if at, ok := f.asTime(revision); ok {
 		why += "; if the number is a Unix time, write " + at.UTC().Format(time.RFC3339)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // A Host is what the static pods of a control plane are configured with. Empty fields are unknown. It contains secrets,
@@ -75,40 +76,38 @@ func (c Comparison) Refuse(s *State) (refusals []agents.Refusal) {
 			keyless, failure = append(keyless, name), trials[id].Failure
 		}
 	}
-	advice := "Put the old files there; those that restore-files has replaced are beside the new ones, as .NAME.before-RUN"
+	repair := advice.After("put the old files there; those that restore-files has replaced are beside the new ones, " +
+		"as .NAME.before-RUN")
 	switch {
 	case len(c.Stored) == 0:
 	case len(otherCA) > 0 && !c.OtherCA:
-		advice = StartOver(c.Command)
+		repair = advice.After(StartOver(c.Command)).Losing("the data of the new control plane")
 	case len(keyless) > 0 && s.Try(c.Stored.Keys()).Failure != "":
-		advice = "The backup lacks a key, too: add it to the encryption configuration from your own copy"
+		repair = advice.After("add the key to the encryption configuration from your own copy; the backup lacks it, too")
 		if command := c.Fitting(); command != "" {
-			advice = "Another backup has the keys: " + command
+			repair = advice.Paste(command).Noting("writes the files of another backup, which has the keys")
 		}
 	default:
-		advice = "To put the old files back: " + c.Command
+		repair = advice.Paste(c.Command).Noting("puts the old files back")
 	}
-	add := func(allowed bool, members []string, what, risk, flag string) {
+	add := func(allowed bool, members []string, what, risk, flag, loses string) {
 		if !allowed && len(members) > 0 {
-			refusals = append(refusals, agents.Refusal{What: "Kubernetes on " + strings.Join(members, ", ") + " " + what,
-				Risk: risk, Flag: flag})
+			refusal := agents.Refusal{What: "Kubernetes on " + strings.Join(members, ", ") + " " + what, Risk: risk}
+			refusals = append(refusals, refusal.Offering(repair, advice.Repeat(advice.Switch(flag)).Losing(loses)))
 		}
 	}
 	add(c.OtherCA, otherCA, "has another CA than the state to restore",
-		"old kubeconfigs stop working, and every worker must join again", caFlag)
+		"old kubeconfigs stop working, and every worker must join again", caFlag, "the use of old kubeconfigs")
 	add(c.OtherServiceAccountKey, otherKey, "has another service-account key than the backup",
-		"all service-account tokens of that time are rejected", serviceAccountFlag)
+		"all service-account tokens of that time are rejected", serviceAccountFlag, "the use of old tokens")
 	add(c.MissingKeys, keyless, "cannot decrypt "+failure,
-		"the API server can list none of their kind, and may not become ready", keysFlag)
-	if len(refusals) > 0 {
-		refusals[0].Risk += ". " + advice
-	}
+		"the API server can list none of their kind, and may not become ready", keysFlag, "the encrypted objects")
 	return refusals
 }
 
 // StartOver returns the steps from a control plane with a new CA to one with the stored files, which command writes.
 func StartOver(command string) string {
-	return "To delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
+	return "delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
 		"kubeadm reset -f; 2. " + command + "; 3. on each machine: " + InitCommand
 }
 

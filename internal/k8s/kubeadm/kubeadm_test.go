@@ -57,7 +57,7 @@ func TestRefusals(t *testing.T) {
 		got := ""
 		for _, r := range (Comparison{Answers: c.answers, Hosts: map[string]Host{"a": c.host}, Stored: c.stored,
 			Fitting: func() string { return "" }}).Refuse(s) {
-			got += r.Flag
+			got += r.Offer.Choices[1].String() // the repair comes first
 		}
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -129,8 +130,8 @@ func (s *scope) Edits(_ agents.Reader, opt agents.Options) (edits []agents.Edit,
 			What: fmt.Sprintf("Patroni scope %s cannot be held, because %v", s.path(), err),
 			Risk: "its earlier leader is promoted; if another pod is the primary by now, copy its volume first, because " +
 				"committed rows can be lost",
-			Flag: safetext.Command("--accept-unverified", s.path()),
-		}
+		}.Offering(advice.Repeat(advice.Flag{Name: "--accept-unverified", Value: s.path()}).
+			Losing("the rows that the earlier leader lacks"))
 	} else if err != nil {
 		return nil, nil
 	}

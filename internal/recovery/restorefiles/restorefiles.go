@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
@@ -92,9 +93,10 @@ func (r Request) Plan(ctx context.Context) (*Plan, error) {
 		}
 	}
 	if len(otherCA) > 0 && !r.OtherCA {
-		return nil, agents.Refusal{Flag: "--other-ca",
+		return nil, agents.Refusal{
 			What: "Kubernetes on " + strings.Join(otherCA, ", ") + " was set up with another CA than backup " + r.Backup,
-			Risk: "its certificates and kubeconfigs stop working. " + kubeadm.StartOver(r.Command)}
+			Risk: "its certificates and kubeconfigs stop working. Instead, " + kubeadm.StartOver(r.Command),
+		}.Offering(advice.Repeat(advice.Switch("--other-ca")).Losing("the use of the present certificates"))
 	}
 	return p, nil
 }

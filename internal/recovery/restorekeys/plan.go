@@ -22,6 +22,7 @@ import (
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -190,8 +191,8 @@ func refuseKubernetes(d keydiff.Difference, prefixes []string) error {
 			return agents.Refusal{
 				What: state.ShowKey(k.Key) + " is an object of Kubernetes",
 				Risk: "the write would bypass validation, admission and the audit log of the API server",
-				Flag: "no flag allows this: use kube undelete instead of restore-keys, or choose other keys",
-			}
+			}.Offering(advice.Run("kube undelete").With(advice.Switch("--help")).
+				Noting("shows how objects return through the API server; no flag of restore-keys allows this"))
 		}
 	}
 	return nil

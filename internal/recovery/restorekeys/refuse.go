@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -93,8 +94,7 @@ func findChanged(ctx context.Context, client *cluster.Client, steps []Step) (map
 				What: fmt.Sprintf("the cluster was replaced since the plan: %s has another value at revision %d",
 					state.ShowKey(now.Key), now.ModRevision),
 				Risk: "values would be overwritten that were neither shown nor saved",
-				Flag: "the same command, which plans anew",
-			}
+			}.Offering(advice.Repeat().Noting("plans anew"))
 		}
 	}
 	return changed, nil
@@ -120,8 +120,8 @@ func refuseQuota(ctx context.Context, client *cluster.Client, r Request, steps [
 					catalog.Size(need), m.Endpoint, catalog.Size(free), catalog.Size(m.Quota)),
 				Risk: "at the quota, etcd raises NOSPACE and no client can write; compact and defragment, " +
 					"raise --quota-backend-bytes, or choose fewer keys",
-				Flag: "--ignore-quota",
-			}
+			}.Offering(advice.After("make room in etcd"),
+				advice.Repeat(advice.Switch("--ignore-quota")).OnlyIf("you know that the keys fit"))
 		}
 	}
 	return nil

@@ -167,8 +167,8 @@ func before(ctx context.Context, r *objects.Reader, q objects.Query, deletion ob
 		if past.Deletion = deletion; err == nil && (!p.Exact() || deletion.What == "") {
 			err = agents.Refusal{
 				What: fmt.Sprintf("the state just before the deletion of %s is in no backup; the last one before is %s", q, p),
-				Risk: "objects return as they were then, and later ones do not return", Flag: "--at " + p.Ref(),
-			}
+				Risk: "objects return as they were then, and later ones do not return",
+			}.Offering(p.Offer().Losing("later changes of these objects"))
 		}
 		return past, err
 	}

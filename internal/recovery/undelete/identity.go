@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // API is an API server. *kubeapi.Client implements it, and has the contracts.
@@ -48,8 +49,8 @@ func RefuseForeign(ctx context.Context, r *objects.Reader, api API, past Past) e
 	}
 	return agents.Refusal{
 		What: fmt.Sprintf("the API server %s may not be that of the backups: %s; see --context", api.Server(), why),
-		Risk: "the objects, also Secrets, are created in another cluster", Flag: "--other-cluster",
-	}
+		Risk: "the objects, also Secrets, are created in another cluster",
+	}.Offering(advice.Repeat(advice.Switch("--other-cluster")).OnlyIf("the objects belong into " + api.Server()))
 }
 
 // describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by

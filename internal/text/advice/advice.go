@@ -51,10 +51,12 @@ type Command struct {
 	Verb    string   `json:"verb,omitempty"` // such as "restore" or "lines accept"
 	Args    []string `json:"args,omitempty"` // the cluster first; without any, that of the present call is meant
 	Flags   []Flag   `json:"flags,omitempty"`
+	// Line is the whole command as it is typed in a shell. If it is set, the command is final.
+	Line string `json:"line,omitempty"`
 }
 
 // Repeats reports whether the command is the present call again.
-func (c Command) Repeats() bool { return c.Verb == "" }
+func (c Command) Repeats() bool { return c.Verb == "" && c.Line == "" }
 
 // With returns the command with those of the flags that it lacks.
 func (c Command) With(flags ...Flag) Command {
@@ -76,7 +78,7 @@ func (c Command) String() string {
 	for _, f := range c.Flags {
 		words = append(words, f.String())
 	}
-	return cmp.Or(strings.Join(words, " "), "the same command")
+	return cmp.Or(c.Line, strings.Join(words, " "), "the same command")
 }
 
 // A Choice is one thing that a person can do. Its texts have no capital at the start, and no full stop.
@@ -89,6 +91,8 @@ type Choice struct {
 	// Keeps and Loses are the objects of these verbs: "revision 7 of the disk of m1".
 	Keeps string `json:"keeps,omitempty"`
 	Loses string `json:"loses,omitempty"`
+	// Note is what else the command does, with its verb: "continues from here".
+	Note string `json:"note,omitempty"`
 }
 
 // Repeat returns the choice to repeat the present call with further flags.

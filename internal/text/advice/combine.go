@@ -15,7 +15,7 @@ func Combine(offers ...*Offer) (combined []Choice) {
 	for _, choice := range offers[lead].Choices {
 		for i, other := range offers {
 			if i != lead && choice.Command.Repeats() && len(other.Choices) > 0 {
-				choice = choice.and(other.fitting(choice))
+				choice = choice.and(other.withoutDeclined(offers[lead], choice).fitting(choice))
 			}
 		}
 		if !slices.ContainsFunc(combined, func(c Choice) bool { return c.String() == choice.String() }) {
@@ -23,6 +23,19 @@ func Combine(offers ...*Offer) (combined []Choice) {
 		}
 	}
 	return combined
+}
+
+// withoutDeclined returns the offer without the steps by hand that a person has passed over in another one, unless
+// nothing would remain.
+func (o *Offer) withoutDeclined(seen *Offer, taken Choice) *Offer {
+	left := slices.DeleteFunc(slices.Clone(o.Choices), func(c Choice) bool {
+		wasOffered := slices.ContainsFunc(seen.Choices, func(s Choice) bool { return s.First == c.First })
+		return c.First != "" && c.First != taken.First && wasOffered
+	})
+	if len(left) == 0 {
+		return o
+	}
+	return Of(left...)
 }
 
 // fitting returns the choice that answers the offer as the given choice has answered another one: with the same kind
@@ -55,6 +68,7 @@ func (c Choice) and(other Choice) Choice {
 		First:   joinPhrases(c.First, other.First),
 		Keeps:   joinPhrases(c.Keeps, other.Keeps),
 		Loses:   joinPhrases(c.Loses, other.Loses),
+		Note:    joinPhrases(c.Note, other.Note),
 	}
 }
 

@@ -1,0 +1,57 @@
+package advice
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Run returns the choice to run another command than the present one.
+func Run(verb string, args ...string) Choice { return Choice{Command: Command{Verb: verb, Args: args}} }
+
+// Paste returns the choice to run a command that is already quoted for a shell.
+func Paste(line string) Choice { return Choice{Command: Command{Line: line}} }
+
+// With returns the choice with further flags.
+func (c Choice) With(flags ...Flag) Choice {
+	c.Command = c.Command.With(flags...)
+	return c
+}
+
+// OnlyIf returns the choice with a condition.
+func (c Choice) OnlyIf(condition string) Choice {
+	c.If = condition
+	return c
+}
+
+// After returns the choice with a step that comes before its command.
+func (c Choice) After(step string) Choice {
+	c.First = step
+	return c
+}
+
+// Keeping returns the choice with what it keeps.
+func (c Choice) Keeping(what string) Choice {
+	c.Keeps = what
+	return c
+}
+
+// Losing returns the choice with what it loses.
+func (c Choice) Losing(what string) Choice {
+	c.Loses = what
+	return c
+}
+
+// Noting returns the choice with a note.
+func (c Choice) Noting(note string) Choice {
+	c.Note = note
+	return c
+}
+
+// Through returns the offer with a [Command.Program] for the commands that name none.
+func (o *Offer) Through(program string) *Offer {
+	choices := slices.Clone(o.Choices)
+	for i, c := range choices {
+		choices[i].Command.Program = cmp.Or(c.Command.Program, program)
+	}
+	return Of(choices...)
+}

@@ -1,0 +1,82 @@
+package advice
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// Intro returns what a person must know before the command, as one sentence that ends with a colon, or "".
+func (c Choice) Intro() string {
+	effect := joinPhrases(joinPhrases(c.Note, prefixed("keeps ", c.Keeps)), prefixed("loses ", c.Loses))
+	var parts []string
+	if c.If != "" {
+		parts = append(parts, "only if "+c.If+":")
+	}
+	switch {
+	case c.First != "":
+		parts = append(parts, c.First+", then"+prefixed(" this ", effect)+":")
+	case effect != "":
+		parts = append(parts, "this "+effect+":")
+	}
+	return safetext.Line(strings.Join(parts, " "))
+}
+
+func prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}
+
+// Sentence returns the choices in one line, each with its [Choice.Intro].
+func (o *Offer) Sentence() string {
+	var texts []string
+	for _, c := range o.Choices {
+		texts = append(texts, strings.TrimSpace(c.Intro()+" "+c.Command.String()))
+	}
+	return strings.Join(texts, "; or ")
+}
+
+// List returns the choices for a list of problems: the first after a label, and each command below its [Choice.Intro].
+func (o *Offer) List(label string) string {
+	var b strings.Builder
+	for _, c := range o.Choices {
+		if intro := c.Intro(); intro != "" {
+			fmt.Fprintf(&b, "%s: %s\n    %s\n", label, intro, c.Command)
+		} else {
+			fmt.Fprintf(&b, "%s: %s\n", label, c.Command)
+		}
+		label = "  or"
+	}
+	return b.String()
+}
+
+// Table returns the choices for the end of a failed command. Each command has a line of its own, which is never broken.
+func (o *Offer) Table() string {
+	var blocks []string
+	for _, c := range o.Choices {
+		facts := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
+			row("note:", c.Note)
+		blocks = append(blocks, safetext.Wrap(facts)+"  "+c.Command.String()+"\n")
+	}
+	return "To continue:\n" + strings.Join(blocks, "or:\n")
+}
+
+func row(label, text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("  %-7s %s\n", label, safetext.Line(text))
+}
+
+// MarshalJSON implements [json.Marshaler]. It adds Line, unless that depends on the present call.
+func (c Command) MarshalJSON() ([]byte, error) {
+	type fields Command
+	if len(c.Args) > 0 {
+		c.Line = c.String()
+	}
+	return json.Marshal(fields(c))
+}
