@@ -112,9 +112,9 @@ func (s *site) refuses(t *testing.T, config string, code int, cause string) {
 	if r.Code == command.ExitOK || !strings.Contains(r.Stdout, cause) {
 		t.Errorf("check does not name the cause, %q:\n%s", cause, r)
 	}
-	for line := range strings.Lines(r.Stdout) {
+	for line := range strings.Lines(strings.ReplaceAll(r.Stdout, ":\n    ", ": ")) { // a command with its condition
 		if strings.Contains(line, "quorum lost") || strings.Contains(line, "restore dcs") && !strings.Contains(line,
-			"if they are destroyed") {
+			"destroyed") {
 			t.Errorf("check takes the cluster for lost:\n%s", r)
 		}
 	}

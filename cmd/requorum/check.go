@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,7 +115,7 @@ func (a *app) showCheck(c *check.Result) {
 		safetext.Linef(out, "%s: %s", p.Severity, p.What)
 		// once for all that it is about
 		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
-			safetext.Linef(out, "  try: %s", p.Advice)
+			showAdvice(out, "  try", p)
 		}
 	}
 	for _, m := range c.Members {
@@ -140,7 +142,16 @@ func (a *app) showCheck(c *check.Result) {
 			safetext.Linef(out, "  %s %s: %s", ok, check.Name, check.Detail)
 		}
 	}
-	if len(c.Problems) > 1 && c.Problems[0].Advice != "" && !a.isDetailed() {
-		safetext.Linef(out, "First: %s", c.Problems[0].Advice)
+	first := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Advice != "" })
+	if len(c.Problems) > 1 && first >= 0 && !a.isDetailed() {
+		showAdvice(out, "First", c.Problems[first])
 	}
+}
+
+func showAdvice(out io.Writer, label string, p check.Entry) {
+	if p.Offer == nil {
+		safetext.Linef(out, "%s: %s", label, p.Advice)
+		return
+	}
+	fmt.Fprint(out, p.Offer.List(label))
 }

@@ -511,7 +511,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: the cluster has stopped'
-              description: 'So many voting members are stopped or have no leader that the others are no quorum. requorum check says which to start.'
+              description: 'So many voting members are stopped or have no leader that the others are no quorum. Start no member before requorum check has read the disks.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-lost'
 
   - name: no member can be asked

@@ -77,14 +77,18 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		}
 		return c.Problems[i].What + "; " + c.Problems[i].Advice, o.Problems[j].What + "; " + o.Problems[j].Advice
 	}
-	if check, serve := advice(); check != serve || !strings.Contains(check, "start etcd on") {
+	namesDisks := func(check, serve string) bool {
+		return strings.Contains(check, "look at all data dirs") && strings.HasSuffix(serve, "requorum check dcs") &&
+			!strings.Contains(check+serve, "start etcd")
+	}
+	if check, serve := advice(); !namesDisks(check, serve) {
 		t.Errorf("without a restore, check advises %q and serve %q", check, serve)
 	}
 	replacement := catalog.Hold{Run: catalog.NewID(catalog.KindRun), Cluster: "dcs", Started: time.Now(), Member: "m1"}
 	if err := repo.CreateHold(t.Context(), replacement); err != nil {
 		t.Fatal(err)
 	}
-	if check, serve := advice(); check != serve || !strings.Contains(check, "start etcd on") {
+	if check, serve := advice(); !namesDisks(check, serve) {
 		t.Errorf("during a replacement, check advises %q and serve %q", check, serve)
 	}
 	if err := repo.ReleaseHold(t.Context(), replacement.Run); err != nil {

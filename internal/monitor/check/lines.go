@@ -39,7 +39,7 @@ func WentBack(name string, h identity.Continuity, problems []health.Finding) []h
 	if h.WentBack == "" {
 		return problems
 	}
-	return health.AfterGoingBack(name, problems, h.Backup.ID, h.WentBack, h.Advice(name))
+	return health.AfterGoingBack(name, problems, h)
 }
 
 // AcceptLine confirms a line as a history of the cluster, and returns the result for a person. The line can also be

@@ -2,14 +2,18 @@ package check
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -37,17 +41,18 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	}
 	var unnamed []string
 	var diagnosis *restore.Diagnosis
+	unread := errNoMembers // why there is no diagnosis
 	switch {
 	case o.Serving() == health.ServingYes:
 		isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
 		if t.Restorer != nil && slices.ContainsFunc(o.Members, isStopped) { // its disk decides whether it may start
-			diagnosis = t.diagnose(ctx)
+			diagnosis, unread = t.diagnose(ctx)
 		}
 	case t.Restorer != nil:
-		diagnosis = t.diagnose(ctx)
+		diagnosis, unread = t.diagnose(ctx)
 		if diagnosis != nil && diagnosis.State == restore.StateServing { // perhaps it was an election, which has ended
 			if again, err := t.observe(ctx, client); err == nil && again.Healthy > 0 {
-				o, diagnosis = again, nil
+				o = again
 			}
 		}
 	default:
@@ -61,6 +66,9 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	}
 	c.Serving, c.statuses = o.Serving(), o.Statuses
 	problems := health.Judge(c.Cluster, o, t.Thresholds)
+	if diagnosis == nil {
+		adviseUnread(c.Cluster, problems, unread)
+	}
 	whole := slices.IndexFunc(problems, func(p health.Finding) bool {
 		return p.Name == health.Quorum || p.Name == health.Access && p.Subject == ""
 	})
@@ -70,8 +78,8 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		case diagnosis == nil:
 		case c.Serving != health.ServingYes:
 			p = c.diagnosed(*diagnosis, o)
-		case p.Name == health.Quorum && len(diagnosis.Unfit)+len(diagnosis.Empty) > 0:
-			p.Advice = "" // each member has its own
+		case p.NeedsDisks:
+			p.Advise() // each member has its own advice
 		}
 		c.add(p)
 		problems = slices.Delete(problems, whole, whole+1)
@@ -151,20 +159,41 @@ func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 	return all, unnamed
 }
 
-// diagnose asks the hosts of the members whether the cluster serves. It returns nil if that is unknown after
-// HostPatience.
-func (t Target) diagnose(ctx context.Context) *restore.Diagnosis {
+// errNoMembers is why no disk can be read if only endpoints are configured.
+var errNoMembers = errors.New("the configuration has no members")
+
+// diagnose asks the hosts of the members whether the cluster serves, and reads their disks, within HostPatience.
+func (t Target) diagnose(ctx context.Context) (*restore.Diagnosis, error) {
 	r, err := t.Restorer(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, HostPatience)
+	ctx, cancel := context.WithTimeoutCause(ctx, HostPatience,
+		fmt.Errorf("hosts and stores have not answered within %s", HostPatience))
 	defer cancel()
 	d, err := r.Diagnose(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return &d
+	return &d, nil
+}
+
+// adviseUnread replaces the advice to run check, which has just failed to read the disks.
+func adviseUnread(name string, problems []health.Finding, why error) {
+	step := "repair what keeps requorum from the disks"
+	if errors.Is(why, errNoMembers) {
+		step = "look at all data dirs as docs/alerts.md shows, or add members to the configuration"
+	}
+	again := decide.Outage{Cluster: name}.Check().After("before you start a member, " + step)
+	for i, p := range problems {
+		if !p.NeedsDisks {
+			continue
+		}
+		problems[i].Advise(append([]advice.Choice{again}, p.Offer.Choices[1:]...)...)
+		if p.Name == health.MemberDown {
+			problems[i].What += fmt.Sprintf(", and its disk was not read (%v)", why)
+		}
+	}
 }
 
 // adviseStopped replaces the advice to start etcd where a start can lose writes. A member without its data would vote
@@ -178,6 +207,7 @@ func adviseStopped(name string, problems []health.Finding, members []health.Memb
 			continue
 		}
 		p, replace := &problems[i], safetext.Command("requorum", "replace-member", name, m.Name)
+		p.Advise()
 		switch {
 		case d.State == restore.StateLost:
 			p.Advice = "do not start it before the restore"
@@ -187,6 +217,8 @@ func adviseStopped(name string, problems []health.Finding, members []health.Memb
 		case d.Unfit[m.Name] != "":
 			p.What += ", and " + d.Unfit[m.Name]
 			p.Advice = "do not start it; once the cluster serves, this keeps its data dir: " + replace
+		case d.State == restore.StateServing:
+			p.Advice = "systemctl start etcd on the host, or however it is run there"
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -62,6 +63,7 @@ type Entry struct {
 	Name     string           `json:"name"` // see docs/alerts.md
 	What     string           `json:"what"`
 	Advice   string           `json:"advice,omitempty"`
+	Offer    *advice.Offer    `json:"choices,omitempty"`
 }
 
 func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
@@ -70,10 +72,15 @@ func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, pro
 func (c *Result) finish(command string) {
 	slices.SortStableFunc(c.found, func(a, b health.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
 	for _, f := range c.found {
-		if command != "" && !f.Verbatim { // it must work as it is printed
+		switch { // advice must work as it is printed
+		case command == "":
+		case f.Offer != nil:
+			f.Advise(f.Offer.Through(command).Choices...)
+		case !f.Verbatim:
 			f.Advice = strings.ReplaceAll(f.Advice, "requorum ", command+" ")
 		}
-		c.Problems = append(c.Problems, Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice})
+		c.Problems = append(c.Problems,
+			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer})
 	}
 	c.OK = c.Worst() == ""
 }

@@ -78,7 +78,7 @@ func (a *openProblems) replace(
 	}
 	for _, p := range problems {
 		old, known := s.alerts[p.Name]
-		if known && old.Problem == p {
+		if known && old.Equal(p) {
 			continue
 		}
 		alert := Alert{Problem: p, Cluster: cluster, Since: a.now()}

@@ -4,8 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
-	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // difference reports members that have applied the same raft entries and have other data.
@@ -14,49 +15,52 @@ func (j *judgement) difference() {
 	if d.What == "" {
 		return
 	}
-	var outvoted, commands []string
+	f := NewFinding(problem.Critical, Diverged, "members have different data, and no majority agrees: "+d.What, "")
+	if len(d.Outvoted) == 0 {
+		plan := j.restore().With(advice.Flag{Name: "--replace-healthy", Value: j.name})
+		j.problems = append(j.problems, j.bringBack(f, plan))
+		return
+	}
+	first := d.Outvoted[0].Label()
 	for _, m := range d.Outvoted {
-		replace := safetext.Command("requorum", "replace-member", j.name, m.Label(), "--replace-healthy", m.Label())
-		if outvoted = append(outvoted, m.Label()); m.IsLeader() { // a new member gets the data of the leader
-			commands = slices.Insert(commands, 0, replace)
-		} else {
-			commands = append(commands, replace)
+		if f.members = append(f.members, m.Label()); m.IsLeader() { // a new member gets the data of the leader
+			first = m.Label()
 		}
 	}
-	f := NewFinding(problem.Critical, Diverged,
-		"the data of "+strings.Join(outvoted, " and ")+" differs from that of the majority: "+d.What,
-		strings.Join(commands, "; "))
-	if f.members = outvoted; len(outvoted) == 0 {
-		f.What = "members have different data, and no majority agrees: " + d.What
-		f.Advice = "start the members that are down; if all run: " + j.restore() + " --replace-healthy " + j.name
+	f.What = "the data of " + strings.Join(f.members, " and ") + " differs from that of the majority: " + d.What
+	replace := j.outage().Replace(first).With(advice.Flag{Name: "--replace-healthy", Value: first})
+	if len(f.members) > 1 {
+		replace = replace.Noting("repairs the first of them, after which check names the next")
 	}
-	j.problems = append(j.problems, f)
+	j.problems = append(j.problems, f.Offering(replace))
 }
 
 // AfterGoingBack returns the problems of the cluster with this name, and the problem that it lacks what a backup has.
 // It replaces the advice to start or replace members, because they would join the wrong history. Their disks may have
-// the newest data, which only a plan compares. advice is a command that restores, and "; or" another one.
-func AfterGoingBack(name string, problems []Finding, backup, what, advice string) []Finding {
-	all := append([]Finding{NewFinding(problem.Critical, WentBack, what, advice)}, problems...)
-	_, keep, _ := strings.Cut(advice, "; or")
-	plan := "requorum restore " + name + "; or" + keep // it refuses, and names the best source
-	for i, p := range all {
+// the newest data, which only a restore compares.
+func AfterGoingBack(name string, problems []Finding, h identity.Continuity) []Finding {
+	back, restore := NewFinding(problem.Critical, WentBack, h.WentBack, ""), h.OfferRestore(name)
+	compare := advice.Run("restore", name).Noting("compares the disks with the backup, and names the best source")
+	var look []advice.Choice
+	problems = slices.Clone(problems)
+	for i, p := range problems {
 		switch p.Name {
 		case Quorum:
-			all[i].Advice = ""
+			problems[i].Advise()
 		case Diverged:
-			all[i].Advice = ""
-			all[0].What += "; the members differ, so the backup may be of a damaged one"
+			problems[i].Advise()
+			back.What += "; the members differ, so the backup may be of a damaged one"
+			look = []advice.Choice{advice.Run("diff", name, h.Backup.ID).Noting("shows what differs")}
+			compare = compare.OnlyIf("the backup is right")
 			if len(p.members) > 0 {
-				plan = "stop etcd on " + strings.Join(p.members, " and ") + ", whose disk may have more, then: " + plan
+				compare = compare.After("stop etcd on " + strings.Join(p.members, " and ") + ", whose disk may have more")
 			}
-			plan = "see what differs: requorum diff " + name + " " + backup + "; if the backup is right: " + plan
-			all[0].Advice = plan
+			restore = compare
 		case MemberDown:
-			all[0].Advice = plan
-			all[i].Advice = "do not start it; its disk may be newer than the backup: stop etcd on the other members, " +
-				"then: requorum restore " + name + " --plan"
+			problems[i].Advise()
+			problems[i].Advice = "do not start it; its disk may be newer than the backup"
+			restore = compare
 		}
 	}
-	return all
+	return slices.Insert(problems, 0, back.Offering(append(look, restore, h.OfferAccept(name))...))
 }

@@ -60,9 +60,9 @@ func TestServing(t *testing.T) {
 	}{
 		{[]string{serves, serves, serves}, ServingYes, "", "", ""},
 		{[]string{serves, serves, "stopped"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
-			"may fail", "start the others"},
+			"may fail", "before you start any member: requorum check dcs"},
 		{[]string{serves, serves, "destroyed"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
-			"may fail", "requorum replace-member dcs MEMBER"},
+			"may fail", "requorum replace-member dcs etcd3"},
 		{[]string{serves, serves, "untrusted"}, ServingYes, problem.Unknown, "whether more may fail is unknown",
 			"requorum config check"},
 		{[]string{"locked", "locked", "locked"}, ServingYes, problem.Unknown,
@@ -70,21 +70,25 @@ func TestServing(t *testing.T) {
 				"requorum in", "username and password_file"},
 		{[]string{"locked", "untrusted", "stopped"}, ServingYes, problem.Unknown, "the cluster has a quorum", "username"},
 
-		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
-			"systemctl start etcd"},
-		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2",
-			"systemctl start etcd"},
-		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd1, etcd2 " +
-			"and etcd3", "systemctl start etcd"},
-		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical, "quorum lost: start etcd on etcd2 or etcd3",
-			"systemctl start etcd"},
+		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical,
+			"quorum lost: etcd is stopped on etcd2 and etcd3",
+			"requorum check dcs"},
+		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical,
+			"quorum lost: etcd is stopped on etcd2",
+			"requorum check dcs"},
+		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical,
+			"quorum lost: etcd is stopped on etcd1, etcd2 " +
+				"and etcd3", "requorum check dcs"},
+		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical,
+			"quorum lost: etcd is stopped on etcd2 and etcd3",
+			"requorum check dcs"},
 		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, problem.Critical,
-			"quorum lost: start etcd on etcd1 or etcd2",
-			"systemctl start etcd"},
+			"quorum lost: etcd is stopped on etcd1 and etcd2",
+			"requorum check dcs"},
 		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
 			"requorum restore dcs --plan"},
 		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
-			"requorum restore dcs --plan --fenced etcd3"},
+			"requorum restore dcs --plan --without etcd3 --fenced etcd3"},
 
 		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, problem.Unknown,
 			"unknown whether the cluster serves: etcd1, etcd2 and etcd3 could not be asked", "repair untrusted"},
@@ -96,7 +100,8 @@ func TestServing(t *testing.T) {
 				"--fenced etcd3"},
 		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, problem.Critical,
 			"etcd1 lost the quorum, and whether " +
-				"the others serve is unknown", "requorum restore dcs --plan --fenced etcd2 --fenced etcd3"},
+				"the others serve is unknown",
+			"requorum restore dcs --plan --without etcd2 --without etcd3 --fenced etcd2 --fenced etcd3"},
 		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, problem.Critical, "etcd2 and etcd3 could not be asked",
 			"repair untrusted"},
 	} {
@@ -106,6 +111,9 @@ func TestServing(t *testing.T) {
 		}
 		var found Finding
 		for _, p := range Judge("dcs", o, usual) {
+			if text := p.What + p.Advice; contains(text, "start etcd") || contains(text, "start the") {
+				t.Errorf("%v: no disk was read, but a start is advised: %s", tc.how, text)
+			}
 			if p.Name == Quorum || p.Name == Access && p.Subject == "" {
 				found = p
 			}

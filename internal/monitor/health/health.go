@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -64,6 +65,8 @@ type Finding struct {
 
 	// Verbatim reports that the commands in Advice name their configuration, so that they work as they are.
 	Verbatim bool
+	// NeedsDisks reports that members are stopped, and that the first choice is to read their disks.
+	NeedsDisks bool
 
 	degree  int      // of two with the same severity, the higher one is worse
 	members []string // that What names
@@ -71,8 +74,14 @@ type Finding struct {
 }
 
 // NewFinding returns a finding without a subject.
-func NewFinding(severity problem.Severity, name, what, advice string) Finding {
-	return Finding{Problem: problem.Problem{Severity: severity, Name: name, What: what, Advice: advice}}
+func NewFinding(severity problem.Severity, name, what, try string) Finding {
+	return Finding{Problem: problem.Problem{Severity: severity, Name: name, What: what, Advice: try}}
+}
+
+// Offering returns the finding with these choices as its advice.
+func (f Finding) Offering(choices ...advice.Choice) Finding {
+	f.Advise(choices...)
+	return f
 }
 
 // About returns the finding with a subject.
@@ -109,9 +118,9 @@ func ByName(problems []Finding) []Finding {
 		o.What += "; " + p.What
 		switch {
 		case o.Advice == "":
-			o.Advice = p.Advice
+			o.Advice, o.Offer = p.Advice, p.Offer
 		case p.Advice != "" && !strings.Contains(o.Advice, p.Advice):
-			o.Advice += "; " + p.Advice
+			o.Advice, o.Offer = o.Advice+"; "+p.Advice, nil // both are to be done, so they are no choices
 		}
 		if p.Severity.Rank() > o.Severity.Rank() {
 			o.Severity = p.Severity

@@ -74,7 +74,7 @@ func TestJudge(t *testing.T) {
 		{"two of three down", three(down(1, 2)), "warning member_down http://2, warning member_down http://3, " +
 			"critical quorum", "1 of 3 voting members are healthy: no more may fail"},
 		{"all down", three(down(0, 1, 2)), "warning member_down http://1, warning member_down http://2, warning " +
-			"member_down http://3, critical quorum", "quorum lost: start etcd on etcd1, etcd2 and etcd3"},
+			"member_down http://3, critical quorum", "quorum lost: etcd is stopped on etcd1, etcd2 and etcd3"},
 		{"one member that is well", Observation{Time: start, Voters: 1, Healthy: 1,
 			Members: []Member{{Endpoint: "http://1", Healthy: true, Answered: true}}}, "", ""},
 		{"one of five down leaves one more", three(func(o *Observation) { o.Voters, o.Healthy = 5, 4 }), "", ""},
@@ -332,7 +332,7 @@ func TestTrackerWaitsForReboots(t *testing.T) {
 				return []int{2}
 			}
 			return []int{1, 2}
-		}, map[time.Duration]string{2*time.Minute + 2*every: "quorum lost: start etcd on etcd2 or etcd3"}},
+		}, map[time.Duration]string{2*time.Minute + 2*every: "quorum lost: etcd is stopped on etcd2 and etcd3"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			k, want := NewTracker("dcs", patient), ""
@@ -457,7 +457,7 @@ func TestStored(t *testing.T) {
 			"warning bad_backup bhalf", "in store main is damaged"},
 		{"restored in a drill", drilled(Stored{Snapshots: []catalog.Snapshot{rehearsed(false)}}), "", ""},
 		{"failed in a drill", drilled(Stored{Snapshots: []catalog.Snapshot{rehearsed(true), good}}),
-			"warning bad_backup bdrilled", "failed in drill d0000000000a to see why: requorum show dcs bdrilled"},
+			"warning bad_backup bdrilled", "failed in drill d0000000000a this shows why: requorum show dcs bdrilled"},
 		{"failed in a drill and its verification", drilled(Stored{Snapshots: []catalog.Snapshot{both, good}}),
 			"warning bad_backup bboth", "failed its verification"},
 		{"not verified for a week", drilled(Stored{Snapshots: []catalog.Snapshot{old, good}}), "warning unverified",
@@ -480,7 +480,7 @@ func TestStored(t *testing.T) {
 		{"a restore that proved too little",
 			drilled(Stored{Snapshots: []catalog.Snapshot{good},
 				Verdicts: []Verdict{{Run: "r1", Kind: "restore", Ended: start, What: "DATA LOSS SUSPECTED"}}}),
-			"warning restore_verdict r1", "DATA LOSS SUSPECTED once you know what is missing: requorum runs " +
+			"warning restore_verdict r1", "DATA LOSS SUSPECTED only if you know what is missing: requorum runs " +
 				"acknowledge dcs r1"},
 		{"what restores proved is unknown",
 			drilled(Stored{Snapshots: []catalog.Snapshot{good}, VerdictsErr: errors.New("gone")}), "unknown stores",

@@ -60,7 +60,7 @@ func (j *judgement) above(value, limit float64, severity problem.Severity, name,
 func (j *judgement) members() {
 	for _, m := range j.Members {
 		if m.err != nil {
-			p := m.problem()
+			p := m.problem(j.outage())
 			p.serving = p.Name == MemberDown && j.Serving() == ServingYes
 			j.problems = append(j.problems, p)
 		}

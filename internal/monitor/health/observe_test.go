@@ -94,6 +94,6 @@ func TestObserve(t *testing.T) {
 			}
 		}
 		return o.Serving() == health.ServingNo && o.Electing() && strings.HasPrefix(lost,
-			"quorum lost: start etcd on ") && strings.Contains(lost, " or ")
+			"quorum lost: etcd is stopped on ") && strings.Contains(lost, " and ")
 	})
 }

@@ -7,17 +7,14 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// startEtcd is the advice if no process listens on the port of a member.
-const startEtcd = "systemctl start etcd on the host, or however it is run there; if it runs, correct the port in the " +
-	"configuration. If other members lost their disks, a start can overwrite the last copy: copy all data dirs first"
-
 // problem returns what is wrong with a member that does not serve, or that could not be asked whether it does.
-func (m Member) problem() Finding {
+func (m Member) problem(outage decide.Outage) Finding {
 	p := Failure(problem.Warning, MemberDown, "member "+m.Name, m.err)
 	p.Subject = m.Endpoint
 	if errors.Is(m.err, cluster.ErrUnreachable) && m.Proves != cluster.AnswerNoLeader {
@@ -31,7 +28,8 @@ func (m Member) problem() Finding {
 		p.What, p.Advice = fmt.Sprintf("member %s at %s runs without a leader", m.Name, m.Endpoint), ""
 	case m.Proves == cluster.AnswerNothingListens:
 		p.What = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint)
-		p.Advice = startEtcd
+		p.NeedsDisks = true
+		p.Advise(outage.ReadDisks())
 	case m.Proves == cluster.AnswerQuorum:
 		p.Severity, p.Name = problem.Unknown, Access
 	case m.hidden():
@@ -68,19 +66,35 @@ func (j *judgement) quorum() {
 	case ServingYes:
 		j.margin()
 	case ServingNo:
-		what, advice := j.lost()
-		j.quorumProblem(problem.Critical, degreeLost, what, advice)
+		j.quorumProblem(degreeLost, j.lost())
 	case ServingUnknown:
-		severity, what, advice := j.unknown()
-		j.quorumProblem(severity, degreeUnknown, what, advice)
+		j.quorumProblem(degreeUnknown, j.unknown())
 	}
 }
 
-func (j *judgement) quorumProblem(severity problem.Severity, degree int, what, advice string) {
-	missing := slices.DeleteFunc(j.voters(), func(m Member) bool { return m.Healthy })
-	f := NewFinding(severity, Quorum, what, advice)
-	f.degree, f.members, f.serving = degree+j.Voters-j.Healthy, names(missing), j.Serving() == ServingYes
+func (j *judgement) quorumProblem(degree int, f Finding) {
+	f.degree, f.members, f.serving = degree+j.Voters-j.Healthy, names(j.missing()), j.Serving() == ServingYes
 	j.problems = append(j.problems, f)
+}
+
+// missing returns the voters that are not healthy.
+func (j *judgement) missing() []Member {
+	return slices.DeleteFunc(j.voters(), func(m Member) bool { return m.Healthy })
+}
+
+// outage returns what is known without the disks.
+func (j *judgement) outage() decide.Outage { return decide.Outage{Cluster: j.name, Voters: j.Voters} }
+
+// bringBack returns a finding whose first choice is the way to get the missing members back.
+func (j *judgement) bringBack(f Finding, otherwise ...advice.Choice) Finding {
+	first := j.outage().Check().After("see why there is no answer from " + list(j.missing(), "and"))
+	if f.NeedsDisks = len(j.proving(cluster.AnswerNothingListens)) > 0; f.NeedsDisks {
+		first = j.outage().ReadDisks()
+	}
+	if len(j.missing()) == 0 {
+		return f.Offering(otherwise...)
+	}
+	return f.Offering(slices.Insert(otherwise, 0, first)...)
 }
 
 // margin judges a cluster that serves.
@@ -95,25 +109,31 @@ func (j *judgement) margin() {
 		return
 	}
 	found, until := fmt.Sprintf("%d of %d voting members are healthy: ", j.Healthy, j.Voters), ""
-	if missing := slices.DeleteFunc(j.voters(), func(m Member) bool { return m.Healthy }); len(missing) > 0 {
+	if missing := j.missing(); len(missing) > 0 {
 		until = " until " + list(missing, "or") + " is back"
 	}
-	replace := "start the others before one more fails; one whose disk is lost is replaced while the cluster serves: " +
-		"requorum replace-member " + j.name + " MEMBER"
+	var replace []advice.Choice
+	for _, m := range j.missing() {
+		if m.Name != m.Endpoint {
+			replace = append(replace, j.outage().Replace(m.Name).OnlyIf("the disk of "+m.Name+" is lost"))
+		}
+	}
 	switch {
 	case !known:
-		j.quorumProblem(problem.Unknown, 0, found+"whether more may fail is unknown, since the others could not be asked",
-			"make every member reachable: requorum config check")
+		j.quorumProblem(0, NewFinding(problem.Unknown, Quorum,
+			found+"whether more may fail is unknown, since the others could not be asked",
+			"make every member reachable: requorum config check"))
 	case margin > 0:
-		j.quorumProblem(problem.Warning, 0, fmt.Sprintf("%s%d more may fail%s", found, margin, until), replace)
+		what := fmt.Sprintf("%s%d more may fail%s", found, margin, until)
+		j.quorumProblem(0, j.bringBack(NewFinding(problem.Warning, Quorum, what, ""), replace...))
 	default:
-		j.quorumProblem(problem.Critical, 0, found+"no more may fail"+until, replace)
+		what := found + "no more may fail" + until
+		j.quorumProblem(0, j.bringBack(NewFinding(problem.Critical, Quorum, what, ""), replace...))
 	}
 }
 
-// lost returns what to do if the cluster has no quorum. If enough members are only stopped, a person must start them,
-// because that loses no data.
-func (j *judgement) lost() (what, advice string) {
+// lost judges a cluster without a quorum. A closed port does not show whether a member still has its data.
+func (j *judgement) lost() Finding {
 	leaderless, stopped := j.proving(cluster.AnswerNoLeader), j.proving(cluster.AnswerNothingListens)
 	missing := j.Observation.quorum() // members that must run beside those that do
 	for _, m := range j.voters() {
@@ -121,48 +141,49 @@ func (j *judgement) lost() (what, advice string) {
 			missing--
 		}
 	}
+	f := NewFinding(problem.Critical, Quorum, "quorum lost: ", "")
 	switch {
 	case missing > 0 && missing <= len(stopped):
-		which := list(stopped, "and")
-		if missing == 1 {
-			which = list(stopped, "or")
-		}
-		return "quorum lost: start etcd on " + which, startEtcd
+		f.What += "etcd is stopped on " + list(stopped, "and")
+		return j.bringBack(f)
 	case missing <= 0:
-		return "quorum lost: no leader on " + list(leaderless, "and"),
-			"see in their logs why they do not reach each other; if that cannot be repaired: " + j.restore()
+		f.What += "no leader on " + list(leaderless, "and")
+		return f.Offering(j.outage().Check().After("see in their logs why they do not reach each other"), j.restore())
 	}
-	return "quorum lost: too few members are left", "start the others; if they are destroyed: " + j.restore()
+	f.What += "too few members are left"
+	return f.Offering(j.reconnect(), j.restore())
 }
 
-// unknown returns what to do if the members that could not be asked may be a quorum.
-func (j *judgement) unknown() (severity problem.Severity, what, advice string) {
+// unknown judges a cluster in which the members that could not be asked may be a quorum.
+func (j *judgement) unknown() Finding {
 	silent, leaderless := j.proving(cluster.AnswerUnknown), j.proving(cluster.AnswerNoLeader)
 	found := fmt.Sprintf("%d of %d voting members are not among the endpoints", j.Unasked, j.Voters)
-	advice = "add the client URL of every member to endpoints"
+	try := "add the client URL of every member to endpoints"
 	if len(silent) > 0 {
-		found = list(silent, "and") + " could not be asked"
-		advice = adviceOf(silent[0].err)
+		found, try = list(silent, "and")+" could not be asked", adviceOf(silent[0].err)
 	}
+	f := NewFinding(problem.Unknown, Quorum, "it is unknown whether the cluster serves: "+found, try)
 	if slices.ContainsFunc(silent, Member.gone) {
-		advice = "repair the way to them; if they are destroyed: " + j.restore()
+		f.Advise(j.reconnect(), j.restore())
 	}
 	if len(leaderless) > 0 {
-		return problem.Critical, fmt.Sprintf("%s lost the quorum, and whether the others serve is unknown: %s",
-			list(leaderless, "and"), found), advice
+		f.Severity = problem.Critical
+		f.What = list(leaderless, "and") + " lost the quorum, and whether the others serve is unknown: " + found
 	}
-	return problem.Unknown, "it is unknown whether the cluster serves: " + found, advice
+	return f
 }
 
-// restore returns the command that plans a restore, with a flag for each member whose host cannot be reached.
-func (j *judgement) restore() string {
-	command := "requorum restore " + j.name + " --plan"
-	for _, m := range j.voters() {
-		if m.gone() && m.Name != m.Endpoint {
-			command += " " + safetext.Command("--fenced", m.Name)
-		}
+func (j *judgement) reconnect() advice.Choice {
+	return j.outage().Check().After("repair the way to the machines that do not answer")
+}
+
+// restore returns the choice to plan a restore, without the members whose hosts cannot be reached.
+func (j *judgement) restore() advice.Choice {
+	gone := slices.DeleteFunc(j.voters(), func(m Member) bool { return !m.gone() })
+	if slices.ContainsFunc(gone, func(m Member) bool { return m.Name == m.Endpoint }) { // no flag can name it
+		return j.outage().Plan().OnlyIf("these machines are destroyed")
 	}
-	return command
+	return j.outage().Plan(names(gone)...)
 }
 
 // list returns the names of members, such as "a, b or c".
@@ -194,11 +215,19 @@ func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
 		case p.serving:
 		case p.Name == Quorum && p.Severity == problem.Critical:
 			problems[i].What = "quorum lost while run " + run.Run + " rebuilds the members: do not start them by hand"
-			problems[i].Advice = "wait for the run; if it is dead, finish it: " + run.GoOn()
-			problems[i].Verbatim = run.Command != ""
-		case p.Name == MemberDown && p.Advice == startEtcd:
-			problems[i].Advice = ""
+			problems[i].Advise(finishRun(run))
+		case p.Name == MemberDown && p.NeedsDisks:
+			problems[i].Advise()
 		}
 	}
 	return problems
+}
+
+// finishRun returns the choice to finish the run of a hold.
+func finishRun(run catalog.Hold) advice.Choice {
+	finish := advice.Run("restore", run.Cluster).With(advice.Switch("--resume"))
+	if run.Command != "" {
+		finish = advice.Paste(run.GoOn())
+	}
+	return finish.OnlyIf("the run is dead").Noting("finishes it")
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -89,8 +90,8 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	j.age()
 	j.gaps()
 	if len(s.MissingFiles) > 0 {
-		j.add(problem.Warning, Files, "", "the newest backup lacks "+safetext.Line(strings.Join(s.MissingFiles, ", ")),
-			"to see why: requorum show "+name+" latest")
+		j.offer(problem.Warning, Files, "", "the newest backup lacks "+safetext.Line(strings.Join(s.MissingFiles, ", ")),
+			advice.Run("show", name, "latest").Noting("shows why"))
 	}
 	j.verification()
 	j.drills()
@@ -106,8 +107,13 @@ type storedJudgement struct {
 	problems   []Finding
 }
 
-func (j *storedJudgement) add(severity problem.Severity, kind, subject, what, advice string) {
-	j.problems = append(j.problems, NewFinding(severity, kind, what, advice).About(subject))
+func (j *storedJudgement) add(severity problem.Severity, kind, subject, what, try string) {
+	j.problems = append(j.problems, NewFinding(severity, kind, what, try).About(subject))
+}
+
+// offer adds a problem that commands answer.
+func (j *storedJudgement) offer(severity problem.Severity, kind, subject, what string, choices ...advice.Choice) {
+	j.problems = append(j.problems, NewFinding(severity, kind, what, "").About(subject).Offering(choices...))
 }
 
 // fail adds the problem that something could not be read.
@@ -122,15 +128,15 @@ func (j *storedJudgement) known() bool { return j.SnapshotsErr == nil || j.Compl
 func (j *storedJudgement) badBackups() {
 	for _, snap := range j.Snapshots {
 		if snap.Failed() {
-			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
-				"requorum verify "+j.name+" "+snap.ID)
+			j.offer(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed its verification", snap.ID),
+				advice.Run("verify", j.name, snap.ID))
 		} else if len(snap.Damaged) > 0 {
-			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("the copy of backup %s in store %s is damaged", snap.ID,
-				strings.Join(snap.Damaged, " and ")), "requorum verify "+j.name+" "+snap.ID)
+			j.offer(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("the copy of backup %s in store %s is damaged", snap.ID,
+				strings.Join(snap.Damaged, " and ")), advice.Run("verify", j.name, snap.ID))
 		} else if d := snap.Drilled; d.Failed {
-			j.add(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
-				fmt.Sprintf("to see why: requorum show %s %s; to try again: requorum drill %s --at %s", j.name, snap.ID,
-					j.name, snap.ID))
+			j.offer(problem.Warning, BadBackup, snap.ID, fmt.Sprintf("backup %s failed in drill %s", snap.ID, d.ID),
+				advice.Run("show", j.name, snap.ID).Noting("shows why"),
+				advice.Run("drill", j.name).With(advice.At(snap.ID)).Noting("tries again"))
 		}
 	}
 }
@@ -144,7 +150,7 @@ func (j *storedJudgement) age() {
 		if slices.ContainsFunc(j.Snapshots, func(s catalog.Snapshot) bool { return s.Imported }) {
 			what += " but imported ones"
 		}
-		j.add(problem.Critical, RPO, "", what, "requorum backup "+j.name)
+		j.offer(problem.Critical, RPO, "", what, advice.Run("backup", j.name))
 	case ok && newest.Time.Sub(j.now) > 5*time.Minute:
 		j.add(problem.Warning, RPO, "", fmt.Sprintf("the age of the backups is unknown, because %s shows %s, which is in "+
 			"the future", newest.ID, moment(newest.Time)), "correct the clock of this machine, or of the one that took it")
@@ -157,8 +163,8 @@ func (j *storedJudgement) age() {
 		if j.Changes.Stored.After(newest.Time) {
 			newest.ID, newest.Time = newest.ID+" with its captured changes", j.Changes.Stored
 		}
-		j.add(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
-			newest.ID, moment(newest.Time), short(j.objectives.RPO)), "requorum backup "+j.name)
+		j.offer(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
+			newest.ID, moment(newest.Time), short(j.objectives.RPO)), advice.Run("backup", j.name))
 	}
 }
 
@@ -170,8 +176,9 @@ func (j *storedJudgement) gaps() {
 	began := j.Changes.Began
 	for _, r := range slices.Backward(j.Changes.Ranges) {
 		if r.State == catalog.RangeGap && !began.IsZero() && !r.From.Before(began) && j.now.Sub(r.Until) < gapTime {
-			j.add(problem.Warning, CaptureGap, "", fmt.Sprintf("the captured changes have a gap: revisions %d to %d, "+
-				"after %s, cannot be restored", r.First, r.Last, moment(r.From)), "requorum list "+j.name+" --ranges")
+			j.offer(problem.Warning, CaptureGap, "", fmt.Sprintf("the captured changes have a gap: revisions %d to %d, "+
+				"after %s, cannot be restored", r.First, r.Last, moment(r.From)),
+				advice.Run("list", j.name).With(advice.Switch("--ranges")))
 			return
 		}
 	}
@@ -188,7 +195,8 @@ func (j *storedJudgement) verification() {
 	if !last.IsZero() {
 		what = "no backup was verified since " + moment(last)
 	}
-	j.add(problem.Warning, Unverified, "", what, "requorum verify "+j.name+", or schedules.verify in the configuration")
+	j.offer(problem.Warning, Unverified, "", what,
+		advice.Run("verify", j.name).Noting("does once what schedules.verify in the configuration repeats"))
 }
 
 // drills compares the age of the last drill with the objective.
@@ -203,7 +211,7 @@ func (j *storedJudgement) drills() {
 		if !j.LastDrill.IsZero() {
 			what = "no restore was rehearsed since " + moment(j.LastDrill)
 		}
-		j.add(problem.Warning, DrillAge, "", what+", the objective is "+short(limit), "requorum drill "+j.name)
+		j.offer(problem.Warning, DrillAge, "", what+", the objective is "+short(limit), advice.Run("drill", j.name))
 	}
 }
 
@@ -216,15 +224,14 @@ func (j *storedJudgement) restores() {
 		j.fail(problem.Unknown, Stores, "verdicts of restores", j.VerdictsErr)
 	}
 	for _, v := range j.Verdicts {
-		j.add(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
+		j.offer(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
 			moment(v.Ended), v.What),
-			fmt.Sprintf("once you know what is missing: requorum runs acknowledge %s %s", j.name, v.Run))
+			advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("you know what is missing"))
 	}
 	for _, h := range j.Holds {
-		j.add(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
+		j.offer(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
 			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
-			"if it is dead: "+h.GoOn())
-		j.problems[len(j.problems)-1].Verbatim = h.Command != ""
+			finishRun(h))
 	}
 }
 

@@ -42,6 +42,7 @@ func (m Message) empty() bool { return len(m.Problems)+len(m.Recovered)+len(m.Ne
 // repeats reports whether m has the same content as another message, apart from times.
 func (m Message) repeats(other Message) bool {
 	same := func(a, b Entry) bool {
+		a.Offer = b.Offer // Advice has its text
 		return a.Alert == b.Alert && a.Times == b.Times && a.Reminder == b.Reminder
 	}
 	sameNews := func(a, b News) bool { return a.Cluster == b.Cluster && a.Name == b.Name && a.What == b.What }
@@ -105,7 +106,9 @@ func (m *Message) write(problems, recovered []cause) string {
 	var b strings.Builder
 	for _, c := range problems {
 		c.write(&b, strings.ToUpper(string(c.Severity)))
-		if c.Advice != "" {
+		if c.Offer != nil {
+			b.WriteString(c.Offer.List("  try"))
+		} else if c.Advice != "" {
 			fmt.Fprintf(&b, "  try: %s\n", c.Advice)
 		}
 	}

@@ -1,12 +1,16 @@
 // Package problem describes what is wrong with a cluster or with the service, for check, the API and notifications.
 package problem
 
+import "github.com/requorum/requorum/internal/text/advice"
+
 // A Problem is something that a person should know.
 type Problem struct {
 	Name     string   `json:"name"` // of a closed set, lower case with underscores, fit for labels
 	Severity Severity `json:"severity"`
 	What     string   `json:"what"`
 	Advice   string   `json:"advice,omitempty"`
+	// Offer has the commands of Advice as values, or is nil. [Problem.Advise] sets both.
+	Offer *advice.Offer `json:"choices,omitempty"`
 
 	// Cause is the Name of a problem of the same cluster that explains this one. People are not notified of this
 	// problem while the cause exists.
@@ -14,6 +18,21 @@ type Problem struct {
 
 	// Quiet reports that another replica of serve notifies people.
 	Quiet bool `json:"-"`
+}
+
+// Advise replaces the advice. Without choices, it removes it.
+func (p *Problem) Advise(choices ...advice.Choice) {
+	p.Advice, p.Offer = "", nil
+	if len(choices) > 0 {
+		p.Offer = advice.Of(choices...)
+		p.Advice = p.Offer.Sentence()
+	}
+}
+
+// Equal reports whether two problems read the same. The operator == would compare the addresses of their offers.
+func (p Problem) Equal(other Problem) bool {
+	p.Offer = other.Offer
+	return p == other
 }
 
 // Severity of a problem, as in the output of requorum check.
