@@ -45,11 +45,14 @@ var confined = map[string][]string{
 	"testing":                 nil,
 }
 
-// forbidden lists what a package must not import, although the layers would allow it.
+// forbidden lists what a package must not import, although the layers would allow it. The last three have no side
+// effects.
 var forbidden = map[string][]string{
-	"backup":          {"restore"},
-	"restore":         {"backup"},
-	"storage/catalog": {"os", "net", "storage"}, // it has no side effects
+	"backup":                   {"restore"},
+	"restore":                  {"backup"},
+	"internal/history/decide":  {"context", "os", "net"},
+	"internal/history/lineage": {"context", "os", "net"},
+	"storage/catalog":          {"os", "net", "storage"},
 }
 
 func isBelow(pkg string, folders ...string) bool {

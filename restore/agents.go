@@ -31,39 +31,46 @@ type agentFinder interface {
 	Planned(gate map[string]agents.Baseline) []agents.Configured
 }
 
+// A roster has the agents of a run, and asks them for its plan.
+type roster struct {
+	*call
+	fleet   *fleet
+	archive *archive
+}
+
 // selection returns the keys without a lease that the agents read.
-func (r *restoration) selection() dbfile.Select {
-	s := dbfile.Select(agents.Selection(r.Agents))
-	if r.Finder != nil {
-		s.Prefixes = append(s.Prefixes, r.Finder.Select().Prefixes...)
+func (ro *roster) selection() dbfile.Select {
+	s := dbfile.Select(agents.Selection(ro.Agents))
+	if ro.Finder != nil {
+		s.Prefixes = append(s.Prefixes, ro.Finder.Select().Prefixes...)
 	}
 	return s
 }
 
 // agentsOf returns the configured agents, and those that a plan has found.
-func (r *restoration) agentsOf(plan *Plan) []agents.Configured {
-	if r.Finder == nil {
-		return r.Agents
+func (ro *roster) agentsOf(plan *Plan) []agents.Configured {
+	if ro.Finder == nil {
+		return ro.Agents
 	}
-	return slices.Concat(r.Agents, r.Finder.Planned(plan.Gate))
+	return slices.Concat(ro.Agents, ro.Finder.Planned(plan.Gate))
 }
 
 // planAgents asks the agents for their state, and for the keys that they know better than the source does.
-func (r *restoration) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
-	index, asked := p.index, slices.Concat(r.remindAgents(ctx, plan.Source), p.found)
+func (ro *roster) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
+	index, asked := p.index, slices.Concat(ro.remindAgents(ctx, plan.Source), p.found)
 	if plan.Gate, err = agents.Gate(ctx, asked, index.Keys, nil); err != nil {
 		return err
 	}
 	for _, warning := range p.warnings {
 		plan.Checks = append(plan.Checks, Check{Name: "PostgreSQL", Status: CheckWarning, Detail: warning})
-		r.warnIfUnseen(warning)
+		ro.warnIfUnseen(warning)
 	}
 	for name, b := range plan.Gate {
 		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
 		plan.Gate[name] = b
 	}
-	r.warnUnasked(plan.Gate)
-	held := r.heldAgents(plan)
+	ro.warnUnasked(plan.Gate)
+	held := ro.heldAgents(plan)
 	if len(held) == 0 {
 		return nil
 	}
@@ -72,14 +79,14 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, p *preparedFil
 		return nil
 	}
 	seeds := make([]agents.Seed, len(held))
-	all := r.agentOptions()
+	all := ro.agentOptions()
 	all.Source, all.SourceTime = index, plan.Source.Time
 	if e := plan.Effect; e != nil {
-		all.Undoes = !e.IsEmpty() || e.Later+e.Doubt != ""
+		all.Undoes = !e.IsClean()
 		all.Latest = len(plan.Disks) > 0 && plan.isComplete()
 	}
 	if plan.Gate[held[0].Name].Served {
-		if c, err := r.Connect(clientURLs(r.targets())); err == nil { // else it is unknown
+		if c, err := ro.Connect(clientURLs(ro.targets())); err == nil { // else it is unknown
 			defer func() { _ = c.Close() }() // only reads
 			all.Replaced = c
 		}
@@ -103,23 +110,23 @@ func (r *restoration) planAgents(ctx context.Context, plan *Plan, p *preparedFil
 }
 
 // warnUnasked prints the warnings of the first agents if no one sees the plan.
-func (r *restoration) warnUnasked(gate map[string]agents.Baseline) {
+func (ro *roster) warnUnasked(gate map[string]agents.Baseline) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(gate)), func(n string) bool { return len(gate[n].Warnings) == 0 })
 	for _, name := range names[:min(len(names), fewAgents)] {
-		r.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
+		ro.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
 	}
 }
 
 // warnIfUnseen prints a warning of the plan if no one sees the plan.
-func (r *restoration) warnIfUnseen(text string) {
-	if r.Confirm == nil && !r.rehearses && r.narrator() == nil {
+func (r *call) warnIfUnseen(text string) {
+	if r.Confirm == nil && r.rehearsal == "" && r.narrator() == nil {
 		r.Progress.Say("warning: %s", text)
 	}
 }
 
 // heldAgents returns the agents that were asked, and whose programs supply keys.
-func (r *restoration) heldAgents(plan *Plan) []agents.Configured {
-	return slices.DeleteFunc(slices.Clone(r.agentsOf(plan)), func(c agents.Configured) bool {
+func (ro *roster) heldAgents(plan *Plan) []agents.Configured {
+	return slices.DeleteFunc(slices.Clone(ro.agentsOf(plan)), func(c agents.Configured) bool {
 		_, seeds := c.Agent.(agents.Seeder)
 		return !seeds || len(plan.Gate[c.Name].Data) == 0
 	})
@@ -170,7 +177,7 @@ func (p Plan) shown() Plan {
 // holdLate makes a run of an earlier format prepare its database again, so that its agents open held. That is possible
 // until a member is exchanged.
 func (x *execution) holdLate(ctx context.Context) error {
-	if x.plan.Format >= heldFormat || x.plan.step(StepPrepare) == nil || len(x.heldAgents(x.plan)) == 0 {
+	if x.plan.Format >= heldFormat || x.plan.step(StepPrepare) == nil || len(x.roster.heldAgents(x.plan)) == 0 {
 		return nil
 	}
 	if err := x.refresh(ctx); err != nil {
@@ -193,7 +200,7 @@ func (x *execution) gate(ctx context.Context) error {
 			(x.resumed || x.waiting.Person+x.plan.seconds() > brief)
 		x.plan.Gate[name] = b
 	}
-	answers, err := agents.Gate(ctx, x.agentsOf(x.plan), nil, x.plan.Gate)
+	answers, err := agents.Gate(ctx, x.roster.agentsOf(x.plan), nil, x.plan.Gate)
 	if err != nil {
 		return err
 	}
@@ -201,9 +208,9 @@ func (x *execution) gate(ctx context.Context) error {
 		switch {
 		case len(x.plan.Source.Keys) == 0:
 		case b.Outdated:
-			err = x.refuseUnseenKeys(name + " reports other ones")
+			err = x.recheck().assessUnseenKeys(name + " reports other ones")
 		case b.Served && !x.plan.Gate[name].Served && len(x.plan.Disks) == 0:
-			err = x.refuseUnseenKeys(name + " has seen an etcd that served")
+			err = x.recheck().assessUnseenKeys(name + " has seen an etcd that served")
 		case b.Unwatched: // a new plan would know less: the programs no longer answer
 			x.plan.Source.KeysInDoubt = true
 			x.addNote("%s was stopped or restarted after the plan, and may have had newer settings: check them", name)
@@ -220,7 +227,7 @@ func (x *execution) gate(ctx context.Context) error {
 // and the remaining steps are done.
 func (x *execution) askAgents(ctx context.Context) (string, error) {
 	x.verdicts = nil
-	if len(x.agentsOf(x.plan)) == 0 {
+	if len(x.roster.agentsOf(x.plan)) == 0 {
 		return "none configured", nil
 	}
 	c, err := x.Connect(clientURLs(x.targets()))
@@ -254,13 +261,14 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		ok, _, err := c.Swap(ctx, swaps...)
 		return ok, err
 	}
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt, brief: len(x.agentsOf(x.plan)) > fewAgents+1}
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt,
+		brief: len(x.roster.agentsOf(x.plan)) > fewAgents+1}
 	if done.Tell = watch.report; x.narrator() != nil {
 		done.Tell = x.narrator().Waiting
 	}
 	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(ctx, x.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+	if x.verdicts, err = agents.Verify(ctx, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
 		return "", err
 	}
 	back, unfinished := 0, ""

@@ -49,7 +49,7 @@ func (a Answers) or(b Answers) Answers {
 }
 
 // agentOptions returns the options of the agents, with the run's answers.
-func (r *restoration) agentOptions() agents.Options {
+func (r *call) agentOptions() agents.Options {
 	o, a := r.AgentOptions, r.answers
 	o.KeepLeased, o.DropLeased, o.AcceptUnverified = a.KeepLeased, a.DropLeased, a.AcceptUnverified
 	o.PatroniSync, o.OpenPaused, o.Later = a.PatroniSync, a.OpenPaused, r.later
@@ -57,7 +57,7 @@ func (r *restoration) agentOptions() agents.Options {
 }
 
 // repeatFlags returns the answers as flags, for commands that are printed.
-func (r *restoration) repeatFlags() []string {
+func (r *call) repeatFlags() []string {
 	a := r.answers
 	flags := r.ControlPlane.Flags()
 	add := func(flag string, values ...string) {
@@ -83,8 +83,8 @@ func (r *restoration) repeatFlags() []string {
 }
 
 // unusedSettings returns the scopes for which the operator gives settings that the plan does not have.
-func (r *restoration) unusedSettings(plan *Plan) []string {
-	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), r.AgentOptions.PatroniConfig
+func (ro *roster) unusedSettings(plan *Plan) []string {
+	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), ro.AgentOptions.PatroniConfig
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(scope string) bool {
 		i := slices.IndexFunc(planned, func(value []byte) bool { return bytes.Equal(value, given[scope]) })
 		if i >= 0 {
@@ -95,12 +95,12 @@ func (r *restoration) unusedSettings(plan *Plan) []string {
 }
 
 // checkSettings fails a new plan that would ignore settings of the operator.
-func (r *restoration) checkSettings(plan *Plan) (checks []Check) {
+func (ro *roster) checkSettings(plan *Plan) (checks []Check) {
 	var held []string
-	for _, c := range r.heldAgents(plan) {
+	for _, c := range ro.heldAgents(plan) {
 		held = append(held, c.Name)
 	}
-	for _, scope := range r.unusedSettings(plan) {
+	for _, scope := range ro.unusedSettings(plan) {
 		checks = append(checks, Check{Name: "settings", Status: CheckFailed, Detail: fmt.Sprintf("--patroni-config %s "+
 			"would not be used: correct the scope, or leave the flag out. The restore holds %s", scope,
 			cmp.Or(nameSome(held), "no scope"))})
@@ -110,7 +110,7 @@ func (r *restoration) checkSettings(plan *Plan) (checks []Check) {
 
 // noteLateSettings adds a note if the operator gives settings to a resumed run that has planned with others.
 func (x *execution) noteLateSettings() {
-	for _, scope := range x.unusedSettings(x.plan) {
+	for _, scope := range x.roster.unusedSettings(x.plan) {
 		x.addNote("--patroni-config %s is not used, because the run has its settings already: apply them afterwards "+
 			"with `patronictl edit-config --replace`", scope)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -41,7 +42,7 @@ func TestLineOfSurvivor(t *testing.T) {
 		snaps: []catalog.Snapshot{{Line: "full", Revision: 50}, {Line: "empty", Revision: 3}},
 	}
 	for revision, want := range map[int64]string{4: "empty", 50: "full", 60: "full"} {
-		if got := h.lineOf(survivor{log: RaftLog{ClusterID: "1"}, revision: revision}); got != want {
+		if got := h.lineOf(lineage.Disk{Log: lineage.Log{ClusterID: "1"}, Revision: revision}); got != want {
 			t.Errorf("a disk at revision %d is of line %q, want %q", revision, got, want)
 		}
 	}
@@ -62,8 +63,8 @@ func TestLaterWritesProveNoRPO(t *testing.T) {
 func TestOutrun(t *testing.T) {
 	src := &databaseSource{Source: Source{ID: "m1"}, from: &state.Source{ClusterID: "1"}}
 	c := comparison{groundwork: &groundwork{src: src, o: &observation{}}}
-	disk := func(name string, revision int64) survivor {
-		s := survivor{revision: revision, log: RaftLog{ClusterID: "1"}}
+	disk := func(name string, revision int64) lineage.Disk {
+		s := lineage.Disk{Revision: revision, Log: lineage.Log{ClusterID: "1"}}
 		s.Name = name
 		return s
 	}
@@ -72,49 +73,27 @@ func TestOutrun(t *testing.T) {
 		third int64
 		want  bool
 	}{{29, 11, true}, {31, 11, true}, {27, 11, false}, {29, 14, false}} {
-		all := []survivor{disk("m1", 14), disk("m2", 11), disk("m3", tc.third)}
+		all := []lineage.Disk{disk("m1", 14), disk("m2", 11), disk("m3", tc.third)}
 		if got := c.isOutrun(all[1], tc.index, 11, dbfile.Report{Revision: 14, ConsistentIndex: 30}, all); got != tc.want {
 			t.Errorf("%+v: got %t", tc, got)
 		}
 	}
 }
 
-// Members that went back can reach the raft index of the third one. They do not outvote it.
-func TestOtherLogIsNotOutvoted(t *testing.T) {
-	disk := func(revision int64, sum uint32) survivor {
-		return survivor{revision: revision, log: RaftLog{Index: 9, DBIndex: 9, Change: 9, ChangeSum: sum}}
-	}
-	for sum, want := range map[uint32]string{1: outvoted, 2: lacking} {
-		found := []survivor{disk(5, 1), disk(5, 1), disk(4, sum)}
-		if rankSurvivors(found); found[2].passed != want {
-			t.Errorf("with checksum %d: %q, want %q", sum, found[2].passed, want)
-		}
-	}
-	// Nor does it win against them without a question.
-	found := []survivor{disk(7, 1), disk(5, 2), disk(5, 2)}
-	if rankSurvivors(found); refuseDisagreement(found) == nil {
-		t.Error("one member is chosen against two")
-	}
-	if first, isSplit := mostAgreedFirst(found); !isSplit || first[0].revision != 5 {
-		t.Errorf("a rollback takes revision %d, which one member has", first[0].revision)
-	}
-	// The logs show it, although a database has not applied its last entries.
-	unapplied := []survivor{disk(7, 1), disk(5, 2)}
-	if unapplied[1].log.DBIndex = 7; refuseDisagreement(unapplied) == nil {
-		t.Error("logs of one term and length with other changes count as equal")
-	}
-	// A disk of the other history is put in its place after the plan.
-	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": found[0].log}}}
-	if witness, _, _ := x.findNewWrites(t.Context(), found[1:]); witness == "" {
+// A disk of another history is put in the place of one that the plan has seen.
+func TestOtherLogIsANewWrite(t *testing.T) {
+	x := &execution{plan: &Plan{Disks: map[string]RaftLog{"": {Index: 9, DBIndex: 9, Change: 9, ChangeSum: 1}}}}
+	now := []lineage.Disk{{Revision: 5, Log: lineage.Log{Index: 9, DBIndex: 9, Change: 9, ChangeSum: 2}}}
+	if witness, _, _ := x.recheck().findNewWrites(t.Context(), now); witness == "" {
 		t.Error("another log of the same length counts as unchanged")
 	}
 }
 
 // A member that was started empty has forgotten what it had acknowledged, so it is no witness for RPO 0.
 func TestEmptyMemberClosesNoGap(t *testing.T) {
-	r := restoration{Options: &Options{Members: make([]Placed, 3)}}
+	r := newRestoration(&Options{Members: make([]Placed, 3)})
 	for revision, wantGap := range map[int64]bool{1: true, 5: false} {
-		if gap := r.describeGap([]survivor{{revision: 8}, {revision: revision}}); (gap != "") != wantGap {
+		if gap := r.disks.describeGap([]lineage.Disk{{Revision: 8}, {Revision: revision}}); (gap != "") != wantGap {
 			t.Errorf("beside revision %d, the gap is %q", revision, gap)
 		}
 	}
@@ -122,14 +101,5 @@ func TestEmptyMemberClosesNoGap(t *testing.T) {
 		Disks: map[string]RaftLog{"m1": {DBRevision: 8}, "m2": {DBRevision: 8}}}
 	if _, basis := p.lostUntil(); !strings.Contains(basis, "unless m3, whose data was not read") {
 		t.Errorf("the basis of the RPO is %q", basis)
-	}
-}
-
-// The hash of a member that runs does not cover its users.
-func TestHashOfKeysDoesNotProveUsers(t *testing.T) {
-	running := survivor{revision: 8, log: RaftLog{DBIndex: 9, DBHash: "keys"}}
-	stopped := running
-	if stopped.log.DBAccess = "users"; stopped.hasHashOf(running) {
-		t.Error("the stopped disk would not be compared")
 	}
 }

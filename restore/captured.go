@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
@@ -22,7 +21,7 @@ func (h *storedHistory) listCaptured(ctx context.Context, repo Repository) {
 	current, _ := catalog.Current(h.lines)
 	last, after := map[string]int64{}, int64(changes.Newest)
 	for _, s := range h.snaps {
-		if !s.Failed() && (s.Line == current.Line || h.snaps[len(h.snaps)-1].Time.Sub(s.Time) <= recent) {
+		if !s.Failed() && (s.Line == current.Line || h.snaps[len(h.snaps)-1].Time.Sub(s.Time) <= decide.Recent) {
 			last[s.Line] = s.Revision
 		}
 	}
@@ -52,46 +51,12 @@ func (s Source) ref() string {
 
 // refInstead returns how a person names a backup with its captured changes, as a replacement for src. In the line of
 // src they end at its revision, because later ones can be the mistake that the restore undoes.
-func (r *restoration) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
-	reach := r.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
+func (ar *archive) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
+	reach := ar.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
 	if b.Line == src.Line {
 		reach = min(reach, src.Revision)
 	}
 	return changes.RefUpTo(b, reach)
-}
-
-// mayExceed reports whether the survivor can have changes that a backup and its captured changes lack. If both have the
-// same revision, the disk has the later users and leases.
-func (s survivor) mayExceed(stored *databaseSource) bool {
-	return s.isAheadOf(*stored.from.Manifest) && s.maxRevision() >= stored.from.Last
-}
-
-// refuseBroken refuses to choose a state silently if changes can be read behind the gap at which it ends.
-func (r *restoration) refuseBroken(src *databaseSource) error {
-	if !src.broken.Behind {
-		return nil
-	}
-	return agents.Refusal{
-		What: src.broken.Why,
-		Risk: "the changes behind the gap are not restored; put the missing object back, or read them with: " +
-			r.commandLine("log", fmt.Sprint("--since ", src.Revision+1), "--values"),
-		Flag: "--at " + src.ref(),
-	}
-}
-
-// refuseShrunk refuses to choose captured changes silently that delete most keys of their backup.
-func (c comparison) refuseShrunk(installed dbfile.Report) []agents.Refusal {
-	m := c.src.from.Manifest
-	if c.src.Captured == 0 || !c.choosesState(c.src) || !hasFewKeys(installed.Keys, installed.Index.Leased(), *m) {
-		return nil
-	}
-	return []agents.Refusal{{
-		What: fmt.Sprintf("backup %s of %s has %d keys, and %d remain after the captured changes", m.ID, stamp(m.Time),
-			m.Keys, installed.Keys),
-		Risk: "keys may have been deleted by mistake; the backup alone lacks what was written since, so look for the " +
-			"revision before the deletion: " + c.commandLine("log", "--since "+m.ID),
-		Flag: "--at " + c.src.ref() + " or --at " + m.ID,
-	}}
 }
 
 // findLaterChanges describes the captured changes after a revision, or returns "".

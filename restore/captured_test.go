@@ -23,7 +23,7 @@ func TestFindersShareTheListing(t *testing.T) {
 		after  int64
 		shared bool
 	}{{"", 100, true}, {"", 101, true}, {"", 99, false}, {"a", 100, false}} {
-		listed := r.newFinder(h, test.store).Captured(t.Context(), test.after)
+		listed := r.archive.newFinder(h, test.store).Captured(t.Context(), test.after)
 		if shared := listed.Archive == h.captured.Archive; shared != test.shared {
 			t.Errorf("%+v: shared is %t", test, shared)
 		}

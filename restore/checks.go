@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -16,9 +17,9 @@ import (
 const defaultQuota = 2 << 30
 
 // checkHosts checks every host on which a member is to be built.
-func (r *restoration) checkHosts(o *observation) (checks []Check) {
+func (fl *fleet) checkHosts(o *observation) (checks []Check) {
 	owners := map[string]string{} // by DirID
-	for _, m := range r.targets() {
+	for _, m := range fl.targets() {
 		s, ok := o.states[m.Name]
 		if !ok {
 			checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckFailed,
@@ -47,14 +48,14 @@ func (r *restoration) checkHosts(o *observation) (checks []Check) {
 }
 
 // checkHooks finds left-out members that become a quorum of their own if hooks remove the others when they stop.
-func (r *restoration) checkHooks(o *observation) (checks []Check) {
-	if !slices.ContainsFunc(r.targets(), func(m Placed) bool {
+func (fl *fleet) checkHooks(o *observation) (checks []Check) {
+	if !slices.ContainsFunc(fl.targets(), func(m Placed) bool {
 		return slices.ContainsFunc(o.states[m.Name].Problems, func(p Problem) bool { return p.Check == kube.HookCheck })
 	}) {
 		return nil
 	}
-	for _, m := range r.Members {
-		if slices.Contains(r.without, m.Name) && r.voterOf(m, o).quorum != QuorumNo && len(o.healthy) > 0 {
+	for _, m := range fl.votersNamed(o, fl.without) {
+		if m.Quorum != decide.QuorumNo && len(o.healthy) > 0 {
 			checks = append(checks, Check{Name: kube.HookCheck, Member: m.Name, Status: CheckFailed,
 				Detail: "it would serve alone when the others have left the cluster: restore it, too, or, if it is surely " +
 					"powered off, add " + safetext.Command("--fenced", m.Name)})
@@ -65,10 +66,10 @@ func (r *restoration) checkHooks(o *observation) (checks []Check) {
 
 // checkSizes checks that every host has room for a database of size bytes, and that its etcd can open the database and
 // write to it.
-func (r *restoration) checkSizes(o *observation, size int64) (checks []Check) {
-	for _, m := range r.targets() {
+func (fl *fleet) checkSizes(o *observation, size int64) (checks []Check) {
+	for _, m := range fl.targets() {
 		if s, ok := o.states[m.Name]; ok {
-			checks = append(checks, r.checkSpace(o, m, size)...)
+			checks = append(checks, fl.checkSpace(o, m, size)...)
 			checks = append(checks, checkArchitecture(m.Name, s, size)...)
 			checks = append(checks, checkQuota(m.Name, s, size))
 		}
@@ -77,12 +78,12 @@ func (r *restoration) checkSizes(o *observation, size int64) (checks []Check) {
 }
 
 // checkUnconfigured warns of members of the old cluster that the new one will not have.
-func (r *restoration) checkUnconfigured(ctx context.Context, o *observation) (checks []Check) {
+func (fl *fleet) checkUnconfigured(ctx context.Context, o *observation) (checks []Check) {
 	if o.last == nil {
 		return nil
 	}
 	for _, m := range o.last.members {
-		if r.configuredAs(ctx, m) == nil {
+		if fl.configuredAs(ctx, m) == nil {
 			checks = append(checks, Check{Name: "service", Member: m.Name, Status: CheckWarning, Detail: o.last.from +
 				" lists this member at an address that is not configured: its disk is not read, and it is not rebuilt there"})
 		}
@@ -143,13 +144,13 @@ func checkFlags(m Member, s State) []Check {
 const spareBytes = 192 << 20
 
 // checkSpace compares the free space with the size of what will be staged, for all members on the same file system.
-func (r *restoration) checkSpace(o *observation, m Placed, size int64) (checks []Check) {
+func (fl *fleet) checkSpace(o *observation, m Placed, size int64) (checks []Check) {
 	s := o.states[m.Name]
 	if s.FreeBytes == 0 {
 		return nil
 	}
 	shared := int64(0)
-	for _, other := range r.targets() {
+	for _, other := range fl.targets() {
 		if other.On == m.On && o.states[other.Name].Device == s.Device {
 			shared++
 		}
@@ -217,10 +218,10 @@ func checkQuota(name string, s State, size int64) Check {
 }
 
 // findVersion returns the etcd version that the new members will run: the lowest one if they differ.
-func (r *restoration) findVersion(o *observation, src *databaseSource) (version string, check Check, err error) {
+func (fl *fleet) findVersion(o *observation, src *databaseSource) (version string, check Check, err error) {
 	check = Check{Name: "server version", Status: CheckOK}
 	found := map[string]string{}
-	for _, m := range r.targets() {
+	for _, m := range fl.targets() {
 		if s := o.states[m.Name]; s.Version != "" {
 			found[m.Name] = s.Version
 		}
@@ -230,15 +231,15 @@ func (r *restoration) findVersion(o *observation, src *databaseSource) (version 
 			}
 		}
 	}
-	if r.TargetVersion != "" {
-		check.Detail = r.TargetVersion + ", as asked for"
+	if fl.TargetVersion != "" {
+		check.Detail = fl.TargetVersion + ", as asked for"
 		for name, v := range found {
-			if minor(v) != minor(r.TargetVersion) {
+			if minor(v) != minor(fl.TargetVersion) {
 				check.Status = CheckWarning
 				check.Detail += fmt.Sprintf("; %s has %s", name, v)
 			}
 		}
-		return r.TargetVersion, check, nil
+		return fl.TargetVersion, check, nil
 	}
 	lowest := ""
 	for _, v := range found {
@@ -262,7 +263,7 @@ func (r *restoration) findVersion(o *observation, src *databaseSource) (version 
 		return src.serverVersion, check, nil
 	}
 	return "", check, fmt.Errorf("the version of the servers is not known, neither from the hosts nor from "+
-		"the source: say it with --target-version, or set target_version of cluster %s", r.Cluster)
+		"the source: say it with --target-version, or set target_version of cluster %s", fl.Cluster)
 }
 
 func minor(v string) string {

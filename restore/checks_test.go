@@ -11,7 +11,7 @@ func TestSmallHost(t *testing.T) {
 	r := newRestoration(&Options{Members: []Placed{{Member: Member{Name: "small"}}, {Member: Member{Name: "large"}}}})
 	o := &observation{states: map[string]State{"small": {MaxDatabase: 1 << 31}, "large": {}}}
 	failed := func(size int64) (members []string) {
-		for _, c := range r.checkSizes(o, size) {
+		for _, c := range r.fleet.checkSizes(o, size) {
 			if c.Name == "architecture" && c.Status == CheckFailed {
 				members = append(members, c.Member)
 			}

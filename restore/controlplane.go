@@ -17,15 +17,15 @@ import (
 
 // compareControlPlane compares a state of Kubernetes with the certificates and keys of the hosts or, in a sandbox, with
 // the stored ones. It adds its checks to the plan. path is the file that report describes.
-func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *groundwork, path string,
+func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groundwork, path string,
 	report dbfile.Report) ([]agents.Refusal, error) {
 	prefix := kubeadm.Prefix(report.Index)
 	if prefix == "" {
 		return nil, nil
 	}
-	c := kubeadm.Comparison{Answers: r.ControlPlane}
-	if !r.Sandbox {
-		if c.Hosts = r.inspectControlPlanes(ctx, plan, g.o); len(c.Hosts) == 0 {
+	c := kubeadm.Comparison{Answers: pl.ControlPlane}
+	if !pl.Sandbox {
+		if c.Hosts = pl.fleet.inspectControlPlanes(ctx, plan, g.o); len(c.Hosts) == 0 {
 			return nil, nil
 		}
 	}
@@ -39,24 +39,24 @@ func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *gr
 		return nil, err
 	}
 	nearest := files.Nearest(g.history.snaps, g.src.from.Backup, g.src.Line, report.Revision)
-	if c.Stored, err = r.loadFiles(ctx, nearest); err != nil && r.Sandbox {
+	if c.Stored, err = pl.archive.loadFiles(ctx, nearest); err != nil && pl.Sandbox {
 		return nil, err
 	} else if err != nil {
 		plan.Checks = append(plan.Checks, Check{Name: "files", Status: CheckUnknown, Detail: err.Error()})
 	}
-	if r.Sandbox {
+	if pl.Sandbox {
 		plan.Checks = append(plan.Checks, checkStoredKeys(s, c.Stored, nearest.ID)...)
 		return nil, nil
 	}
-	if r.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
+	if pl.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
 		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
 	}
-	c.Command = r.filesCommand(nearest)
+	c.Command = pl.filesCommand(nearest)
 	c.Fitting = func() string {
 		const most = 200 // backups whose files are fetched
 		for _, snap := range slices.Backward(g.history.snaps[max(0, len(g.history.snaps)-most):]) {
-			if stored, _ := r.loadFiles(ctx, snap); s.Try(stored.Keys()).Failure == "" {
-				return r.filesCommand(snap)
+			if stored, _ := pl.archive.loadFiles(ctx, snap); s.Try(stored.Keys()).Failure == "" {
+				return pl.filesCommand(snap)
 			}
 		}
 		return ""
@@ -65,13 +65,13 @@ func (r *restoration) compareControlPlane(ctx context.Context, plan *Plan, g *gr
 }
 
 // filesCommand returns the command that writes the files of a backup.
-func (r *restoration) filesCommand(snap catalog.Snapshot) string {
-	return r.Command + " " + safetext.Command("restore-files", r.Cluster, "--at", snap.ID)
+func (pl *planner) filesCommand(snap catalog.Snapshot) string {
+	return pl.Command + " " + safetext.Command("restore-files", pl.Cluster, "--at", snap.ID)
 }
 
 // inspectControlPlanes returns the control planes on the hosts that have answered before.
-func (r *restoration) inspectControlPlanes(ctx context.Context, plan *Plan, o *observation) map[string]kubeadm.Host {
-	members := except(r.targets(), slices.Collect(maps.Keys(o.errs)))
+func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observation) map[string]kubeadm.Host {
+	members := except(fl.targets(), slices.Collect(maps.Keys(o.errs)))
 	states, _, _ := inspectMembers(ctx, members, InspectRequest{ControlPlane: true}) // an error means unknown
 	hosts := map[string]kubeadm.Host{}
 	for _, m := range members {
@@ -89,8 +89,8 @@ func (r *restoration) inspectControlPlanes(ctx context.Context, plan *Plan, o *o
 }
 
 // loadFiles returns the files of a backup. The repository of another program may have none.
-func (r *restoration) loadFiles(ctx context.Context, snap catalog.Snapshot) (files.Set, error) {
-	var repo Backups = r.backupRepository()
+func (ar *archive) loadFiles(ctx context.Context, snap catalog.Snapshot) (files.Set, error) {
+	var repo Backups = ar.backupRepository()
 	if wrapper, ok := repo.(interface{ FetchesFrom() Backups }); ok {
 		repo = wrapper.FetchesFrom()
 	}

@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // DiagnosisState is what is known of a cluster that does not answer as it should.
@@ -24,6 +28,8 @@ type Diagnosis struct {
 	State  DiagnosisState `json:"state"`
 	What   string         `json:"what"`
 	Advice string         `json:"advice,omitempty"`
+	// Offer has the restores that the known facts allow, if the cluster is lost or unknown.
+	Offer *advice.Offer `json:"choices,omitempty"`
 	// Empty are the members that are stopped and have no data. etcd must not be started there: the member would vote
 	// without what it has acknowledged.
 	Empty []string `json:"empty,omitempty"`
@@ -34,27 +40,27 @@ type Diagnosis struct {
 
 // diagnose is [Restorer.Diagnose].
 func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
-	history, o, err := r.gather(ctx)
+	g, err := r.gatherer.gather(ctx)
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	r.findMembers(ctx, history, o)
-	lists := r.listVoters(ctx, o)
+	history, o := g.history, g.o
+	restore := r.assess(decide.Restore, g.facts)
 	unfit, forked, err := r.findUnfit(ctx, history, o)
 	if err != nil {
 		return Diagnosis{}, err
 	}
 	d := Diagnosis{Empty: r.emptyMembers(o), Unfit: unfit}
 	if len(o.healthy) > 0 {
-		d.State, d.What = StateServing, r.refuseHealthy(o).What
+		d.State, d.What = StateServing, g.facts.Cluster.DescribeServing(r.Cluster)
 		return d, nil
 	}
 	fit := slices.DeleteFunc(r.restartableMembers(o), func(name string) bool { return unfit[name] != "" })
-	if d.Advice = startAdvice(fit, r.countLeaderless(o), majority(len(r.Members))); d.Advice != "" && !forked {
+	if d.Advice = startAdvice(fit, r.countLeaderless(o), lineage.Majority(len(r.Members))); d.Advice != "" && !forked {
 		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
-			r.cautionAgainstStart()
+			r.roster.cautionAgainstStart()
 		switch last := latest(o.states); {
-		case last == nil || !r.hasAgentsToHold(&last.Plan):
+		case last == nil || !r.roster.hasAgentsToHold(&last.Plan):
 		case !last.Ended:
 			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" is unfinished",
 				"do not start it by hand; if the run is dead, finish it: "+r.resumeCommand(last.Plan)
@@ -64,19 +70,20 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 		}
 		return d, nil
 	}
-	if refused := r.refuseQuorum(o, lists); len(refused) > 0 {
+	d.Offer = restore.Commands(r.requestFor(decide.Restore))
+	if refused := restore.Refusals(); len(refused) > 0 {
 		d.State, d.What, d.Advice = StateUnknown, refused[0].What, "repair the connection"
-		if destroyed, _, _ := strings.Cut(refused[0].Flag, " or --"); strings.HasPrefix(destroyed, "--fenced") {
-			d.Advice += "; if these machines are destroyed: " + r.commandLine("restore", destroyed)
+		if first := d.Offer.Choices[0]; first.If != "" && first.First == "" {
+			d.Advice += "; if " + first.If + ": " + first.Command.String()
 		}
 		return d, nil
 	}
 	var found []string
-	for _, v := range lists[0].voters {
-		if why := unfit[v.name]; why != "" {
-			v.why += ", and " + why
+	for _, v := range g.facts.Cluster.Lists[0] {
+		if why := unfit[v.Name]; why != "" {
+			v.Why += ", and " + why
 		}
-		found = append(found, v.name+": "+v.why)
+		found = append(found, v.Name+": "+v.Why)
 	}
 	d.State, d.What = StateLost, "the quorum is lost: "+strings.Join(found, "; ")
 	d.Advice = r.commandLine("restore", "--plan")
@@ -85,8 +92,8 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 
 // countLeaderless counts the members that run and have no quorum.
 func (r *restoration) countLeaderless(o *observation) (running int) {
-	for _, v := range r.configuredVoters(o) {
-		if v.electing && v.quorum == QuorumNo {
+	for _, v := range r.fleet.configuredVoters(o) {
+		if v.Electing && v.Quorum == decide.QuorumNo {
 			running++
 		}
 	}
@@ -131,11 +138,11 @@ func (r *restoration) restartableMembers(o *observation) (names []string) {
 // that of a member that serves, or else would be elected. forked reports that a disk or a store has other writes.
 func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *observation) (unfit map[string]string,
 	forked bool, err error) {
-	disks, _, err := r.survivors(ctx, o.statuses, "") // a host without an answer gets no advice
-	serves := func(s survivor) bool { return slices.Contains(o.healthy, s.ClientURL) }
-	var leader *survivor
+	disks, _, err := r.disks.survivors(ctx, o.statuses, "") // a host without an answer gets no advice
+	serves := func(s lineage.Disk) bool { return slices.Contains(o.healthy, r.member(s.Name).ClientURL) }
+	var leader *lineage.Disk
 	for _, s := range disks {
-		if s.isWhole() && serves(s) == (len(o.healthy) > 0) && (leader == nil || s.log.compare(leader.log) > 0) {
+		if s.IsWhole() && serves(s) == (len(o.healthy) > 0) && (leader == nil || s.Log.Compare(leader.Log) > 0) {
 			leader = &s
 		}
 	}
@@ -143,37 +150,24 @@ func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *
 	for _, s := range disks {
 		switch {
 		case serves(s):
-		case s.isDamaged():
+		case s.IsDamaged():
 			unfit[s.Name] = "its database is damaged"
-		case !s.isWhole():
-			unfit[s.Name] = "its raft log cannot be read (" + cmp.Or(s.log.Problem, s.log.Damage) + ")"
+		case !s.IsWhole():
+			unfit[s.Name] = "its raft log cannot be read (" + cmp.Or(s.Log.Problem, s.Log.Damage) + ")"
 		case leader == nil:
-		case !s.sharesHistory(*leader):
+		case !s.SharesHistory(*leader):
 			unfit[s.Name] = "its data has another cluster id than that of " + leader.Name
-		case leader.lacksWritesOf(ctx, s):
+		case r.disks.lacksWritesOf(ctx, *leader, s):
 			unfit[s.Name], forked = "its disk has writes that "+leader.Name+" lacks, perhaps unacknowledged ones", true
-		case leader.revision > s.maxRevision(), min(leader.log.Change, leader.log.Commit) > s.log.Index:
+		case leader.Revision > s.MaxRevision(), min(leader.Log.Change, leader.Log.Commit) > s.Log.Index:
 			behind++
 		}
 	}
-	if behind >= majority(len(r.Members)) { // they would elect one of them
+	if behind >= lineage.Majority(len(r.Members)) { // they would elect one of them
 		unfit[leader.Name], forked = "its disk has acknowledged writes that most members lack", true
 	}
-	if leader != nil && !serves(*leader) && leader.maxRevision() < history.endOf(history.lineOf(*leader)) {
+	if leader != nil && !serves(*leader) && leader.MaxRevision() < history.endOf(history.lineOf(*leader)) {
 		unfit[leader.Name], forked = "its disk is older than what the stores have", true
 	}
 	return unfit, forked, err
-}
-
-// lacksWritesOf reports whether the revision or the raft log of s shows that it lacks the last change of another
-// member. Each request has an id of its own, so two logs with one entry have the same history up to it.
-func (s survivor) lacksWritesOf(ctx context.Context, other survivor) bool {
-	switch last := other.log; {
-	case other.revision > s.maxRevision(), last.Change > s.log.Index:
-		return true
-	case last.Change == 0, last.Change == s.log.Change && last.ChangeSum == s.log.ChangeSum:
-		return false
-	}
-	state, _ := s.On.Inspect(ctx, InspectRequest{Member: s.Member, Log: true, Entry: other.log.Change}) // or unknown
-	return state.EntrySum != nil && *state.EntrySum != other.log.ChangeSum
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -52,7 +53,7 @@ func (c Changed) String() string {
 
 // countDiscards asks the cluster that a run built what its clients wrote. If the cluster has compacted these revisions,
 // only their number is known, which includes the run's own probe.
-func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation) (*Discards, error) {
+func (fl *fleet) countDiscards(ctx context.Context, of Plan, o *observation) (*Discards, error) {
 	d := &Discards{Detail: "all writes since the restore, whose number is unknown: no member answers with " +
 		"its cluster id"}
 	endpoint, last := "", int64(0)
@@ -65,9 +66,9 @@ func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation
 		return d, nil
 	}
 	d.Known = true
-	c, err := r.Connect([]string{endpoint})
+	c, err := fl.Connect([]string{endpoint})
 	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
+		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes
 	var counted lostChanges
@@ -78,7 +79,7 @@ func (r *restoration) countDiscards(ctx context.Context, of Plan, o *observation
 	d.Revisions, d.Changes = counted.revisions, counted.largest()
 	if err != nil {
 		d.Revisions, d.Changes = last-of.Prepared.Revision, nil
-		r.Log.Warn("what was written since the cluster was opened cannot be told", "run", of.Run, "error", err)
+		fl.Log.Warn("what was written since the cluster was opened cannot be told", "run", of.Run, "error", err)
 	}
 	d.Detail = catalog.Count(d.Revisions, "revision") + " written since the cluster was opened"
 	var where []string
@@ -158,13 +159,14 @@ func (c *lostChanges) largest() []Changed {
 	return all
 }
 
-func (r *restoration) refuseDiscard(d *Discards, of Plan) error {
-	if r.DiscardWrites || d.Known && d.Revisions == 0 {
-		return nil
+// describeUndone returns the facts about a run that a rollback undoes.
+func describeUndone(of Plan, d *Discards) *decide.Undone {
+	u := &decide.Undone{Run: of.Run, KeptRevision: of.keptRevision()}
+	if !d.Known || d.Revisions != 0 {
+		u.Writes = d.Detail
 	}
-	return agents.Refusal{
-		What: fmt.Sprintf("rolling back run %s discards what clients wrote to the new cluster: %s", of.Run, d.Detail),
-		Risk: "these writes are lost, and clients must create their leased keys again",
-		Flag: "--discard-writes",
+	if of.Prepared != nil {
+		u.AuthHash = of.Prepared.AuthHash
 	}
+	return u
 }

@@ -10,7 +10,7 @@ import (
 
 // checkDrill reports what the latest drill found about the chosen backup, or nothing without a drill. A failed drill
 // is a warning: the restore compares every byte itself, and there may be no better backup.
-func (r *restoration) checkDrill(ctx context.Context, history *storedHistory, src *databaseSource) []Check {
+func (ar *archive) checkDrill(ctx context.Context, history *storedHistory, src *databaseSource) []Check {
 	if src == nil || src.Kind != "store" {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (r *restoration) checkDrill(ctx context.Context, history *storedHistory, sr
 	if !chosen.Drilled.Failed {
 		return []Check{check}
 	}
-	why, err := r.backupRepository().DrillFailure(ctx, chosen.Drilled.Drill)
+	why, err := ar.backupRepository().DrillFailure(ctx, chosen.Drilled.Drill)
 	if err != nil {
 		why = "why is in its report, for the record cannot be read: " + err.Error()
 	}
@@ -33,7 +33,7 @@ func (r *restoration) checkDrill(ctx context.Context, history *storedHistory, sr
 		stamp(chosen.Drilled.Time), why)
 	if better := newestRestored(history.snaps, chosen); better != nil {
 		check.Detail += fmt.Sprintf("the newest backup that a drill restored is %s of %s, revision %d: --at %s",
-			better.ID, stamp(better.Time), better.Revision, r.refInstead(ctx, history, *better, src.Source))
+			better.ID, stamp(better.Time), better.Revision, ar.refInstead(ctx, history, *better, src.Source))
 	} else {
 		check.Detail += "no other backup was restored in a drill"
 	}

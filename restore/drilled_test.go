@@ -76,7 +76,7 @@ func TestDrillCheck(t *testing.T) {
 			repo.err = errors.New("store away")
 		}
 		r := newRestoration(&Options{Repository: repo})
-		checks := r.checkDrill(t.Context(), &storedHistory{snaps: test.snaps},
+		checks := r.archive.checkDrill(t.Context(), &storedHistory{snaps: test.snaps},
 			&databaseSource{Source: Source{Kind: "store", ID: test.source}})
 		if test.status == "" {
 			if len(checks) > 0 {
@@ -90,7 +90,7 @@ func TestDrillCheck(t *testing.T) {
 		}
 	}
 	r := newRestoration(&Options{})
-	if checks := r.checkDrill(t.Context(), &storedHistory{snaps: []catalog.Snapshot{failed}},
+	if checks := r.archive.checkDrill(t.Context(), &storedHistory{snaps: []catalog.Snapshot{failed}},
 		&databaseSource{Source: Source{Kind: "file", ID: "failed"}}); len(checks) > 0 {
 		t.Errorf("of a file: %+v", checks)
 	}
@@ -116,7 +116,7 @@ func TestDrillAdviceHasCapturedChanges(t *testing.T) {
 	}}
 	h.listCaptured(t.Context(), repo)
 	for revision, want := range map[int64]string{100: "passed", 250: "passed@250", 400: "passed@300"} {
-		checks := newRestoration(&Options{Repository: repo}).checkDrill(t.Context(), h,
+		checks := newRestoration(&Options{Repository: repo}).archive.checkDrill(t.Context(), h,
 			&databaseSource{Source: Source{Kind: "store", ID: "failed", Line: "l1", Revision: revision}})
 		if len(checks) != 1 || !strings.HasSuffix(checks[0].Detail, "--at "+want) {
 			t.Errorf("instead of revision %d: %+v, want --at %s", revision, checks, want)
@@ -142,10 +142,10 @@ func TestRPOOfSurvivors(t *testing.T) {
 		{"the freshest", []Candidate{behind, same, stored}, 0, "the freshest raft log"},
 		{"one is ahead", []Candidate{behind, ahead, stored}, 40, "raft log of ahead"},
 	} {
-		x := &execution{restoration: newRestoration(&Options{Now: time.Now}), plan: &Plan{Kind: PlanRestore,
+		x := &execution{parts: newRestoration(&Options{Now: time.Now}).parts, plan: &Plan{Kind: PlanRestore,
 			Started: at.Add(time.Hour), Source: Source{Kind: "survivor", ID: "chosen", Term: 3, Index: 100, Time: at,
 				Candidates: test.others}}}
-		if r := x.report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {
+		if r := x.reporter().report(nil); r.RPOSeconds != test.rpo || !strings.Contains(r.RPOBasis, test.basis) {
 			t.Errorf("%s: RPO %v s (%s), want %v (%s)", test.name, r.RPOSeconds, r.RPOBasis, test.rpo, test.basis)
 		}
 	}

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -23,102 +20,85 @@ type Elsewhere struct {
 	// Members are its own, with their hosts: where a survivor is read, if the new cluster is made of one. nil: they are
 	// not known.
 	Members func() ([]Placed, error)
-	Flags   []string // that name the new cluster on the command line
+	Flags   []string // the words that name the new cluster on the command line
 }
 
 // backupRepository returns the repository with the backups to restore.
-func (r *restoration) backupRepository() Repository {
+func (r *call) backupRepository() Repository {
 	if r.Elsewhere != nil {
 		return r.Elsewhere.Repository
 	}
 	return r.Repository
 }
 
-// oldCluster returns a restoration of the old cluster, which only reads: with its members, hosts and backups.
-func (r *restoration) oldCluster() (*restoration, error) {
-	e := r.Elsewhere
+// oldCluster returns a reader of the disks of the old cluster.
+func (dr *diskReader) oldCluster() (*diskReader, error) {
+	e := dr.Elsewhere
 	if e.Members == nil {
-		return nil, fmt.Errorf("--from %s: where the members of %s live is not known", r.From, e.Cluster)
+		return nil, fmt.Errorf("--from %s: where the members of %s live is not known", dr.From, e.Cluster)
 	}
 	members, err := e.Members()
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range members {
-		for _, n := range r.Members {
+		for _, n := range dr.Members {
 			if m.Host == n.Host && filepath.Clean(m.DataDir) == filepath.Clean(n.DataDir) {
 				return nil, fmt.Errorf("--from %s: data_dir %s is %s's of %s and %s's of %s: what is there cannot "+
 					"be both a source and a place to build in; restore %s where it is, without --as",
-					r.From, m.DataDir, m.Name, e.Cluster, n.Name, r.Cluster, e.Cluster)
+					dr.From, m.DataDir, m.Name, e.Cluster, n.Name, dr.Cluster, e.Cluster)
 			}
 		}
 	}
 	return newRestoration(&Options{
-		Cluster: e.Cluster, Members: members, Repository: e.Repository, TakeOver: r.TakeOver,
+		Cluster: e.Cluster, Members: members, Repository: e.Repository, TakeOver: dr.TakeOver,
 		Connect: func([]string) (*cluster.Client, error) { return e.Connect() },
-		Replay:  r.Replay, Command: r.Command, Progress: r.Progress, Log: r.Log, Now: r.Now,
-	}), nil
+		Replay:  dr.Replay, Command: dr.Command, Progress: dr.Progress, Log: dr.Log, Now: dr.Now,
+	}).disks, nil
 }
 
 // survivorCluster returns the cluster whose members can be survivors: this one or, with Elsewhere, the old one. The
 // returned run is the one whose dirs are read; it is empty for the old cluster, whose dirs this run does not move.
-func (r *restoration) survivorCluster(run string) (*restoration, string, error) {
-	if r.Elsewhere == nil {
-		return r, run, nil
+func (dr *diskReader) survivorCluster(run string) (*diskReader, string, error) {
+	if dr.Elsewhere == nil {
+		return dr, run, nil
 	}
-	old, err := r.oldCluster()
+	old, err := dr.oldCluster()
 	return old, "", err
 }
 
 // chooseOldSurvivor is chooseSurvivor for the members of the old cluster. They are neither stopped nor locked. So no
 // other run may work on them, and their data is compared again before the new cluster starts.
-func (r *restoration) chooseOldSurvivor(ctx context.Context, history *storedHistory, name string) (*databaseSource,
+func (dr *diskReader) chooseOldSurvivor(ctx context.Context, history *storedHistory, name string) (*databaseSource,
 	error) {
-	old, err := r.oldCluster()
+	old, err := dr.oldCluster()
 	if err != nil {
 		return nil, err
 	}
-	o, err := old.probeMembers(ctx, "", false)
+	o, err := old.fleet.probeMembers(ctx, "", false)
 	if err != nil {
 		return nil, err
 	}
-	if err := old.refuseBusy(o, PlanRestore); err != nil {
-		return nil, fmt.Errorf("--from %s: %w", r.From, err)
+	if err := old.fleet.refuseBusy(o, PlanRestore); err != nil {
+		return nil, fmt.Errorf("--from %s: %w", dr.From, err)
 	}
 	return old.chooseSurvivor(ctx, history, o, name)
 }
 
 // repositories returns all repositories that a restore reads or writes.
-func (r *restoration) repositories() []Repository {
-	if r.Elsewhere != nil {
-		return []Repository{r.Elsewhere.Repository, r.Repository}
+func (ar *archive) repositories() []Repository {
+	if ar.Elsewhere != nil {
+		return []Repository{ar.Elsewhere.Repository, ar.Repository}
 	}
-	return []Repository{r.Repository}
+	return []Repository{ar.Repository}
 }
-
-// commandLine returns how a person calls this program for this cluster.
-func (r *restoration) commandLine(verb string, args ...string) string {
-	words := []string{r.Command, verb, r.Cluster}
-	if e := r.Elsewhere; e != nil {
-		words = slices.Concat([]string{r.Command, verb, e.Cluster}, e.Flags)
-	}
-	return strings.Join(append(words, args...), " ")
-}
-
-// replaceCommand returns the command that rebuilds a member.
-func (r *restoration) replaceCommand(member string, flags ...string) string {
-	return r.commandLine("replace-member", safetext.Command(append([]string{member}, flags...)...))
-}
-
-// survivorFlag returns the flag that chooses the data of a member.
-func survivorFlag(member string) string { return safetext.Command("--from", "survivor:"+member) }
 
 // addOwnHistory adds the history of the new cluster's own name: the revision must be above that, too.
-func (r *restoration) addOwnHistory(ctx context.Context, h *storedHistory) error {
-	if r.Elsewhere == nil {
+func (ar *archive) addOwnHistory(ctx context.Context, h *storedHistory) error {
+	if ar.Elsewhere == nil {
 		return nil
 	}
-	own, err := r.loadRepository(ctx, r.Repository)
+	own, err := ar.loadRepository(ctx, ar.Repository)
 	if err != nil {
 		return err
 	}
@@ -128,8 +108,8 @@ func (r *restoration) addOwnHistory(ctx context.Context, h *storedHistory) error
 }
 
 // checkOldCluster warns if the old cluster still serves. The new one can be built all the same.
-func (r *restoration) checkOldCluster(ctx context.Context) []Check {
-	e := r.Elsewhere
+func (fl *fleet) checkOldCluster(ctx context.Context) []Check {
+	e := fl.Elsewhere
 	if e == nil {
 		return nil
 	}
@@ -146,7 +126,7 @@ func (r *restoration) checkOldCluster(ctx context.Context) []Check {
 			check.Status = CheckWarning
 			check.Detail = fmt.Sprintf("%s serves at %s: %s becomes a copy of its past beside it, and what it "+
 				"writes from the backup on is not in the copy; no client may use both", e.Cluster,
-				h.Endpoint, r.Cluster)
+				h.Endpoint, fl.Cluster)
 		}
 	}
 	return []Check{check}
@@ -161,7 +141,7 @@ func (x *execution) createHolds(ctx context.Context) {
 	if x.plan.Replace != nil {
 		hold.Member = x.plan.Replace.Member
 	}
-	for _, repo := range x.repositories() {
+	for _, repo := range x.archive.repositories() {
 		if x.plan.reverts() { // the run's hold names the command that would have continued it
 			_ = repo.ReleaseHold(ctx, hold.Run) // if it stays, that command names the rollback
 		}
@@ -194,7 +174,7 @@ func (x *execution) releaseEarlierHolds(ctx context.Context) {
 // releaseHolds removes what createHolds created.
 func (x *execution) releaseHolds(ctx context.Context, run string) error {
 	var failed error
-	for _, repo := range x.repositories() {
+	for _, repo := range x.archive.repositories() {
 		failed = errors.Join(failed, repo.ReleaseHold(ctx, run))
 	}
 	return failed

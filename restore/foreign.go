@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -18,45 +18,53 @@ func (s *databaseSource) listsMembers() bool {
 	return s.from.Manifest != nil && len(s.from.Manifest.Members) > 0
 }
 
-// refuseForeign refuses to replace this cluster's data by another cluster's. It compares the members of the source's
-// cluster with the configured ones. If they share no address, it compares them with those on the members' disks and in
-// the backups.
-func (r *restoration) refuseForeign(
-	ctx context.Context, history *storedHistory, o *observation, src *databaseSource, members []identity.Member,
-) []agents.Refusal {
-	installs := src.Kind == "store" || src.Kind == "file" // all other kinds are the members' own data
-	if !installs || r.OtherCluster || r.Elsewhere != nil || r.Sandbox {
-		return nil
-	}
+// addForeign adds to the facts whether the source, which lists these members, is another cluster's. If they share no
+// address with the configured ones, it compares them with those on the members' disks and in the backups.
+func (ga *gatherer) addForeign(ctx context.Context, g *groundwork, members []identity.Member) {
+	src := g.src
 	c := identity.Cluster{Where: "in file " + src.ID, Members: members}
-	if src.Kind == "store" {
+	switch src.Kind {
+	case state.KindFile:
+	case state.KindStore:
 		c.Where, c.ID = "in backup "+src.ID, src.from.ClusterID
+	default: // the members' own data
+		return
 	}
-	f := r.findForeign(ctx, history, o, c, src.Line)
-	if f == nil {
-		return nil
+	g.facts.Source.Foreign = ga.describeForeign(ctx, g, c, src.Line)
+}
+
+// describeForeign returns what shows that a copy is of another cluster, or "". It then adds this cluster's own newest
+// backup to the facts.
+func (ga *gatherer) describeForeign(ctx context.Context, g *groundwork, c identity.Cluster, line string) string {
+	if ga.OtherCluster || ga.Elsewhere != nil || ga.Sandbox {
+		return ""
 	}
-	return []agents.Refusal{f.Refusal(r.Cluster)}
+	found := ga.findForeign(ctx, g.history, g.o, c, line)
+	if found == nil {
+		return ""
+	}
+	if m := ga.newestOwnManifest(ctx, g.history, g.o, time.Time{}); m != nil {
+		captured := ga.archive.newFinder(g.history, "").Captured(ctx, m.Revision)
+		g.facts.Stores.Own = new(withChanges(ga.archive.backupOf(*m), captured.Reach(m.Snapshot())))
+	}
+	return found.What
 }
 
 // findForeign is [identity.History.FindForeign] with what the configuration and the disks contain.
-func (r *restoration) findForeign(
+func (ga *gatherer) findForeign(
 	ctx context.Context, history *storedHistory, o *observation, c identity.Cluster, line string,
 ) *identity.Finding {
-	e := r.evidence(ctx, o)
+	e := ga.fleet.evidence(ctx, o)
 	e.Source = c
-	h := identity.History{Backups: r.backupRepository(), Lines: history.lines, Snaps: history.snaps}
+	h := identity.History{Backups: ga.backupRepository(), Lines: history.lines, Snaps: history.snaps}
 	return h.FindForeign(ctx, e, line)
 }
 
 // newestOwnManifest returns the manifest of the newest backup of this cluster that is newer than after. It skips
 // backups of another cluster under the same name. It returns nil if there is none, or if it cannot be read.
-func (r *restoration) newestOwnManifest(ctx context.Context, history *storedHistory, o *observation,
+func (ga *gatherer) newestOwnManifest(ctx context.Context, history *storedHistory, o *observation,
 	after time.Time) *catalog.Manifest {
-	foreign := map[string]bool{} // by line
-	for _, l := range history.lines {
-		foreign[l.Line] = l.Source == catalog.LineImport
-	}
+	foreign := history.importLines()
 	for {
 		newest := catalog.Snapshot{Time: after}
 		for _, s := range history.snaps {
@@ -67,36 +75,31 @@ func (r *restoration) newestOwnManifest(ctx context.Context, history *storedHist
 		if newest.ID == "" {
 			return nil
 		}
-		m, err := r.backupRepository().Manifest(ctx, newest)
+		m, err := ga.backupRepository().Manifest(ctx, newest)
 		if err != nil {
 			return nil
 		}
-		if r.findForeign(ctx, history, o, identity.Stored(m), newest.Line) == nil {
+		if ga.findForeign(ctx, history, o, identity.Stored(m), newest.Line) == nil {
 			return &m
 		}
 		foreign[newest.Line] = true
 	}
 }
 
-// refuseForeignDisk refuses to add a host to a cluster if its disk belongs to another cluster, which may still need it.
-func (r *restoration) refuseForeignDisk(ctx context.Context, o *observation, joined identity.Cluster) []agents.Refusal {
-	e := r.evidence(ctx, o)
+// describeForeignDisk returns what shows that a disk is of another cluster than the one that it is to join, or "".
+func (fl *fleet) describeForeignDisk(ctx context.Context, o *observation, joined identity.Cluster) string {
+	e := fl.evidence(ctx, o)
 	e.Source, e.Configured = joined, nil // most of the configured members are in the cluster
-	f := identity.Find(identity.Compare(e), identity.Foreign)
-	if r.OtherCluster || f == nil {
-		return nil
+	if found := identity.Find(identity.Compare(e), identity.Foreign); found != nil {
+		return found.What
 	}
-	return []agents.Refusal{{
-		What: "the host is another cluster's: " + f.What,
-		Risk: "its etcd is stopped, and that cluster loses a member; correct the member's host and data_dir",
-		Flag: "--other-cluster",
-	}}
+	return ""
 }
 
 // evidence returns what the configuration and the members' disks contain about the cluster.
-func (r *restoration) evidence(ctx context.Context, o *observation) identity.Evidence {
+func (fl *fleet) evidence(ctx context.Context, o *observation) identity.Evidence {
 	e := identity.Evidence{Resolve: identity.Lookup(ctx)}
-	for _, m := range r.Members {
+	for _, m := range fl.Members {
 		e.Configured = append(e.Configured, identity.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
@@ -120,14 +123,14 @@ func listedIn(report dbfile.Report) (members []identity.Member) {
 }
 
 // compareHistory compares the cluster that serves with its backups.
-func (r *restoration) compareHistory(ctx context.Context, o *observation) identity.Continuity {
-	if len(o.healthy) == 0 || r.Elsewhere != nil {
+func (fl *fleet) compareHistory(ctx context.Context, o *observation) identity.Continuity {
+	if len(o.healthy) == 0 || fl.Elsewhere != nil {
 		return identity.Continuity{}
 	}
-	c, err := r.Connect(o.healthy)
+	c, err := fl.Connect(o.healthy)
 	if err != nil {
 		return identity.Continuity{Unknown: true}
 	}
 	defer func() { _ = c.Close() }() // only reads
-	return identity.CompareHistory(ctx, c, o.statuses, r.Repository, r.Now())
+	return identity.CompareHistory(ctx, c, o.statuses, fl.Repository, fl.Now())
 }

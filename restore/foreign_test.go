@@ -105,12 +105,12 @@ func TestForeign(t *testing.T) {
 			r := newRestoration(&Options{Repository: repo,
 				Members: []Placed{{Member: Member{Name: "etcd1", PeerURL: here}}}})
 			last := history.snaps[len(history.snaps)-1]
-			f := r.findForeign(t.Context(), history, &observation{}, identity.Stored(repo.byID[last.ID]), last.Line)
+			f := r.gatherer.findForeign(t.Context(), history, &observation{}, identity.Stored(repo.byID[last.ID]), last.Line)
 			if (f != nil) != tc.foreign {
 				t.Errorf("found %+v, want another cluster: %v", f, tc.foreign)
 			}
 			own := ""
-			if m := r.newestOwnManifest(t.Context(), history, &observation{}, time.Time{}); m != nil {
+			if m := r.gatherer.newestOwnManifest(t.Context(), history, &observation{}, time.Time{}); m != nil {
 				own = m.ID
 			}
 			if own != tc.own {

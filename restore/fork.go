@@ -9,7 +9,9 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 )
 
@@ -17,46 +19,46 @@ import (
 
 // findForkedDisk returns the first disk that has another history than the source. Without one, it returns own, with a
 // doubt if a comparison could not decide.
-func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []survivor) knownState {
+func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []lineage.Disk) knownState {
 	for i, s := range disks {
-		if s.passed == outvoted && s.Name != c.src.ID {
+		if s.Passed == lineage.Outvoted && s.Name != c.src.ID {
 			own.doubt = s.Name + " has other data at the same raft index, and was outvoted"
 		}
-		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.revision <= 1 && s.log.isBlank() ||
-			s.passed != "" && s.passed != lacking || slices.ContainsFunc(disks[:i], s.hasHashOf) {
+		if c.src.Kind == "survivor" && c.src.ID == s.Name || s.IsBlank() ||
+			s.Passed != "" && s.Passed != lineage.Lacking || slices.ContainsFunc(disks[:i], s.HasHashOf) {
 			continue
 		}
-		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.log.DBIndex, s.revision, own.report, disks)
+		isSuspect := c.isSuspect(s, disks[0]) || c.isOutrun(s, s.Log.DBIndex, s.Revision, own.report, disks)
 		switch {
 		case isSuspect:
-		case s.log.ClusterID != c.src.from.ClusterID:
-			if s.log.ClusterID != "" && c.src.from.ClusterID != "" {
+		case s.Log.ClusterID != c.src.from.ClusterID:
+			if s.Log.ClusterID != "" && c.src.from.ClusterID != "" {
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" has another cluster id, and was not compared")
 			}
 			continue
-		case s.log.DBBytes > cluster.SmallDatabase:
-			isAbreast := slices.ContainsFunc(disks[:i], s.isPeer) || slices.ContainsFunc(disks[:i], s.endedWith)
-			if c.src.Kind != state.KindStore && (!isAbreast || disks[0].lacksWritesOf(ctx, s)) {
+		case s.Log.DBBytes > cluster.SmallDatabase:
+			isAbreast := slices.ContainsFunc(disks[:i], s.IsPeer) || slices.ContainsFunc(disks[:i], s.EndedWith)
+			if c.src.Kind != state.KindStore && (!isAbreast || c.disks.lacksWritesOf(ctx, disks[0], s)) {
 				own.doubt = cmp.Or(own.doubt, "the disk of "+s.Name+" stopped earlier, and is too large to be compared")
 			}
 			continue
 		}
 		known, fork, err := c.compareDisk(ctx, s, disks, own.report, isSuspect)
 		index, revision := known.report.ConsistentIndex, known.Revision
-		if m := c.src.from.Manifest; s.log.Term < c.src.Term || m != nil && s.log.Term < m.RaftTerm {
+		if m := c.src.from.Manifest; s.Log.Term < c.src.Term || m != nil && s.Log.Term < m.RaftTerm {
 			// A later leader may have replaced the end of its log.
-			index, revision = s.log.DBIndex, s.revision
+			index, revision = s.Log.DBIndex, s.Revision
 		}
 		switch {
 		case err != nil:
 			own.doubt = fmt.Sprintf("the disk of %s could not be compared: %v", s.Name, err)
-		case fork == effect.PossibleFork && i == 0 && isSuspect && s.log.ClusterID != c.src.from.ClusterID &&
-			s.log.ClusterID != "" && c.src.Kind == state.KindStore, // an earlier cluster has run again
+		case fork == effect.PossibleFork && i == 0 && isSuspect && s.Log.ClusterID != c.src.from.ClusterID &&
+			s.Log.ClusterID != "" && c.src.Kind == state.KindStore, // an earlier cluster has run again
 			fork == effect.ProvenFork, c.isOutrun(s, index, revision, own.report, disks):
 			known.forked = s.Name
 			return known
 		case fork == effect.PossibleFork:
-			own.doubt = describeUnconfirmed("the disk of " + s.Name)
+			own.doubt = decide.DescribePossibleFork("the disk of " + s.Name)
 		}
 	}
 	return own
@@ -64,28 +66,29 @@ func (c comparison) findForkedDisk(ctx context.Context, own knownState, disks []
 
 // isSuspect reports whether a disk shows a sign of another history than the source and the best disk. An earlier state
 // of the source's history was not written to later. A vote can be, a moment after the others.
-func (c comparison) isSuspect(s, best survivor) bool {
+func (c comparison) isSuspect(s, best lineage.Disk) bool {
 	last := findLastRestore(c.groundwork).Source
-	if s.Name == best.Name && c.src.Kind == state.KindStore && s.log.ClusterID != c.src.from.ClusterID &&
-		last.Kind != "" && s.revision > last.Revision {
+	if s.Name == best.Name && c.src.Kind == state.KindStore && s.Log.ClusterID != c.src.from.ClusterID &&
+		last.Kind != "" && s.Revision > last.Revision {
 		return true // it has returned, with more than the last restore has installed
 	}
-	return s.log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
-		s.hasOtherLog(best)
+	return s.Log.Written.After(c.src.Time.Add(time.Second)) || c.o.isSplitOff(s.Name) || c.o.isSplitOff(best.Name) ||
+		s.HasOtherLog(best)
 }
 
 // isOutrun reports whether the source has a revision that a disk cannot reach, although each raft entry can add one.
 // The disk has a revision at a raft index. If a third member confirms the source, only the disk is wrong.
-func (c comparison) isOutrun(s survivor, index uint64, revision int64, source dbfile.Report, all []survivor) bool {
+func (c comparison) isOutrun(s lineage.Disk, index uint64, revision int64, source dbfile.Report,
+	all []lineage.Disk) bool {
 	origin := c.src.ID
 	if m := c.src.from.Manifest; m != nil && m.Member != nil {
 		origin = m.Member.Name
 	}
-	confirms := func(o survivor) bool {
-		return o.passed == "" && o.Name != s.Name && o.Name != origin && o.revision > revision
+	confirms := func(o lineage.Disk) bool {
+		return o.Passed == "" && o.Name != s.Name && o.Name != origin && o.Revision > revision
 	}
 	return len(c.o.healthy) == 0 && c.src.Captured == 0 && // captured changes have no raft index
-		s.log.ClusterID != "" && s.log.ClusterID == c.src.from.ClusterID &&
+		s.Log.ClusterID != "" && s.Log.ClusterID == c.src.from.ClusterID &&
 		!slices.ContainsFunc(all, confirms) &&
 		revision+int64(source.ConsistentIndex-min(source.ConsistentIndex, index)) < source.Revision
 }
@@ -93,14 +96,14 @@ func (c comparison) isOutrun(s survivor, index uint64, revision int64, source db
 // compareStopped returns a doubt if a stopped member may have another history than own, or "". findLater describes
 // those that are ahead of it.
 func (c comparison) compareStopped(ctx context.Context, own knownState) string {
-	held := c.probe // it may have the file of own
-	c.own, c.probe = own.State, probe{}
+	held := c.spool.probe // it may have the file of own
+	c.own, c.spool.probe = own.State, probe{}
 	defer func() {
-		c.closeProbe()
-		c.probe = held
+		c.spool.closeProbe()
+		c.spool.probe = held
 	}()
-	isAhead := func(s survivor) bool { return s.revision > own.Revision }
-	found := c.findForkedDisk(ctx, own, slices.DeleteFunc(c.stoppedDisks(ctx, c.o), isAhead))
+	isAhead := func(s lineage.Disk) bool { return s.Revision > own.Revision }
+	found := c.findForkedDisk(ctx, own, slices.DeleteFunc(c.disks.stopped(ctx, c.o), isAhead))
 	if found.forked != "" {
 		return "the disk of " + found.forked + " is of another history, and what only it has is not restored"
 	}
@@ -109,9 +112,9 @@ func (c comparison) compareStopped(ctx context.Context, own knownState) string {
 
 // compareDisk compares a disk with the source, which whole describes. The log of a member that stopped before the
 // others can end with entries that no one has committed, so only its database proves a fork, unless it is suspect.
-func (c comparison) compareDisk(ctx context.Context, s survivor, all []survivor, whole dbfile.Report,
+func (c comparison) compareDisk(ctx context.Context, s lineage.Disk, all []lineage.Disk, whole dbfile.Report,
 	isSuspect bool) (known knownState, fork effect.Fork, err error) {
-	if known, err = c.open(ctx, c.survivorSource(c.history, s, all)); err != nil {
+	if known, err = c.open(ctx, c.disks.survivorSource(c.history, s, all)); err != nil {
 		return known, fork, err
 	}
 	compare := func(revision int64) (effect.Fork, error) {
@@ -122,28 +125,17 @@ func (c comparison) compareDisk(ctx context.Context, s survivor, all []survivor,
 			c.keeps(c.answers))
 	}
 	fork, err = compare(known.Revision)
-	if fork == effect.ProvenFork && !isSuspect && s.revision < known.Revision && len(c.Members) > 1 {
-		fork, err = compare(s.revision)
+	if fork == effect.ProvenFork && !isSuspect && s.Revision < known.Revision && len(c.Members) > 1 {
+		fork, err = compare(s.Revision)
 		fork = max(fork, effect.PossibleFork)
 	}
 	return known, fork, err
 }
 
-// endedWith reports whether two members have stopped together, in one term.
-func (s survivor) endedWith(o survivor) bool {
-	return s.log.Term == o.log.Term && s.log.Written.Sub(o.log.Written).Abs() < 200*time.Millisecond
-}
-
-// describeUnconfirmed describes an [effect.PossibleFork].
-func describeUnconfirmed(what string) string {
-	return "the source does not show the last writes of " + what + ": they were replaced, deleted or compacted since, " +
-		"or are of another history"
-}
-
-// compareWithLatest compares a survivor or a file with the latest backup, and returns the name of that. If their hashes
+// compareWithLatest compares a survivor or a file with the latest backup, and returns its id. If their hashes
 // cannot decide, it reads a small backup. One that cannot be read contradicts nothing.
-func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) (fork effect.Fork, name string) {
-	latest := cmp.Or(c.src.rival, c.src.latest)
+func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) (fork effect.Fork, id string) {
+	latest := c.src.latest
 	if latest == nil {
 		return effect.NoFork, ""
 	}
@@ -168,7 +160,7 @@ func (c comparison) compareWithLatest(ctx context.Context, whole dbfile.Report) 
 	case m.AuthRevision > max(1, whole.AuthRevision), byHash == dbfile.Unknown:
 		fork = effect.PossibleFork
 	}
-	return fork, "backup " + m.ID
+	return fork, m.ID
 }
 
 // isSplitOff reports whether the disk of a member lists only itself while the cluster has more members, as after

@@ -24,14 +24,14 @@ func (p *Plan) holdsAgents() bool {
 
 // checkHeldAgents returns an error if an unfinished run holds agents that are no longer configured. No command may
 // continue or replace it then: the hold would be lost, or stay for ever. Putting its dirs back needs no agent.
-func (r *restoration) checkHeldAgents(plan *Plan) error {
+func (ro *roster) checkHeldAgents(plan *Plan) error {
 	missing := map[string]bool{}
 	for _, e := range plan.Edits {
 		if e.Action == "write" && len(plan.Gate[e.Agent].Data) > 0 {
 			missing[e.Agent] = true
 		}
 	}
-	for _, c := range r.agentsOf(plan) {
+	for _, c := range ro.agentsOf(plan) {
 		delete(missing, c.Name)
 	}
 	if len(missing) == 0 || !plan.mayHold() {
@@ -39,7 +39,7 @@ func (r *restoration) checkHeldAgents(plan *Plan) error {
 	}
 	return fmt.Errorf("run %s is unfinished and holds %s, which this configuration lacks. Nothing was changed: add that "+
 		"to the agents of cluster %s again, and repeat the command", plan.Run,
-		nameSome(slices.Sorted(maps.Keys(missing))), r.Cluster)
+		nameSome(slices.Sorted(maps.Keys(missing))), ro.Cluster)
 }
 
 // mustBeHeld reports whether etcd must not open without a hold for a configured agent.
@@ -49,9 +49,9 @@ func mustBeHeld(c agents.Configured) bool {
 }
 
 // addedAgents names the agents that must be held, and were configured after the plan, or returns "".
-func (r *restoration) addedAgents(plan *Plan) string {
+func (ro *roster) addedAgents(plan *Plan) string {
 	var names []string
-	for _, c := range r.Agents {
+	for _, c := range ro.Agents {
 		if _, asked := plan.Gate[c.Name]; plan.Gate != nil && !asked && mustBeHeld(c) {
 			names = append(names, c.Name)
 		}
@@ -60,24 +60,24 @@ func (r *restoration) addedAgents(plan *Plan) string {
 }
 
 // hasAgentsToHold reports whether the plan or the configuration has agents that must be held.
-func (r *restoration) hasAgentsToHold(plan *Plan) bool {
-	return plan.holdsAgents() || r.addedAgents(plan) != ""
+func (ro *roster) hasAgentsToHold(plan *Plan) bool {
+	return plan.holdsAgents() || ro.addedAgents(plan) != ""
 }
 
 // checkAddedAgents returns an error if continuing a run would open etcd without a hold for a configured agent. If etcd
 // is open already, it adds a note.
-func (r *restoration) checkAddedAgents(ctx context.Context, plan *Plan) error {
-	added := r.addedAgents(plan)
+func (ro *roster) checkAddedAgents(ctx context.Context, plan *Plan) error {
+	added := ro.addedAgents(plan)
 	if added == "" {
 		return nil
 	}
-	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
+	states, errs, err := ro.fleet.inspectHosts(ctx, plan.Run, false, true)
 	if err = cmp.Or(err, joinMap(errs)); err != nil {
 		return err
 	}
 	if !plan.opened(states) {
 		return fmt.Errorf("run %s was planned without %s, so any of its nodes could be promoted. Undo the run, and then "+
-			"begin anew: %s", plan.Run, added, r.commandLine("rollback", plan.Run))
+			"begin anew: %s", plan.Run, added, ro.commandLine("rollback", plan.Run))
 	}
 	plan.noteOnce(added + " was configured after etcd had opened, so it was NOT held: check its rows, settings and slots")
 	return nil
@@ -85,15 +85,15 @@ func (r *restoration) checkAddedAgents(ctx context.Context, plan *Plan) error {
 
 // needsNewHold reports whether continuing an opened run would start members whose data may not hold the agents. Their
 // release begins after the proof. Only a new plan writes a new hold.
-func (r *restoration) needsNewHold(p *Plan, states map[string]State) bool {
+func (ro *roster) needsNewHold(p *Plan, states map[string]State) bool {
 	proof := p.step(StepProve)
-	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || r.addedAgents(p) != "" && p.opened(states)) &&
+	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || ro.addedAgents(p) != "" && p.opened(states)) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
 }
 
 // cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
-func (r *restoration) cautionAgainstStart() string {
-	if !slices.ContainsFunc(r.Agents, mustBeHeld) {
+func (ro *roster) cautionAgainstStart() string {
+	if !slices.ContainsFunc(ro.Agents, mustBeHeld) {
 		return ""
 	}
 	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -20,15 +22,15 @@ func (x *execution) discard(ctx context.Context) error {
 	if err := x.keepLastCopy(ctx); err != nil {
 		return err
 	}
-	if _, err := os.Stat(x.keptFile(x.plan.Run)); err == nil {
-		x.addNote("%s has the last copy of the run's source", x.keptFile(x.plan.Run))
+	if _, err := os.Stat(x.spool.keptFile(x.plan.Run)); err == nil {
+		x.addNote("%s has the last copy of the run's source", x.spool.keptFile(x.plan.Run))
 	}
 	return x.applyAll(ctx, ActDiscard)
 }
 
 // keptFile returns the place for the last copy of a run's source.
-func (r *restoration) keptFile(run string) string {
-	return filepath.Join(r.SpoolDir, "kept-"+run+".db")
+func (sp *spool) keptFile(run string) string {
+	return filepath.Join(sp.SpoolDir, "kept-"+run+".db")
 }
 
 // keepLastCopy moves the prepared database of a run that is given up out of the sweep's reach, unless its source is
@@ -38,8 +40,8 @@ func (x *execution) keepLastCopy(ctx context.Context) error {
 	if x.plan.Prepared == nil || x.plan.Source.Kind == FromEmpty || x.plan.retires() || x.Sandbox || x.hasSource(ctx) {
 		return nil
 	}
-	kept := x.keptFile(x.plan.Run)
-	if os.Rename(x.spoolFile(x.plan.Run, "db"), kept) != nil {
+	kept := x.spool.keptFile(x.plan.Run)
+	if os.Rename(x.spool.file(x.plan.Run, "db"), kept) != nil {
 		if found, err := x.fetchStaged(ctx, kept); !found {
 			return err
 		}
@@ -52,20 +54,23 @@ func (x *execution) keepLastCopy(ctx context.Context) error {
 
 // fetchStaged copies the prepared database back from a member, and reports whether one still has it.
 func (x *execution) fetchStaged(ctx context.Context, path string) (found bool, err error) {
-	states, _, err := x.inspectHosts(ctx, x.plan.Run, false, true)
+	states, _, err := x.fleet.inspectHosts(ctx, x.plan.Run, false, true)
 	targets := x.targets()
 	i := slices.IndexFunc(targets, func(m Placed) bool { return states[m.Name].Intact && !isNew(states[m.Name]) })
 	if err != nil || i < 0 {
 		return false, err
 	}
-	f, err := os.OpenFile(x.spoolFile(x.plan.Run, "part"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := disk.CreatePending(path)
 	if err == nil {
-		defer os.Remove(f.Name())
+		defer f.Close()
 		err = targets[i].On.Fetch(ctx, FetchRequest{Member: targets[i].Member, Before: x.plan.Run, Staged: true}, f)
-		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = f.Sync()
+	}
+	if err == nil {
+		_ = os.Remove(path) // of an earlier attempt; Publish reports one that stays
+		err = f.Publish(path)
 	}
 	if err != nil {
 		return false, fmt.Errorf("the source of the plan is gone, and its last copy cannot be kept in spool_dir: %w", err)
@@ -75,7 +80,7 @@ func (x *execution) fetchStaged(ctx context.Context, path string) (found bool, e
 
 // describeKept returns a doubt if the spool has the last copy of an earlier run's source, or "".
 func (c comparison) describeKept() string {
-	kept, _ := filepath.Glob(c.keptFile("*")) // none after an error
+	kept, _ := filepath.Glob(c.spool.keptFile("*")) // none after an error
 	if len(kept) == 0 || slices.Contains(kept, c.src.ID) {
 		return ""
 	}
@@ -93,35 +98,35 @@ func (x *execution) hasSource(ctx context.Context) bool {
 		return err == nil && !info.ModTime().After(x.plan.Started)
 	case state.KindStore:
 		if src.Captured > 0 {
-			if _, err := x.reloadBackup(ctx, src, ""); err != nil {
+			if _, err := x.archive.reloadBackup(ctx, src, ""); err != nil {
 				return false
 			}
 		}
 		snaps, _ := x.backupRepository().Snapshots(ctx) // no answer is unknown
 		return slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool {
-			return s.ID == src.ID && !s.Failed() && !x.isDamagedBackup(ctx, s)
+			return s.ID == src.ID && !s.Failed() && !x.archive.isDamagedBackup(ctx, s)
 		})
 	case "before":
-		disks, _, _ := x.survivors(ctx, nil, src.ID)
-		return slices.ContainsFunc(disks, func(s survivor) bool { return s.from != "" && s.log.Index >= src.Index })
+		disks, _, _ := x.disks.survivors(ctx, nil, src.ID)
+		return slices.ContainsFunc(disks, func(s lineage.Disk) bool { return s.KeptBy != "" && s.Log.Index >= src.Index })
 	}
-	holder, _, err := x.watchedCluster(x.plan)
+	holder, _, err := x.disks.watchedCluster(x.plan)
 	if err != nil {
 		return false
 	}
 	disks, _, _ := holder.survivors(ctx, nil, "")
-	return slices.ContainsFunc(disks, func(s survivor) bool {
-		seen, now := x.plan.Disks[s.Name], s.log
+	return slices.ContainsFunc(disks, func(s lineage.Disk) bool {
+		seen, now := lineage.Log(x.plan.Disks[s.Name]), s.Log
 		// A member that restarts empty can reach the index again, but has other entries, or the first term.
 		continues := now.ChangeSum == seen.ChangeSum || now.Term > seen.Term || src.Kind == state.KindCluster
 		return s.Name == src.ID && now.Problem == seen.Problem && now.ClusterID == seen.ClusterID && continues &&
-			now.compare(seen) >= 0 && s.maxRevision() >= src.Revision
+			now.Compare(seen) >= 0 && s.MaxRevision() >= src.Revision
 	})
 }
 
 // isDamagedBackup reports whether every copy of a backup turns out to be damaged before ctx ends.
-func (r *restoration) isDamagedBackup(ctx context.Context, snap catalog.Snapshot) bool {
-	repo, reads := r.backupRepository().(*repository.Repository)
+func (ar *archive) isDamagedBackup(ctx context.Context, snap catalog.Snapshot) bool {
+	repo, reads := ar.backupRepository().(*repository.Repository)
 	return reads && !slices.ContainsFunc(snap.Stores, func(store string) bool {
 		m, err := repo.Manifest(ctx, snap.In(store))
 		if err == nil {

@@ -16,8 +16,8 @@ type HostRun struct {
 }
 
 // latest is [Restorer.Latest].
-func (r *restoration) latest(ctx context.Context) (*HostRun, error) {
-	states, errs, err := r.inspectHosts(ctx, "", false, false)
+func (fl *fleet) latest(ctx context.Context) (*HostRun, error) {
+	states, errs, err := fl.inspectHosts(ctx, "", false, false)
 	if err != nil {
 		return nil, err
 	}

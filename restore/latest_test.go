@@ -68,16 +68,16 @@ func TestOthersAtWork(t *testing.T) {
 	o := &observation{states: map[string]State{"a": {},
 		"b": {Journal: &Journal{Run: "r1", Plan: Plan{Run: "r1", Kind: PlanRestore}}}}}
 	for _, kind := range []PlanKind{PlanRestore, PlanReplace} {
-		if err := r.refuseBusy(o, kind); err == nil || !strings.Contains(err.Error(), "run r1") ||
+		if err := r.fleet.refuseBusy(o, kind); err == nil || !strings.Contains(err.Error(), "run r1") ||
 			!strings.Contains(err.Error(), "requorum rollback dcs") {
 			t.Errorf("%s over an unfinished run: %v", kind, err)
 		}
 	}
-	if err := r.refuseBusy(o, PlanRollback); err != nil {
+	if err := r.fleet.refuseBusy(o, PlanRollback); err != nil {
 		t.Errorf("the rollback of an unfinished run: %v", err)
 	}
 	o.states["b"].Journal.Ended = time.Now()
-	if err := r.refuseBusy(o, PlanRestore); err != nil {
+	if err := r.fleet.refuseBusy(o, PlanRestore); err != nil {
 		t.Errorf("after a run that ended: %v", err)
 	}
 }

@@ -9,26 +9,26 @@ import (
 
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
 // needs one.
-func (r *restoration) checkStoredLogin(src *databaseSource) []Check {
-	if src.from.Manifest == nil || !src.from.Manifest.AuthEnabled || r.Credentials.Username != "" ||
-		r.Credentials.CommonName != "" {
+func (pl *planner) checkStoredLogin(src *databaseSource) []Check {
+	if src.from.Manifest == nil || !src.from.Manifest.AuthEnabled || pl.Credentials.Username != "" ||
+		pl.Credentials.CommonName != "" {
 		return nil
 	}
 	return []Check{failedLogin(dbfile.ErrLoginMissing)}
 }
 
 // checkLogin checks that the configured user can log in to the restored cluster. Otherwise nothing could be proven.
-func (r *restoration) checkLogin(p *preparedFile, report dbfile.Report) Check {
+func (pl *planner) checkLogin(p *preparedFile, report dbfile.Report) Check {
 	c := Check{Name: "credentials", Status: CheckOK}
 	if !report.AuthEnabled {
 		c.Detail = "authentication is off in the source"
 		return c
 	}
-	user, certificate := r.Credentials.Username, false
+	user, certificate := pl.Credentials.Username, false
 	if user == "" {
-		user, certificate = r.Credentials.CommonName, true
+		user, certificate = pl.Credentials.CommonName, true
 	}
-	err := dbfile.CheckLogin(p.path, user, r.Credentials.Password, certificate)
+	err := dbfile.CheckLogin(p.path, user, pl.Credentials.Password, certificate)
 	if err == nil {
 		c.Detail = fmt.Sprintf("user %s may log in to the restored cluster, with the root role", user)
 		return c

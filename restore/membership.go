@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -29,13 +30,13 @@ type memberList struct {
 	time    time.Time
 	members []ListedMember
 	// quorum is what each of the members answered that the configuration does not name, by name.
-	quorum map[string]voter
+	quorum map[string]decide.Voter
 }
 
 // findMembers loads the cluster's own list of members, from the newest backup or a member's disk, and asks the members
 // on it that are not configured: after a replacement, the cluster may serve without any configured member.
-func (r *restoration) findMembers(ctx context.Context, history *storedHistory, o *observation) {
-	if r.Elsewhere != nil || r.Sandbox { // the old cluster is elsewhere, and may still serve
+func (ga *gatherer) findMembers(ctx context.Context, history *storedHistory, o *observation) {
+	if ga.Elsewhere != nil || ga.Sandbox { // the old cluster is elsewhere, and may still serve
 		return
 	}
 	take := func(l memberList) {
@@ -51,19 +52,20 @@ func (r *restoration) findMembers(ctx context.Context, history *storedHistory, o
 	if o.last != nil {
 		after = o.last.time
 	}
-	if m := r.newestOwnManifest(ctx, history, o, after); m != nil {
+	if m := ga.newestOwnManifest(ctx, history, o, after); m != nil {
 		take(memberList{from: "backup " + m.ID, time: m.Time, members: votersOf(*m)})
 	}
 	if o.last == nil {
 		return
 	}
+	ga.fleet.listed = len(o.last.members)
 	var unknown []ListedMember
 	for _, l := range o.last.members {
-		if r.configuredAs(ctx, l) == nil {
+		if ga.fleet.configuredAs(ctx, l) == nil {
 			unknown = append(unknown, l)
 		}
 	}
-	o.last.quorum = r.askListed(ctx, unknown, o)
+	o.last.quorum = ga.fleet.askListed(ctx, unknown, o)
 }
 
 func votersOf(m catalog.Manifest) (voters []ListedMember) {
@@ -77,17 +79,17 @@ func votersOf(m catalog.Manifest) (voters []ListedMember) {
 
 // configuredAs returns the configured member that a listed one is, or nil. The name alone does not decide: a new
 // machine often gets the name of the one that it replaces.
-func (r *restoration) configuredAs(ctx context.Context, l ListedMember) *Placed {
-	for i, m := range r.Members {
+func (fl *fleet) configuredAs(ctx context.Context, l ListedMember) *Placed {
+	for i, m := range fl.Members {
 		if slices.Contains(l.PeerURLs, m.PeerURL) {
-			return &r.Members[i]
+			return &fl.Members[i]
 		}
 	}
-	for i, m := range r.Members {
+	for i, m := range fl.Members {
 		if m.Name == l.Name && !slices.ContainsFunc(l.PeerURLs, func(u string) bool {
 			return leadsElsewhere(ctx, u, m.PeerURL)
 		}) {
-			return &r.Members[i]
+			return &fl.Members[i]
 		}
 	}
 	return nil
@@ -113,19 +115,14 @@ func leadsElsewhere(ctx context.Context, a, b string) bool {
 }
 
 // askListed asks members that the configuration does not name. Their hosts cannot be inspected.
-func (r *restoration) askListed(ctx context.Context, members []ListedMember, o *observation) map[string]voter {
-	answers := map[string]voter{}
+func (fl *fleet) askListed(ctx context.Context, members []ListedMember, o *observation) map[string]decide.Voter {
+	answers := map[string]decide.Voter{}
 	var urls []string
 	for _, m := range members {
-		v := voter{name: m.Name, quorum: QuorumUnknown, why: "the configuration does not name it",
-			fenced: slices.Contains(r.answers.Fenced, m.Name)}
-		if v.fenced {
-			v.quorum = QuorumNo
-		}
-		answers[m.Name] = v
+		answers[m.Name] = decide.Voter{Name: m.Name, Quorum: decide.QuorumUnknown, Why: "the configuration does not name it"}
 		for _, u := range m.ClientURLs {
 			// else another etcd may have that port on this machine
-			if !loopback.URL(u) || loopback.URL(r.Members[0].ClientURL) {
+			if !loopback.URL(u) || loopback.URL(fl.Members[0].ClientURL) {
 				urls = append(urls, u)
 			}
 		}
@@ -133,7 +130,7 @@ func (r *restoration) askListed(ctx context.Context, members []ListedMember, o *
 	if len(urls) == 0 {
 		return answers
 	}
-	c, err := r.Connect(urls)
+	c, err := fl.Connect(urls)
 	if err != nil {
 		return answers
 	}
@@ -143,21 +140,21 @@ func (r *restoration) askListed(ctx context.Context, members []ListedMember, o *
 		v := answers[members[i].Name]
 		switch answer := cluster.AnswerOf(h.Err); {
 		case answer == cluster.AnswerQuorum:
-			v.quorum = QuorumYes
+			v.Quorum = decide.QuorumYes
 			o.healthy = append(o.healthy, h.Endpoint)
-			o.unnamed = append(o.unnamed, v.name)
-		case v.quorum == QuorumUnknown:
-			v.why = fmt.Sprintf("the configuration does not name it, and it does not answer: %v", h.Err)
+			o.unnamed = append(o.unnamed, v.Name)
+		case v.Quorum == decide.QuorumUnknown:
+			v.Why = fmt.Sprintf("the configuration does not name it, and it does not answer: %v", h.Err)
 		}
-		answers[v.name] = v
+		answers[v.Name] = v
 	}
 	return answers
 }
 
 // checkFenced returns an error for a --fenced that names no member of the old or the configured cluster.
-func (r *restoration) checkFenced(o *observation) error {
+func (fl *fleet) checkFenced(o *observation) error {
 	var names []string
-	for _, m := range r.Members {
+	for _, m := range fl.Members {
 		names = append(names, m.Name)
 	}
 	if o.last != nil {
@@ -167,57 +164,11 @@ func (r *restoration) checkFenced(o *observation) error {
 			}
 		}
 	}
-	for _, name := range r.answers.Fenced {
-		if !slices.Contains(names, name) && !r.Sandbox { // a drill fences the members of its backup
-			return fmt.Errorf("--fenced %s: %w of cluster %s: it has %s", name, ErrNoSuchMember, r.Cluster,
+	for _, name := range fl.answers.Fenced {
+		if !slices.Contains(names, name) && !fl.Sandbox { // a drill fences the members of its backup
+			return fmt.Errorf("--fenced %s: %w of cluster %s: it has %s", name, ErrNoSuchMember, fl.Cluster,
 				strings.Join(names, ", "))
 		}
 	}
 	return nil
-}
-
-// A voterList is a cluster that may still serve, by one of the lists of its members.
-type voterList struct {
-	whose  string
-	voters []voter
-}
-
-// listVoters returns the clusters that may still serve: the one in the newest list of members, and the one at the
-// configured addresses.
-func (r *restoration) listVoters(ctx context.Context, o *observation) (lists []voterList) {
-	configured := r.configuredVoters(o)
-	if o.last != nil {
-		l := voterList{whose: "the old cluster's"}
-		for _, m := range o.last.members {
-			if at := r.configuredAs(ctx, m); at != nil {
-				l.voters = append(l.voters, r.voterOf(*at, o))
-			} else {
-				l.voters = append(l.voters, o.last.quorum[m.Name])
-			}
-		}
-		lists = append(lists, l)
-		// Members that the old cluster does not list were never part of it, but what runs in their places would be
-		// stopped.
-		for i := range configured {
-			configured[i].fenced = configured[i].fenced || !configured[i].reached
-			if configured[i].fenced {
-				configured[i].quorum = QuorumNo
-			}
-		}
-	}
-	return append(lists, voterList{whose: "the old cluster's", voters: configured})
-}
-
-// undoneCluster returns the cluster that a rollback undoes.
-func (r *restoration) undoneCluster(o *observation, src *databaseSource) []voterList {
-	if src == nil || len(src.undone) == 0 {
-		return nil
-	}
-	l := voterList{whose: "the undone cluster's"}
-	for _, m := range r.Members {
-		if slices.Contains(src.undone, m.Name) {
-			l.voters = append(l.voters, r.voterOf(m, o))
-		}
-	}
-	return []voterList{l}
 }

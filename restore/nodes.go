@@ -52,7 +52,7 @@ func (c comparison) readBackedUpNodes(ctx context.Context, agent string, revisio
 	if last.Revision <= revision {
 		return nil
 	}
-	facts, _ := c.readFacts(ctx, last) // without them, no node is named
+	facts, _ := c.archive.readFacts(ctx, last) // without them, no node is named
 	var observed struct{ Nodes struct{ Names []string } }
 	for _, a := range facts.Agents {
 		if a.Name == agent && json.Unmarshal(a.Data, &observed) == nil {

@@ -9,9 +9,16 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
+
+// A fleet asks the hosts and the running members. It changes nothing.
+type fleet struct {
+	*call
+
+	listed int // the number of voters in the cluster's own list, once that was read
+}
 
 // An observation is what the hosts and the running members report before anything is changed.
 type observation struct {
@@ -27,12 +34,8 @@ type observation struct {
 	pids map[string][]int
 	// last is the newest list of the cluster's members in backups and on disks, or nil.
 	last *memberList
-	// history is that of a cluster that serves, if it was compared with the backups.
-	history identity.Continuity
-	// fuller is a member that does not serve, and has more than the backups of a cluster that went back; or nil.
-	fuller *survivor
-	// disks and unreadable are the result of [restoration.disks], once it was called.
-	disks      []survivor
+	// disks and unreadable are the result of [diskReader.present], once it was called.
+	disks      []lineage.Disk
 	unreadable []error
 }
 
@@ -45,23 +48,23 @@ const (
 
 // probeMembers inspects every host and asks every configured member. A member that runs but does not answer from here
 // is asked on its own host.
-func (r *restoration) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
+func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
 	o := &observation{pids: map[string][]int{}}
 	var err error
-	if o.states, o.errs, err = r.inspectHosts(ctx, run, deep, false); err != nil {
+	if o.states, o.errs, err = fl.inspectHosts(ctx, run, deep, false); err != nil {
 		return nil, err
 	}
-	c, err := r.Connect(clientURLs(r.Members))
+	c, err := fl.Connect(clientURLs(fl.Members))
 	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
+		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
-	defer r.announce("waiting for the members of %s to answer", r.Cluster)()
+	defer fl.announce("waiting for the members of %s to answer", fl.Cluster)()
 	for begun := time.Now(); ; {
-		if err := r.askQuorum(ctx, c, run, o); err != nil {
+		if err := fl.askQuorum(ctx, c, run, o); err != nil {
 			return nil, err
 		}
-		if len(o.healthy) > 0 || !mayElect(r.configuredVoters(o)) || time.Since(begun) > o.patience() {
+		if len(o.healthy) > 0 || !fl.configuredVoters(o).MayElect() || time.Since(begun) > o.patience() {
 			return o, nil
 		}
 		if err := clock.Sleep(ctx, electionPoll); err != nil {
@@ -90,9 +93,9 @@ var errAskedOnHost = errors.New("no answer so far, and its own host was asked in
 // askQuorum asks every member whether it has a quorum: first from here, then those that run and do not answer on their
 // hosts. An etcd that has found no quorum since its start accepts connections and does not respond. It is not waited
 // for once its host has proven that.
-func (r *restoration) askQuorum(ctx context.Context, c *cluster.Client, run string, o *observation) error {
+func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o *observation) error {
 	o.healthy, o.hidden = nil, map[string][]string{}
-	running := slices.DeleteFunc(r.targets(), func(m Placed) bool {
+	running := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
 		s, inspected := o.states[m.Name]
 		return !inspected || s.Stopped() && len(o.pids[m.Name]) == 0
 	})
@@ -107,20 +110,20 @@ func (r *restoration) askQuorum(ctx context.Context, c *cluster.Client, run stri
 		select {
 		case <-answered:
 		case <-time.After(hostDelay):
-			if answers = askHosts(onHosts, running, run); r.haveNoQuorum(o.states, answers) {
+			if answers = askHosts(onHosts, running, run); fl.haveNoQuorum(o.states, answers) {
 				stopHere(errAskedOnHost)
 			}
 		}
 	})
 	statuses, _ := c.Status(fromHere) // the error is that of fromHere
 	close(answered)
-	healthy, err := r.findServing(ctx, statuses)
+	healthy, err := fl.findServing(ctx, statuses)
 	if len(healthy) > 0 || err != nil {
 		stopHosts()
 	}
 	hosts.Wait()
 	o.statuses, o.healthy = statuses, healthy
-	o.addRejected(r.targets())
+	o.addRejected(fl.targets())
 	if len(healthy) > 0 || err != nil {
 		return err
 	}
@@ -137,7 +140,7 @@ func (r *restoration) askQuorum(ctx context.Context, c *cluster.Client, run stri
 }
 
 // findServing returns the endpoints that serve with a quorum. It asks only those that answered a status request.
-func (r *restoration) findServing(ctx context.Context, statuses []cluster.MemberStatus) ([]string, error) {
+func (fl *fleet) findServing(ctx context.Context, statuses []cluster.MemberStatus) ([]string, error) {
 	var endpoints []string
 	for _, s := range statuses {
 		if s.Err == nil || errors.Is(s.Err, cluster.ErrAuth) {
@@ -147,9 +150,9 @@ func (r *restoration) findServing(ctx context.Context, statuses []cluster.Member
 	if len(endpoints) == 0 {
 		return nil, context.Cause(ctx)
 	}
-	c, err := r.Connect(endpoints)
+	c, err := fl.Connect(endpoints)
 	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
+		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
 	return servingEndpoints(c.Health(ctx)), context.Cause(ctx)
@@ -162,8 +165,8 @@ func askHosts(ctx context.Context, members []Placed, run string) map[string]Stat
 }
 
 // haveNoQuorum reports whether the hosts prove of every configured member that it has no quorum.
-func (r *restoration) haveNoQuorum(states, answers map[string]State) bool {
-	return !slices.ContainsFunc(r.Members, func(m Placed) bool {
+func (fl *fleet) haveNoQuorum(states, answers map[string]State) bool {
+	return !slices.ContainsFunc(fl.Members, func(m Placed) bool {
 		if s, asked := answers[m.Name]; asked {
 			return !s.Stopped() && (s.Answer == nil || s.Answer.Quorum != QuorumNo)
 		}
@@ -252,51 +255,6 @@ func describeCause(err error) string {
 	return fmt.Sprint(err)
 }
 
-// configuredVoters returns what is known of all configured members.
-func (r *restoration) configuredVoters(o *observation) []voter {
-	voters := make([]voter, len(r.Members))
-	for i, m := range r.Members {
-		voters[i] = r.voterOf(m, o)
-	}
-	return voters
-}
-
-// voterOf returns what is known of one configured member.
-func (r *restoration) voterOf(m Placed, o *observation) voter {
-	s, inspected := o.states[m.Name]
-	v := voter{name: m.Name, quorum: QuorumUnknown, reached: inspected, fenced: !inspected &&
-		slices.Contains(r.answers.Fenced, m.Name)}
-	switch {
-	case slices.Contains(o.healthy, m.ClientURL):
-		v.quorum, v.why = QuorumYes, "it serves with a quorum"
-	case v.fenced:
-		v.quorum, v.why = QuorumNo, "fenced"
-	case inspected && s.Stopped():
-		v.quorum, v.why = QuorumNo, "stopped"
-	case inspected && o.keepsCrashing(m.Name):
-		v.quorum, v.why = QuorumNo, "its etcd keeps crashing"
-	case o.answered(m.ClientURL):
-		v.quorum, v.why, v.electing = QuorumNo, "it runs without a leader", true
-		if !o.leaderless(m.ClientURL) {
-			v.quorum, v.why = QuorumUnknown, "it reports a leader, but does not answer a read"
-		}
-	case inspected && s.Answer != nil:
-		v.quorum, v.why, v.electing = s.Answer.Quorum, s.Answer.Detail, s.Answer.Electing
-		if err := o.errorAt(m.ClientURL); v.quorum == QuorumUnknown && err != nil {
-			v.why = fmt.Sprintf("%v; on its own host: %s", err, s.Answer.Detail)
-		}
-	case s.Exits > 0 && s.Exists && s.LastWrite.IsZero() && len(s.Running)+len(s.Ports) == 0:
-		v.quorum, v.why = QuorumNo, "its etcd has ended without a raft log"
-	case inspected:
-		v.why, v.electing = "its service is active, but no etcd answers", true
-	case o.errs[m.Name] != nil:
-		v.why = o.errs[m.Name].Error()
-	default:
-		v.why = "its host was left out"
-	}
-	return v
-}
-
 // keepsCrashing reports whether the etcd of a member ends each time that its service starts it.
 func (o *observation) keepsCrashing(name string) bool {
 	return max(o.states[name].Exits, len(o.pids[name])) >= EndsAgain
@@ -307,4 +265,36 @@ func (o *observation) leaderless(clientURL string) bool {
 	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
 		return s.Endpoint == clientURL && (s.Err != nil || s.Leader == 0)
 	})
+}
+
+// inspectHosts inspects all members of the run. See [inspectMembers].
+func (fl *fleet) inspectHosts(ctx context.Context, run string, deep, verify bool) (map[string]State,
+	map[string]error, error) {
+	return inspectMembers(ctx, fl.targets(), InspectRequest{Run: run, Deep: deep, Verify: verify})
+}
+
+// inspectMembers inspects the members at the same time, each with req. The error is that of the context; those of the
+// hosts are in the second map.
+func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (map[string]State, map[string]error,
+	error) {
+	states := make([]State, len(members))
+	errs := make([]error, len(members))
+	_ = each(ctx, members, func(ctx context.Context, i int, m Placed) error {
+		req := req
+		req.Member = m.Member
+		states[i], errs[i] = m.On.Inspect(ctx, req)
+		return nil
+	})
+	if err := context.Cause(ctx); err != nil {
+		return nil, nil, err
+	}
+	found, failed := map[string]State{}, map[string]error{}
+	for i, m := range members {
+		if errs[i] != nil {
+			failed[m.Name] = errs[i]
+		} else {
+			found[m.Name] = states[i]
+		}
+	}
+	return found, failed, nil
 }

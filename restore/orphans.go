@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/history/decide"
 )
 
 // Orphans are members that were unreachable when a run was rolled back by a restore from the old dirs. They have the
@@ -28,7 +30,7 @@ func (r *restoration) findOrphans(ctx context.Context, last *HostRun) (*orphans,
 	default:
 		return nil, nil
 	}
-	states, errs, err := r.inspectHosts(ctx, of, false, false)
+	states, errs, err := r.fleet.inspectHosts(ctx, of, false, false)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func (r *restoration) findLeftBehind(ctx context.Context, plan Plan, states map[
 	if name == "" {
 		return "", nil
 	}
-	now, _, err := r.inspectHosts(ctx, "", false, false)
+	now, _, err := r.fleet.inspectHosts(ctx, "", false, false)
 	if err != nil {
 		return "", err
 	}
@@ -105,8 +107,8 @@ func (r *restoration) retireOrphans(ctx context.Context, s *orphans, begun time.
 		plan.Steps = r.planSteps(&retireRun)
 	}
 	retiring := r.on(s.names...)
-	if o, err := r.probeMembers(ctx, "", false); err == nil { // it only selects the advice
-		retiring.lacksQuorum = quorumOf(r.configuredVoters(o)) == QuorumNo
+	if o, err := r.fleet.probeMembers(ctx, "", false); err == nil { // it only selects the advice
+		retiring.lacksQuorum = r.fleet.configuredVoters(o).Quorum() == decide.QuorumNo
 	}
-	return retiring.executeRevert(ctx, plan, resumed, begun)
+	return executeRevert(ctx, retiring.parts, plan, resumed, begun)
 }

@@ -45,9 +45,9 @@ func TestLeftBy(t *testing.T) {
 // What is printed to be typed after a member was retired is the plain command: the others were left alone, not out.
 func TestNextOfRetirement(t *testing.T) {
 	r := newRestoration(&Options{Cluster: "dcs", Command: "requorum", Without: []string{"a", "b"}})
-	x := &execution{restoration: r, plan: &Plan{Kind: PlanRestore, Steps: []Step{{Kind: StepStop}, {Kind: StepRevert},
+	x := &execution{parts: r.parts, plan: &Plan{Kind: PlanRestore, Steps: []Step{{Kind: StepStop}, {Kind: StepRevert},
 		{Kind: StepDiscard}, {Kind: StepEnd}}}}
-	got := x.plan.kind().next(x, true)
+	got := x.plan.kind().next(x.reporter(), true)
 	if len(got) != 1 || strings.Contains(got[0], "--without") || !slices.Contains(strings.Fields(got[0]), "rollback") {
 		t.Errorf("next %q", got)
 	}

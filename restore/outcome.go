@@ -10,11 +10,17 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
+// A reporter describes what a run has done, and what can follow.
+type reporter struct{ *execution }
+
+func (x *execution) reporter() reporter { return reporter{x} }
+
 // outcome returns the report and the error of a run that has done all its steps.
-func (x *execution) outcome() (Report, error) {
+func (x reporter) outcome() (Report, error) {
 	report := x.report(nil)
 	switch {
 	case slices.ContainsFunc(x.verdicts, func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }):
@@ -35,7 +41,7 @@ func omit(kind, format string, args ...any) omission {
 }
 
 // describeLeftOut returns which members a complete run has not rebuilt, and how to add them.
-func (x *execution) describeLeftOut() (partly []omission) {
+func (x reporter) describeLeftOut() (partly []omission) {
 	out := slices.DeleteFunc(slices.Clone(x.plan.Without), func(name string) bool {
 		return slices.Contains(x.plan.Lost, name)
 	})
@@ -67,7 +73,7 @@ func (x *execution) describeLeftOut() (partly []omission) {
 }
 
 // addCommands returns the commands that add members to a cluster that serves.
-func (x *execution) addCommands(names []string) string {
+func (x reporter) addCommands(names []string) string {
 	var commands []string
 	for _, name := range names {
 		commands = append(commands, x.replaceCommand(name))
@@ -77,7 +83,7 @@ func (x *execution) addCommands(names []string) string {
 
 // reportStop ends this process's work on an unfinished run: it saves the plan, unlocks the members, and returns their
 // state and the next commands.
-func (x *execution) reportStop(ctx context.Context, at StepKind, err error) (Report, error) {
+func (x reporter) reportStop(ctx context.Context, at StepKind, err error) (Report, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if serr := x.savePlan(ctx); serr != nil {
@@ -93,9 +99,9 @@ func (x *execution) reportStop(ctx context.Context, at StepKind, err error) (Rep
 }
 
 // describeStop returns the state of every member, and the next commands.
-func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *Stopped {
+func (x reporter) describeStop(ctx context.Context, at StepKind, err error) *Stopped {
 	s := &Stopped{Run: x.plan.Run, Step: at, Err: err}
-	states, errs, ierr := x.inspectHosts(ctx, x.plan.Run, false, true)
+	states, errs, ierr := x.fleet.inspectHosts(ctx, x.plan.Run, false, true)
 	if ierr == nil {
 		x.states = states
 	}
@@ -128,7 +134,7 @@ func (x *execution) describeStop(ctx context.Context, at StepKind, err error) *S
 }
 
 // nextOfRestore returns the commands for a restore that has stopped.
-func (x *execution) nextOfRestore(begun bool) []string {
+func (x reporter) nextOfRestore(begun bool) []string {
 	flags := x.repeatFlags()
 	if !begun {
 		return []string{x.commandLine("restore", flags...) + "  (begins anew; nothing was changed)"}
@@ -147,7 +153,7 @@ func (x *execution) nextOfRestore(begun bool) []string {
 }
 
 // nextOfRollback returns the commands for a restore from old data dirs that has stopped.
-func (x *execution) nextOfRollback(begun bool) []string {
+func (x reporter) nextOfRollback(begun bool) []string {
 	flags := x.repeatFlags()
 	if !begun {
 		return []string{x.commandLine("rollback", flags...) + "  (begins anew; nothing was changed)"}
@@ -159,7 +165,7 @@ func (x *execution) nextOfRollback(begun bool) []string {
 }
 
 // resumeLine returns the command that resumes the run. A cluster that may still serve is asked about again.
-func (x *execution) resumeLine(verb string, flags []string) string {
+func (x reporter) resumeLine(verb string, flags []string) string {
 	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
 		flags = slices.Concat(flags, []string{"--replace-healthy " + x.Cluster})
 	}
@@ -170,12 +176,12 @@ func (x *execution) resumeLine(verb string, flags []string) string {
 }
 
 // nextOfRevert returns the command for a rollback by renames that has stopped.
-func (x *execution) nextOfRevert(bool) []string {
+func (x reporter) nextOfRevert(bool) []string {
 	return []string{x.commandLine("rollback", x.repeatFlags()...) + "  (continues to put the old data dirs back)"}
 }
 
 // nextOfRetirement returns the command for a retirement that has stopped.
-func (x *execution) nextOfRetirement(bool) []string {
+func (x reporter) nextOfRetirement(bool) []string {
 	return []string{x.commandLine("rollback") + "  (continues to put the old data dir back)"}
 }
 
@@ -223,7 +229,7 @@ func (s State) describe() string {
 }
 
 // report returns what was done and proven so far.
-func (x *execution) report(failure error) Report {
+func (x reporter) report(failure error) Report {
 	now := x.Now()
 	p := x.plan
 	omitted := x.partly
@@ -299,8 +305,7 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 			basis += "; unless " + strings.Join(unread, ", ") + ", whose data was not read, has run as a cluster of its own"
 		}
 		for _, c := range p.Source.Candidates {
-			if c.Kind == "survivor" && c.log().compare(RaftLog{Term: p.Source.Term, Index: p.Source.Index}) > 0 &&
-				!c.Time.Before(until) {
+			if c.Kind == "survivor" && c.isAheadOf(p.Source) && !c.Time.Before(until) {
 				until, basis = c.Time, "last write in the raft log of "+c.ID+", which goes further than the one that "+
 					"was asked for"
 			}
@@ -311,13 +316,12 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 
 // isComplete reports whether nothing shows that the source lacks writes, or may.
 func (p *Plan) isComplete() bool {
-	e := p.Effect
-	return p.Source.Gap == "" && (e == nil || e.IsEmpty() && !e.Forked && e.Later+e.Doubt == "")
+	return decide.Loss{Effect: p.Effect, Gap: p.Source.Gap}.IsNone()
 }
 
 // addTimes adds how long the run took until etcd was healthy, agents were back, and writes were possible. Waiting for
 // people and agents, and between two attempts, does not count.
-func (x *execution) addTimes(r *Report) {
+func (x reporter) addTimes(r *Report) {
 	p := x.plan
 	if x.resumed {
 		r.Waiting.Away = max(0, x.begun.Sub(p.Started).Seconds()-x.before)
@@ -362,7 +366,7 @@ func (p *Plan) recordStep(kind StepKind, begun, now time.Time) {
 }
 
 // reverted reports whether the run has put the old dirs back.
-func (x *execution) reverted() bool {
+func (x reporter) reverted() bool {
 	s := x.plan.step(StepRevert)
 	return s != nil && !s.Done.IsZero()
 }

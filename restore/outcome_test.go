@@ -13,9 +13,9 @@ func TestAttemptsCount(t *testing.T) {
 	begun := time.Date(2026, 11, 22, 5, 0, 0, 0, time.UTC)
 	plan := &Plan{Started: begun, Steps: []Step{{Kind: StepStage, Begun: begun, Done: begun.Add(2 * time.Second),
 		Seconds: 2}, {Kind: StepProve, Begun: begun.Add(2 * time.Second), Seconds: 3}}}
-	x := &execution{restoration: newRestoration(&Options{Now: time.Now}), plan: plan, resumed: true,
+	x := &execution{parts: newRestoration(&Options{Now: time.Now}).parts, plan: plan, resumed: true,
 		begun: begun.Add(time.Minute), before: plan.seconds(), healthyAt: begun.Add(time.Minute + 4*time.Second)}
-	r := x.report(nil)
+	r := x.reporter().report(nil)
 	if r.Waiting.Away != 55 || r.HealthySeconds != 9 || r.Waiting.String() != "; not counted: 55.0 s between attempts" {
 		t.Errorf("healthy after %v s, waiting %+v (%s)", r.HealthySeconds, r.Waiting, r.Waiting)
 	}
@@ -23,12 +23,13 @@ func TestAttemptsCount(t *testing.T) {
 
 // The record of a run is written before it ends: it must hold what the run left out already.
 func TestReportNamesWhatIsLeftOut(t *testing.T) {
-	x := &execution{restoration: newRestoration(&Options{Now: time.Now, Cluster: "dcs"}), plan: &Plan{Kind: PlanRestore,
+	x := &execution{parts: newRestoration(&Options{Now: time.Now, Cluster: "dcs"}).parts, plan: &Plan{Kind: PlanRestore,
 		Without: []string{"etcd3"}}, partly: []omission{{"no_first_backup", "no first backup"}}}
-	if r := x.report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") || len(r.Notes) != 2 {
+	if r := x.reporter().report(nil); len(r.Partly) != 2 || !strings.Contains(r.Partly[1], "etcd3 left out") ||
+		len(r.Notes) != 2 {
 		t.Errorf("partly done: %q, notes %q", r.Partly, r.Notes)
 	}
-	if r := x.report(errors.New("stopped")); len(r.Partly) != 1 {
+	if r := x.reporter().report(errors.New("stopped")); len(r.Partly) != 1 {
 		t.Errorf("of a run that is not finished: %q", r.Partly)
 	}
 }

@@ -26,9 +26,9 @@ const pointFormat = heldFormat + 1
 const BeforeKey = "before:"
 
 // newFinder returns a finder of the backups in a store, or in all stores if store is empty.
-func (r *restoration) newFinder(history *storedHistory, store string) *state.Finder {
-	f := &state.Finder{Backups: r.backupRepository(), Lines: history.lines, Snaps: history.backupsIn(store),
-		Unlisted: history.err, Now: r.asked, Store: store, Create: r.createTemp}
+func (ar *archive) newFinder(history *storedHistory, store string) *state.Finder {
+	f := &state.Finder{Backups: ar.backupRepository(), Lines: history.lines, Snaps: history.backupsIn(store),
+		Unlisted: history.err, Now: ar.asked, Store: store, Create: ar.spool.createTemp}
 	if drill, ok := f.Backups.(interface{ FetchesFrom() Backups }); ok {
 		f.Backups = drill.FetchesFrom()
 	} else if store == "" {
@@ -40,20 +40,20 @@ func (r *restoration) newFinder(history *storedHistory, store string) *state.Fin
 // resolve returns the state that --at or --before names, as a source. If only is not nil, it is the only source that
 // counts. Otherwise store limits the backups, and can be empty. The caller calls closeProbe.
 // If the newest state is refused, it is returned with the refusal, so that other sources can be compared with it.
-func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *observation, store string,
+func (sf *sourceFinder) resolve(ctx context.Context, history *storedHistory, o *observation, store string,
 	only *databaseSource) (*databaseSource, error) {
-	request := state.Request{At: r.At, Stored: r.From != "", Replaces: true}
-	if key, ok := strings.CutPrefix(r.At, BeforeKey); ok {
+	request := state.Request{At: sf.At, Stored: sf.From != "", Replaces: true}
+	if key, ok := strings.CutPrefix(sf.At, BeforeKey); ok {
 		request.At, request.Before = "", key
 	}
-	f, src := r.newFinder(history, store), only
-	f.Create, f.Progress, f.Say = r.createProbe, oneStage{r.Options.Progress, "search"}, r.Progress.Say
-	r.probe.finder = f
+	f, src := sf.archive.newFinder(history, store), only
+	f.Create, f.Progress, f.Say = sf.spool.createProbe, oneStage{sf.Options.Progress, "search"}, sf.Progress.Say
+	sf.spool.probe.finder = f
 	if only != nil {
 		request.From = only.from
 	}
 	f.Live = func(ctx context.Context) (_ *state.Source, err error) {
-		if src, err = r.liveSource(ctx, history, o); err != nil {
+		if src, err = sf.liveSource(ctx, history, o); err != nil {
 			return nil, err
 		}
 		return src.from, nil
@@ -62,11 +62,11 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	if errors.Is(err, ErrNothingToRestore) && only == nil {
 		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
 	}
-	if err != nil && (r.At != "" || p.Source == nil || !errors.As(err, new(agents.Refusal))) {
+	if err != nil && (sf.At != "" || p.Source == nil || !errors.As(err, new(agents.Refusal))) {
 		return nil, err
 	}
-	if !p.Exact() && r.At != "" {
-		r.Progress.Say("the state is the last known one before %s: %s", r.At, p)
+	if !p.Exact() && sf.At != "" {
+		sf.Progress.Say("the state is the last known one before %s: %s", sf.At, p)
 	}
 	if p.Kind == state.KindStore {
 		src = storedSource(p.Source)
@@ -80,7 +80,7 @@ func (r *restoration) resolve(ctx context.Context, history *storedHistory, o *ob
 	}
 	if p.Past {
 		src.Past, src.Revision, src.Time, src.Line = true, p.Revision, p.Time, p.Line
-		p.Note = state.JoinNotes(p.Note, r.describeAccess(ctx, p))
+		p.Note = state.JoinNotes(p.Note, sf.archive.describeAccess(ctx, p))
 	}
 	src.Note = state.JoinNotes(p.Note, src.Note)
 	return src, err
@@ -102,19 +102,20 @@ func (q oneStage) Done(stage, detail string) {
 }
 
 // liveSource returns what has the changes after the newest backup: the cluster if it serves, else the best disk.
-func (r *restoration) liveSource(ctx context.Context, history *storedHistory, o *observation) (*databaseSource, error) {
-	if r.Elsewhere != nil {
-		return runningSource(ctx, r.Elsewhere.Connect)
+func (sf *sourceFinder) liveSource(ctx context.Context, history *storedHistory, o *observation) (
+	*databaseSource, error) {
+	if sf.Elsewhere != nil {
+		return runningSource(ctx, sf.Elsewhere.Connect)
 	}
 	if len(o.healthy) > 0 {
-		return runningSource(ctx, func() (*cluster.Client, error) { return r.Connect(o.healthy) })
+		return runningSource(ctx, func() (*cluster.Client, error) { return sf.Connect(o.healthy) })
 	}
-	found, unreadable, err := r.disks(ctx, o)
+	found, unreadable, err := sf.disks.present(ctx, o)
 	if err != nil || len(found) == 0 {
 		return nil, cmp.Or(err, errors.New(state.JoinNotes("the cluster does not serve, and no member has data",
 			describeUnreadable(unreadable))))
 	}
-	src := r.survivorSource(history, found[0], found)
+	src := sf.disks.survivorSource(history, found[0], found)
 	src.addNote(describeUnreadable(unreadable))
 	return src, nil
 }
@@ -131,12 +132,12 @@ func runningSource(ctx context.Context, connect func() (*cluster.Client, error))
 }
 
 // describeAccess returns what a person must know about the users and roles of a past state.
-func (r *restoration) describeAccess(ctx context.Context, p state.Point) string {
+func (ar *archive) describeAccess(ctx context.Context, p state.Point) string {
 	if p.Manifest == nil {
 		return "users and roles, if any, are the latest ones, because etcd has no history of them"
 	}
 	if p.Earlier != nil {
-		if m, err := r.backupRepository().Manifest(ctx, *p.Earlier); err == nil {
+		if m, err := ar.backupRepository().Manifest(ctx, *p.Earlier); err == nil {
 			if m.AuthHash == p.Manifest.AuthHash {
 				return ""
 			}
@@ -151,25 +152,25 @@ func (r *restoration) describeAccess(ctx context.Context, p state.Point) string 
 }
 
 // reloadSource returns the source of a plan with the point that the plan has stored. It chooses nothing.
-func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databaseSource, err error) {
+func (sf *sourceFinder) reloadSource(ctx context.Context, plan *Plan) (src *databaseSource, err error) {
 	switch s := plan.Source; s.Kind {
 	case "file":
 		src, err = fileSource(s.ID)
 	case FromEmpty:
 		src = emptySource(s)
 	case "store":
-		src, err = r.reloadBackup(ctx, s, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
+		src, err = sf.archive.reloadBackup(ctx, s, strings.TrimPrefix(strings.TrimPrefix(plan.Request.From, "store"), ":"))
 	case state.KindCluster:
-		if r.Elsewhere != nil { // the run has not stopped that cluster
-			src, err = runningSource(ctx, r.Elsewhere.Connect)
+		if sf.Elsewhere != nil { // the run has not stopped that cluster
+			src, err = runningSource(ctx, sf.Elsewhere.Connect)
 			if err == nil && src.Index < s.Index {
-				err = fmt.Errorf("cluster %s has another history than when run %s was planned", r.Elsewhere.Cluster, plan.Run)
+				err = fmt.Errorf("cluster %s has another history than when run %s was planned", sf.Elsewhere.Cluster, plan.Run)
 			}
 			break
 		}
 		fallthrough
 	default:
-		src, err = r.reloadSurvivor(ctx, plan)
+		src, err = sf.disks.reloadSurvivor(ctx, plan)
 	}
 	if err == nil {
 		src.Source = plan.Source
@@ -177,12 +178,12 @@ func (r *restoration) reloadSource(ctx context.Context, plan *Plan) (src *databa
 	return src, err
 }
 
-func (r *restoration) reloadBackup(ctx context.Context, s Source, store string) (*databaseSource, error) {
-	history, err := r.loadStores(ctx)
+func (ar *archive) reloadBackup(ctx context.Context, s Source, store string) (*databaseSource, error) {
+	history, err := ar.loadStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.newFinder(history, store).Resolve(ctx, state.Request{At: s.ref(), Installs: true})
+	p, err := ar.newFinder(history, store).Resolve(ctx, state.Request{At: s.ref(), Installs: true})
 	if err != nil {
 		return nil, err
 	}

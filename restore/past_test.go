@@ -15,7 +15,7 @@ func TestAsksForPastRevision(t *testing.T) {
 		{whole, "", true}, {whole, "90", true}, {whole, "b1", true}, {whole, "80", false},
 		{past, "", true}, {past, "80", true}, {past, "b1", false}, {past, "90", false},
 	} {
-		r := &restoration{Options: &Options{At: c.at}}
+		r := newRestoration(&Options{At: c.at})
 		if got := r.asksFor(c.plan); got != c.want {
 			t.Errorf("--at %q continues a restore of revision %d (past: %t): %t, want %t",
 				c.at, c.plan.Source.Revision, c.plan.Source.Past, got, c.want)

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -8,29 +9,40 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
-	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// A planner writes new plans. It gathers facts, asks package decide, and prepares the database.
+type planner struct {
+	*call
+	spool    *spool
+	fleet    *fleet
+	archive  *archive
+	roster   *roster
+	disks    *diskReader
+	gatherer *gatherer
+	sources  *sourceFinder
+	preparer *preparer
+}
+
 // planOnly is [Restorer.Plan].
 func (r *restoration) planOnly(ctx context.Context) (Plan, error) {
-	defer r.notePlanning()()
-	r.rehearses = true
-	last, err := r.latest(ctx)
+	defer r.spool.notePlanning()()
+	r.rehearsal = catalog.NewID(catalog.KindRun)
+	last, err := r.fleet.latest(ctx)
 	if err != nil {
 		last = nil // the checks report unreachable hosts, with all other problems
 	}
-	r.sweepSpool(last)
+	r.spool.sweep(last)
 	var outdated *outdatedRun
 	if last != nil && !last.Ended {
 		if outdated, err = r.judgeUnfinished(ctx, last); err != nil {
@@ -42,66 +54,41 @@ func (r *restoration) planOnly(ctx context.Context) (Plan, error) {
 	}
 	plan, p, err := r.planRestore(ctx, outdated)
 	if err == nil {
-		err = r.awaitPrediction(ctx, &plan, p)
+		err = r.preparer.awaitPrediction(ctx, &plan, p)
 	}
 	p.close()
-	return plan.shown(), errors.Join(err, r.removeSpool(plan.Run))
+	return plan.shown(), errors.Join(err, r.spool.remove(r.planner.spoolName(&plan)))
 }
 
 // refuseUnfinished returns an error if the hosts remember an unfinished run.
-func (r *restoration) refuseUnfinished(ctx context.Context) error {
-	last, err := r.latest(ctx)
+func (fl *fleet) refuseUnfinished(ctx context.Context) error {
+	last, err := fl.latest(ctx)
 	if err != nil {
 		return nil // the checks report unreachable hosts, with all other problems
 	}
 	if last != nil && !last.Ended {
-		return r.unfinishedError(last)
+		return fl.unfinishedError(last)
 	}
 	return nil
 }
 
-// unfinishedError is the error of a command that cannot begin because of an unfinished run.
-func (r *restoration) unfinishedError(last *HostRun) error {
-	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
-		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
-		len(last.Plan.Steps), r.resumeCommand(last.Plan))
-	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) && !last.Plan.isRemovalBegun() {
-		err = fmt.Errorf("%w, or undo it with %q", err, undo)
-	}
-	if last.Lock != nil && !last.LockDead {
-		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
-	}
-	return err
-}
-
-// resumeCommand returns the command that resumes an unfinished run.
-func (r *restoration) resumeCommand(plan Plan) string {
-	switch {
-	case plan.Kind == PlanRollback || plan.Abandoned:
-		return r.commandLine("rollback")
-	case plan.Kind == PlanReplace:
-		return r.replaceCommand(plan.Replace.Member)
-	}
-	return r.commandLine("restore")
-}
-
 // newPlan returns a plan without a source.
-func (r *restoration) newPlan(kind PlanKind) (Plan, error) {
+func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	token := make([]byte, 16)
 	if _, err := rand.Read(token); err != nil {
 		return Plan{}, err
 	}
-	plan := Plan{Format: PlanFormat, Run: catalog.NewID(catalog.KindRun), Kind: kind, Cluster: r.Cluster,
-		Started: r.Now().UTC(),
-		Request: Request{At: r.At, From: r.From, Answers: r.answers, ReplaceHealthy: r.ReplaceHealthy == r.Cluster},
-		Without: r.without, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
-	if r.Elsewhere != nil {
-		plan.Elsewhere = r.Elsewhere.Cluster
+	plan := Plan{Format: PlanFormat, Run: catalog.NewID(catalog.KindRun), Kind: kind, Cluster: pl.Cluster,
+		Started: pl.Now().UTC(),
+		Request: Request{At: pl.At, From: pl.From, Answers: pl.answers, ReplaceHealthy: pl.ReplaceHealthy == pl.Cluster},
+		Without: pl.without, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
+	if pl.Elsewhere != nil {
+		plan.Elsewhere = pl.Elsewhere.Cluster
 	}
-	for _, m := range r.targets() {
+	for _, m := range pl.targets() {
 		plan.Members = append(plan.Members, m.Member)
 	}
-	plan.Steps = r.planSteps(plan.kind())
+	plan.Steps = pl.planSteps(plan.kind())
 	return plan, nil
 }
 
@@ -113,141 +100,136 @@ func (r *restoration) planRestore(ctx context.Context, outdated *outdatedRun) (P
 		o.At, o.From, o.Elsewhere = "", "", nil
 		r.Options = &o
 	}
-	plan, err := r.newPlan(PlanRestore)
+	plan, err := r.planner.newPlan(PlanRestore)
 	if err != nil {
 		return plan, nil, err
 	}
-	if outdated != nil && !outdated.opened { // the new plan takes over its files
-		if err := (&execution{restoration: r, plan: &outdated.plan}).keepLastCopy(ctx); err != nil {
+	if outdated != nil && !outdated.opened && r.rehearsal == "" { // the new plan takes over its files
+		if err := (&execution{parts: r.parts, plan: &outdated.plan}).keepLastCopy(ctx); err != nil {
 			return plan, nil, err
 		}
 	}
 	outdated.mark(&plan)
-	p, err := r.planOn(ctx, &plan, func(history *storedHistory, o *observation) (*databaseSource, error) {
-		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && quorumOf(r.configuredVoters(o)) != QuorumNo
-		history.addJournals(o.states)
-		var src *databaseSource
-		var err error
+	p, err := r.planner.planOn(ctx, &plan, func(g *groundwork) (src *databaseSource, err error) {
+		plan.Request.ReplaceHealthy = plan.Request.ReplaceHealthy && r.fleet.configuredVoters(g.o).Quorum() != decide.QuorumNo
 		if r.keepsPoint(outdated) {
 			plan.Request.At, plan.Request.From = outdated.plan.Request.At, outdated.plan.Request.From
-			src, err = r.reloadPoint(ctx, outdated)
+			src, err = r.sources.reloadPoint(ctx, outdated)
 		} else {
-			src, err = r.chooseSource(ctx, history, o)
+			src, err = r.sources.chooseSource(ctx, g)
 		}
 		if src != nil && src.Kind == FromEmpty {
 			plan.Notes = append(plan.Notes, r.openNote(src))
 		}
-		if src != nil && outdated != nil && outdated.opened {
-			src.undone = outdated.plan.memberNames()
+		if outdated != nil && outdated.opened {
+			g.facts.Cluster.Undone = r.fleet.votersNamed(g.o, outdated.plan.memberNames())
 		}
 		return src, err
 	})
 	return plan, p, err
 }
 
-// A chooser returns the source of a plan. Its error may contain [Refusal]s.
-type chooser func(*storedHistory, *observation) (*databaseSource, error)
+// A chooser returns the source of a plan, and adds its facts to the groundwork. Its error may contain the [Refusal]s of
+// other packages.
+type chooser func(*groundwork) (*databaseSource, error)
+
+// spoolName returns the name of a new plan's files in the spool. A plan that is only shown leaves those of its run
+// alone.
+func (pl *planner) spoolName(plan *Plan) string { return cmp.Or(pl.rehearsal, plan.Run) }
 
 // planOn completes a plan with the source that choose returns. Before the database is fetched, it collects all checks
 // and refusals that do not need it, and returns them as an error. It does the same with the others afterwards.
-func (r *restoration) planOn(ctx context.Context, plan *Plan, choose chooser) (*preparedFile, error) {
+func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*preparedFile, error) {
 	if len(plan.Members) == 0 {
 		return nil, errors.New("every member is left out with --without: nothing would be rebuilt")
 	}
-	if err := r.checkAskable(*plan); err != nil {
+	if err := pl.checkAskable(*plan); err != nil {
 		return nil, err
 	}
-	begun := r.Now()
-	defer r.closeProbe()
-	g, err := r.planSource(ctx, plan, choose)
+	begun := pl.Now()
+	defer pl.spool.closeProbe()
+	g, err := pl.planSource(ctx, plan, choose)
 	if err != nil {
 		return nil, err
 	}
-	p, db, err := r.openInSpool(ctx, plan.Run, g.src)
+	p, db, err := pl.preparer.openInSpool(ctx, pl.spoolName(plan), g.src)
 	if err != nil {
-		return nil, errors.Join(r.adviseEarlier(ctx, g, err), obstacles(plan.Checks, g.open))
+		return nil, errors.Join(pl.archive.adviseEarlier(ctx, g, err), pl.assess(plan.Kind.action(), g.facts).Err())
 	}
-	plan.addFileFacts(g.src, db)
-	refusals, err := r.compareWithKnown(ctx, plan, g, p.path, db)
-	r.closeProbe()
-	if g.open = append(g.open, refusals...); err == nil {
-		err = r.noteDisks(ctx, plan, g.o)
+	plan.Source = g.src.Source // fetching may have added to it
+	plan.Source.Revision = db.State.Revision
+	g.facts.Source.Revision, g.facts.Source.Gap = db.State.Revision, g.src.Gap
+	err = pl.compareWithKnown(ctx, plan, g, p.path, db)
+	pl.spool.closeProbe()
+	if err == nil {
+		err = pl.disks.noteDisks(ctx, plan, g.o)
 	}
 	if err == nil {
-		err = r.planDatabase(ctx, plan, g, p, db.State)
+		plan.raiseRevision(g.o, db.Whole.Revision)
+		err = pl.planDatabase(ctx, plan, g, p, db.State)
 	}
 	if err != nil {
 		p.close()
 		return nil, err
 	}
-	plan.recordStep(StepPrepare, begun, r.Now())
+	plan.recordStep(StepPrepare, begun, pl.Now())
 	return p, nil
-}
-
-// A groundwork is what is known for a plan before its database is fetched.
-type groundwork struct {
-	history *storedHistory
-	o       *observation
-	src     *databaseSource
-	open    []agents.Refusal // that are reported together with those of the database
 }
 
 // planSource chooses the source. It makes all checks and refusals that need only the stores' manifests, the
 // configuration and the state of the hosts.
-func (r *restoration) planSource(ctx context.Context, plan *Plan, choose chooser) (*groundwork, error) {
-	history, o, err := r.gather(ctx)
+func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (*groundwork, error) {
+	g, err := pl.gatherer.gather(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.refuseBusy(o, plan.Kind, plan.Run, plan.Ends); err != nil {
+	history, o := g.history, g.o
+	if err := pl.fleet.refuseBusy(o, plan.Kind, plan.Run, plan.Ends); err != nil {
 		return nil, err
 	}
-	r.findMembers(ctx, history, o)
-	if err := r.checkFenced(o); err != nil {
+	if err := pl.fleet.checkFenced(o); err != nil {
 		return nil, err
 	}
-	plan.Checks = slices.Concat(r.checkUnconfigured(ctx, o), r.checkHosts(o), r.checkHooks(o), r.checkOldCluster(ctx))
+	plan.Checks = slices.Concat(pl.fleet.checkUnconfigured(ctx, o), pl.fleet.checkHosts(o), pl.fleet.checkHooks(o),
+		pl.fleet.checkOldCluster(ctx))
 	for _, c := range plan.Checks {
 		if c.Name == "service" && c.Status == CheckWarning {
-			r.warnIfUnseen(c.Member + ": " + c.Detail)
+			pl.warnIfUnseen(c.Member + ": " + c.Detail)
 		}
 	}
-	lists := r.listVoters(ctx, o)
-	if r.ReplaceHealthy != r.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
-		o.history = r.compareHistory(ctx, o)
-	}
-	if o.history.WentBack != "" {
-		highest, _ := history.highestRevision()
-		o.fuller = r.findFullerDisk(ctx, o, highest)
-	}
-	alive := r.refuseQuorum(o, lists)
-	if plan.Kind == PlanRollback { // which expects that the new cluster serves
-		alive = refuseUnfenced(lists)
-	}
-	src, err := choose(history, o)
+	g.src, err = choose(g)
 	refusals, err := agents.SplitRefusals(err)
 	if err != nil {
 		return nil, err
 	}
-	refusals = slices.Concat(refusals, refuseUnfenced(r.undoneCluster(o, src)))
-	stores, doubts := r.checkStores(history, src)
-	refusals = append(refusals, doubts...)
-	plan.Checks = slices.Concat(plan.Checks, stores, r.checkDrill(ctx, history, src))
-	plan.addHistory(history, o, src, r.Now())
-	if src == nil { // the operator has to choose first
-		return nil, obstacles(plan.Checks, slices.Concat(refusals, alive))
+	if pl.ReplaceHealthy != pl.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
+		pl.gatherer.addWentBack(ctx, o, &g.facts)
 	}
-	plan.Checks = append(plan.Checks, r.checkVersion(plan, o, src))
-	plan.Checks = append(plan.Checks, r.checkStoredLogin(src)...)
-	if src.listsMembers() {
-		refusals = append(refusals, r.refuseForeign(ctx, history, o, src, identity.Stored(*src.from.Manifest).Members)...)
+	if g.src != nil {
+		pl.gatherer.addSource(ctx, g)
 	}
-	g := &groundwork{history: history, o: o, src: src, open: slices.Concat(refusals, alive)}
-	rehearsal := r.rehearses && len(o.healthy) > 0 && obstacles(plan.Checks, refusals) == nil
-	if rehearsal || src.Kind == "file" { // a file is on this machine, and only its database lists the members
+	stores, doubts := pl.archive.checkStores(history)
+	if !pl.Sandbox {
+		g.facts.Stores.Doubts = doubts
+	}
+	d := pl.assess(plan.Kind.action(), g.facts)
+	if d.Refuses(decide.OtherHistory, decide.WrongState) { // the person has to choose first
+		g.src = nil
+	}
+	plan.Checks = slices.Concat(plan.Checks, stores, pl.archive.checkDrill(ctx, history, g.src))
+	plan.addHistory(history, o, g.src, pl.Now())
+	if g.src == nil {
+		return nil, obstacles(plan.Checks, d, refusals...)
+	}
+	plan.Checks = append(plan.Checks, pl.checkVersion(plan, o, g.src))
+	plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
+	isOnlyServing := len(o.healthy) > 0 && failedChecks(plan.Checks) == nil &&
+		!d.Refuses(decide.ForeignData, decide.LostWrites)
+	// A file is on this machine, and only its database lists the members.
+	if pl.rehearsal != "" && isOnlyServing || g.src.Kind == state.KindFile {
 		return g, nil
 	}
-	return g, obstacles(plan.Checks, g.open)
+	return g, obstacles(plan.Checks, d)
 }
 
 // addHistory adds what the stores and the hosts know of the cluster's past. src may be nil.
@@ -281,8 +263,8 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 }
 
 // checkVersion finds the version of the servers and writes it into the plan.
-func (r *restoration) checkVersion(plan *Plan, o *observation, src *databaseSource) Check {
-	version, check, err := r.findVersion(o, src)
+func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource) Check {
+	version, check, err := pl.fleet.findVersion(o, src)
 	if err != nil {
 		return Check{Name: "server version", Status: CheckFailed, Detail: err.Error()}
 	}
@@ -291,98 +273,82 @@ func (r *restoration) checkVersion(plan *Plan, o *observation, src *databaseSour
 }
 
 // planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
-func (r *restoration) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
 	report dbfile.Report) (err error) {
 	// The agents are asked only now, because the backup may contain their addresses.
-	if err := r.planAgents(ctx, plan, p); err != nil {
+	if err := pl.roster.planAgents(ctx, plan, p); err != nil {
 		return err
 	}
-	plan.Checks = append(plan.Checks, r.checkSettings(plan)...)
-	unfit, err := r.compareControlPlane(ctx, plan, g, p.path, report)
+	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
+	unfit, err := pl.compareControlPlane(ctx, plan, g, p.path, report)
 	if err != nil {
 		return err
 	}
-	refusals := slices.Concat(g.open, unfit)
 	if !g.src.listsMembers() {
-		refusals = append(refusals, r.refuseForeign(ctx, g.history, g.o, g.src, listedIn(report))...)
+		pl.gatherer.addForeign(ctx, g, listedIn(report))
 	}
-	plan.raiseRevision(g.o)
-	plan.Checks = slices.Concat(plan.Checks, r.checkFile(p, report), r.checkSizes(g.o, report.CompactSize))
-	d, err := r.decideKeys(plan, report.Index)
+	decision := pl.assess(plan.Kind.action(), g.facts)
+	for _, w := range decision.Warnings() {
+		plan.Checks = append(plan.Checks, Check{Name: string(w.Rule), Status: CheckWarning, Detail: w.String()})
+		pl.warnIfUnseen(w.String())
+	}
+	plan.Checks = slices.Concat(plan.Checks, pl.checkFile(p, report), pl.fleet.checkSizes(g.o, report.CompactSize))
+	d, err := pl.preparer.decideKeys(plan, report.Index)
 	if err != nil {
 		return err
 	}
-	if err := obstacles(plan.Checks, append(refusals, d.Refusals...)); err != nil {
+	if err := obstacles(plan.Checks, decision, append(unfit, d.Refusals...)...); err != nil {
 		return err
 	}
 	if len(plan.endedLeases(report.Index, d)) > 0 {
 		plan.Format = max(plan.Format, pointFormat)
 	}
-	if err := r.editDatabase(ctx, plan, p, report, d); err != nil {
+	if err := pl.preparer.editDatabase(ctx, plan, p, report, d); err != nil {
 		return err
 	}
 	// The estimate above is accurate to a few percent.
-	return obstacles(r.checkSizes(g.o, plan.Prepared.Size), nil)
+	return failedChecks(pl.fleet.checkSizes(g.o, plan.Prepared.Size))
 }
 
-// gather loads the stores and probes the members at the same time.
-func (r *restoration) gather(ctx context.Context) (history *storedHistory, o *observation, err error) {
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() (err error) {
-		history, err = r.loadStores(ctx)
-		return err
-	})
-	group.Go(func() (err error) {
-		o, err = r.probeMembers(ctx, "", true)
-		return err
-	})
-	err = group.Wait()
-	return history, o, err
-}
-
-func (r *restoration) checkAskable(plan Plan) error {
-	if r.Askable == nil {
+func (pl *planner) checkAskable(plan Plan) error {
+	if pl.Askable == nil {
 		return nil
 	}
-	return r.Askable(plan)
+	return pl.Askable(plan)
 }
 
-// addFileFacts adds to the plan what only the database file contains.
-func (p *Plan) addFileFacts(src *databaseSource, db *state.Database) {
-	p.Source = src.Source // fetching may have added to it
-	p.Source.Revision = db.State.Revision
-	for _, c := range src.Candidates {
-		if c.Kind == "survivor" && c.Revision > p.Highest {
-			p.Highest, p.HighestFrom = c.Revision, "what "+c.ID+" holds"
-		}
+// raiseRevision sets the target revision above every known one: of the stores, which the plan has already, of its
+// database, of disks, running members and earlier runs.
+func (p *Plan) raiseRevision(o *observation, database int64) {
+	var seen []decide.Sighting
+	add := func(revision int64, from string) {
+		seen = append(seen, decide.Sighting{Revision: revision, From: from})
 	}
-	if db.Whole.Revision > p.Highest {
-		p.Highest, p.HighestFrom = db.Whole.Revision, "the database itself"
-	}
-}
-
-// raiseRevision takes the revisions of running members and earlier runs into account, and sets the target revision.
-func (p *Plan) raiseRevision(o *observation) {
-	take := func(rev int64, from string) {
-		if rev > p.Highest {
-			p.Highest, p.HighestFrom = rev, from
-		}
-	}
+	add(p.Highest, p.HighestFrom)
+	add(database, "the database itself")
 	for _, s := range o.statuses {
 		if s.Err == nil {
-			take(s.Revision, "member at "+s.Endpoint)
+			add(s.Revision, "member at "+s.Endpoint)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
 		if j := o.states[name].Journal; j != nil && j.Run != p.Run {
-			take(j.Plan.TargetRevision, "run "+j.Run)
+			add(j.Plan.TargetRevision, "run "+j.Run)
 		}
 	}
-	p.TargetRevision = p.Highest + p.Bump
+	var disks []lineage.Disk
+	for _, name := range slices.Sorted(maps.Keys(p.Disks)) {
+		disks = append(disks, lineage.Disk{Name: name, Revision: p.Disks[name].DBRevision})
+	}
+	for _, c := range p.Source.Candidates { // they can be kept dirs, or those of another cluster
+		disks = append(disks, lineage.Disk{Name: c.ID, Revision: c.Revision})
+	}
+	highest := decide.Highest(disks, seen...)
+	p.Highest, p.HighestFrom, p.TargetRevision = highest.Revision, highest.From, highest.Revision+p.Bump
 }
 
 // checkFile checks what only the database file contains: alarms, a downgrade, users.
-func (r *restoration) checkFile(p *preparedFile, report dbfile.Report) (checks []Check) {
+func (pl *planner) checkFile(p *preparedFile, report dbfile.Report) (checks []Check) {
 	checks = append(checks, Check{Name: "database", Status: CheckOK, Detail: fmt.Sprintf("revision %d, %s, %s",
 		report.Revision, catalog.Count(report.Keys, "key"), catalog.Size(report.Size))})
 	for _, a := range report.Alarms {
@@ -403,39 +369,41 @@ func (r *restoration) checkFile(p *preparedFile, report dbfile.Report) (checks [
 			Detail: "a downgrade was under way in the " +
 				"source; its mark is removed"})
 	}
-	return append(checks, r.checkLogin(p, report))
+	return append(checks, pl.checkLogin(p, report))
 }
 
 // refuseBusy returns an error if another run works on a member or is unfinished there. Hosts that did not answer before
 // may answer now. A rollback may undo an unfinished run, and other plans may replace the runs in replaced.
-func (r *restoration) refuseBusy(o *observation, kind PlanKind, replaced ...string) error {
+func (fl *fleet) refuseBusy(o *observation, kind PlanKind, replaced ...string) error {
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
-		if s := o.states[name]; s.Lock != nil && !s.Dead && s.Lock.Run != r.TakeOver {
+		if s := o.states[name]; s.Lock != nil && !s.Dead && s.Lock.Run != fl.TakeOver {
 			// The host decides whose lock may be taken over.
-			return &LockedError{Member: name, Lock: *s.Lock, Age: r.Now().Sub(s.Lock.Heartbeat)}
+			return &LockedError{Member: name, Lock: *s.Lock, Age: fl.Now().Sub(s.Lock.Heartbeat)}
 		}
 	}
 	if last := latest(o.states); last != nil && !last.Ended && kind != PlanRollback && !slices.Contains(replaced,
 		last.Plan.Run) {
-		return r.unfinishedError(last)
+		return fl.unfinishedError(last)
 	}
 	return nil
 }
 
-// obstacles joins failed checks and refusals to one error, or nil.
-func obstacles(checks []Check, refusals []agents.Refusal) error {
-	var err error
+// failedChecks returns an error if a check has failed.
+func failedChecks(checks []Check) error {
 	if slices.ContainsFunc(checks, func(c Check) bool { return c.Status == CheckFailed }) {
-		err = &ChecksError{Checks: checks}
+		return &ChecksError{Checks: checks}
 	}
-	refused := agents.JoinRefusals(refusals)
-	switch {
-	case err == nil:
-		return refused
-	case refused == nil:
-		return err
+	return nil
+}
+
+// obstacles joins failed checks, the refusals of a decision and those of other packages to one error, or nil.
+func obstacles(checks []Check, d decide.Decision, others ...agents.Refusal) error {
+	failed := failedChecks(checks)
+	needsRepair := slices.ContainsFunc(checks, func(c Check) bool { return c.Status == CheckFailed && c.Name != "host" })
+	if failed != nil && d.Fails() && !needsRepair {
+		failed = &advice.Error{Err: failed, Offer: d.Offer}
 	}
-	return errors.Join(err, refused)
+	return errors.Join(failed, agents.JoinRefusals(append(d.Refusals(), others...)))
 }
 
 func (p *Plan) step(kind StepKind) *Step {
@@ -445,78 +413,4 @@ func (p *Plan) step(kind StepKind) *Step {
 		}
 	}
 	return nil
-}
-
-// Text describes the plan for a person: what it does, from which source, and what was found.
-func (p Plan) Text() string {
-	var b strings.Builder
-	line := func(label, format string, args ...any) {
-		safetext.Linef(&b, "  %-9s %s", label, fmt.Sprintf(format, args...))
-	}
-	fmt.Fprintf(&b, "%s of cluster %s, run %s\n", p.Kind, p.Cluster, p.Run)
-	if p.Elsewhere != "" {
-		what := "the backups"
-		if p.Source.Kind == "survivor" {
-			what = "what is left"
-		}
-		line("elsewhere", "a cluster of its own, from %s of %s", what, p.Elsewhere)
-	}
-	p.kind().describe(p, line)
-	for _, n := range p.Notes {
-		line("note", "%s", n)
-	}
-	for i, s := range p.Steps {
-		fmt.Fprintf(&b, "  %2d. %-9s %s\n", i+1, s.Kind, s.Does)
-	}
-	return b.String()
-}
-
-// A lineWriter writes one line of a plan's text.
-type lineWriter func(label, format string, args ...any)
-
-// describeRevert writes what a plan does that only puts old data dirs back.
-func (p Plan) describeRevert(line lineWriter) {
-	for _, m := range p.Members {
-		line("member", "%s on %s: %s as it was before the run", m.Name, m.Host, m.DataDir)
-	}
-}
-
-// describeRestore writes what a plan does that builds a new cluster. Checks that found nothing are only counted.
-func (p Plan) describeRestore(line lineWriter) {
-	line("source", "%s", p.Source.describe())
-	if p.Source.Note != "" {
-		line("", "%s", p.Source.Note)
-	}
-	if p.Effect != nil {
-		line("effect", "%s", p.Effect.Summary)
-	}
-	if p.Source.Gap != "" {
-		line("warning", "%s", p.Source.Gap)
-	}
-	for _, row := range p.Source.Table() {
-		line(fmt.Sprintf("%9s", strings.TrimSpace(row[:1])), "%s", row[2:]) // the chosen one has its mark before it
-	}
-	line("opens at", "revision %d, far above the highest known one (%d, from %s), so that no client sees it go back",
-		p.TargetRevision, p.Highest, p.HighestFrom)
-	for _, m := range p.Members {
-		line("member", "%s on %s: %s", m.Name, m.Host, m.DataDir)
-	}
-	for _, name := range p.Without {
-		line("left out", "%s", name)
-	}
-	fine := 0
-	for _, c := range p.Checks {
-		if c.Status == CheckOK {
-			fine++
-			continue
-		}
-		line(string(c.Status), "%s", c)
-	}
-	if fine > 0 {
-		line("ok", "%s of hosts, data and cluster", catalog.Count(fine, "check"))
-	}
-	p.describeAgents(line)
-	if p.Discards != nil {
-		line("discards", "%s", p.Discards.Detail)
-	}
 }

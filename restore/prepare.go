@@ -13,12 +13,22 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Bump is how far above the highest known revision a restored cluster opens: more than any
 // cluster writes between its last known moment and its end.
 const Bump = 1_000_000_000
+
+// A preparer turns a source into the database on which every member starts.
+type preparer struct {
+	*call
+	spool  *spool
+	roster *roster
+}
 
 // A preparedFile is the database of a run in the spool.
 type preparedFile struct {
@@ -55,21 +65,21 @@ type prediction struct {
 }
 
 // predict starts the prediction.
-func (r *restoration) predict(ctx context.Context, p *preparedFile, revision int64) {
+func (pr *preparer) predict(ctx context.Context, p *preparedFile, revision int64) {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &prediction{cancel: cancel, done: make(chan struct{})}
 	p.prediction = w
-	r.Progress.Start("predict", 0)
+	pr.Progress.Start("predict", 0)
 	go func() {
 		defer close(w.done)
-		if w.hash, w.err = r.Predict(ctx, p.path, revision); w.err == nil {
-			r.Progress.Done("predict", fmt.Sprintf("hash %08x", w.hash.Hash))
+		if w.hash, w.err = pr.Predict(ctx, p.path, revision); w.err == nil {
+			pr.Progress.Done("predict", fmt.Sprintf("hash %08x", w.hash.Hash))
 		}
 	}()
 }
 
 // awaitPrediction waits for the prediction and writes it into the plan.
-func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *preparedFile) error {
+func (pr *preparer) awaitPrediction(ctx context.Context, plan *Plan, p *preparedFile) error {
 	if plan.Prepared == nil || plan.Prepared.predicted() { // a replacement prepares nothing
 		return nil
 	}
@@ -90,11 +100,11 @@ func (r *restoration) awaitPrediction(ctx context.Context, plan *Plan, p *prepar
 }
 
 // decideKeys decides which leased keys are removed and which keys the agents change, and writes this into the plan.
-func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
-	opt := r.agentOptions()
+func (pr *preparer) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
+	opt := pr.agentOptions()
 	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
 	opt.OpenPaused = opt.OpenPaused || plan.Source.Kind == FromEmpty // it has no members, and they are waited for
-	d, err := agents.Ghosts(plan.readerOf(index), r.agentsOf(plan), opt)
+	d, err := agents.Ghosts(plan.readerOf(index), pr.roster.agentsOf(plan), opt)
 	if err != nil {
 		return d, err
 	}
@@ -125,12 +135,12 @@ func (r *restoration) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decisi
 }
 
 // editDatabase turns the checked database into the one that every member starts with, and starts its prediction.
-func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedFile, report dbfile.Report,
+func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFile, report dbfile.Report,
 	d agents.Decision) error {
 	o := dbfile.PrepareOptions{DropLeases: d.DropLeases, TargetRevision: plan.TargetRevision,
 		TargetVersion: plan.TargetVersion,
 		Token:         plan.Token, Index: p.index, Past: plan.Source.Past,
-		Advance: func(n int64) { r.Progress.Advance("edit", n) }}
+		Advance: func(n int64) { pr.Progress.Advance("edit", n) }}
 	if plan.Format >= pointFormat { // an earlier run must get the same bytes again
 		o.ShortLeases = plan.endedLeases(p.index, d)
 	}
@@ -140,19 +150,19 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 	for _, m := range plan.Members {
 		o.Members = append(o.Members, dbfile.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
-	r.Progress.Start("edit", report.Size)
+	pr.Progress.Start("edit", report.Size)
 	var disk errgroup.Group
-	if slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.Host == HostLocal }) {
+	if slices.ContainsFunc(pr.targets(), func(m Placed) bool { return m.Host == HostLocal }) {
 		o.Syncs = &disk
 	}
-	result, err := r.rebuildFile(ctx, p, o, &disk)
+	result, err := pr.rebuildFile(ctx, p, o, &disk)
 	if diskErr := disk.Wait(); diskErr != nil { // staging may need the space of the old file
 		return errors.Join(err, discardUnsynced(p.path, diskErr))
 	}
 	if err != nil {
 		return err
 	}
-	r.Progress.Done("edit", fmt.Sprintf("%s without its history, opens at revision %d", catalog.Size(result.Size),
+	pr.Progress.Done("edit", fmt.Sprintf("%s without its history, opens at revision %d", catalog.Size(result.Size),
 		result.Revision))
 	plan.Prepared, result.AuthHash = result, report.AuthHash
 	return nil
@@ -160,7 +170,7 @@ func (r *restoration) editDatabase(ctx context.Context, plan *Plan, p *preparedF
 
 // rebuildFile replaces the checked database with the prepared one, and starts its prediction. It frees the old file in
 // the background, because this can take seconds.
-func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile.PrepareOptions,
+func (pr *preparer) rebuildFile(ctx context.Context, p *preparedFile, o dbfile.PrepareOptions,
 	background *errgroup.Group) (*Prepared, error) {
 	old, err := os.Open(p.path)
 	if err != nil {
@@ -183,7 +193,7 @@ func (r *restoration) rebuildFile(ctx context.Context, p *preparedFile, o dbfile
 		}
 	}
 	result.Leases = append(result.Leases, o.ShortLeases...)
-	r.predict(ctx, p, result.Revision)
+	pr.predict(ctx, p, result.Revision)
 	if result.Checksum, result.Size, err = ChecksumOf(ctx, p.path); err != nil {
 		return nil, fmt.Errorf("read the prepared database: %w", err)
 	}
@@ -207,4 +217,42 @@ func (r reader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	return r.r.Read(p)
+}
+
+// openInSpool opens the point of a source in the run's file in the spool.
+func (pr *preparer) openInSpool(ctx context.Context, run string, src *databaseSource) (*preparedFile, *state.Database,
+	error) {
+	lock, err := pr.spool.lock(run)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := os.OpenFile(pr.spool.file(run, "db"), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("make a file in the spool: %w", err), lock.Close())
+	}
+	fail := func(err error) (*preparedFile, *state.Database, error) {
+		return nil, nil, errors.Join(err, f.Close(), pr.spool.remove(run), lock.Close())
+	}
+	if free, err := disk.Free(pr.SpoolDir); err == nil && src.from.Size > 0 && free < 2*src.from.Size+(64<<20) {
+		// One is started on, to predict.
+		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
+			"or choose another spool_dir", pr.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
+	}
+	selected := pr.roster.selection()
+	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)
+	db, err := state.Open(ctx, state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}, f,
+		state.OpenOptions{Progress: pr.Progress, Select: selected})
+	if err != nil {
+		return fail(err)
+	}
+	p := &preparedFile{path: f.Name(), index: db.State.Index, lock: lock}
+	if pr.Finder != nil {
+		if p.found, p.warnings, err = pr.Finder.Find(ctx, db); err != nil {
+			return fail(err)
+		}
+	}
+	if err := f.Close(); err != nil {
+		return fail(fmt.Errorf("close the database in the spool: %w", err))
+	}
+	return p, db, nil
 }

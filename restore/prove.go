@@ -19,8 +19,13 @@ import (
 
 const provePoll = 250 * time.Millisecond
 
+// A prover proves that a new cluster serves what was planned.
+type prover struct{ *execution }
+
+func (x *execution) prover() prover { return prover{x} }
+
 // prove waits until every member is healthy, and compares identities and content with the prediction.
-func (x *execution) prove(ctx context.Context) (string, error) {
+func (x prover) prove(ctx context.Context) (string, error) {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
 		return "", fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
@@ -40,7 +45,7 @@ func (x *execution) prove(ctx context.Context) (string, error) {
 
 // retryProof repeats a proof that an election or a lost answer interrupted, for up to HealthDeadline. A new cluster on
 // a busy machine may have both. All other errors are final.
-func (x *execution) retryProof(ctx context.Context, proof func() error) error {
+func (x prover) retryProof(ctx context.Context, proof func() error) error {
 	for begun := time.Now(); ; {
 		err := proof()
 		if err == nil || !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrUnreachable) ||
@@ -56,7 +61,7 @@ func (x *execution) retryProof(ctx context.Context, proof func() error) error {
 
 // proveOnce tries the proof once and returns the number of members. It does not compare the content twice, because the
 // key that the proof writes makes etcd 3.4 forget the hash.
-func (x *execution) proveOnce(ctx context.Context, c *cluster.Client) (members int, err error) {
+func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, err error) {
 	statuses, err := x.waitHealthy(ctx, c)
 	if err != nil {
 		return 0, err
@@ -89,7 +94,7 @@ func (x *execution) proveOnce(ctx context.Context, c *cluster.Client) (members i
 }
 
 // checkAlarms returns an error if the new cluster has alarms. The database had no alarms.
-func (x *execution) checkAlarms(statuses []cluster.MemberStatus) error {
+func (x prover) checkAlarms(statuses []cluster.MemberStatus) error {
 	raised := map[string]bool{}
 	full := false
 	for _, s := range statuses {
@@ -125,7 +130,7 @@ func (x *execution) addProof(name string, ok bool, detail string) {
 }
 
 // waitHealthy waits until all members have the predicted identities and a leader, and serve.
-func (x *execution) waitHealthy(ctx context.Context, c *cluster.Client) ([]cluster.MemberStatus, error) {
+func (x prover) waitHealthy(ctx context.Context, c *cluster.Client) ([]cluster.MemberStatus, error) {
 	deadline := time.NewTimer(x.HealthDeadline)
 	defer deadline.Stop()
 	targets := x.targets()
@@ -174,7 +179,7 @@ type exitRecord struct {
 
 // checkRunning returns an error if a started member does not run: its etcd has ended and is not restarted, or is
 // restarted again and again. exits has the last result for each member.
-func (x *execution) checkRunning(ctx context.Context, targets []Placed, statuses []cluster.MemberStatus,
+func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []cluster.MemberStatus,
 	looks map[string]exitRecord) error {
 	for i, m := range targets {
 		if statuses[i].Err == nil {
@@ -222,7 +227,7 @@ func checkExit(m Placed, s State, looks map[string]exitRecord) error {
 }
 
 // checkIdentities returns why to wait for the members, and an error if waiting does not help.
-func (x *execution) checkIdentities(targets []Placed, statuses []cluster.MemberStatus) (waiting, err error) {
+func (x prover) checkIdentities(targets []Placed, statuses []cluster.MemberStatus) (waiting, err error) {
 	want := x.plan.Prepared
 	for i, s := range statuses {
 		name := targets[i].Name
@@ -255,7 +260,7 @@ func firstUnhealthy(targets []Placed, health []cluster.MemberHealth) error {
 }
 
 // proveContent compares every member's hash at the opened revision with the prediction, followers first.
-func (x *execution) proveContent(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus) error {
+func (x prover) proveContent(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus) error {
 	want := cluster.Hash{Hash: x.plan.Prepared.Hash, CompactRevision: x.plan.Prepared.HashCompactRev,
 		Revision: x.plan.Prepared.Revision}
 	targets := x.targets()
@@ -383,7 +388,7 @@ func (x *execution) lineReason() string {
 
 // end writes the record, releases the holds, and unlocks every member.
 func (x *execution) end(ctx context.Context) error {
-	report := x.report(nil)
+	report := x.reporter().report(nil)
 	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
 		x.partly = append(x.partly, omit("other", "the record of this run could not be written to every store: %v", err))
 	}
@@ -391,7 +396,7 @@ func (x *execution) end(ctx context.Context) error {
 		x.partly = append(x.partly, omit("other", "a hold could not be released in every store: %v", err))
 	}
 	x.releaseEarlierHolds(ctx)
-	if err := x.removeSpool(x.plan.Run); err != nil {
+	if err := x.spool.remove(x.plan.Run); err != nil {
 		x.partly = append(x.partly, omit("other", "%v", err))
 	}
 	for i := range x.plan.Steps {
@@ -414,7 +419,7 @@ func (x *execution) runRecord(report Report, failure string) catalog.Run {
 		outcome = "stopped"
 	case !x.areAgentsBack():
 		outcome = "agents"
-	case x.reverted():
+	case x.reporter().reverted():
 		outcome = "reverted"
 	}
 	detail, err := json.Marshal(report)

@@ -54,7 +54,7 @@ func TestEnded(t *testing.T) {
 		looks := map[string]exitRecord{}
 		silent := []cluster.MemberStatus{{Err: errors.New("connection refused")}}
 		for n := range c.states {
-			err := x.checkRunning(t.Context(), []Placed{m}, silent, looks)
+			err := x.prover().checkRunning(t.Context(), []Placed{m}, silent, looks)
 			if (err != nil) != (n+1 == c.after) {
 				t.Errorf("%s: after %d looks: %v", c.name, n+1, err)
 			}
@@ -70,7 +70,8 @@ func TestEnded(t *testing.T) {
 	m := Placed{Member: Member{Name: "etcd2"}, On: h}
 	x, looks := &execution{plan: &Plan{Run: "r1"}}, map[string]exitRecord{}
 	for _, failed := range []error{errors.New("refused"), nil, errors.New("refused")} {
-		if err := x.checkRunning(t.Context(), []Placed{m}, []cluster.MemberStatus{{Err: failed}}, looks); err != nil {
+		if err := x.prover().checkRunning(t.Context(), []Placed{m}, []cluster.MemberStatus{{Err: failed}},
+			looks); err != nil {
 			t.Errorf("it answered in between: %v", err)
 		}
 	}
@@ -97,10 +98,10 @@ func TestProofGoesOn(t *testing.T) {
 		{"never a leader", []error{noLeader}, cluster.ErrNoLeader, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			x := &execution{restoration: newRestoration(&Options{HealthDeadline: time.Minute,
-				Log: slog.New(slog.DiscardHandler)})}
+			x := &execution{parts: newRestoration(&Options{HealthDeadline: time.Minute,
+				Log: slog.New(slog.DiscardHandler)}).parts}
 			begun, attempts := time.Now(), 0
-			err := x.retryProof(t.Context(), func() error {
+			err := x.prover().retryProof(t.Context(), func() error {
 				attempts++
 				return c.found[min(attempts, len(c.found))-1]
 			})
@@ -113,10 +114,10 @@ func TestProofGoesOn(t *testing.T) {
 		})
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	x := &execution{restoration: newRestoration(&Options{HealthDeadline: time.Hour,
-		Log: slog.New(slog.DiscardHandler)})}
+	x := &execution{parts: newRestoration(&Options{HealthDeadline: time.Hour,
+		Log: slog.New(slog.DiscardHandler)}).parts}
 	stopped := errors.New("stopped by interrupt")
-	if err := x.retryProof(ctx, func() error { cancel(stopped); return noLeader }); !errors.Is(err, stopped) {
+	if err := x.prover().retryProof(ctx, func() error { cancel(stopped); return noLeader }); !errors.Is(err, stopped) {
 		t.Errorf("interrupted: %v", err)
 	}
 }

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -32,14 +31,14 @@ func (r *restoration) prune(ctx context.Context, run string, dryRun bool) ([]Kep
 			return nil, fmt.Errorf("prune: %w", err)
 		}
 	}
-	states, errs, err := r.inspectHosts(ctx, "", false, false)
+	states, errs, err := r.fleet.inspectHosts(ctx, "", false, false)
 	if err == nil {
 		err = joinMap(errs)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("prune: %w", err)
 	}
-	history, err := r.loadRepository(ctx, r.Repository)
+	history, err := r.archive.loadRepository(ctx, r.Repository)
 	if err != nil {
 		return nil, fmt.Errorf("prune: %w", err)
 	}
@@ -87,7 +86,7 @@ func (r *restoration) pruneAll(ctx context.Context, saver *dirSaver, states map[
 // pruneRun prunes one run. It removes no dir before all are saved or in a backup.
 func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string, last Plan,
 	dryRun bool) ([]Kept, error) {
-	states, errs, err := r.inspectHosts(ctx, run, false, false)
+	states, errs, err := r.fleet.inspectHosts(ctx, run, false, false)
 	if err == nil {
 		err = joinMap(errs)
 	}
@@ -113,7 +112,7 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 	if err != nil && !r.DiscardWrites {
 		return nil, fmt.Errorf("compare the old data dirs of run %s with the backups: %w", run, err)
 	}
-	refused := r.refusePrune(found.Plan, unproven, copies)
+	refused := r.assess(decide.Prune, decide.Facts{OldDirs: describeOldDirs(found.Plan, unproven, copies)}).Err()
 	if refused != nil && !dryRun {
 		return nil, refused
 	}
@@ -135,36 +134,15 @@ func (r *restoration) pruneRun(ctx context.Context, saver *dirSaver, run string,
 	return kept, errors.Join(failed...)
 }
 
-// refusePrune refuses to remove old dirs that may still be needed.
-func (r *restoration) refusePrune(of Plan, unproven string, copies map[string]dirCopy) error {
-	var refusals []agents.Refusal
-	const final = "there is no way back afterwards"
-	if unproven != "" {
-		back := final
-		if of.Kind != PlanReplace {
-			back += "; as long as the dirs exist, this returns to them: " + r.commandLine("rollback", of.Run)
-		}
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("run %s, whose old data dirs are to be removed, did not end well: %s", of.Run, unproven),
-			Risk: back,
-			Flag: "--unproven",
-		})
-	}
-	var only []string
+// describeOldDirs returns the facts about the dirs that a run has kept.
+func describeOldDirs(of Plan, unproven string, copies map[string]dirCopy) *decide.OldDirs {
+	dirs := &decide.OldDirs{Run: of.Run, CanReturn: of.Kind != PlanReplace, Unproven: unproven}
 	for _, name := range slices.Sorted(maps.Keys(copies)) {
 		if c := copies[name]; c.err != nil {
-			only = append(only, fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, name, c.err))
+			dirs.Unsaved = append(dirs.Unsaved, fmt.Sprintf("%s on %s, which cannot be saved: %v", c.unsaved, name, c.err))
 		}
 	}
-	if len(only) > 0 && !r.DiscardWrites {
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf("the old data dirs of run %s may have writes that no backup has: %s", of.Run,
-				strings.Join(only, "; ")),
-			Risk: final + "; if you can remove the cause, repeat the command without a flag",
-			Flag: "--discard-writes",
-		})
-	}
-	return agents.JoinRefusals(refusals)
+	return dirs
 }
 
 // findUnproven returns why the old dirs of a run may still be needed: neither this run nor the last one has proven its

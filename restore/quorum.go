@@ -1,14 +1,13 @@
 package restore
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/history/decide"
 )
 
 // Quorum is whether a member or a cluster has a quorum. A member that could not be asked is unknown, never down.
@@ -21,177 +20,92 @@ const (
 	QuorumUnknown Quorum = "unknown" // it may serve clients that requorum does not see
 )
 
-// A voter is a voting member of the old cluster, and what is known of it.
-type voter struct {
-	name   string
-	quorum Quorum
-	why    string // what was found
-	// reached means that its host was inspected: a restore stops its etcd, and forbids starts.
-	reached bool
-	fenced  bool // the operator vouches that it is powered off
-	// electing means that its etcd runs without a leader, and may find one at any moment.
-	electing bool
+// describeCluster returns the facts about the cluster that a run would replace.
+func (fl *fleet) describeCluster(ctx context.Context, o *observation) decide.Cluster {
+	c := decide.Cluster{
+		Serving: o.healthy, Revision: o.servedRevision(), Hidden: o.hidden, Unnamed: o.unnamed,
+		Size: fl.size(), Lists: fl.listVoters(ctx, o), Unreachable: fl.votersNamed(o, slices.Collect(maps.Keys(o.errs))),
+		Kubernetes: slices.ContainsFunc(fl.Agents, func(a agents.Configured) bool { return a.Kind == "kubernetes" }),
+	}
+	if o.last != nil {
+		c.ListedBy = o.last.from
+	}
+	strangers := 0
+	for _, m := range fl.targets() {
+		if !slices.Contains(o.healthy, m.ClientURL) {
+			c.Idle = append(c.Idle, m.Name)
+		} else if len(checkPorts(m.Member, o.states[m.Name])) > 0 {
+			strangers++
+		}
+	}
+	c.Strangers = strangers > 0 && strangers == len(o.healthy)
+	return c
 }
 
-// quorumOf returns whether a cluster with these voters has a quorum. It has no quorum if fewer than a majority can be
-// part of one.
-func quorumOf(voters []voter) Quorum {
-	unknown := 0
-	for _, v := range voters {
-		switch v.quorum {
-		case QuorumYes:
-			return QuorumYes
-		case QuorumUnknown:
-			unknown++
-		}
+// size returns the number of voters whose majority has acknowledged a write. The configuration may name only some.
+func (fl *fleet) size() int { return max(len(fl.Members), fl.listed) }
+
+// configuredVoters returns what is known of all configured members.
+func (fl *fleet) configuredVoters(o *observation) (voters decide.Voters) {
+	for _, m := range fl.Members {
+		voters = append(voters, o.voterOf(m))
 	}
-	if unknown >= majority(len(voters)) {
-		return QuorumUnknown
-	}
-	return QuorumNo
+	return voters.Fence(fl.answers.Fenced)
 }
 
-func majority(voters int) int { return voters/2 + 1 }
-
-// mayElect reports whether a member that runs without a leader can find one, with others that run or could not be
-// asked.
-func mayElect(voters []voter) bool {
-	electing, possible := 0, 0
-	for _, v := range voters {
-		if v.electing {
-			electing++
-		}
-		if v.electing || v.quorum != QuorumNo {
-			possible++
-		}
-	}
-	return electing > 0 && possible >= majority(len(voters))
+// votersNamed returns what is known of some configured members.
+func (fl *fleet) votersNamed(o *observation, names []string) decide.Voters {
+	return slices.DeleteFunc(fl.configuredVoters(o), func(v decide.Voter) bool { return !slices.Contains(names, v.Name) })
 }
 
-// refuseQuorum refuses to replace a cluster that has a quorum, or may have one.
-func (r *restoration) refuseQuorum(o *observation, lists []voterList) []agents.Refusal {
-	allowed := r.ReplaceHealthy == r.Cluster
-	if len(o.healthy) > 0 && !allowed {
-		return []agents.Refusal{r.refuseHealthy(o)}
+// listVoters returns the clusters that may still serve: the one in the newest list of members, and the one at the
+// configured addresses.
+func (fl *fleet) listVoters(ctx context.Context, o *observation) []decide.Voters {
+	configured := fl.configuredVoters(o)
+	if o.last == nil {
+		return []decide.Voters{configured}
 	}
-	if refused := refuseUnfenced(lists); refused != nil || allowed {
-		return refused
-	}
-	for _, l := range lists {
-		if quorumOf(l.voters) == QuorumUnknown {
-			return []agents.Refusal{r.refuseUnknown(l.voters)}
-		}
-	}
-	return nil
-}
-
-// refuseHealthy returns the refusal for a cluster that serves.
-func (r *restoration) refuseHealthy(o *observation) agents.Refusal {
-	foreign := 0 // members whose URL another process serves
-	for _, m := range r.targets() {
-		if slices.Contains(o.healthy, m.ClientURL) && len(checkPorts(m.Member, o.states[m.Name])) > 0 {
-			foreign++
-		}
-	}
-	if foreign > 0 && foreign == len(o.healthy) {
-		return agents.Refusal{
-			What: "an etcd serves at " + strings.Join(o.healthy, ", ") + ", but not from a configured data dir",
-			Risk: "it may be this cluster, or another one that has taken the port",
-			Flag: "correct data_dir, or end that process",
-		}
-	}
-	if h := o.history; h.WentBack != "" {
-		return agents.Refusal{
-			What: fmt.Sprintf("cluster %s serves, but %s", r.Cluster, h.WentBack),
-			Risk: "what was written since it went back is lost; to keep that instead: " + r.acceptCommand(h),
-			Flag: r.repairFlags(h, o.fuller),
-		}
-	}
-	risk := "everything written since the backup is lost, and its clients are interrupted"
-	for _, m := range r.targets() {
-		if !slices.Contains(o.healthy, m.ClientURL) && len(o.hidden) == 0 && len(o.unnamed) == 0 {
-			risk += "; a single lost member is replaced instead, while the others serve on: " +
-				r.replaceCommand(m.Name)
-			break
-		}
-	}
-	what := fmt.Sprintf("cluster %s is healthy: it serves reads with a quorum at %s", r.Cluster, strings.Join(o.healthy,
-		", "))
-	if len(o.unnamed) > 0 {
-		what += fmt.Sprintf("; the configuration does not name %s, which %s lists: correct its members",
-			strings.Join(o.unnamed, ", "), o.last.from)
-	}
-	for _, why := range slices.Sorted(maps.Keys(o.hidden)) {
-		what += fmt.Sprintf("; from here %s could not be asked: %s", strings.Join(o.hidden[why], ", "), why)
-	}
-	return agents.Refusal{What: what, Risk: risk, Flag: "--replace-healthy " + r.Cluster}
-}
-
-// repairFlags returns the flags of the restore that repairs a cluster that went back. fuller can be nil.
-func (r *restoration) repairFlags(h identity.Continuity, fuller *survivor) string {
-	if fuller != nil {
-		return survivorFlag(fuller.Name) + " --replace-healthy " + r.Cluster
-	}
-	return h.RestoreFlags(r.Cluster)
-}
-
-// acceptCommand returns the command that accepts the history of a cluster that went back.
-func (r *restoration) acceptCommand(h identity.Continuity) string {
-	return r.commandLine("lines accept", h.Line.Line)
-}
-
-// refuseUnknown returns the refusal for a cluster that may serve, because too many members could not be asked.
-func (r *restoration) refuseUnknown(voters []voter) agents.Refusal {
-	var found, fenced []string
-	stoppable := 0
-	for _, v := range voters {
-		if v.quorum != QuorumUnknown {
-			continue
-		}
-		found = append(found, v.name+": "+v.why)
-		if v.reached {
-			stoppable++
+	var listed decide.Voters
+	for _, m := range o.last.members {
+		if at := fl.configuredAs(ctx, m); at != nil {
+			listed = append(listed, o.voterOf(*at))
 		} else {
-			fenced = append(fenced, safetext.Command("--fenced", v.name))
+			listed = append(listed, o.last.quorum[m.Name])
 		}
 	}
-	flag := "--replace-healthy " + r.Cluster
-	if len(fenced) > 0 && stoppable < majority(len(voters)) {
-		flag = strings.Join(fenced, " ") + " or " + flag
-	}
-	return agents.Refusal{
-		What: fmt.Sprintf("it is unknown whether cluster %s serves; %d of its %d members may, and could not "+
-			"be asked: %s",
-			r.Cluster, len(found), len(voters), strings.Join(found, "; ")),
-		Risk: "if it serves, it is stopped, and everything written since the backup is lost; repair the " +
-			"connection and look first: " + r.commandLine("check"),
-		Flag: flag,
-	}
+	// Members that the old cluster does not list were never part of it, but what runs in their places would be stopped.
+	return []decide.Voters{listed, configured.Fence(configured.Names())}
 }
 
-// refuseUnfenced refuses if the members on unreachable hosts are a quorum by themselves: a restore cannot stop them.
-func refuseUnfenced(lists []voterList) []agents.Refusal {
-	for _, l := range lists {
-		var names, found, flags []string
-		for _, v := range l.voters {
-			if !v.reached && !v.fenced {
-				names, flags = append(names, v.name), append(flags, safetext.Command("--fenced", v.name))
-				found = append(found, v.name+": "+v.why)
-			}
+// voterOf returns what is known of one configured member.
+func (o *observation) voterOf(m Placed) decide.Voter {
+	s, inspected := o.states[m.Name]
+	v := decide.Voter{Name: m.Name, Quorum: decide.QuorumUnknown, Reached: inspected}
+	switch {
+	case slices.Contains(o.healthy, m.ClientURL):
+		v.Quorum, v.Why = decide.QuorumYes, "it serves with a quorum"
+	case inspected && s.Stopped():
+		v.Quorum, v.Why = decide.QuorumNo, "stopped"
+	case inspected && o.keepsCrashing(m.Name):
+		v.Quorum, v.Why = decide.QuorumNo, "its etcd keeps crashing"
+	case o.answered(m.ClientURL):
+		v.Quorum, v.Why, v.Electing = decide.QuorumNo, "it runs without a leader", true
+		if !o.leaderless(m.ClientURL) {
+			v.Quorum, v.Why = decide.QuorumUnknown, "it reports a leader, but does not answer a read"
 		}
-		if len(names) < majority(len(l.voters)) {
-			continue
+	case inspected && s.Answer != nil:
+		v.Quorum, v.Why, v.Electing = decide.Quorum(s.Answer.Quorum), s.Answer.Detail, s.Answer.Electing
+		if err := o.errorAt(m.ClientURL); v.Quorum == decide.QuorumUnknown && err != nil {
+			v.Why = fmt.Sprintf("%v; on its own host: %s", err, s.Answer.Detail)
 		}
-		for _, list := range [][]string{names, found, flags} { // a manifest has members in the order of their ids
-			slices.Sort(list)
-		}
-		return []agents.Refusal{{
-			What: fmt.Sprintf("%d of %s %d members cannot be proven stopped: %s, and together they are a quorum (%s)",
-				len(names), l.whose, len(l.voters), strings.Join(names, ", "), strings.Join(found, "; ")),
-			Risk: "if they still run, or are started again, there are two clusters, and clients write to both; " +
-				"allow it only if each is surely powered off",
-			Flag: strings.Join(flags, " "),
-		}}
+	case s.Exits > 0 && s.Exists && s.LastWrite.IsZero() && len(s.Running)+len(s.Ports) == 0:
+		v.Quorum, v.Why = decide.QuorumNo, "its etcd has ended without a raft log"
+	case inspected:
+		v.Why, v.Electing = "its service is active, but no etcd answers", true
+	case o.errs[m.Name] != nil:
+		v.Why = o.errs[m.Name].Error()
+	default:
+		v.Why = "its host was left out"
 	}
-	return nil
+	return v
 }

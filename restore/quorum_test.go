@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 )
 
 // Whether a cluster may be replaced, by what each member and its host answered: yes, no, or unknown.
@@ -76,12 +77,12 @@ func TestQuorum(t *testing.T) {
 					o.states[name] = *m.host
 				}
 			}
-			lists := r.listVoters(t.Context(), o)
-			if got := quorumOf(lists[0].voters); got != tc.quorum {
-				t.Errorf("quorum %s, want %s: %+v", got, tc.quorum, lists[0].voters)
+			lists := r.fleet.listVoters(t.Context(), o)
+			if got := Quorum(lists[0].Fence(tc.fenced).Quorum()); got != tc.quorum {
+				t.Errorf("quorum %s, want %s: %+v", got, tc.quorum, lists[0])
 			}
 			flag := ""
-			for _, refusal := range r.refuseQuorum(o, lists) {
+			for _, refusal := range refusalsOf(t, r, o) {
 				flag += refusal.Flag
 			}
 			if flag != tc.flag {
@@ -105,16 +106,16 @@ func TestListedMembers(t *testing.T) {
 	replaced := ListedMember{Name: "m1", PeerURLs: []string{"http://127.0.0.2:1001"}}
 	same := ListedMember{Name: "m3", PeerURLs: []string{"http://localhost:1003"}}
 	other := ListedMember{Name: "n2", PeerURLs: []string{"http://127.0.0.2:1002"}}
-	if at := r.configuredAs(t.Context(), replaced); at != nil {
+	if at := r.fleet.configuredAs(t.Context(), replaced); at != nil {
 		t.Errorf("a machine that took over the name m1 is taken for %s", at.PeerURL)
 	}
-	if at := r.configuredAs(t.Context(), same); at == nil || at.Name != "m3" {
+	if at := r.fleet.configuredAs(t.Context(), same); at == nil || at.Name != "m3" {
 		t.Errorf("m3 under another name of its host is %v", at)
 	}
-	unknown := func(name string) voter { return voter{name: name, quorum: QuorumUnknown} }
+	unknown := func(name string) decide.Voter { return decide.Voter{Name: name, Quorum: decide.QuorumUnknown} }
 	o.last = &memberList{from: "backup b1", members: []ListedMember{replaced, other, same},
-		quorum: map[string]voter{"m1": unknown("m1"), "n2": unknown("n2")}}
-	refused := r.refuseQuorum(o, r.listVoters(t.Context(), o))
+		quorum: map[string]decide.Voter{"m1": unknown("m1"), "n2": unknown("n2")}}
+	refused := refusalsOf(t, r, o)
 	if len(refused) != 1 || refused[0].Flag != "--fenced m1 --fenced n2" {
 		t.Errorf("two replaced machines that may serve: %v", refused)
 	}
@@ -137,4 +138,8 @@ func TestStartable(t *testing.T) {
 			t.Errorf("%v stopped, %d running: %q, want %q", tc.stopped, tc.running, got, tc.want)
 		}
 	}
+}
+
+func refusalsOf(t *testing.T, r *restoration, o *observation) []Refusal {
+	return r.assess(decide.Restore, decide.Facts{Cluster: r.fleet.describeCluster(t.Context(), o)}).Refusals()
 }

@@ -30,12 +30,12 @@ func (a remindedAgent) Gate(ctx context.Context, known agents.Known) (agents.Bas
 }
 
 // remindAgents returns the configured agents for the first gate. The stores are read only if an agent asks.
-func (r *restoration) remindAgents(ctx context.Context, source Source) []agents.Configured {
+func (ro *roster) remindAgents(ctx context.Context, source Source) []agents.Configured {
 	if source.Kind == FromEmpty { // no backup can be read, and every agent is waited for
-		return r.Agents
+		return ro.Agents
 	}
-	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return r.readRecentFacts(ctx) })
-	all := slices.Clone(r.Agents)
+	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return ro.archive.readRecentFacts(ctx) })
+	all := slices.Clone(ro.Agents)
 	for i, c := range all {
 		all[i].Agent = remindedAgent{c.Agent, func() (own []json.RawMessage, complete bool) {
 			facts, complete := read()
@@ -52,8 +52,8 @@ func (r *restoration) remindAgents(ctx context.Context, source Source) []agents.
 
 // readRecentFacts returns the facts of the newest backup, of the 2nd, the 4th and so on, and of the oldest recent one.
 // complete is false if they cannot be read, or if there is no backup.
-func (r *restoration) readRecentFacts(ctx context.Context) (all []catalog.AgentFacts, complete bool) {
-	snaps, err := r.backupRepository().Snapshots(ctx)
+func (ar *archive) readRecentFacts(ctx context.Context) (all []catalog.AgentFacts, complete bool) {
+	snaps, err := ar.backupRepository().Snapshots(ctx)
 	if len(snaps) == 0 {
 		return nil, false
 	}
@@ -62,21 +62,21 @@ func (r *restoration) readRecentFacts(ctx context.Context) (all []catalog.AgentF
 	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.Before(since) })
 	complete = err == nil // another store may have newer ones
 	for n := 1; n < 2*len(snaps); n *= 2 {
-		facts, err := r.readFacts(ctx, snaps[min(n, len(snaps))-1])
+		facts, err := ar.readFacts(ctx, snaps[min(n, len(snaps))-1])
 		all, complete = append(all, facts.Agents...), complete && err == nil
 	}
 	return all, complete
 }
 
 // readFacts returns the facts of a backup.
-func (r *restoration) readFacts(ctx context.Context, snap catalog.Snapshot) (catalog.Facts, error) {
-	repo, hasFacts := r.backupRepository().(interface {
+func (ar *archive) readFacts(ctx context.Context, snap catalog.Snapshot) (catalog.Facts, error) {
+	repo, hasFacts := ar.backupRepository().(interface {
 		Facts(context.Context, catalog.Snapshot, catalog.Manifest) (catalog.Facts, error)
 	})
 	if !hasFacts {
 		return catalog.Facts{}, errors.ErrUnsupported
 	}
-	m, err := r.backupRepository().Manifest(ctx, snap)
+	m, err := ar.backupRepository().Manifest(ctx, snap)
 	if err != nil {
 		return catalog.Facts{}, err
 	}

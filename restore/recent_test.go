@@ -46,7 +46,7 @@ func TestRecentFacts(t *testing.T) {
 		{hourlyBackups{}, "[] false"},
 	} {
 		r := newRestoration(&Options{Repository: test.backups})
-		facts, complete := r.readRecentFacts(t.Context())
+		facts, complete := r.archive.readRecentFacts(t.Context())
 		var ages []string
 		for _, f := range facts {
 			ages = append(ages, f.Name)

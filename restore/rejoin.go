@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
@@ -26,7 +27,7 @@ var errOthersLeft = errors.New("too few of the other members answer. Do not star
 
 // rejoin allows starts, and starts the members that ran before, beside those that serve at the given URLs. After any
 // error it stops what it has started, because no one would watch it. The next call decides anew.
-func (x *execution) rejoin(ctx context.Context, serving []string) error {
+func (x restarter) rejoin(ctx context.Context, serving []string) error {
 	var joining, pods []Placed
 	for _, m := range x.targets() {
 		switch {
@@ -70,7 +71,7 @@ func (x *execution) rejoin(ctx context.Context, serving []string) error {
 
 // keepDown forbids starts, and ends those that have not led to an etcd yet. It stops no etcd, which may serve unseen.
 // So it leaves running pods alone.
-func (x *execution) keepDown(ctx context.Context) error {
+func (x restarter) keepDown(ctx context.Context) error {
 	members := slices.DeleteFunc(x.targets(), func(m Placed) bool { return isPod(m) && x.runs(m) })
 	err := x.applyTo(ctx, members, ActInhibit)
 	if err != nil {
@@ -84,13 +85,13 @@ func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd == "" }
 
 // watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
 // served before, or have joined them, are no longer a quorum by themselves.
-func (x *execution) watchJoin(ctx context.Context, serving []string, joining []Placed, started func() bool) error {
+func (x restarter) watchJoin(ctx context.Context, serving []string, joining []Placed, started func() bool) error {
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
 		return fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
-	needed := min(len(serving), majority(len(x.Members)))
+	needed := min(len(serving), lineage.Majority(len(x.Members)))
 	for begun, seen := time.Now(), time.Now(); ; {
 		wereStarted := started()
 		asking, cancel := context.WithTimeout(ctx, electionTime/2)

@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -38,10 +37,10 @@ func (r *restoration) planReplaceOnly(ctx context.Context, name string) (Plan, e
 	if err != nil {
 		return Plan{}, err
 	}
-	if err := one.refuseUnfinished(ctx); err != nil {
+	if err := one.fleet.refuseUnfinished(ctx); err != nil {
 		return Plan{}, err
 	}
-	return one.planReplace(ctx, name)
+	return one.planner.planReplace(ctx, name)
 }
 
 // replaceMember is [Restorer.ReplaceMember].
@@ -51,7 +50,7 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 	if err != nil {
 		return Report{}, err
 	}
-	last, err := one.latest(ctx)
+	last, err := one.fleet.latest(ctx)
 	if err != nil {
 		last = nil // the host is unreachable, which the checks report
 	}
@@ -80,18 +79,18 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 		if err := one.checkResumable(ctx, last.Plan); err != nil {
 			return Report{}, err
 		}
-		x := &execution{restoration: one, plan: &last.Plan, begun: begun, resumed: true}
+		x := &execution{parts: one.parts, plan: &last.Plan, begun: begun, resumed: true}
 		return x.execute(ctx)
 	}
 	if r.Resume {
 		return Report{}, fmt.Errorf("--resume: member %s of cluster %s has no unfinished run to continue",
 			name, r.Cluster)
 	}
-	plan, err := one.planReplace(ctx, name)
+	plan, err := one.planner.planReplace(ctx, name)
 	if err != nil {
 		return Report{}, err
 	}
-	x := &execution{restoration: one, plan: &plan, begun: begun}
+	x := &execution{parts: one.parts, plan: &plan, begun: begun}
 	return x.confirm(ctx)
 }
 
@@ -104,7 +103,7 @@ func (r *restoration) checkResumable(ctx context.Context, plan Plan) error {
 			return nil
 		}
 	}
-	o, err := r.probeMembers(ctx, plan.Run, false)
+	o, err := r.fleet.probeMembers(ctx, plan.Run, false)
 	if err != nil || len(o.healthy) > 0 {
 		return err
 	}
@@ -125,44 +124,46 @@ func (r *restoration) onlyMember(name string) (*restoration, error) {
 }
 
 // planReplace plans the replacement, from the cluster and the member's host.
-func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error) {
-	plan, err := r.newPlan(PlanReplace)
+func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
+	plan, err := pl.newPlan(PlanReplace)
 	if err != nil {
 		return plan, err
 	}
 	plan.Bump = 0
 	plan.Replace = &Replace{Member: name}
-	plan.Source = Source{Kind: "cluster", ID: r.Cluster, Where: "the members that serve", Time: plan.Started}
-	if err := r.checkAskable(plan); err != nil {
+	plan.Source = Source{Kind: "cluster", ID: pl.Cluster, Where: "the members that serve", Time: plan.Started}
+	if err := pl.checkAskable(plan); err != nil {
 		return plan, err
 	}
-	o, err := r.probeMembers(ctx, "", true)
+	o, err := pl.fleet.probeMembers(ctx, "", true)
 	if err != nil {
 		return plan, err
 	}
-	if err := r.refuseBusy(o, plan.Kind); err != nil {
+	if err := pl.fleet.refuseBusy(o, plan.Kind); err != nil {
 		return plan, err
 	}
 	if len(o.healthy) == 0 {
 		return plan, fmt.Errorf("cluster %s has no quorum: no member can be replaced, the cluster has to be "+
 			"restored: %s",
-			r.Cluster, r.commandLine("restore"))
+			pl.Cluster, pl.commandLine("restore"))
 	}
-	clusterID, members, err := r.loadMembership(ctx, o)
+	clusterID, members, err := pl.fleet.loadMembership(ctx, o)
 	if err != nil {
 		return plan, err
 	}
 	plan.Replace.ClusterID = cluster.HexID(clusterID)
-	checks, refusals := r.checkReplacement(&plan, o, members)
-	data, err := r.checkData(ctx, o, members)
+	checks := pl.checkReplacement(&plan, o, members)
+	data, err := pl.checkData(ctx, o, members)
 	if err != nil {
 		return plan, err
 	}
 	checks = append(checks, data...)
-	refusals = append(refusals,
-		r.refuseForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members))...)
-	if obstacles(data, nil) == nil { // else no flag would help
-		refusals = append(refusals, r.compareReplaced(ctx, &plan, o)...)
+	facts := decide.Facts{Cluster: decide.Cluster{Revision: o.servedRevision()}, Replacement: &decide.Replacement{
+		Serves:  slices.ContainsFunc(members, func(m cluster.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }),
+		Foreign: pl.fleet.describeForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members)),
+	}}
+	if failedChecks(data) == nil { // else no flag would help
+		facts.Replacement.Revision = pl.readReplaced(ctx, &plan, o)
 	}
 	size := int64(0)
 	for _, s := range o.statuses {
@@ -173,34 +174,35 @@ func (r *restoration) planReplace(ctx context.Context, name string) (Plan, error
 		plan.TargetRevision = max(plan.TargetRevision, s.Revision)
 	}
 	plan.Source.Revision = plan.TargetRevision
-	plan.Checks = slices.Concat(checks, r.checkHosts(o), r.checkSizes(o, size))
-	return plan, obstacles(plan.Checks, refusals)
+	plan.Checks = slices.Concat(checks, pl.fleet.checkHosts(o), pl.fleet.checkSizes(o, size))
+	request := pl.requestFor(decide.ReplaceMember)
+	request.Member = name
+	return plan, obstacles(plan.Checks, decide.Assess(facts, request))
 }
 
 // loadMembership returns the cluster's id and members. It also asks the members that are not configured for their
 // status.
-func (r *restoration) loadMembership(ctx context.Context, o *observation) (uint64, []cluster.Member, error) {
+func (fl *fleet) loadMembership(ctx context.Context, o *observation) (uint64, []cluster.Member, error) {
 	// The member itself may have restarted as a cluster of its own.
-	ask := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == r.targets()[0].ClientURL })
+	ask := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == fl.targets()[0].ClientURL })
 	if len(ask) == 0 {
 		ask = o.healthy
 	}
-	c, err := r.Connect(ask)
+	c, err := fl.Connect(ask)
 	if err != nil {
-		return 0, nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
+		return 0, nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes
 	id, members, err := c.CurrentMembers(ctx)
 	if err == nil {
-		err = r.askUnlisted(ctx, o, members)
+		err = fl.askUnlisted(ctx, o, members)
 	}
 	return id, members, err
 }
 
 // checkReplacement finds the member in the cluster, and checks that the others have a quorum without it.
-func (r *restoration) checkReplacement(plan *Plan, o *observation, members []cluster.Member) (checks []Check,
-	refusals []agents.Refusal) {
-	target := r.targets()[0]
+func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluster.Member) (checks []Check) {
+	target := pl.targets()[0]
 	add := func(status CheckStatus, name, format string, args ...any) {
 		checks = append(checks, Check{Name: name, Status: status, Detail: fmt.Sprintf(format, args...)})
 	}
@@ -209,13 +211,6 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 		switch {
 		case target.is(m):
 			rep.OldID = cluster.HexID(m.ID)
-			if o.serves(m.ID) && r.ReplaceHealthy != target.Name {
-				refusals = append(refusals, agents.Refusal{
-					What: fmt.Sprintf("member %s is healthy: it serves reads with a quorum", target.Name),
-					Risk: "until the new one has caught up, the cluster can lose one member less than now",
-					Flag: safetext.Command("--replace-healthy", target.Name),
-				})
-			}
 		case m.IsLearner:
 			add(CheckWarning, "learners", "member %s is a learner already: etcd allows one at a time unless "+
 				"--max-learners says otherwise", labelOf(m))
@@ -230,7 +225,7 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 	switch {
 	case len(rep.Voters) == 0:
 		add(CheckFailed, "quorum", "%s is the only member: a restore rebuilds it: %s", target.Name,
-			r.commandLine("restore"))
+			pl.commandLine("restore"))
 	case len(rep.Serving) < quorum:
 		add(CheckFailed, "quorum", "without %s the cluster has %d voting members, of which %d serve (%s), and %d are "+
 			"needed: bring one back first",
@@ -239,14 +234,14 @@ func (r *restoration) checkReplacement(plan *Plan, o *observation, members []clu
 		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, %d are needed; until the new one "+
 			"has its vote %d more may be lost",
 			target.Name, len(rep.Serving), len(rep.Voters), quorum, len(rep.Serving)-quorum)
-		checks = append(checks, r.checkAdditionRule(target.Member, o, members))
+		checks = append(checks, pl.fleet.checkAdditionRule(target.Member, o, members))
 	}
 	if rep.OldID == "" {
 		add(CheckWarning, "member", "the cluster has no member %s, and none with its peer URL %s: one is added",
 			target.Name,
 			target.PeerURL)
 	}
-	return checks, refusals
+	return checks
 }
 
 // is reports whether a member of the cluster is the configured one.
@@ -270,8 +265,11 @@ func labelOf(m cluster.Member) string {
 	return cluster.HexID(m.ID)
 }
 
+// A replacer takes the steps that replace one member.
+type replacer struct{ *execution }
+
 // connectOthers connects to all members except the replaced one.
-func (x *execution) connectOthers() (*cluster.Client, error) {
+func (x replacer) connectOthers() (*cluster.Client, error) {
 	var rest []Placed
 	for _, m := range x.Members {
 		if m.Name != x.plan.Replace.Member {
@@ -286,7 +284,7 @@ func (x *execution) connectOthers() (*cluster.Client, error) {
 }
 
 // changeMembership calls f, which changes the membership, until it succeeds: a leader can refuse changes for a while.
-func (x *execution) changeMembership(ctx context.Context, f func(ctx context.Context, c *cluster.Client,
+func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Context, c *cluster.Client,
 	members []cluster.Member) error) error {
 	c, err := x.connectOthers()
 	if err != nil {
@@ -320,7 +318,7 @@ func (x *execution) changeMembership(ctx context.Context, f func(ctx context.Con
 }
 
 // removeMember removes the old member from the cluster, unless an earlier attempt has.
-func (x *execution) removeMember(ctx context.Context) (string, error) {
+func (x replacer) removeMember(ctx context.Context) (string, error) {
 	rep := x.plan.Replace
 	if rep.OldID == "" {
 		return "the cluster knows no such member", nil
@@ -355,7 +353,7 @@ func (x *execution) removeMember(ctx context.Context) (string, error) {
 
 // isRemoved reports whether the other members answer that the old member is not in the cluster. It does not ask the
 // member itself, whose etcd may accept connections and not respond until it has joined.
-func (x *execution) isRemoved(ctx context.Context) bool {
+func (x replacer) isRemoved(ctx context.Context) bool {
 	c, err := x.connectOthers()
 	if err != nil {
 		return false
@@ -367,7 +365,7 @@ func (x *execution) isRemoved(ctx context.Context) bool {
 }
 
 // addLearner adds the new member. If an earlier attempt has added it, addLearner finds it by its peer URL.
-func (x *execution) addLearner(ctx context.Context) (string, error) {
+func (x replacer) addLearner(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
 		for _, m := range members {
@@ -404,7 +402,7 @@ func (x *execution) addLearner(ctx context.Context) (string, error) {
 }
 
 // stageIdentity stages the new member beside the old data dir.
-func (x *execution) stageIdentity(ctx context.Context) error {
+func (x replacer) stageIdentity(ctx context.Context) error {
 	rep, target := x.plan.Replace, x.targets()[0]
 	if x.states == nil {
 		if err := x.refresh(ctx); err != nil {
@@ -436,7 +434,7 @@ func (p Plan) describeReplacement(line lineWriter) {
 }
 
 // nextOfReplacement returns the commands for a replacement that has stopped.
-func (x *execution) nextOfReplacement(bool) []string {
+func (x reporter) nextOfReplacement(bool) []string {
 	next := []string{x.replaceCommand(x.plan.Replace.Member) + "  (continues from here)"}
 	if !x.plan.isRemovalBegun() {
 		next = append(next, x.commandLine("rollback")+"  (starts what was there before; the cluster has not "+

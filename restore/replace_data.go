@@ -5,44 +5,41 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/history/decide"
 )
 
 // checkData checks that a new member gets the right data: the cluster continues its backups, and the members that stay
 // agree. It compares their data, because a CORRUPT alarm can name any member, or none.
-func (r *restoration) checkData(ctx context.Context, o *observation, members []cluster.Member) ([]Check, error) {
+func (pl *planner) checkData(ctx context.Context, o *observation, members []cluster.Member) ([]Check, error) {
 	failed := func(format string, args ...any) ([]Check, error) {
 		return []Check{{Name: "data", Status: CheckFailed, Detail: fmt.Sprintf(format, args...)}}, nil
 	}
-	if h := r.compareHistory(ctx, o); h.WentBack != "" {
-		history, err := r.loadStores(ctx)
-		if err != nil {
-			return nil, err
-		}
-		highest, _ := history.highestRevision()
-		return failed("%s. A new member would join this history: %s; or, to keep what runs now: %s", h.WentBack,
-			r.commandLine("restore", r.repairFlags(h, r.findFullerDisk(ctx, o, highest))), r.acceptCommand(h))
+	facts := decide.Facts{Cluster: decide.Cluster{Serving: o.healthy}}
+	if pl.gatherer.addWentBack(ctx, o, &facts); facts.Cluster.WentBack != nil {
+		restore := pl.requestFor(decide.Restore)
+		restore.Flags = nil
+		return failed("%s. A new member would join this history: %s", facts.Cluster.WentBack.What,
+			decide.Assess(facts, restore).Commands(restore))
 	}
-	c, err := r.Connect(o.healthy)
+	c, err := pl.Connect(o.healthy)
 	if err != nil {
-		return nil, fmt.Errorf("connect to cluster %s: %w", r.Cluster, err)
+		return nil, fmt.Errorf("connect to cluster %s: %w", pl.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads
 	d := c.CompareData(ctx, o.statuses)
-	isTarget := func(s cluster.MemberStatus) bool { return r.targets()[0].is(memberOf(members, s.MemberID)) }
+	isTarget := func(s cluster.MemberStatus) bool { return pl.targets()[0].is(memberOf(members, s.MemberID)) }
 	outvoted := slices.ContainsFunc(d.Outvoted, isTarget)
 	for _, s := range d.Outvoted {
 		if !isTarget(s) && (!outvoted || s.IsLeader()) {
 			return failed("the data of %s differs from that of the majority (%s), and the new member could get it; "+
 				"replace that member first: %s", s.Label(), d.What,
-				r.replaceCommand(s.Label(), "--replace-healthy", s.Label()))
+				pl.replaceCommand(s.Label(), "--replace-healthy", s.Label()))
 		}
 	}
 	if d.What != "" && !outvoted {
 		return failed("members have different data, and no majority agrees: %s; start the members that are down, "+
-			"or: %s", d.What, r.commandLine("restore", "--plan", "--replace-healthy", r.Cluster))
+			"or: %s", d.What, pl.commandLine("restore", "--plan", "--replace-healthy", pl.Cluster))
 	}
 	i := slices.IndexFunc(o.statuses, cluster.MemberStatus.KnowsCorruption)
 	if i < 0 {
@@ -50,51 +47,41 @@ func (r *restoration) checkData(ctx context.Context, o *observation, members []c
 	}
 	for _, a := range o.statuses[i].Alarms { // if the data shows nothing, the alarm is all that is known
 		m := memberOf(members, a.MemberID)
-		if a.Type == cluster.AlarmCorrupt && !outvoted && m.ID != 0 && !r.targets()[0].is(m) {
+		if a.Type == cluster.AlarmCorrupt && !outvoted && m.ID != 0 && !pl.targets()[0].is(m) {
 			return failed("member %s has a CORRUPT alarm: its data differs from the others', and the new member "+
 				"could get the wrong one; replace that member first", labelOf(m))
 		}
 	}
 	return []Check{{Name: "alarms", Status: CheckWarning,
-		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + r.disarmCommand()}}, nil
+		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + pl.disarmCommand()}}, nil
 }
 
-// compareReplaced refuses to replace a member that does not serve and has a later revision than the cluster. A lower
-// one can be of another history, which the plan notes.
-func (r *restoration) compareReplaced(ctx context.Context, plan *Plan, o *observation) (refusals []agents.Refusal) {
-	served := o.servedRevision()
-	for _, s := range r.stoppedDisks(ctx, o) {
-		if s.maxRevision() > 1 {
-			plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
-				"cluster lacks: %s compares it, and saves them", s.Name, r.commandLine("runs prune")))
-		}
-		if served == 0 || r.ReplaceHealthy == s.Name {
-			continue
-		}
-		if l := s.log; s.revision <= served && s.maxRevision() > served && l.DBIndex < l.Change && l.Change <= l.Commit {
-			s.revision = max(s.revision, r.findReplayedRevision(ctx, o, s))
-		}
-		if s.revision > served {
-			refusals = append(refusals, agents.Refusal{
-				What: fmt.Sprintf("the disk of %s has revision %d, and the cluster has %d", s.Name, s.revision, served),
-				Risk: "what only this disk has is lost, apart from its data dir, which is kept; to rebuild the cluster " +
-					"from it: " + r.commandLine("restore", survivorFlag(s.Name), "--replace-healthy", r.Cluster),
-				Flag: safetext.Command("--replace-healthy", s.Name),
-			})
-		}
+// readReplaced returns the revision of the member's disk if the member does not serve, or 0. A disk with a lower
+// revision than the cluster's can be of another history, which the plan notes.
+func (pl *planner) readReplaced(ctx context.Context, plan *Plan, o *observation) int64 {
+	disks, served := pl.disks.stopped(ctx, o), o.servedRevision()
+	if len(disks) == 0 {
+		return 0
 	}
-	return refusals
-}
-
-// findReplayedRevision returns the revision of a disk with its raft log, or 0 if that is unknown.
-func (r *restoration) findReplayedRevision(ctx context.Context, o *observation, s survivor) int64 {
-	defer r.closeProbe()
-	c := comparison{restoration: r, groundwork: &groundwork{history: &storedHistory{}, o: o}}
-	known, _ := c.open(ctx, r.survivorSource(c.history, s, nil))
-	return known.Revision
+	d := disks[0]
+	if d.MaxRevision() > 1 {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
+			"cluster lacks: %s compares it, and saves them", d.Name, pl.commandLine("runs prune")))
+	}
+	hasUnapplied := d.Log.DBIndex < d.Log.Change && d.Log.Change <= d.Log.Commit
+	logDecides := hasUnapplied && served > 0 && d.Revision <= served && d.MaxRevision() > served
+	if !logDecides || pl.ReplaceHealthy == d.Name {
+		return d.Revision
+	}
+	db, remove, err := pl.disks.open(ctx, d)
+	if err != nil {
+		return d.Revision
+	}
+	defer remove()
+	return db.Whole.Revision
 }
 
 // disarmCommand returns the command that ends the alarms of the cluster.
-func (r *restoration) disarmCommand() string {
+func (r *call) disarmCommand() string {
 	return r.Etcdctl + " --endpoints " + r.targets()[0].ClientURL + " alarm disarm"
 }

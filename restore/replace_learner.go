@@ -12,7 +12,7 @@ import (
 )
 
 // promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.
-func (x *execution) promote(ctx context.Context) (string, error) {
+func (x replacer) promote(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	c, err := x.connectOthers()
 	if err != nil {
@@ -48,7 +48,7 @@ func (x *execution) promote(ctx context.Context) (string, error) {
 }
 
 // giveVote promotes the learner. It returns why to try again, and an error if that does not help.
-func (x *execution) giveVote(ctx context.Context, c *cluster.Client) (waiting, err error) {
+func (x replacer) giveVote(ctx context.Context, c *cluster.Client) (waiting, err error) {
 	rep := x.plan.Replace
 	_, members, err := c.CurrentMembers(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ type learnerProgress struct {
 
 // watchLearner asks the learner for its progress. It returns why the learner did not answer, and an error if its etcd
 // has ended.
-func (x *execution) watchLearner(ctx context.Context, w *learnerWatch) (silent, err error) {
+func (x replacer) watchLearner(ctx context.Context, w *learnerWatch) (silent, err error) {
 	asking, cancel := context.WithTimeoutCause(ctx, learnerPatience, fmt.Errorf("no answer within %s", learnerPatience))
 	defer cancel()
 	statuses, _ := w.client.Status(asking) // the error is that of asking

@@ -11,7 +11,7 @@ import (
 )
 
 // proveReplaced proves that the new member serves together with the others and has the same content.
-func (x *execution) proveReplaced(ctx context.Context) (string, error) {
+func (x replacer) proveReplaced(ctx context.Context) (string, error) {
 	x.proof = nil
 	deadline := time.NewTimer(x.HealthDeadline)
 	defer deadline.Stop()
@@ -34,7 +34,7 @@ func (x *execution) proveReplaced(ctx context.Context) (string, error) {
 }
 
 // checkReplaced tries the proof once. It returns why to try again.
-func (x *execution) checkReplaced(ctx context.Context) (waiting error) {
+func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	own, peers, err := x.findReplaced(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func (x *execution) checkReplaced(ctx context.Context) (waiting error) {
 
 // findReplaced returns the status of the new member, and those of the others that serve, followers first. The error is
 // why to try again.
-func (x *execution) findReplaced(ctx context.Context) (own cluster.MemberStatus, peers []cluster.MemberStatus,
+func (x replacer) findReplaced(ctx context.Context) (own cluster.MemberStatus, peers []cluster.MemberStatus,
 	err error) {
 	rep, target := x.plan.Replace, x.targets()[0]
 	c, err := x.Connect(clientURLs(x.Members))

@@ -34,7 +34,7 @@ func (o *observation) serves(id uint64) bool {
 
 // checkAdditionRule checks that etcd will add a member once the old one is removed. If not, the detail has the commands
 // that replace both, in the order that etcd accepts.
-func (r *restoration) checkAdditionRule(target Member, o *observation, members []cluster.Member) Check {
+func (fl *fleet) checkAdditionRule(target Member, o *observation, members []cluster.Member) Check {
 	version := "" // the newest: a request that one member rejects is put to the next
 	for _, s := range o.statuses {
 		if o.serves(s.MemberID) && lessVersion(version, s.Version) {
@@ -43,7 +43,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 	}
 	var endpoint string
 	var silent, remove []string
-	replace := []string{r.replaceCommand(target.Name)}
+	replace := []string{fl.replaceCommand(target.Name)}
 	voters := 0
 	for _, m := range members {
 		if m.IsLearner || target.is(m) {
@@ -56,8 +56,8 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 		}
 		silent = append(silent, labelOf(m))
 		remove = append(remove, "member remove "+cluster.HexID(m.ID))
-		if i := slices.IndexFunc(r.Members, func(known Placed) bool { return known.is(m) }); i >= 0 {
-			replace = append(replace, r.replaceCommand(r.Members[i].Name))
+		if i := slices.IndexFunc(fl.Members, func(known Placed) bool { return known.is(m) }); i >= 0 {
+			replace = append(replace, fl.replaceCommand(fl.Members[i].Name))
 		}
 	}
 	check := Check{Name: "addition", Status: CheckOK}
@@ -69,7 +69,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 		return check
 	}
 	for i, command := range remove {
-		remove[i] = r.Etcdctl + " --endpoints " + endpoint + " " + command
+		remove[i] = fl.Etcdctl + " --endpoints " + endpoint + " " + command
 	}
 	check.Status = CheckFailed
 	check.Detail += fmt.Sprintf(", and %s does not answer. Start its etcd, or make it reachable from here, and try "+
@@ -80,7 +80,7 @@ func (r *restoration) checkAdditionRule(target Member, o *observation, members [
 }
 
 // awaitAddition waits until etcd would add a member. The stop of the old one may have caused an election.
-func (x *execution) awaitAddition(ctx context.Context) error {
+func (x replacer) awaitAddition(ctx context.Context) error {
 	for begun := time.Now(); ; {
 		err := x.checkAddition(ctx)
 		if err == nil || time.Since(begun) > membershipWait {
@@ -93,15 +93,15 @@ func (x *execution) awaitAddition(ctx context.Context) error {
 }
 
 // checkAddition returns an error if the new member is missing in the cluster and etcd would not add it now.
-func (x *execution) checkAddition(ctx context.Context) error {
-	o, err := x.probeMembers(ctx, x.plan.Run, false)
+func (x replacer) checkAddition(ctx context.Context) error {
+	o, err := x.fleet.probeMembers(ctx, x.plan.Run, false)
 	if err != nil {
 		return err
 	}
 	if len(o.healthy) == 0 {
 		return fmt.Errorf("cluster %s has lost its quorum since the plan was made", x.Cluster)
 	}
-	_, members, err := x.loadMembership(ctx, o)
+	_, members, err := x.fleet.loadMembership(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -111,17 +111,17 @@ func (x *execution) checkAddition(ctx context.Context) error {
 			return nil
 		}
 	}
-	if c := x.checkAdditionRule(target, o, members); c.Status == CheckFailed {
+	if c := x.fleet.checkAdditionRule(target, o, members); c.Status == CheckFailed {
 		return errors.New(c.Detail)
 	}
 	return nil
 }
 
 // askUnlisted also asks the members that are in the cluster but not configured, at the client URLs that they advertise.
-func (r *restoration) askUnlisted(ctx context.Context, o *observation, members []cluster.Member) error {
+func (fl *fleet) askUnlisted(ctx context.Context, o *observation, members []cluster.Member) error {
 	var urls []string
 	for _, m := range members {
-		configured := slices.ContainsFunc(r.Members, func(known Placed) bool { return known.is(m) })
+		configured := slices.ContainsFunc(fl.Members, func(known Placed) bool { return known.is(m) })
 		if !configured && len(m.ClientURLs) > 0 {
 			urls = append(urls, m.ClientURLs[0])
 		}
@@ -129,9 +129,9 @@ func (r *restoration) askUnlisted(ctx context.Context, o *observation, members [
 	if len(urls) == 0 {
 		return nil
 	}
-	c, err := r.Connect(urls)
+	c, err := fl.Connect(urls)
 	if err != nil {
-		r.Log.Warn("connect to members that are not configured", "cluster", r.Cluster, "urls", urls, "error", err)
+		fl.Log.Warn("connect to members that are not configured", "cluster", fl.Cluster, "urls", urls, "error", err)
 		return nil
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/kube"
 )
 
@@ -11,8 +12,13 @@ import (
 // not opened here: its members may only join a quorum that still serves. Otherwise starts stay forbidden, because a
 // reboot or a kubelet would open it.
 
+// A restarter starts members on their old data dirs again.
+type restarter struct{ *execution }
+
+func (x *execution) restarter() restarter { return restarter{x} }
+
 // allowAgain allows the starts of old members. It reports what their stop may have done that no revert undoes.
-func (x *execution) allowAgain(ctx context.Context) error {
+func (x restarter) allowAgain(ctx context.Context) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
@@ -36,10 +42,10 @@ func (x *execution) allowAgain(ctx context.Context) error {
 }
 
 // needsHold reports whether etcd must not be opened on the old data.
-func (x *execution) needsHold() bool { return x.hasAgentsToHold(x.plan) && !x.WithoutHold }
+func (x restarter) needsHold() bool { return x.roster.hasAgentsToHold(x.plan) && !x.WithoutHold }
 
 // decideStart sets staysDown. If the cluster needs a hold, it returns the URLs at which the old members serve.
-func (x *execution) decideStart(ctx context.Context) (serving []string, err error) {
+func (x restarter) decideStart(ctx context.Context) (serving []string, err error) {
 	if !x.needsHold() {
 		return nil, nil
 	}
@@ -54,7 +60,7 @@ func (x *execution) decideStart(ctx context.Context) (serving []string, err erro
 // repeatAllow allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.
 func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
 	r.without = slices.Concat(r.without, plan.Without) // a lock would begin a journal there, which nothing ends
-	x := &execution{restoration: r, plan: &plan}
+	x := &execution{parts: r.parts, plan: &plan}
 	if err := x.lockAll(ctx); err != nil {
 		return err
 	}
@@ -62,7 +68,7 @@ func (r *restoration) repeatAllow(ctx context.Context, plan Plan) error {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
-	if _, err := x.decideStart(ctx); err != nil || x.staysDown {
+	if _, err := x.restarter().decideStart(ctx); err != nil || x.staysDown {
 		return err
 	}
 	return x.applyAll(ctx, ActAllow)
@@ -76,14 +82,14 @@ func (x *execution) ranBefore(m Placed) bool {
 
 // startAgain starts the members that ran when the undone run began, unless rejoin has done that. It returns a
 // sentence if etcd stays down.
-func (x *execution) startAgain(ctx context.Context) (string, error) {
+func (x restarter) startAgain(ctx context.Context) (string, error) {
 	ran := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.ranBefore(m) })
 	down := "etcd is down"
-	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= majority(len(x.Members)) {
+	if len(x.Members)-len(slices.DeleteFunc(x.targets(), x.runs)) >= lineage.Majority(len(x.Members)) {
 		down = "etcd does not answer, and starts are forbidden: if it serves again, repeat the rollback. If not, it is down"
 	}
 	switch {
-	case x.staysDown && len(ran) >= majority(len(x.Members)):
+	case x.staysDown && len(ran) >= lineage.Majority(len(x.Members)):
 		x.partly = append(x.partly, omit("down", "%s; %s", down, x.adviseHeldStart()))
 	case x.staysDown:
 		x.noteEvent("%s; %s", down, x.adviseHeldStart())
@@ -99,7 +105,7 @@ func (x *execution) startAgain(ctx context.Context) (string, error) {
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.
-func (x *execution) noteUnstarted() {
+func (x restarter) noteUnstarted() {
 	var stopped, empty []Placed
 	for _, m := range slices.DeleteFunc(x.targets(), x.ranBefore) {
 		if x.states[m.Name].Exists {
@@ -127,17 +133,17 @@ func (x *execution) resumeControlPlanes(ctx context.Context) error {
 }
 
 // adviseHeldStart returns how to start a cluster with agents on its old data dirs.
-func (r *restoration) adviseHeldStart() string {
+func (r *call) adviseHeldStart() string {
 	return "do not start it by hand, or with --without-hold, because any node could be promoted. This starts it safely: " +
 		r.commandLine("restore")
 }
 
 // revertNotes returns what a person must know before a run is undone. They replace the notes of its plan.
-func (r *restoration) revertNotes(undone Plan) []string {
+func (ro *roster) revertNotes(undone Plan) []string {
 	switch {
-	case !r.hasAgentsToHold(&undone):
+	case !ro.hasAgentsToHold(&undone):
 		return nil
-	case r.WithoutHold:
+	case ro.WithoutHold:
 		return []string{"--without-hold lets etcd start, and any node can then be promoted: committed rows can be LOST, " +
 			"above all if the last primary is down, or if etcd starts without its data. Only a restore prevents that"}
 	}
@@ -147,19 +153,19 @@ func (r *restoration) revertNotes(undone Plan) []string {
 // canStartAfter reports whether this call starts members that an undone run has left stopped: with WithoutHold, or
 // because their quorum has come back. After a later run, the members have other data.
 func (r *restoration) canStartAfter(ctx context.Context, undone Plan) bool {
-	if !undone.reverts() || undone.retires() || !r.hasAgentsToHold(&undone) {
+	if !undone.reverts() || undone.retires() || !r.roster.hasAgentsToHold(&undone) {
 		return false
 	}
-	if last, err := r.latest(ctx); err != nil || last == nil || last.Plan.Run != undone.Run {
+	if last, err := r.fleet.latest(ctx); err != nil || last == nil || last.Plan.Run != undone.Run {
 		return false
 	}
 	if r.WithoutHold {
 		return true
 	}
-	x := &execution{restoration: r.on(undone.memberNames()...), plan: &undone}
+	x := &execution{parts: r.on(undone.memberNames()...).parts, plan: &undone}
 	if x.refresh(ctx) != nil || x.all(func(s State) bool { return !s.Inhibited }) {
 		return false
 	}
-	serving, _ := x.decideStart(ctx) // after an error, nothing is started
+	serving, _ := x.restarter().decideStart(ctx) // after an error, nothing is started
 	return len(serving) > 0
 }

@@ -1,162 +1,63 @@
 package restore
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
-	"time"
-
-	"golang.org/x/sync/errgroup"
-
-	"github.com/requorum/requorum/agents"
-)
-
-// A restoration is one call of a [Restorer]. It never changes the options. What is decided for the run, by them or by
-// the plan of an unfinished run, is in the other fields.
-type restoration struct {
-	*Options
-	Progress *stageClock // forwards to the one in Options
-
-	// rehearses means that the plan is only shown. Then it is complete even if the cluster serves, which a restore
-	// refuses before it fetches anything.
-	rehearses bool
-
-	without []string // members that the run does not touch
-	answers Answers
-	later   *agents.Options // of this call, if it resumes a run
-
-	asked time.Time // when the call began; a relative moment counts from here
-	probe probe
-
-	lacksQuorum bool // of the cluster that retired members are to be added to
+// parts do the work of one call. Each uses only those before it.
+type parts struct {
+	*call
+	spool    *spool
+	fleet    *fleet
+	archive  *archive
+	roster   *roster
+	disks    *diskReader
+	gatherer *gatherer
+	sources  *sourceFinder
+	preparer *preparer
+	planner  *planner
 }
 
+func newParts(c *call) *parts {
+	p := &parts{call: c}
+	p.spool = &spool{call: c}
+	p.fleet = &fleet{call: c}
+	p.archive = &archive{call: c, spool: p.spool}
+	p.roster = &roster{call: c, fleet: p.fleet, archive: p.archive}
+	p.disks = &diskReader{call: c, spool: p.spool, fleet: p.fleet}
+	p.gatherer = &gatherer{call: c, fleet: p.fleet, archive: p.archive, disks: p.disks}
+	p.sources = &sourceFinder{call: c, spool: p.spool, archive: p.archive, disks: p.disks, gatherer: p.gatherer}
+	p.preparer = &preparer{call: c, spool: p.spool, roster: p.roster}
+	p.planner = &planner{call: c, spool: p.spool, fleet: p.fleet, archive: p.archive, roster: p.roster, disks: p.disks,
+		gatherer: p.gatherer, sources: p.sources, preparer: p.preparer}
+	return p
+}
+
+// A restoration finds out which run a command means: a new one, or one that the hosts remember. An [execution] then
+// takes its steps.
+type restoration struct{ *parts }
+
 func (r *Restorer) begin() *restoration {
-	call := newRestoration(&r.Options)
-	call.asked = r.Now()
-	return call
+	begun := newRestoration(&r.Options)
+	begun.asked = r.Now()
+	return begun
 }
 
 func newRestoration(o *Options) *restoration {
 	clock := &stageClock{Progress: o.Progress, now: o.Now}
-	return &restoration{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later,
-		answers: answersOf(o)}
+	c := &call{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later, answers: answersOf(o)}
+	return &restoration{newParts(c)}
+}
+
+// with returns a restoration for a changed copy of the call.
+func (r *restoration) with(change func(*call)) *restoration {
+	c := *r.call
+	change(&c)
+	return &restoration{newParts(&c)}
 }
 
 // on returns a restoration that touches only the named members.
 func (r *restoration) on(names ...string) *restoration {
-	one := &restoration{Options: r.Options, Progress: r.Progress, answers: r.answers, later: r.later}
-	for _, m := range r.Members {
-		if !slices.Contains(names, m.Name) {
-			one.without = append(one.without, m.Name)
+	return r.with(func(c *call) {
+		c.without = nil
+		for _, m := range except(c.Members, names) {
+			c.without = append(c.without, m.Name)
 		}
-	}
-	return one
-}
-
-// adopt takes over the decisions of an unfinished run. It returns an error if the configuration does not fit its plan.
-func (r *restoration) adopt(plan Plan) error {
-	without, err := r.fit(plan)
-	if err != nil {
-		return err
-	}
-	later := r.agentOptions()
-	r.without, r.answers, r.later = without, r.answers.or(plan.Request.Answers), &later
-	return nil
-}
-
-// fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
-func (r *restoration) fit(plan Plan) (without []string, err error) {
-	if plan.Format > capturedFormat {
-		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
-			plan.Run, plan.Format)
-	}
-	if without = r.without; len(without) == 0 {
-		without = plan.Without
-	}
-	var now []Member
-	for _, m := range except(r.Members, without) {
-		now = append(now, m.Member)
-	}
-	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m Member) bool {
-		return slices.Contains(plan.Lost, m.Name)
 	})
-	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
-		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
-			"since it was planned: continue with the earlier configuration and --without, or undo the run "+
-			"with them: %q",
-			plan.Run, r.Cluster, r.commandLine("rollback"))
-	}
-	return without, nil
-}
-
-// targets returns the members that the run works on.
-func (r *restoration) targets() []Placed { return except(r.Members, r.without) }
-
-func except(members []Placed, names []string) []Placed {
-	return slices.DeleteFunc(slices.Clone(members), func(m Placed) bool { return slices.Contains(names, m.Name) })
-}
-
-func clientURLs(members []Placed) (urls []string) {
-	for _, m := range members {
-		urls = append(urls, m.ClientURL)
-	}
-	return urls
-}
-
-// each calls f for all members at the same time and waits. It joins their errors; an error does not cancel the other
-// calls.
-func each(ctx context.Context, members []Placed, f func(ctx context.Context, i int, m Placed) error) error {
-	errs := make([]error, len(members))
-	var group errgroup.Group
-	for i, m := range members {
-		group.Go(func() error {
-			errs[i] = f(ctx, i, m)
-			return nil
-		})
-	}
-	_ = group.Wait() // f's errors are in errs
-	return errors.Join(errs...)
-}
-
-// inspectHosts inspects all members of the run. See [inspectMembers].
-func (r *restoration) inspectHosts(ctx context.Context, run string, deep, verify bool) (map[string]State,
-	map[string]error, error) {
-	return inspectMembers(ctx, r.targets(), InspectRequest{Run: run, Deep: deep, Verify: verify})
-}
-
-// inspectMembers inspects the members at the same time, each with req. The error is that of the context; those of the
-// hosts are in the second map.
-func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (map[string]State, map[string]error,
-	error) {
-	states := make([]State, len(members))
-	errs := make([]error, len(members))
-	_ = each(ctx, members, func(ctx context.Context, i int, m Placed) error {
-		req := req
-		req.Member = m.Member
-		states[i], errs[i] = m.On.Inspect(ctx, req)
-		return nil
-	})
-	if err := context.Cause(ctx); err != nil {
-		return nil, nil, err
-	}
-	found, failed := map[string]State{}, map[string]error{}
-	for i, m := range members {
-		if errs[i] != nil {
-			failed[m.Name] = errs[i]
-		} else {
-			found[m.Name] = states[i]
-		}
-	}
-	return found, failed, nil
-}
-
-func joinMap(errs map[string]error) error {
-	var all []error
-	for _, name := range slices.Sorted(maps.Keys(errs)) {
-		all = append(all, errs[name])
-	}
-	return errors.Join(all...)
 }

@@ -79,7 +79,7 @@ func (r *Restorer) Diagnose(ctx context.Context) (Diagnosis, error) { return r.b
 // Latest returns the latest run that the hosts remember, or the unfinished one if there is one. It returns nil if they
 // remember no run.
 func (r *Restorer) Latest(ctx context.Context) (*HostRun, error) {
-	last, err := r.begin().latest(ctx)
+	last, err := r.begin().fleet.latest(ctx)
 	if last != nil {
 		last.Plan = last.Plan.shown()
 	}

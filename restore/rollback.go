@@ -8,6 +8,9 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
 )
 
 // rollback is [Restorer.Rollback].
@@ -17,7 +20,7 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	if err != nil {
 		return Report{}, err
 	}
-	r.removePlanningNotes()
+	r.spool.removePlanningNotes()
 	plan := last.Plan
 	left, err := r.findOrphans(ctx, last)
 	if err != nil {
@@ -49,16 +52,17 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	case plan.reverts():
 		return r.revertDirs(ctx, plan, begun, !last.Ended)
 	case !last.Ended && plan.Kind == PlanRollback && run == "":
-		if err := errors.Join(r.adopt(plan), r.checkHeldAgents(&plan), r.checkAddedAgents(ctx, &plan)); err != nil {
+		if err := errors.Join(r.adopt(plan), r.roster.checkHeldAgents(&plan),
+			r.roster.checkAddedAgents(ctx, &plan)); err != nil {
 			return Report{}, err
 		}
 		if err := r.refuseOutdatedRollback(ctx, &plan); err != nil {
 			return Report{}, err
 		}
-		x := &execution{restoration: r, plan: &plan, begun: begun, resumed: true}
+		x := &execution{parts: r.parts, plan: &plan, begun: begun, resumed: true}
 		return x.execute(ctx)
 	}
-	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
+	states, errs, err := r.fleet.inspectHosts(ctx, plan.Run, false, true)
 	if err == nil {
 		err = joinMap(errs)
 	}
@@ -77,7 +81,7 @@ func (r *restoration) refusePlanned(last *HostRun) error {
 	if last == nil || !last.Ended {
 		return nil
 	}
-	at := r.killedPlanning()
+	at := r.spool.killedPlanning()
 	if end := last.Plan.step(StepEnd); !at.After(last.Plan.Started) || end != nil && !at.After(end.Done) {
 		return nil
 	}
@@ -95,7 +99,7 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 	switch plan := last.Plan; {
 	case !last.Ended:
 		return nil
-	case plan.reverts() && r.hasAgentsToHold(&plan):
+	case plan.reverts() && r.roster.hasAgentsToHold(&plan):
 		return fmt.Errorf("%w: run %s has been rolled back already. If etcd is down, %s", ErrNothingToRollBack, plan.Run,
 			r.adviseHeldStart())
 	case plan.reverts():
@@ -113,14 +117,14 @@ func (r *restoration) refuseUndone(last *HostRun, run string) error {
 // start, the undone cluster may have continued to serve: writes since then are counted, and must be allowed like the
 // earlier ones.
 func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) error {
-	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
+	states, errs, err := r.fleet.inspectHosts(ctx, plan.Run, false, true)
 	if err != nil || len(errs) > 0 { // the error of the resumed run names the next commands
 		return err
 	}
 	if plan.opened(states) {
 		why := plan.lostDir(states)
-		if why == "" && r.needsNewHold(plan, states) {
-			o, err := r.probeMembers(ctx, plan.Run, false)
+		if why == "" && r.roster.needsNewHold(plan, states) {
+			o, err := r.fleet.probeMembers(ctx, plan.Run, false)
 			if err != nil || len(o.healthy) > 0 {
 				return err
 			}
@@ -133,7 +137,7 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 		}
 		return nil
 	}
-	found, _, err := r.inspectHosts(ctx, plan.Of, false, false)
+	found, _, err := r.fleet.inspectHosts(ctx, plan.Of, false, false)
 	if err != nil {
 		return err
 	}
@@ -141,16 +145,16 @@ func (r *restoration) refuseOutdatedRollback(ctx context.Context, plan *Plan) er
 	if of == nil || of.Plan.Run != plan.Of {
 		return nil
 	}
-	o, err := r.probeMembers(ctx, plan.Run, false)
+	o, err := r.fleet.probeMembers(ctx, plan.Run, false)
 	if err != nil {
 		return err
 	}
-	now, err := r.countDiscards(ctx, of.Plan, o)
+	now, err := r.fleet.countDiscards(ctx, of.Plan, o)
 	if err != nil || !now.Known && len(plan.writtenSince(states)) == 0 { // nothing was written since it was allowed
 		return err
 	}
 	plan.Discards = now
-	return r.refuseDiscard(now, of.Plan)
+	return r.assess(decide.Rollback, decide.Facts{Undone: describeUndone(of.Plan, now)}).Err()
 }
 
 // participants returns those of the named members that take part in the run.
@@ -165,11 +169,11 @@ func (p *Plan) participants(names []string) (part []string) {
 
 // findRun returns the run to roll back.
 func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error) {
-	last, err := r.latest(ctx)
+	last, err := r.fleet.latest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.sweepSpool(last)
+	r.spool.sweep(last)
 	if last != nil && last.Lock != nil && !last.LockDead && r.TakeOver != last.Plan.Run {
 		return nil, &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
 	}
@@ -188,7 +192,7 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 		return nil, r.unfinishedError(last)
 	}
 	if run != "" {
-		states, _, err := r.inspectHosts(ctx, run, false, false)
+		states, _, err := r.fleet.inspectHosts(ctx, run, false, false)
 		if err != nil {
 			return nil, err
 		}
@@ -221,15 +225,15 @@ func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	return r.executeRevert(ctx, plan, resumed, begun)
+	return executeRevert(ctx, r.parts, plan, resumed, begun)
 }
 
 // executeRevert asks for confirmation, and puts the old dirs of a run back.
-func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool, begun time.Time) (Report, error) {
-	if !plan.reverts() || (r.WithoutHold || !resumed) && r.hasAgentsToHold(&plan) && !plan.retires() {
-		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.revertNotes(plan)
+func executeRevert(ctx context.Context, r *parts, plan Plan, resumed bool, begun time.Time) (Report, error) {
+	if !plan.reverts() || (r.WithoutHold || !resumed) && r.roster.hasAgentsToHold(&plan) && !plan.retires() {
+		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.roster.revertNotes(plan)
 	}
-	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: resumed}
+	x := &execution{parts: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {
 		asked := r.Now()
 		yes, err := r.Confirm(ctx, plan.shown())
@@ -243,37 +247,29 @@ func (r *restoration) executeRevert(ctx context.Context, plan Plan, resumed bool
 
 // restoreOldDirs rolls a started run back by a restore from the old data dirs.
 func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bool, begun time.Time) (Report, error) {
-	if err := r.checkHeldAgents(&of); err != nil && unfinished {
+	if err := r.roster.checkHeldAgents(&of); err != nil && unfinished {
 		return Report{}, err
 	}
-	plan, err := r.newPlan(PlanRollback)
+	plan, err := r.planner.newPlan(PlanRollback)
 	if err != nil {
 		return Report{}, err
 	}
 	plan.Of, plan.Request.From, plan.Lost = of.Run, "before:"+of.Run, of.Lost
-	p, err := r.planOn(ctx, &plan, func(_ *storedHistory, o *observation) (*databaseSource, error) {
-		var err error
-		if plan.Discards, err = r.countDiscards(ctx, of, o); err != nil {
+	p, err := r.planner.planOn(ctx, &plan, func(g *groundwork) (_ *databaseSource, err error) {
+		if plan.Discards, err = r.fleet.countDiscards(ctx, of, g.o); err != nil {
 			return nil, err
 		}
-		src, err := r.chooseOldDirs(ctx, of)
-		if err != nil {
-			return nil, err
-		}
-		if src.undone = of.memberNames(); of.Prepared != nil {
-			src.undoneAuth = of.Prepared.AuthHash
-		}
-		src.keptRevision = of.keptRevision()
-		return src, r.refuseDiscard(plan.Discards, of)
+		g.facts.Undone, g.facts.Cluster.Undone = describeUndone(of, plan.Discards), r.fleet.votersNamed(g.o, of.memberNames())
+		return r.disks.chooseOldDirs(ctx, of)
 	})
 	if errors.Is(err, ErrNothingToRestore) && unfinished && of.mayHold() {
 		err = &Stopped{Run: of.Run, Step: StepAgents, Err: err,
 			Next: []string{r.resumeCommand(of) + "  (continues the run, which still holds its agents)"}}
 	}
 	if err != nil {
-		return Report{}, errors.Join(err, r.removeSpool(plan.Run))
+		return Report{}, errors.Join(err, r.spool.remove(plan.Run))
 	}
-	x := &execution{restoration: r, plan: &plan, begun: begun, prepared: p}
+	x := &execution{parts: r.parts, plan: &plan, begun: begun, prepared: p}
 	if unfinished {
 		x.supersedes = &of
 	}
@@ -293,23 +289,23 @@ func (p *Plan) keptRevision() int64 {
 
 // chooseOldDirs returns the most recent data in the dirs that a run kept, by term and index of the raft log, with the
 // writes that are only in the log. If these cannot be recovered, the next best dir is used.
-func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSource, error) {
-	found, unreadable, err := r.comparedSurvivors(ctx, &observation{}, of.Run)
+func (dr *diskReader) chooseOldDirs(ctx context.Context, of Plan) (*databaseSource, error) {
+	found, unreadable, err := dr.comparedSurvivors(ctx, &observation{}, of.Run)
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
 		err := fmt.Errorf("%w: run %s kept no database on any member, so there is nothing to go back to. If they were "+
 			"pruned, %s names the backup that has them, for --at; otherwise restore the newest data with %s",
-			ErrNothingToRestore, of.Run, r.commandLine("list"), r.commandLine("restore"))
+			ErrNothingToRestore, of.Run, dr.commandLine("list"), dr.commandLine("restore"))
 		return nil, errors.Join(append([]error{err}, unreadable...)...)
 	}
-	found, split := mostAgreedFirst(found) // a rollback cannot ask
-	src := r.oldDirSource(of, found[0], found)
+	found, split := lineage.MostAgreedFirst(found) // a rollback cannot ask
+	src := dr.oldDirSource(of, found[0], found)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		var passed []error
 		for _, s := range found {
-			one := r.oldDirSource(of, s, found)
+			one := dr.oldDirSource(of, s, found)
 			err := dst.Truncate(0)
 			if err == nil {
 				_, err = dst.Seek(0, io.SeekStart)
@@ -337,25 +333,12 @@ func (r *restoration) chooseOldDirs(ctx context.Context, of Plan) (*databaseSour
 }
 
 // oldDirSource returns the old data dir of one member as a source.
-func (r *restoration) oldDirSource(of Plan, s survivor, all []survivor) *databaseSource {
-	src := r.recoveredSource(s, all, "before")
+func (dr *diskReader) oldDirSource(of Plan, s lineage.Disk, all []lineage.Disk) *databaseSource {
+	src := dr.recoveredSource(s, all, "before")
 	src.ID, src.from.ID, src.Where, src.serverVersion = of.Run, of.Run, s.Name, of.TargetVersion
 	src.Time = of.Started
 	if stop := of.step(StepStop); stop != nil && !stop.Begun.IsZero() {
 		src.Time = stop.Begun
 	}
 	return src
-}
-
-type progressWriter struct {
-	w        *os.File
-	progress func(int64)
-}
-
-func (p progressWriter) Write(b []byte) (int, error) {
-	n, err := p.w.Write(b)
-	if p.progress != nil {
-		p.progress(int64(n))
-	}
-	return n, err
 }

@@ -15,7 +15,7 @@ import (
 
 // An execution is the work of one process on a run.
 type execution struct {
-	*restoration
+	*parts
 	plan     *Plan
 	begun    time.Time // of this call
 	resumed  bool
@@ -41,12 +41,12 @@ type execution struct {
 // restore is [Restorer.Run].
 func (r *restoration) restore(ctx context.Context) (Report, error) {
 	begun := r.Now()
-	defer r.notePlanning()()
-	last, err := r.latest(ctx)
+	defer r.spool.notePlanning()()
+	last, err := r.fleet.latest(ctx)
 	if err != nil {
 		last = nil // no host is reachable, which the checks report together with all other problems
 	}
-	r.sweepSpool(last)
+	r.spool.sweep(last)
 	var outdated *outdatedRun
 	if last != nil && !last.Ended {
 		if outdated, err = r.judgeUnfinished(ctx, last); err != nil {
@@ -74,9 +74,9 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 	}
 	plan, p, err := r.planRestore(ctx, outdated)
 	if err != nil {
-		return Report{}, errors.Join(err, r.removeSpool(plan.Run))
+		return Report{}, errors.Join(err, r.spool.remove(plan.Run))
 	}
-	x := &execution{restoration: r, plan: &plan, begun: begun, prepared: p}
+	x := &execution{parts: r.parts, plan: &plan, begun: begun, prepared: p}
 	if outdated != nil && outdated.opened {
 		x.supersedes = &outdated.plan
 	}
@@ -86,7 +86,7 @@ func (r *restoration) restore(ctx context.Context) (Report, error) {
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.
 func (x *execution) confirm(ctx context.Context) (Report, error) {
 	if x.Confirm != nil {
-		err := x.awaitPrediction(ctx, x.plan, x.prepared) // it is part of what is asked about
+		err := x.preparer.awaitPrediction(ctx, x.plan, x.prepared) // it is part of what is asked about
 		if err == nil {
 			asked, yes := x.Now(), false
 			yes, err = x.Confirm(ctx, x.plan.shown())
@@ -95,7 +95,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 				err = ErrDeclined
 			}
 			if err == nil {
-				err = x.checkAgain(ctx)
+				err = x.recheck().checkAgain(ctx)
 			}
 		}
 		if err != nil {
@@ -114,7 +114,7 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 func (x *execution) giveUp(ctx context.Context, reason error) error {
 	reason = errors.Join(reason, x.keepLastCopy(ctx))
 	x.prepared.close()
-	return errors.Join(reason, x.removeSpool(x.plan.Run))
+	return errors.Join(reason, x.spool.remove(x.plan.Run))
 }
 
 // resume continues an unfinished run.
@@ -132,10 +132,10 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}
-	if err := r.checkAddedAgents(ctx, &plan); err != nil {
+	if err := r.roster.checkAddedAgents(ctx, &plan); err != nil {
 		return Report{}, err
 	}
-	x := &execution{restoration: r, plan: &plan, begun: begun, resumed: true}
+	x := &execution{parts: r.parts, plan: &plan, begun: begun, resumed: true}
 	x.noteLateSettings()
 	return x.execute(ctx)
 }
@@ -143,7 +143,7 @@ func (r *restoration) resume(ctx context.Context, last *HostRun, begun time.Time
 // refuseLeftBehind refuses to resume a run that the other members have ended without this one. Then the member was
 // unreachable, and has come back.
 func (r *restoration) refuseLeftBehind(ctx context.Context, last *HostRun) error {
-	states, _, err := r.inspectHosts(ctx, last.Plan.Run, false, false)
+	states, _, err := r.fleet.inspectHosts(ctx, last.Plan.Run, false, false)
 	if err != nil {
 		return err
 	}
@@ -182,9 +182,9 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 		if errors.Is(err, ErrLocked) || context.Cause(ctx) != nil {
 			return Report{}, err
 		}
-		return Report{}, x.describeStop(ctx, StepLock, err)
+		return Report{}, x.reporter().describeStop(ctx, StepLock, err)
 	}
-	x.noteInterim(ctx)
+	x.recheck().noteInterim(ctx)
 	if n := x.narrator(); n != nil {
 		n.Begin(x.plan.shown(), x.resumed)
 	}
@@ -202,7 +202,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	if err != nil {
 		cancel(nil)
 		beats.Wait()
-		return x.reportStop(ctx, StepPrepare, err)
+		return x.reporter().reportStop(ctx, StepPrepare, err)
 	}
 
 	for i := range x.plan.Steps {
@@ -214,12 +214,12 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 			cancel(nil)
 			beats.Wait()
 			if refusal, ok := errors.AsType[overtakenError](err); ok {
-				return x.putBack(whole, refusal)
+				return x.recheck().putBack(whole, refusal)
 			}
-			return x.reportStop(ctx, step.Kind, err)
+			return x.reporter().reportStop(ctx, step.Kind, err)
 		}
 	}
-	return x.outcome()
+	return x.reporter().outcome()
 }
 
 // runStep does one step unless the hosts show that it is done.
@@ -277,7 +277,7 @@ func (x *execution) isDone(ctx context.Context, def *stepDefinition) (bool, erro
 
 // refresh inspects every member again. It returns an error if one cannot be inspected.
 func (x *execution) refresh(ctx context.Context) error {
-	states, errs, err := x.inspectHosts(ctx, x.plan.Run, false, true)
+	states, errs, err := x.fleet.inspectHosts(ctx, x.plan.Run, false, true)
 	if err == nil {
 		err = joinMap(errs)
 	}
@@ -415,36 +415,36 @@ func (x *execution) noteEvent(format string, args ...any) {
 // exchanged, the new database must have the same contents as the first one.
 func (x *execution) prepareAgain(ctx context.Context) error {
 	if want := x.plan.Prepared; want != nil {
-		lock, err := x.lockSpool(x.plan.Run) // from here on no sweep takes the database
+		lock, err := x.spool.lock(x.plan.Run) // from here on no sweep takes the database
 		if err != nil {
 			return err
 		}
-		if sum, size, err := ChecksumOf(ctx, x.spoolFile(x.plan.Run, "db")); err == nil && sum == want.Checksum &&
+		if sum, size, err := ChecksumOf(ctx, x.spool.file(x.plan.Run, "db")); err == nil && sum == want.Checksum &&
 			size == want.Size {
-			x.prepared = &preparedFile{path: x.spoolFile(x.plan.Run, "db"), lock: lock}
+			x.prepared = &preparedFile{path: x.spool.file(x.plan.Run, "db"), lock: lock}
 			if !want.predicted() {
-				x.predict(ctx, x.prepared, want.Revision)
+				x.preparer.predict(ctx, x.prepared, want.Revision)
 			}
 			return nil
 		}
 		_ = lock.Close() // nothing was written to it
 	}
-	src, err := x.reloadSource(ctx, x.plan)
+	src, err := x.sources.reloadSource(ctx, x.plan)
 	if err != nil {
 		return err
 	}
-	p, db, err := x.openInSpool(ctx, x.plan.Run, src)
+	p, db, err := x.preparer.openInSpool(ctx, x.plan.Run, src)
 	if err != nil {
 		return err
 	}
 	x.prepared = p
 	report := db.State
 	if x.plan.Gate == nil {
-		if err := x.planAgents(ctx, x.plan, p); err != nil {
+		if err := x.roster.planAgents(ctx, x.plan, p); err != nil {
 			return err
 		}
 	}
-	d, err := x.decideKeys(x.plan, report.Index)
+	d, err := x.preparer.decideKeys(x.plan, report.Index)
 	if err == nil {
 		err = agents.JoinRefusals(d.Refusals)
 	}
@@ -452,13 +452,13 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		return err
 	}
 	before := x.plan.Prepared
-	if err := x.editDatabase(ctx, x.plan, p, report, d); err != nil {
+	if err := x.preparer.editDatabase(ctx, x.plan, p, report, d); err != nil {
 		return err
 	}
 	if before == nil || before.Checksum == x.plan.Prepared.Checksum || !x.isExchangeBegun() {
 		return nil
 	}
-	if err = x.awaitPrediction(ctx, x.plan, p); err == nil && !x.plan.Prepared.hasContentsOf(before) {
+	if err = x.preparer.awaitPrediction(ctx, x.plan, p); err == nil && !x.plan.Prepared.hasContentsOf(before) {
 		err = errors.New("the source now has other contents than the members that are exchanged already; undo this run")
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ func (c *stageClock) take() []StageTime {
 const quietFor = 3 * time.Second
 
 // announce reports what is being waited for, if that takes longer than a moment. The caller must call end.
-func (r *restoration) announce(format string, args ...any) (end func()) {
+func (r *call) announce(format string, args ...any) (end func()) {
 	ended := make(chan struct{})
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
@@ -92,7 +92,7 @@ type narrator interface {
 }
 
 // narrator returns the progress if it is a narrator, or nil.
-func (r *restoration) narrator() narrator {
+func (r *call) narrator() narrator {
 	n, _ := r.Progress.Progress.(narrator)
 	return n
 }

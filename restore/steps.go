@@ -14,7 +14,7 @@ type runKind struct {
 	describe func(p Plan, line lineWriter)
 	// next returns the commands that resume or undo a run which has stopped. begun reports whether a host may know of
 	// the run.
-	next func(x *execution, begun bool) []string
+	next func(x reporter, begun bool) []string
 }
 
 // The kinds of runs. Saved plans have the names of their steps: these names stay.
@@ -24,13 +24,13 @@ var (
 		steps: []*stepDefinition{&prepareStep, &stageStep, &stopStep, &gateStep, &exchangeStep, &allowStep, &startStep,
 			&proveStep, &resumeStep, &agentsStep, &backupStep, &endStep},
 		describe: Plan.describeRestore,
-		next:     (*execution).nextOfRestore,
+		next:     reporter.nextOfRestore,
 	}
 	// rollbackRun is a restore from the old data dirs, once clients may have used the new cluster.
 	rollbackRun = runKind{
 		steps:    restoreRun.steps,
 		describe: Plan.describeRestore,
-		next:     (*execution).nextOfRollback,
+		next:     reporter.nextOfRollback,
 	}
 	// revertDirs puts the old data dirs back, before the new cluster was started. Its plan is that of the run that it
 	// undoes, with other steps.
@@ -38,21 +38,21 @@ var (
 		steps: []*stepDefinition{&stopExchangedStep, &revertStep, &discardStep, &allowRevertedStep, &startAgainStep,
 			&resumeStep, &endStep},
 		describe: Plan.describeRevert,
-		next:     (*execution).nextOfRevert,
+		next:     reporter.nextOfRevert,
 	}
 	// retireRun is revertDirs for members that a rollback could not reach. They belong to no present cluster, and stay
 	// stopped.
 	retireRun = runKind{
 		steps:    []*stepDefinition{&stopRetiredStep, &revertStep, &discardStep, &endStep},
 		describe: Plan.describeRevert,
-		next:     (*execution).nextOfRetirement,
+		next:     reporter.nextOfRetirement,
 	}
 	// replaceRun replaces one member of a cluster that serves.
 	replaceRun = runKind{
 		steps: []*stepDefinition{&stopStep, &removeStep, &addStep, &joinStep, &exchangeStep, &allowStep, &startStep,
 			&promoteStep, &proveReplacedStep, &resumeStep, &endStep},
 		describe: Plan.describeReplacement,
-		next:     (*execution).nextOfReplacement,
+		next:     reporter.nextOfReplacement,
 	}
 )
 
@@ -85,7 +85,7 @@ type stepDefinition struct {
 	// expects is what the step needs to succeed, for the report of a drill; "" if the step's errors contain it.
 	expects string
 	// planned reports whether a run needs the step; nil: every run does.
-	planned func(r *restoration) bool
+	planned func(r *call) bool
 	// run does the step on every member, or completes it. It returns a result for a person, or "".
 	run func(x *execution, ctx context.Context) (detail string, err error)
 	// done reports whether the hosts, as last inspected, show that the step is done. nil: the step is always done
@@ -113,7 +113,7 @@ var (
 	stopStep = stepDefinition{
 		kind: StepStop,
 		does: "forbid starts, stop every member, wait until processes are gone and ports are closed",
-		run:  withoutDetail((*execution).stopUnlessOutdated),
+		run:  as(withoutDetail(recheck.stopUnlessOutdated)),
 		done: (*execution).isExchanged,
 	}
 	gateStep = stepDefinition{
@@ -148,12 +148,12 @@ var (
 		does: "prove identity, health, content, and a write",
 		expects: "every member healthy, of the new cluster, with the predicted hash and without alarms, and a " +
 			"write that all of them read",
-		run: (*execution).prove,
+		run: as(prover.prove),
 	}
 	resumeStep = stepDefinition{
 		kind:    StepResume,
 		does:    "give the Kubernetes control planes back that were stopped with etcd",
-		planned: (*restoration).stopsControlPlane,
+		planned: (*call).stopsControlPlane,
 		run:     withoutDetail((*execution).resumeControlPlanes),
 	}
 	agentsStep = stepDefinition{
@@ -165,7 +165,7 @@ var (
 	backupStep = stepDefinition{
 		kind:    StepBackup,
 		does:    "take a first backup of the restored cluster",
-		planned: func(r *restoration) bool { return r.Backup != nil },
+		planned: func(r *call) bool { return r.Backup != nil },
 		run:     (*execution).firstBackup,
 	}
 	endStep = stepDefinition{
@@ -180,28 +180,28 @@ var (
 	removeStep = stepDefinition{
 		kind: StepRemove,
 		does: "remove the lost member from the cluster, which keeps serving",
-		run:  (*execution).removeMember,
+		run:  as(replacer.removeMember),
 	}
 	addStep = stepDefinition{
 		kind: StepAdd,
 		does: "add a learner in its place: a member without a vote",
-		run:  (*execution).addLearner,
+		run:  as(replacer.addLearner),
 	}
 	joinStep = stepDefinition{
 		kind:    StepJoin,
 		does:    "stage its identity; the leader sends it the rest",
-		run:     withoutDetail((*execution).stageIdentity),
+		run:     as(withoutDetail(replacer.stageIdentity)),
 		changes: true,
 	}
 	promoteStep = stepDefinition{
 		kind: StepPromote,
 		does: "wait until it has caught up, and give it its vote",
-		run:  (*execution).promote,
+		run:  as(replacer.promote),
 	}
 	proveReplacedStep = stepDefinition{
 		kind: StepProve,
 		does: proveStep.does,
-		run:  (*execution).proveReplaced,
+		run:  as(replacer.proveReplaced),
 	}
 )
 
@@ -236,13 +236,13 @@ var (
 		// Always done: the service of an earlier version may forbid starts without a marker.
 		kind:    StepAllow,
 		does:    allowStep.does,
-		run:     withoutDetail((*execution).allowAgain),
+		run:     as(withoutDetail(restarter.allowAgain)),
 		changes: true,
 	}
 	startAgainStep = stepDefinition{
 		kind:    StepStart,
 		does:    "start the members that ran before",
-		run:     (*execution).startAgain,
+		run:     as(restarter.startAgain),
 		done:    (*execution).isRunning,
 		changes: true,
 	}
@@ -274,9 +274,16 @@ func DescribeStage(stage string) (does, expects string) {
 	return "", ""
 }
 
-// withoutDetail makes a step's action of a function that returns only an error.
-func withoutDetail(f func(*execution, context.Context) error) func(*execution, context.Context) (string, error) {
-	return func(x *execution, ctx context.Context) (string, error) { return "", f(x, ctx) }
+// withoutDetail adapts a step that has no result for a person.
+func withoutDetail[T any](run func(T, context.Context) error) func(T, context.Context) (string, error) {
+	return func(x T, ctx context.Context) (string, error) { return "", run(x, ctx) }
+}
+
+// as adapts a step that one side of an execution takes, such as its prover.
+func as[Side ~struct{ *execution }](
+	run func(Side, context.Context) (string, error),
+) func(*execution, context.Context) (string, error) {
+	return func(x *execution, ctx context.Context) (string, error) { return run(Side{x}, ctx) }
 }
 
 // onEveryMember makes a step's action of an action of the hosts.
@@ -285,7 +292,7 @@ func onEveryMember(a Action) func(*execution, context.Context) (string, error) {
 }
 
 // planSteps returns the steps of a new plan.
-func (r *restoration) planSteps(kind *runKind) (steps []Step) {
+func (r *call) planSteps(kind *runKind) (steps []Step) {
 	members := strconv.Itoa(len(r.targets()))
 	for _, d := range kind.steps {
 		if d.planned == nil || d.planned(r) {
@@ -296,7 +303,7 @@ func (r *restoration) planSteps(kind *runKind) (steps []Step) {
 }
 
 // stopsControlPlane reports whether a member's service stops more than etcd.
-func (r *restoration) stopsControlPlane() bool {
+func (r *call) stopsControlPlane() bool {
 	return slices.ContainsFunc(r.targets(), func(m Placed) bool { return m.Service.StaticPod != "" })
 }
 

@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -30,8 +28,8 @@ func isNewer(a, b catalog.Snapshot) bool {
 }
 
 // storeStates returns what each store has; nil if the repository does not name its stores.
-func (r *restoration) storeStates(history *storedHistory) (states []storeState) {
-	repo, named := r.backupRepository().(interface{ Stores() []string })
+func (ar *archive) storeStates(history *storedHistory) (states []storeState) {
+	repo, named := ar.backupRepository().(interface{ Stores() []string })
 	if !named {
 		return nil
 	}
@@ -56,12 +54,11 @@ func (r *restoration) storeStates(history *storedHistory) (states []storeState) 
 	return states
 }
 
-// checkStores warns of stores that are empty or behind. It refuses to choose a backup silently if a newer one may
+// checkStores warns of stores that are empty or behind. It also returns the reasons why a newer backup may
 // exist: something hides backups; a record names one, and a store does not answer; or a store is empty, which may not
 // be mounted, and the newest backup elsewhere is older than usual.
-func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (checks []Check,
-	refusals []agents.Refusal) {
-	states := r.storeStates(history)
+func (ar *archive) checkStores(history *storedHistory) (checks []Check, doubts []string) {
+	states := ar.storeStates(history)
 	var best storeState
 	for _, s := range states {
 		if isNewer(s.newest, best.newest) {
@@ -75,10 +72,9 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 		detail := fmt.Sprintf(format, args...) + fmt.Sprintf("; %s has %s, the newest of %s",
 			best.name, catalog.Count(best.backups, "backup"), stamp(best.newest.Time))
 		checks = append(checks, Check{Name: "stores", Status: CheckWarning, Detail: detail})
-		r.warnIfUnseen(detail)
+		ar.warnIfUnseen(detail)
 	}
 	missing := history.newestMissing(best.newest.Time)
-	var doubts []string
 	for _, s := range states {
 		switch {
 		case s.hides:
@@ -91,23 +87,14 @@ func (r *restoration) checkStores(history *storedHistory, src *databaseSource) (
 			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.name)
 			if missing != "" {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.name, missing))
-			} else if history.isOverdue(best.newest.Time, r.Now()) {
+			} else if history.isOverdue(best.newest.Time, ar.Now()) {
 				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.name))
 			}
 		case isNewer(best.newest, s.newest):
 			warn("store %s is behind: its newest backup is %s of %s", s.name, s.newest.ID, stamp(s.newest.Time))
 		}
 	}
-	named := r.At != "" || strings.HasPrefix(r.From, "store:")
-	if len(doubts) == 0 || named || r.Sandbox || src == nil || src.Kind != "store" {
-		return checks, nil
-	}
-	return checks, []agents.Refusal{{
-		What: fmt.Sprintf("%s; the newest backup that was found is %s of %s, in store %s",
-			strings.Join(doubts, "; "), src.ID, stamp(src.Time), src.Where),
-		Risk: "what was written since is lost if there is a newer one; see first whether the store is mounted",
-		Flag: "--at " + src.ref(),
-	}}
+	return checks, doubts
 }
 
 // backupTimes returns when backups were taken, by their ids, as far as they or the records of their runs are found.
@@ -118,10 +105,7 @@ func (h *storedHistory) backupTimes() map[string]time.Time {
 			times[run.Snapshot] = run.Started.Truncate(time.Second) // as the time of a backup
 		}
 	}
-	imports := map[string]bool{}
-	for _, l := range h.lines {
-		imports[l.Line] = l.Source == catalog.LineImport
-	}
+	imports := h.importLines()
 	for _, s := range h.snaps {
 		if !imports[s.Line] {
 			times[s.ID] = s.Time

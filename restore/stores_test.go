@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -63,11 +65,9 @@ func TestStoreChecks(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRestoration(&Options{Repository: twoStores{}, At: tc.at, Progress: progress.Discard{},
 				Now: func() time.Time { return now }})
-			var src *databaseSource
-			if n := len(tc.known.snaps); n > 0 {
-				src = &databaseSource{Source: Source{Kind: "store", ID: tc.known.snaps[n-1].ID}}
-			}
-			checks, refusals := r.checkStores(&tc.known, src)
+			checks, doubts := r.archive.checkStores(&tc.known)
+			src := &decide.Source{Kind: decide.FromStore, ID: "b1", Ref: "b1", Backup: &lineage.Backup{}}
+			refusals := r.assess(decide.Restore, decide.Facts{Source: src, Stores: decide.Stores{Doubts: doubts}}).Refusals()
 			warns, asks := "", ""
 			for _, c := range checks {
 				warns += c.Detail
@@ -113,8 +113,8 @@ func TestBackupShowsNewWrites(t *testing.T) {
 	} {
 		imported := catalog.Snapshot{ID: "import", Line: "imported", Time: started, Revision: 99}
 		o := &Options{Repository: withBackups{snaps: []catalog.Snapshot{imported, b}}, Now: time.Now}
-		x := &execution{restoration: &restoration{Options: o}, plan: plan}
-		if got, _, err := x.findNewWrites(t.Context(), nil); got != want || err != nil {
+		x := &execution{parts: newRestoration(o).parts, plan: plan}
+		if got, _, err := x.recheck().findNewWrites(t.Context(), nil); got != want || err != nil {
 			t.Errorf("backup %s: the witness is %q, %v; want %q", b.ID, got, err, want)
 		}
 	}

@@ -22,7 +22,7 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 	for _, m := range x.plan.Members {
 		cluster[m.Name] = []string{m.PeerURL}
 	}
-	want, path := x.plan.Prepared, x.spoolFile(x.plan.Run, "db")
+	want, path := x.plan.Prepared, x.spool.file(x.plan.Run, "db")
 	build := func(ctx context.Context, m Placed, take bool) error {
 		f, err := os.Open(path)
 		if err != nil {
@@ -54,7 +54,7 @@ func (x *execution) stage(ctx context.Context) (string, error) {
 		return nil
 	})
 	if err == nil {
-		err = x.awaitPrediction(ctx, x.plan, x.prepared) // it reads the file, too
+		err = x.preparer.awaitPrediction(ctx, x.plan, x.prepared) // it reads the file, too
 	}
 	if err == nil && taker >= 0 {
 		err = build(ctx, members[taker], true)
@@ -86,7 +86,7 @@ func (x *execution) stop(ctx context.Context) error {
 			}
 		}
 		if len(running) == 0 {
-			return x.refuseOvertaken(ctx)
+			return x.recheck().refuseOvertaken(ctx)
 		}
 		x.noteEvent("%v was started by somebody else after it had been stopped; it is stopped again", running)
 	}
@@ -183,7 +183,7 @@ func (x *execution) start(ctx context.Context) error {
 	if err := x.applyAll(ctx, ActStart); err != nil {
 		return err
 	}
-	return x.removeSpool(x.plan.Run) // every member has its own; it takes a moment, which the members use
+	return x.spool.remove(x.plan.Run) // every member has its own; it takes a moment, which the members use
 }
 
 // revert puts the old dirs of every member back. No member of the new cluster has run.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/state"
 )
 
@@ -54,13 +55,14 @@ func (u *outdatedRun) mark(plan *Plan) {
 // what to do instead. The error is a [Refusal] if a person has to decide.
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
-	if plan.Format > capturedFormat || plan.Abandoned {
+	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
+	if plan.Format > capturedFormat || plan.Abandoned || isAtWork {
 		return nil, nil
 	}
-	if err := r.checkHeldAgents(&plan); err != nil {
+	if err := r.roster.checkHeldAgents(&plan); err != nil {
 		return nil, err
 	}
-	states, errs, err := r.inspectHosts(ctx, plan.Run, false, true)
+	states, errs, err := r.fleet.inspectHosts(ctx, plan.Run, false, true)
 	if err != nil || len(errs) > 0 {
 		return nil, err
 	}
@@ -78,27 +80,26 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
 			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
 		})
-		if u.why == "" && !mayLackQuorum && !r.needsNewHold(&plan, states) {
+		if u.why == "" && !mayLackQuorum && !r.roster.needsNewHold(&plan, states) {
 			return nil, nil
 		}
 	}
-	now := &restoration{Options: r.Options, Progress: r.Progress, without: r.without,
-		answers: r.answers.or(plan.Request.Answers)}
-	o, err := now.probeMembers(ctx, plan.Run, false)
+	now := r.with(func(c *call) { c.answers = c.answers.or(plan.Request.Answers) })
+	o, err := now.fleet.probeMembers(ctx, plan.Run, false)
 	if err != nil || !u.opened && plan.servesIn(o) { // the new members were started by hand a moment ago
 		return nil, err
 	}
-	quorum := quorumOf(now.configuredVoters(o))
-	u.serves = quorum == QuorumYes
+	quorum := now.fleet.configuredVoters(o).Quorum()
+	u.serves = quorum == decide.QuorumYes
 	switch {
 	case u.why != "":
 		return u, nil
-	case r.needsNewHold(&plan, states) && !u.serves:
+	case r.roster.needsNewHold(&plan, states) && !u.serves:
 		u.why, u.installed = stoppedAfterRelease, plan.Kind == PlanRestore
 		return u, nil
 	case u.opened && plan.Kind != PlanReplace:
 		return nil, nil
-	case plan.Kind == PlanReplace && (quorum == QuorumNo || len(o.healthy) == 0): // as in checkResumable
+	case plan.Kind == PlanReplace && (quorum == decide.QuorumNo || len(o.healthy) == 0): // as in checkResumable
 		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
 		return u, nil
 	case plan.Kind == PlanReplace && o.servesOther(plan.Replace.ClusterID):
@@ -114,13 +115,12 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 	if err != nil {
 		return nil, err
 	}
-	c.serves = quorum != QuorumNo
-	switch c.decide() {
-	case planAnew:
-		u.why = c.reason()
+	c.MayServe, c.Serving = quorum != decide.QuorumNo, o.healthy
+	if err := r.assess(decide.Restore, decide.Facts{Unfinished: &c}).Err(); err != nil {
+		return nil, err
+	}
+	if u.why = c.WhyPlanAnew(r.requestFor(decide.Restore)); u.why != "" {
 		return u, nil
-	case askPerson:
-		return nil, r.refuseOutdated(plan, c, o.healthy)
 	}
 	return nil, nil
 }
@@ -193,14 +193,14 @@ func (q Request) moves(asked time.Time) bool {
 }
 
 // reloadPoint returns the source of an outdated run, for the plan that replaces it.
-func (r *restoration) reloadPoint(ctx context.Context, u *outdatedRun) (*databaseSource, error) {
+func (sf *sourceFinder) reloadPoint(ctx context.Context, u *outdatedRun) (*databaseSource, error) {
 	s := &u.plan.Source
-	if u.opened && r.Elsewhere == nil && (s.Kind == "survivor" || s.Kind == state.KindCluster) {
+	if u.opened && sf.Elsewhere == nil && (s.Kind == "survivor" || s.Kind == state.KindCluster) {
 		old := u.plan // its members have other data by now
 		old.Source.Kind, old.Source.ID, old.Source.Where = "before", old.Run, s.ID
-		return r.reloadSource(ctx, &old)
+		return sf.reloadSource(ctx, &old)
 	}
-	return r.reloadSource(ctx, &u.plan)
+	return sf.reloadSource(ctx, &u.plan)
 }
 
 // namesSource reports whether --at names the whole backup that the plan restores, with its captured changes.
@@ -260,128 +260,41 @@ func (o *observation) servesOther(clusterID string) bool {
 	})
 }
 
-// interimEvents are what happened after a run was planned, as long as its new cluster was not started.
-type interimEvents struct {
-	exchanged bool   // some members have their new dirs
-	other     string // what this call asks for that the plan does not do
-	named     bool   // this call names the plan's backup by its id
-	chosen    bool   // a person had chosen the source, or to replace a healthy cluster, and does not repeat that now
-	replaces  bool   // --replace-healthy: what the cluster wrote may be lost
-	serves    bool   // the old cluster has a quorum, or may have one
-	backup    string
-	written   []string // members whose raft logs were written to
-}
-
 // collectInterim collects what happened after a run was planned. A run is resumed even if a store does not answer; this
 // is reported.
-func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]State) (interimEvents, error) {
-	c := interimEvents{
-		other: r.findDifference(plan),
-		named: r.namesSource(plan),
-		chosen: r.At == "" && plan.Request.At != "" || r.From == "" && plan.Request.From != "" ||
+func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]State) (
+	decide.Unfinished, error) {
+	c := decide.Unfinished{
+		Run: plan.Run, Started: plan.Started, Revision: plan.Source.Revision,
+		Other: r.findDifference(plan),
+		Named: r.namesSource(plan),
+		Chosen: r.At == "" && plan.Request.At != "" || r.From == "" && plan.Request.From != "" ||
 			plan.Request.ReplaceHealthy || plan.Request.moves(plan.Started),
-		replaces: r.ReplaceHealthy == r.Cluster,
-		written:  plan.writtenSince(states),
+		Written: plan.writtenSince(states),
 	}
 	for _, s := range states {
-		c.exchanged = c.exchanged || s.Place != PlaceOld
+		c.Exchanged = c.Exchanged || s.Place != PlaceOld
 	}
 	if r.Elsewhere != nil { // the backups are those of another cluster, which may still serve
 		return c, nil
 	}
-	history, err := r.loadStores(ctx)
+	history, err := r.archive.loadStores(ctx)
 	if err != nil {
 		return c, err
 	}
 	if history.err != nil {
 		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
 	}
-	c.backup = plan.backedUpSince(history.lastServed(plan.Source.ID))
+	c.Backup = plan.backedUpSince(history.lastServed(plan.Source.ID))
 	for _, b := range history.snaps { // its store may not have answered the plan
-		if c.backup == "" && b.Revision > plan.Highest && b.Line == plan.Source.Line {
-			c.backup = "backup " + b.ID
+		if c.Backup == "" && b.Revision > plan.Highest && b.Line == plan.Source.Line {
+			c.Backup = "backup " + b.ID
 		}
 	}
 	if end := history.captured.End(plan.Source.Line, history.snaps); end.Last > plan.Highest {
-		c.backup = fmt.Sprint("the captured revision ", end.Last)
+		c.Backup = fmt.Sprint("the captured revision ", end.Last)
 	}
 	return c, nil
-}
-
-// A resumption is what a restore does with an unfinished run.
-type resumption int
-
-const (
-	resumeRun resumption = iota
-	planAnew
-	askPerson
-)
-
-// decide returns what to do with the run.
-func (c interimEvents) decide() resumption {
-	outdated := c.backup != "" || len(c.written) > 0
-	switch {
-	case c.other != "" && !c.exchanged:
-		return planAnew
-	case c.other != "": // this is refused: the old data dirs must be put back first
-		return resumeRun
-	case c.replaces && c.serves && c.backup != "" && !c.exchanged && !c.chosen && !c.named:
-		return planAnew
-	case c.replaces:
-		return resumeRun
-	case c.serves:
-		return askPerson
-	case c.named || !outdated:
-		return resumeRun
-	case c.exchanged || c.chosen:
-		return askPerson
-	}
-	return planAnew
-}
-
-// reason returns why the run is planned anew.
-func (c interimEvents) reason() string {
-	if c.other != "" {
-		return c.other
-	}
-	return "the cluster has served since, as shown by " + c.evidence()
-}
-
-// evidence returns what shows that the cluster served.
-func (c interimEvents) evidence() string {
-	var all []string
-	if c.backup != "" {
-		all = append(all, c.backup)
-	}
-	if len(c.written) > 0 {
-		all = append(all, "writes to the raft logs of "+strings.Join(c.written, ", "))
-	}
-	return strings.Join(all, " and ")
-}
-
-// refuseOutdated refuses to resume a run whose plan ignores what was written since.
-func (r *restoration) refuseOutdated(plan Plan, c interimEvents, healthy []string) error {
-	found := "the cluster may have served since, as shown by " + c.evidence()
-	switch {
-	case len(healthy) > 0:
-		found = "cluster " + r.Cluster + " serves at " + strings.Join(healthy, ", ")
-	case c.serves:
-		found = "it is unknown whether cluster " + r.Cluster + " serves (see " + r.commandLine("check") + ")"
-	}
-	done := "has exchanged nothing yet"
-	if c.exchanged {
-		done = "has exchanged some data dirs"
-	}
-	instead := "to undo it instead: " + r.commandLine("rollback")
-	if !c.serves {
-		instead = "to keep that: " + r.commandLine("rollback") + ", and then restore anew"
-	}
-	return agents.Refusal{
-		What: fmt.Sprintf("restore %s of %s is unfinished and %s, and %s", plan.Run, stamp(plan.Started), done, found),
-		Risk: fmt.Sprintf("if it is resumed, everything written after revision %d is lost; %s",
-			plan.Source.Revision, instead),
-		Flag: "--replace-healthy " + r.Cluster,
-	}
 }
 
 // stoppedAt returns from when on the old cluster cannot have served because of the run: when it had stopped every
@@ -446,7 +359,7 @@ func (h *storedHistory) addJournals(states map[string]State) {
 // endOutdated ends the latest run if that started its cluster, cannot be resumed, and the cluster serves. It reports
 // whether it did.
 func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
-	last, err := r.latest(ctx)
+	last, err := r.fleet.latest(ctx)
 	if err != nil || last == nil || last.Ended {
 		return false, err
 	}
@@ -465,14 +378,14 @@ func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
 // endRun ends a run whose new cluster serves. It releases the agents that the run holds, and starts the control planes
 // again that were stopped with etcd.
 func (r *restoration) endRun(ctx context.Context, plan Plan) error {
-	x := &execution{restoration: r, plan: &plan, begun: r.Now()}
+	x := &execution{parts: r.parts, plan: &plan, begun: r.Now()}
 	if plan.mayHold() {
-		continued, later := *r, r.agentOptions()
-		continued.later = &later
-		release := &execution{restoration: &continued, plan: &plan, healthyAt: r.Now()}
+		continued := r.with(func(c *call) { c.later = new(c.agentOptions()) })
+		release := &execution{parts: continued.parts, plan: &plan, healthyAt: r.Now()}
 		if _, err := release.askAgents(ctx); err != nil {
-			return x.describeStop(ctx, StepAgents, fmt.Errorf("nothing that this command asks for was done; repeat it "+
-				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err))
+			err = fmt.Errorf("nothing that this command asks for was done; repeat it "+
+				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err)
+			return x.reporter().describeStop(ctx, StepAgents, err)
 		}
 		for _, v := range release.verdicts { // this run gets no report
 			r.Progress.Say("%s is released: %s", v.Name, state.JoinNotes(v.Verdict, v.Next))
@@ -492,17 +405,17 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 
 // supersede ends an unfinished run that this one replaces: from then on only this one is unfinished.
 func (x *execution) supersede(ctx context.Context, of Plan) error {
-	old := &execution{restoration: x.restoration, plan: &of, begun: x.begun}
+	old := &execution{parts: x.parts, plan: &of, begun: x.begun}
 	if err := old.lockAll(ctx); err != nil {
 		return err
 	}
 	if err := x.releaseHolds(ctx, of.Run); err != nil {
 		x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", of.Run, err)
 	}
-	if err := x.removeSpool(of.Run); err != nil { // a killed run has not removed it
+	if err := x.spool.remove(of.Run); err != nil { // a killed run has not removed it
 		x.addNote("%v", err)
 	}
-	states, _, err := x.inspectHosts(ctx, of.Run, false, false)
+	states, _, err := x.fleet.inspectHosts(ctx, of.Run, false, false)
 	if err != nil {
 		return err
 	}

@@ -6,43 +6,6 @@ import (
 	"time"
 )
 
-// What a restore does with an unfinished run that has not opened its cluster depends on what happened in between.
-func TestMeantime(t *testing.T) {
-	wrote := []string{"etcd1"}
-	for name, c := range map[string]struct {
-		c    interimEvents
-		want resumption
-	}{
-		"nothing happened":                     {interimEvents{}, resumeRun},
-		"nothing happened, some are exchanged": {interimEvents{exchanged: true}, resumeRun},
-		"another source":                       {interimEvents{other: "another source"}, planAnew},
-		// Which is refused.
-		"another source, some are exchanged":         {interimEvents{other: "another source", exchanged: true}, resumeRun},
-		"a newer backup":                             {interimEvents{backup: "b1"}, planAnew},
-		"newer data on a disk":                       {interimEvents{written: wrote}, planAnew},
-		"newer data, some are exchanged":             {interimEvents{written: wrote, exchanged: true}, askPerson},
-		"newer data, but the backup was chosen then": {interimEvents{written: wrote, chosen: true}, askPerson},
-		"newer data, but the backup is chosen now":   {interimEvents{written: wrote, named: true}, resumeRun},
-		"it serves": {interimEvents{serves: true, written: wrote}, askPerson},
-		"it serves, and the backup is chosen now": {interimEvents{serves: true, named: true}, askPerson},
-		"it serves, and is to be replaced": {interimEvents{serves: true, replaces: true, written: wrote},
-			resumeRun},
-		"it serves, is to be replaced, and was backed up": {interimEvents{serves: true, replaces: true, backup: "b1"},
-			planAnew},
-		"the same, by the backup that is chosen now": {interimEvents{serves: true, replaces: true, backup: "b1",
-			named: true}, resumeRun},
-		"the same, and some are exchanged": {interimEvents{serves: true, replaces: true, backup: "b1",
-			exchanged: true}, resumeRun},
-		"it is down, and what it wrote was not to be restored": {interimEvents{replaces: true, backup: "b1",
-			written: wrote},
-			resumeRun},
-	} {
-		if got := c.c.decide(); got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 // Writes to the old members' logs and backups show that the old cluster served after the run was planned or had stopped
 // it.
 func TestServedInBetween(t *testing.T) {

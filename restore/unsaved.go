@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -41,13 +42,13 @@ type dirSaver struct {
 // saveDirs compares the old data dirs of a run with the backups, and returns the results by member. Unless onlyCompare
 // is set, it saves each content that no backup has. Dirs without data have no result.
 func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map[string]dirCopy, error) {
-	found, unreadable, err := d.r.survivors(ctx, nil, of.Run)
+	found, unreadable, err := d.r.disks.survivors(ctx, nil, of.Run)
 	if err = errors.Join(append(unreadable, err)...); err != nil {
 		return nil, err
 	}
 	copies := map[string]dirCopy{}
 	for _, s := range found { // the most advanced first, because its history can contain the others
-		if s.from != "" {
+		if s.KeptBy != "" {
 			copies[s.Name] = d.saveDir(ctx, of, s, onlyCompare)
 		}
 	}
@@ -63,8 +64,8 @@ func (d *dirSaver) saveDirs(ctx context.Context, of Plan, onlyCompare bool) (map
 	return copies, errors.Join(err, joinMap(errs))
 }
 
-func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare bool) dirCopy {
-	dir, remove, err := d.r.openDisk(ctx, s)
+func (d *dirSaver) saveDir(ctx context.Context, of Plan, s lineage.Disk, onlyCompare bool) dirCopy {
+	dir, remove, err := d.r.disks.open(ctx, s)
 	if err != nil {
 		return dirCopy{unsaved: "what cannot be read", err: err}
 	}
@@ -92,7 +93,7 @@ func (d *dirSaver) saveDir(ctx context.Context, of Plan, s survivor, onlyCompare
 
 // findCopy looks for a backup with the contents of a dir. The earlier values in the history of the dir must be in
 // backups, too. A backup that cannot be read has nothing.
-func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state.Database) dirCopy {
+func (d *dirSaver) findCopy(ctx context.Context, of Plan, s lineage.Disk, dir *state.Database) dirCopy {
 	unsaved, isKept := "", d.r.keeps(of.Request.Answers)
 	var covered int64 // backups have the history of the dir up to this revision
 	for _, snap := range d.selectBackups(of, s, dir.Whole.Revision) {
@@ -122,12 +123,12 @@ func (d *dirSaver) findCopy(ctx context.Context, of Plan, s survivor, dir *state
 // selectBackups returns the good backups that can have the contents of a dir at a revision: those of its cluster id
 // around this revision, the first one since the run, and imports of this revision or this run. A backup that is marked
 // for deletion does not count.
-func (d *dirSaver) selectBackups(of Plan, s survivor, revision int64) []catalog.Snapshot {
+func (d *dirSaver) selectBackups(of Plan, s lineage.Disk, revision int64) []catalog.Snapshot {
 	var before, after, since catalog.Snapshot
 	var imports []catalog.Snapshot
 	for _, b := range d.history.snaps { // oldest first
 		own := slices.ContainsFunc(d.history.lines, func(l catalog.Line) bool {
-			return l.Line == b.Line && l.ClusterID == s.log.ClusterID
+			return l.Line == b.Line && l.ClusterID == s.Log.ClusterID
 		})
 		switch {
 		case b.Failed(), !b.DeleteAt.IsZero():
@@ -162,7 +163,7 @@ func (d *dirSaver) compare(ctx context.Context, snap catalog.Snapshot, dir *stat
 		*covered = old.Revision
 		return e, nil
 	}
-	stored, remove, err := d.r.openBriefly(ctx, state.Stored(d.r.Repository, snap, m))
+	stored, remove, err := d.r.spool.openBriefly(ctx, state.Stored(d.r.Repository, snap, m))
 	if err != nil {
 		return e, err
 	}

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -21,11 +23,10 @@ type recentBackups struct {
 	read      func(catalog.Snapshot) (catalog.Manifest, error)
 }
 
-func (r *restoration) recentBackups(ctx context.Context, earlier []catalog.Snapshot,
-	chosen catalog.Snapshot) *recentBackups {
-	old := func(s catalog.Snapshot) bool { return chosen.Time.Sub(s.Time) > recent }
+func (ar *archive) recentBackups(ctx context.Context, earlier []catalog.Snapshot, until time.Time) *recentBackups {
+	old := func(s catalog.Snapshot) bool { return until.Sub(s.Time) > decide.Recent }
 	d := &recentBackups{backups: slices.DeleteFunc(slices.Clone(earlier), old)}
-	d.read = func(s catalog.Snapshot) (catalog.Manifest, error) { return r.backupRepository().Manifest(ctx, s) }
+	d.read = func(s catalog.Snapshot) (catalog.Manifest, error) { return ar.backupRepository().Manifest(ctx, s) }
 	slices.SortStableFunc(d.backups, func(a, b catalog.Snapshot) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
 	})
@@ -46,7 +47,7 @@ func (d *recentBackups) manifest(i int) catalog.Manifest {
 
 // lastWith returns the newest backup for which had is true. It reads one manifest of each day and the oldest one, and
 // then searches between two of them.
-func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Snapshot, catalog.Manifest, bool) {
+func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
 	lacks, day := -1, time.Time{} // the oldest backup that is known to lack it, and its day
 	for i, s := range d.backups {
 		this := s.Time.Truncate(24 * time.Hour)
@@ -66,38 +67,33 @@ func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Snaps
 				lacks = middle
 			}
 		}
-		return d.backups[last], d.manifest(last), true
+		return d.manifest(last), true
 	}
-	return catalog.Snapshot{}, catalog.Manifest{}, false
+	return catalog.Manifest{}, false
 }
 
-// refuseUnusual refuses to choose a backup silently if it looks like the result of a mistake: most keys of earlier
-// backups are missing, or it comes from a part of the cluster. It offers the last backup before the mistake.
-func (r *restoration) refuseUnusual(
-	ctx context.Context, h *storedHistory, earlier []catalog.Snapshot, chosen catalog.Snapshot, m catalog.Manifest,
-) (refusals []agents.Refusal) {
-	days := r.recentBackups(ctx, earlier, chosen)
-	ask := func(before catalog.Snapshot, risk, format string, args ...any) {
-		refusals = append(refusals, agents.Refusal{
-			What: fmt.Sprintf(format, args...),
-			Risk: risk + "; the earlier backup lacks what was written since",
-			Flag: fmt.Sprintf("--at %s or --at %s", h.captured.Ref(chosen), before.ID),
-		})
+// findUnlike returns the newest earlier backup with far more keys than latest, and the newest one with far more
+// members.
+func (ar *archive) findUnlike(ctx context.Context, earlier []catalog.Snapshot, latest lineage.Backup) (
+	found []lineage.Backup) {
+	days := ar.recentBackups(ctx, earlier, latest.Time)
+	for _, isUnlike := range []func(catalog.Manifest) bool{
+		func(m catalog.Manifest) bool { return ar.backupOf(m).HasTwice(latest.Keys, latest.LeasedKeys) },
+		func(m catalog.Manifest) bool { return ar.backupOf(m).Outnumbers(latest) },
+	} {
+		if m, ok := days.lastWith(isUnlike); ok {
+			found = append(found, ar.backupOf(m))
+		}
 	}
-	full := func(o catalog.Manifest) bool { return hasFewKeys(m.Keys, m.LeasedKeys, o) }
-	if s, o, ok := days.lastWith(full); ok {
-		ask(s, "the keys may have been deleted by mistake",
-			"backup %s of %s holds %d keys, an earlier one, %s of %s, held %d",
-			chosen.ID, stamp(chosen.Time), m.Keys, s.ID, stamp(s.Time), o.Keys)
-	}
-	voters := len(votersOf(m))
-	whole := func(o catalog.Manifest) bool { return voters > 0 && voters < majority(len(votersOf(o))) }
-	if s, o, ok := days.lastWith(whole); ok {
-		ask(s, "a member may have been split off with --force-new-cluster, while the others served on",
-			"backup %s of %s is of a cluster with %s, an earlier one, %s of %s, of one with %d",
-			chosen.ID, stamp(chosen.Time), catalog.Count(voters, "member"), s.ID, stamp(s.Time), len(votersOf(o)))
-	}
-	return refusals
+	slices.SortFunc(found, func(a, b lineage.Backup) int { return cmp.Compare(b.Revision, a.Revision) })
+	return found
+}
+
+// backupOf returns the backup of a manifest, without captured changes.
+func (ar *archive) backupOf(m catalog.Manifest) lineage.Backup {
+	b := lineage.BackupOf(m)
+	b.Voters, b.Unsigned = len(votersOf(m)), !m.Signed && changes.Of(ar.backupRepository()).Trust.Enforces()
+	return b
 }
 
 // noteUnencrypted returns a note if a backup is not encrypted but other recent ones are: another configuration may have
@@ -108,7 +104,7 @@ func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
 	}
 	for _, s := range slices.Backward(snaps) {
 		age := chosen.Time.Sub(s.Time)
-		if s.Encrypted && s.Line == chosen.Line && age >= 0 && age <= recent {
+		if s.Encrypted && s.Line == chosen.Line && age >= 0 && age <= decide.Recent {
 			return fmt.Sprintf("it is not encrypted, and %s of %s is", s.ID, stamp(s.Time))
 		}
 	}
@@ -116,7 +112,7 @@ func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
 }
 
 // adviseEarlier adds the command for the backup before the source, if err means that the source is damaged.
-func (r *restoration) adviseEarlier(ctx context.Context, g *groundwork, err error) error {
+func (ar *archive) adviseEarlier(ctx context.Context, g *groundwork, err error) error {
 	var earlier catalog.Snapshot
 	for _, s := range g.history.snaps {
 		if s.Line == g.src.Line && !s.Failed() && isNewer(g.src.from.Backup, s) && isNewer(s, earlier) {
@@ -127,5 +123,5 @@ func (r *restoration) adviseEarlier(ctx context.Context, g *groundwork, err erro
 		return err
 	}
 	return fmt.Errorf("%w; the backup before it is of %s: %s", err, stamp(earlier.Time),
-		r.commandLine("restore", "--at "+r.refInstead(ctx, g.history, earlier, g.src.Source), "--plan"))
+		ar.commandLine("restore", "--at "+ar.refInstead(ctx, g.history, earlier, g.src.Source), "--plan"))
 }

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -24,7 +27,9 @@ func (c *counted) Manifest(_ context.Context, s catalog.Snapshot) (catalog.Manif
 	if c.manifests[s.ID].Keys < 0 {
 		return catalog.Manifest{}, errors.New("unreadable")
 	}
-	return c.manifests[s.ID], nil
+	m := c.manifests[s.ID]
+	m.ID, m.Line, m.Time, m.Revision = s.ID, s.Line, s.Time, s.Revision
+	return m, nil
 }
 
 // A backup that lost most of its keys, or was taken from a part of the cluster, is asked about for days, and the last
@@ -79,12 +84,14 @@ func TestRefuseUnusual(t *testing.T) {
 				earlier = append(earlier, catalog.Snapshot{ID: id, Time: now.Add(-time.Duration(h) * time.Hour)})
 			}
 			r := newRestoration(&Options{Repository: repo})
-			refused := r.refuseUnusual(t.Context(), &storedHistory{},
-				earlier, catalog.Snapshot{ID: "h0", Time: now}, tc.manifest(0))
+			latest := r.archive.backupOf(tc.manifest(0))
+			latest.ID, latest.Time = "h0", now
+			stores := decide.Stores{Latest: &latest, Earlier: r.archive.findUnlike(t.Context(), earlier, latest)}
+			refused := r.assess(decide.Restore, decide.Facts{Stores: stores}).Refusals()
 			switch {
 			case len(refused) == 0 && tc.offer != "":
 				t.Errorf("not asked about")
-			case len(refused) > 1 || len(refused) == 1 && !strings.HasSuffix(refused[0].Flag, "--at "+tc.offer):
+			case len(refused) > 1 || len(refused) == 1 && !slices.Contains(strings.Fields(refused[0].Flag), tc.offer):
 				t.Errorf("refused with %v, want the offer of %q", refused, tc.offer)
 			}
 			if repo.read > 20 {
@@ -99,11 +106,14 @@ func TestEmptyBackupIsNotChosenSilently(t *testing.T) {
 	now := time.Date(2026, 11, 22, 5, 55, 0, 0, time.UTC)
 	full := catalog.Snapshot{ID: "full", Line: "l1", Time: now, Revision: 50}
 	lines := []catalog.Line{{Line: "l1"}, {Line: "l2", Time: now, Empty: true, Accepted: true}}
-	r := restoration{Options: &Options{Now: func() time.Time { return now },
-		Repository: &counted{manifests: map[string]catalog.Manifest{"full": {Keys: 49}}}}}
+	r := newRestoration(&Options{Now: func() time.Time { return now },
+		Repository: &counted{manifests: map[string]catalog.Manifest{"full": {Keys: 49}}}})
 	for _, empty := range []catalog.Snapshot{{Line: "l1", Time: now, Revision: 51}, {Line: "l2", Time: now, Revision: 1}} {
-		err := r.refuseChoice(t.Context(), &storedHistory{lines: lines}, []catalog.Snapshot{full, empty}, empty,
-			catalog.Manifest{})
+		g := &groundwork{history: &storedHistory{lines: lines}, o: &observation{}}
+		g.facts.Now, g.facts.Stores.Lines = now, lines
+		m := catalog.Manifest{Line: empty.Line, Time: empty.Time, Revision: empty.Revision}
+		r.gatherer.addLatest(t.Context(), g, storedSource(state.Stored(nil, empty, m)), []catalog.Snapshot{full, empty})
+		err := r.assess(decide.Restore, g.facts).Err()
 		if err == nil || !strings.Contains(err.Error(), "--at full") {
 			t.Errorf("in line %s: %v", empty.Line, err)
 		}

@@ -9,12 +9,12 @@ import (
 // writable returns how long after etcd was healthy the last of the agents' primaries accepted writes. known is false if
 // there is none, if an agent of the same kind does not know, or if an earlier attempt had opened the cluster: then
 // it is unknown when the writes began.
-func (x *execution) writable() (after time.Duration, known bool) {
+func (x reporter) writable() (after time.Duration, known bool) {
 	if s := x.plan.step(StepStart); x.resumed && s != nil && !s.Done.IsZero() && s.Done.Before(x.begun) {
 		return 0, false
 	}
 	kinds := map[string]string{}
-	for _, a := range x.agentsOf(x.plan) {
+	for _, a := range x.roster.agentsOf(x.plan) {
 		kinds[a.Name] = a.Kind
 	}
 	withPrimary := map[string]bool{}

@@ -29,13 +29,13 @@ func TestWritableSeconds(t *testing.T) {
 	} {
 		plan := &Plan{Kind: PlanRestore, Started: begun,
 			Steps: []Step{{Kind: StepStart, Done: begun.Add(10 * time.Second)}}}
-		x := &execution{restoration: newRestoration(&Options{Now: time.Now, Agents: []agents.Configured{
+		x := &execution{parts: newRestoration(&Options{Now: time.Now, Agents: []agents.Configured{
 			{Name: "main", Kind: "patroni"}, {Name: "other", Kind: "patroni"}, {Name: "locks", Kind: "leased"},
-		}}), plan: plan, begun: begun, healthyAt: begun.Add(20 * time.Second), verdicts: c.verdicts}
+		}}).parts, plan: plan, begun: begun, healthyAt: begun.Add(20 * time.Second), verdicts: c.verdicts}
 		if c.resumed {
 			x.resumed, x.begun = true, begun.Add(15*time.Second)
 		}
-		got := x.report(nil).WritableSeconds
+		got := x.reporter().report(nil).WritableSeconds
 		if c.want == 0 && got != nil || c.want != 0 && (got == nil || *got != c.want) {
 			t.Errorf("%s: %v, want %v (0: unknown)", c.name, got, c.want)
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -28,7 +27,7 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 	if err != nil {
 		return nil, err
 	}
-	f.elsewhere = &restore.Elsewhere{Cluster: t.cluster.Name, Repository: repo, Flags: []string{"--as " + f.as},
+	f.elsewhere = &restore.Elsewhere{Cluster: t.cluster.Name, Repository: repo, Flags: []string{"--as", f.as},
 		Connect: func() (*cluster.Client, error) { return t.dial() }, Members: t.memberHosts}
 	if name, ok := strings.CutPrefix(f.from, "survivor:"); ok && name != "" {
 		if err := t.refuseUnknownMember("--from "+f.from, name); err != nil {
@@ -40,7 +39,7 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 		if abs, err := filepath.Abs(file); err == nil {
 			file = abs
 		}
-		f.elsewhere.Flags = append(f.elsewhere.Flags, safetext.Command("--members", file))
+		f.elsewhere.Flags = append(f.elsewhere.Flags, "--members", file)
 	}
 	other := (&target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
 	return other, other.noPods

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -165,6 +166,7 @@ func TestManifestsMove(t *testing.T) {
 		expect(t, "resumed", dir, files)
 	})
 	t.Run("rollback to nothing", func(t *testing.T) {
+		need.Root(t) // the new data dir gets the owner that the manifest names
 		r, dir, files := newPods(t)
 		if err := os.RemoveAll(r.member.DataDir); err != nil {
 			t.Fatal(err)

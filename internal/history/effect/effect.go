@@ -164,6 +164,11 @@ type Finding struct {
 	Summary string `json:"summary"`
 }
 
+// IsClean reports whether the comparison has succeeded, and has found no difference and no doubt.
+func (f *Finding) IsClean() bool {
+	return f.IsEmpty() && !f.Forked && f.Unknown == "" && f.Later == "" && f.Doubt == ""
+}
+
 // Summarize sets the summary, and returns f.
 func (f *Finding) Summarize() *Finding {
 	switch f.Summary = f.String(); {

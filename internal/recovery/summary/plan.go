@@ -112,7 +112,7 @@ func (w *Writer) describeLoss(p restore.Plan) {
 		slices.ContainsFunc(slices.Collect(maps.Values(p.Disks)), func(l restore.RaftLog) bool {
 			return l.DBRevision > 1 || l.Change > 0 // a member that was started empty shows nothing
 		})
-	isClean := e != nil && e.IsEmpty() && !e.Forked && e.Unknown+e.Later+e.Doubt == ""
+	isClean := e != nil && e.IsClean()
 	switch {
 	case s.Kind == restore.FromEmpty:
 		w.line("  All keys are lost, except the settings of Patroni.")

@@ -11,6 +11,7 @@ func Combine(offers ...*Offer) (combined []Choice) {
 	if len(offers) == 0 {
 		return nil
 	}
+	offers = slices.Compact(slices.Clone(offers)) // the findings of one decision share an offer
 	lead := max(0, slices.IndexFunc(offers, func(o *Offer) bool { return len(o.Choices) > 1 }))
 	for _, choice := range offers[lead].Choices {
 		for i, other := range offers {

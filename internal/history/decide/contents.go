@@ -1,0 +1,132 @@
+package decide
+
+import (
+	"fmt"
+
+	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file has the rules that need the open database of the source.
+
+// passedBackup returns the newest backup if a disk was chosen in its place, and is open. Otherwise it returns nil.
+func (f Facts) passedBackup() *lineage.Backup {
+	if f.Comparison == nil || !f.DisksCompete || !f.sourceIs(FromDisk) {
+		return nil
+	}
+	return f.Stores.Latest
+}
+
+// isCompared reports whether the source was compared with the newest state.
+func (f Facts) isCompared() bool { return f.Comparison != nil && f.Comparison.Failure == "" }
+
+// describeEffect returns the effect of the command as the risk of a finding.
+func (f Facts) describeEffect(r Request) string {
+	return fmt.Sprintf("the %s %s", r.Action, LossOf(f).Effect.Summary)
+}
+
+func findShrunkDisk(f Facts, _ Request) []Finding {
+	b, c := f.passedBackup(), f.Comparison
+	if b == nil || !b.HasTwice(c.Keys, c.LeasedKeys) {
+		return nil
+	}
+	if c.BackupFork != effect.ProvenFork && f.Source.Revision >= b.Reach() { // its changes may have the deletion, too
+		b = new(b.Alone())
+	}
+	return []Finding{{
+		What:   fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s, held %d", f.Source.ID, c.Keys, b, b.Keys),
+		Risk:   f.describeDeletion(),
+		states: []candidate{f.ofBackup(*b), f.ofSource().shrunk()},
+	}}
+}
+
+func findDiskBehind(f Facts, _ Request) []Finding {
+	b := f.passedBackup()
+	if b == nil || f.Source.Revision >= b.Reach() {
+		return nil
+	}
+	return []Finding{{
+		What: fmt.Sprintf("the data of %s goes to revision %d, the newest backup, %s, to %d", f.Source.ID,
+			f.Source.Revision, b, b.Reach()),
+		Risk:   "what was written between is lost",
+		states: []candidate{f.ofBackup(*b), f.ofSource()},
+	}}
+}
+
+// findForkedSource finds a chosen disk that has passed the revision of the newest backup with other writes.
+func findForkedSource(f Facts, _ Request) []Finding {
+	b := f.passedBackup()
+	if b == nil || f.Comparison.BackupFork != effect.ProvenFork || f.Source.Revision < b.Reach() {
+		return nil
+	}
+	return []Finding{{
+		What: fmt.Sprintf("%s has other data at revision %d than the newest backup, %s: its etcd may have been started "+
+			"empty or on an old disk, or its log ends with writes that were never acknowledged", f.Source.ID, b.Reach(), b),
+		Risk:   lostHistoryRisk,
+		states: append(f.ofDisks(f.Disks), f.ofBackup(*b).as(beforeRestart)),
+	}}
+}
+
+// findForkedDisk finds a disk of another history than the source, whose keys the restore would change. A revision that
+// a person has named is in one backup, but can be on several disks.
+func findForkedDisk(f Facts, r Request) []Finding {
+	c := f.Comparison
+	if !f.isCompared() || c.ForkedDisk == "" || r.namesPoint() && !f.sourceIs(FromDisk) {
+		return nil
+	}
+	if changesKeys := c.Effect.Removed+c.Effect.Reset > 0 || c.Unleased > 0 && !c.Effect.IsEmpty(); !changesKeys {
+		return nil
+	}
+	states := []candidate{f.ofSource()}
+	for _, d := range f.Disks {
+		if d.Name == c.ForkedDisk || d.Passed == "" && d.Revision > 1 {
+			states = append(states, f.ofDisk(d))
+		}
+	}
+	return []Finding{{
+		What: fmt.Sprintf("the data of %s is of another history than %s, or one of them is damaged", c.ForkedDisk,
+			f.Source.Text),
+		Risk:   f.describeEffect(r),
+		states: states,
+	}}
+}
+
+// findShrunkChanges finds captured changes that delete most keys of their backup.
+func findShrunkChanges(f Facts, _ Request) []Finding {
+	if f.Comparison == nil || !f.sourceIs(FromStore) {
+		return nil
+	}
+	b, c := f.Source.Backup, f.Comparison
+	if b.Captured == 0 || !b.HasTwice(c.Keys, c.LeasedKeys) {
+		return nil
+	}
+	return []Finding{{
+		What:   fmt.Sprintf("backup %s has %d keys, and %d remain after the captured changes", b, b.Keys, c.Keys),
+		Risk:   f.describeDeletion(),
+		states: []candidate{f.ofBackup(b.Alone()), f.ofSource().shrunk()},
+	}}
+}
+
+// findFewKeys finds a source with less than half of the keys of the state that it replaces.
+func findFewKeys(f Facts, r Request) []Finding {
+	c := f.Comparison
+	if !f.isCompared() || (c.Keys-c.LeasedKeys)*2 >= c.Unleased {
+		return nil
+	}
+	source := f.ofSource()
+	if f.Source.Past { // it is a revision of the disk that is meant, and not the disk
+		source.flag = advice.At(f.Source.Ref)
+	}
+	states := []candidate{source.as(doubtful)}
+	if c.Disk != "" && r.WantsNewest() {
+		states = append(states, f.ofDisk(f.disk(c.Disk)).as(ordinary))
+	}
+	return []Finding{{
+		What: fmt.Sprintf("%s has %s at revision %d, and %s has %d", f.Source.Text,
+			catalog.Count(c.Keys-c.LeasedKeys, "key"), f.Source.Revision, c.Against, c.Unleased),
+		Risk:   f.describeEffect(r),
+		states: states,
+	}}
+}

@@ -1,0 +1,120 @@
+// Package decide has the rules by which a command is refused or warned of, and the advice that follows.
+//
+// A command gathers [Facts], and asks [Assess]. A rule whose facts are missing finds nothing, so the command asks again
+// whenever it knows more: before it fetches a database, after that, and around the stop. Nothing here does I/O or reads
+// a clock. The table of all rules is in policy.go, and their scenarios are in testdata.
+package decide
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// A Finding is a harm that a rule has found.
+type Finding struct {
+	Rule       RuleID
+	Harm       Harm
+	Outcome    Outcome
+	What, Risk string
+	// Answer has the choices that would answer this finding if it were the only one.
+	Answer *advice.Offer
+
+	states    []candidate     // between which the person chooses
+	answers   []advice.Choice // of which the command needs one, whatever its state is
+	installs  *advice.Choice  // what the source keeps and loses, if the person has no other state to choose
+	instead   []advice.Choice // other commands, which lose less than this one
+	otherwise []advice.Choice // other commands, which lose more
+}
+
+// A Decision is what the rules have found.
+type Decision struct {
+	Findings []Finding
+	// Offer has the choices that answer all findings which stop the command. It is nil if the command can continue.
+	Offer *advice.Offer
+}
+
+// Assess applies the rules of the request's action.
+func Assess(f Facts, r Request) Decision {
+	var d Decision
+	var obstacles []Finding
+	for _, rule := range policy {
+		if !slices.Contains(rule.actions, r.Action) || slices.ContainsFunc(rule.passedBy, r.gives) {
+			continue
+		}
+		for _, found := range rule.find(f, r) {
+			found.Rule, found.Harm, found.Outcome = rule.id, rule.harm, rule.outcome
+			found.Answer = offer(f, r, found)
+			d.Findings = append(d.Findings, found)
+			if found.Outcome != Warn {
+				obstacles = append(obstacles, found)
+			}
+		}
+	}
+	if len(obstacles) > 0 {
+		d.Offer = offer(f, r, obstacles...)
+	}
+	return d
+}
+
+// Refuses reports whether the command is refused for one of these harms.
+func (d Decision) Refuses(harms ...Harm) bool {
+	return slices.ContainsFunc(d.Findings, func(f Finding) bool {
+		return f.Outcome == Refuse && slices.Contains(harms, f.Harm)
+	})
+}
+
+// Fails reports whether the offer also leads out of a failed check.
+func (d Decision) Fails() bool {
+	return slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Outcome == Fail })
+}
+
+// Refusals returns the findings that refuse the command. All have the offer of the decision.
+func (d Decision) Refusals() (refusals []agents.Refusal) {
+	for _, f := range d.Findings {
+		if f.Outcome == Refuse {
+			refusals = append(refusals, agents.Refusal{What: f.What, Risk: f.Risk, Flag: f.flags(), Offer: d.Offer})
+		}
+	}
+	return refusals
+}
+
+// Commands returns the offer for a person who has not called the command yet, as in the output of check.
+func (d Decision) Commands(r Request) *advice.Offer {
+	choices := []advice.Choice{advice.Repeat()}
+	if d.Offer != nil {
+		choices = slices.Clone(d.Offer.Choices)
+	}
+	for i, c := range choices {
+		if c.Command.Repeats() {
+			choices[i].Command = r.Command(string(r.Action)).With(c.Command.Flags...)
+		}
+	}
+	return advice.Of(choices...)
+}
+
+// Err returns the refusals as one error, or nil.
+func (d Decision) Err() error { return agents.JoinRefusals(d.Refusals()) }
+
+// Warnings returns the findings that a person must see, although the command continues.
+func (d Decision) Warnings() []Finding {
+	return slices.DeleteFunc(slices.Clone(d.Findings), func(f Finding) bool { return f.Outcome != Warn })
+}
+
+// flags returns the flags that answer the finding or, if no flag does, the other commands.
+func (f Finding) flags() string {
+	own := slices.DeleteFunc(slices.Clone(f.Answer.Choices), func(c advice.Choice) bool { return !c.Command.Repeats() })
+	if len(own) == 0 {
+		return f.Answer.String()
+	}
+	return advice.Of(own...).String()
+}
+
+// String returns the finding in one line, with the choice that loses least.
+func (f Finding) String() string {
+	if len(f.Answer.Choices) == 0 {
+		return f.What + "; " + f.Risk
+	}
+	return f.What + "; " + f.Risk + ": " + f.Answer.Choices[0].String()
+}

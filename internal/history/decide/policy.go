@@ -1,0 +1,104 @@
+package decide
+
+// A RuleID names a rule, and its file in testdata.
+type RuleID string
+
+// A Harm is what can happen if a command continues.
+type Harm string
+
+// The harms.
+const (
+	OtherHistory  Harm = "another history is lost"
+	WrongState    Harm = "a better state may exist"
+	ForeignData   Harm = "data of others is installed"
+	Interruption  Harm = "what serves is replaced"
+	TwoClusters   Harm = "two clusters serve"
+	LostWrites    Harm = "writes are lost"
+	LostWayBack   Harm = "the way back is lost"
+	OlderSettings Harm = "agents get older settings"
+)
+
+// An Outcome is what a finding does to the command.
+type Outcome string
+
+// The outcomes.
+const (
+	Refuse Outcome = "refuse" // exit code 14
+	Fail   Outcome = "fail"   // a check of the command fails; the rule adds the way out
+	Warn   Outcome = "warn"
+)
+
+// A rule finds one harm.
+type rule struct {
+	id       RuleID
+	actions  []Action
+	harm     Harm
+	outcome  Outcome
+	passedBy []answer // each of them lets the command pass
+	find     func(Facts, Request) []Finding
+}
+
+var (
+	inRestore  = []Action{Restore}
+	inRollback = []Action{Rollback}
+	inRebuild  = []Action{Restore, Rollback}
+	inReplace  = []Action{ReplaceMember}
+	inPrune    = []Action{Prune}
+)
+
+func by(answers ...answer) []answer { return answers }
+
+// policy is the table of all rules, in the order in which their findings are printed.
+var policy = []rule{
+	// Which state is restored. A person who names it has answered the question.
+	{"unsigned", inRestore, WrongState, Refuse, by(atState, fromCopy, allowUnsigned), findUnsigned},
+	{"two-lines", inRestore, OtherHistory, Refuse, by(atState, atLatest, beforeKey, fromCopy), findRivalLines},
+	{"unseen-backup", inRestore, OtherHistory, Refuse, by(atState, beforeKey, fromCopy), findUnseenBackups},
+	{"shrunk-backup", inRestore, WrongState, Refuse, by(atState, beforeKey, fromCopy), findShrunkBackup},
+	{"split-off-backup", inRestore, OtherHistory, Refuse, by(atState, beforeKey, fromCopy), findSplitOffBackup},
+	{"broken-changes", inRestore, WrongState, Refuse, by(atState, beforeKey, fromCopy), findBrokenChanges},
+	{"unseen-store", inRestore, WrongState, Refuse, by(atState, atLatest, beforeKey, fromOneStore), findUnseenStores},
+	{"given-up-line", inRestore, WrongState, Refuse, by(atState, beforeKey, fromStores), findGivenUpLine},
+	{"undone-restore", inRestore, WrongState, Refuse, by(atState, beforeKey), findUndoneRestore},
+	{"other-cluster-id", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findOtherClusterID},
+	{"disputed-disks", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findDisputedDisks},
+
+	// The same question, once the database is open.
+	{"shrunk-disk", inRestore, WrongState, Refuse, by(atState, fromStores, fromCopy), findShrunkDisk},
+	{"disk-behind", inRestore, WrongState, Refuse, by(atState, fromStores, fromCopy), findDiskBehind},
+	{"forked-source", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findForkedSource},
+	{"forked-disk", inRestore, OtherHistory, Refuse, by(fromStores, fromCopy), findForkedDisk},
+	{"shrunk-changes", inRestore, WrongState, Refuse, by(atState, fromCopy), findShrunkChanges},
+	{"few-keys", inRestore, WrongState, Refuse, by(atState, fromCopy), findFewKeys},
+	{"mass-deletion", []Action{Restore, Export}, WrongState, Warn, nil, findDeletion},
+	{"foreign-data", inRestore, ForeignData, Refuse, by(otherCluster), findForeignData},
+
+	// A new, empty cluster.
+	{"remains", inRestore, LostWrites, Refuse, nil, findRemains},
+	{"unreadable-backups", inRestore, LostWrites, Refuse, by(discardBackups), findUnreadableBackups},
+	{"no-scope", inRestore, LostWrites, Refuse, nil, findNoScope},
+
+	// The cluster that is replaced.
+	{"serves", inRestore, Interruption, Refuse, by(replaceCluster), findServing},
+	{"unreachable-host", inRebuild, LostWrites, Fail, by(withoutEach), findUnreachableHosts},
+	{"unfenced", inRebuild, TwoClusters, Refuse, by(fencedEach), findUnfenced},
+	{"may-serve", inRestore, Interruption, Refuse, by(replaceCluster, fencedEach), findMayServe},
+
+	// What has happened since the plan.
+	{"outdated-run", inRestore, LostWrites, Refuse, by(replaceCluster), findOutdatedRun},
+	{"overtaken-restore", inRestore, LostWrites, Refuse, by(replaceCluster), findOvertaken},
+	{"overtaken-rollback", inRollback, LostWrites, Refuse, by(discardWrites), findOvertaken},
+	{"overtaken-source", inRestore, LostWrites, Refuse, nil, findOvertakenSource},
+	{"changed-settings", inRebuild, OlderSettings, Refuse, nil, findChangedSettings},
+	{"unseen-settings", inRebuild, OlderSettings, Warn, nil, findUnseenSettings},
+
+	// The other commands.
+	{"discarded-writes", inRollback, LostWrites, Refuse, by(discardWrites), findDiscardedWrites},
+	{"discarded-users", inRollback, LostWrites, Refuse, by(discardWrites), findDiscardedUsers},
+	{"shrunk-old-dirs", inRollback, LostWrites, Refuse, by(discardWrites), findShrunkOldDirs},
+	{"healthy-member", inReplace, Interruption, Refuse, by(replaceMember), findHealthyMember},
+	{"foreign-host", inReplace, ForeignData, Refuse, by(otherCluster), findForeignHost},
+	{"member-ahead", inReplace, LostWrites, Refuse, by(replaceMember), findMemberAhead},
+	{"unproven-run", inPrune, LostWayBack, Refuse, by(unproven), findUnprovenRun},
+	{"unsaved-dirs", inPrune, LostWrites, Refuse, by(discardWrites), findUnsavedDirs},
+}

@@ -1,0 +1,56 @@
+package decide
+
+import (
+	"fmt"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// A Replacement has the facts about the member that replace-member rebuilds.
+type Replacement struct {
+	Serves   bool
+	Foreign  string // what shows that its disk is another cluster's, or ""
+	Revision int64  // of its disk, if it does not serve; 0 if unknown
+}
+
+func findHealthyMember(f Facts, r Request) []Finding {
+	if !f.Replacement.Serves {
+		return nil
+	}
+	return []Finding{{
+		What:    fmt.Sprintf("member %s is healthy: it serves reads with a quorum", r.Member),
+		Risk:    "until the new one has caught up, the cluster can lose one member less than now",
+		answers: allow(replaceHealthy(r.Member), "the data of the other members", ""),
+	}}
+}
+
+func findForeignHost(f Facts, _ Request) []Finding {
+	if f.Replacement.Foreign == "" {
+		return nil
+	}
+	return []Finding{{
+		What:    "the host is another cluster's: " + f.Replacement.Foreign,
+		Risk:    "its etcd is stopped, and that cluster loses a member; correct the member's host and data_dir",
+		answers: allowIf("the other cluster no longer needs this host", "a member of that cluster", otherCluster.flag()),
+	}}
+}
+
+// findMemberAhead finds a disk with a later revision than the cluster that would overwrite it.
+func findMemberAhead(f Facts, r Request) []Finding {
+	own, served := f.Replacement.Revision, f.Cluster.Revision
+	if served == 0 || own <= served {
+		return nil
+	}
+	found := Finding{
+		What:    fmt.Sprintf("the disk of %s has revision %d, and the cluster has %d", r.Member, own, served),
+		Risk:    "what only this disk has is lost, apart from its data dir, which is kept",
+		answers: allow(replaceHealthy(r.Member), "what the cluster serves", "what only the disk of "+r.Member+" has"),
+	}
+	if f.Replacement.Foreign == "" {
+		found.instead = []advice.Choice{{
+			Command: r.Command("restore").With(SurvivorFlag(r.Member), replaceHealthy(r.Cluster)),
+			Keeps:   "all that is on the disk of " + r.Member, Loses: "what only the other members have",
+		}}
+	}
+	return []Finding{found}
+}

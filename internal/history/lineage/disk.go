@@ -1,0 +1,129 @@
+// Package lineage compares the copies of a cluster's data by what is known without opening them: the ends of raft logs,
+// revisions and hashes. It does no I/O.
+package lineage
+
+import (
+	"math"
+	"time"
+)
+
+// A Disk is the data that a member still has.
+type Disk struct {
+	Name     string // of the member
+	Log      Log
+	Revision int64  // that its database has at least; 0 if that was not read
+	KeptBy   string // the run that has kept this data dir; "" for the present one
+
+	Running  bool
+	Serving  bool    // with a quorum
+	Crashing bool    // its etcd ends each time that it is started
+	Server   *Server // nil unless its etcd answers
+
+	Passed string // why [Rank] puts it after the others, or ""
+}
+
+// A Server is what the etcd on a disk reports.
+type Server struct {
+	Version string
+	DBSize  int64
+}
+
+// MaxRevision returns the highest revision that the disk can have. Each log entry that its database lacks can add one.
+func (d Disk) MaxRevision() int64 {
+	if d.Revision == 0 {
+		return math.MaxInt64
+	}
+	return d.Revision + entriesAfter(d.Log.DBIndex, d.Log.Index)
+}
+
+// LikelyRevision estimates the revision of the disk with its log. If its database was not read, the estimate begins at
+// a backup of the same cluster, which can be nil. It is 0 if nothing is known.
+func (d Disk) LikelyRevision(b *Backup) int64 {
+	switch {
+	case d.Revision > 0:
+		return d.Revision + entriesAfter(d.Log.DBIndex, d.Log.Change)
+	case b == nil, b.ClusterID != d.Log.ClusterID, d.Log.Index < b.RaftIndex:
+		return 0
+	case b.Reach() > b.Revision && d.Log.Written.Before(b.CapturedAt.Add(-time.Second)): // it has missed changes
+		return b.Revision
+	}
+	return b.Revision + entriesAfter(b.RaftIndex, d.Log.Change)
+}
+
+func entriesAfter(index, last uint64) int64 { return int64(last - min(last, index)) }
+
+// IsDamaged reports whether the database has failed its check.
+func (d Disk) IsDamaged() bool { return d.Log.DBDamage != "" }
+
+// IsUnusable reports whether neither requorum nor the member's own etcd can read the database. A failed check alone
+// does not give up a disk, because etcd may still serve its later writes.
+func (d Disk) IsUnusable() bool { return d.IsDamaged() && d.Crashing }
+
+// IsWhole reports whether the database and the raft log could be read to their ends.
+func (d Disk) IsWhole() bool { return d.Log.Problem == "" && d.Log.Damage == "" && !d.IsDamaged() }
+
+// IsBlank reports whether the disk shows no write, as after an empty start.
+func (d Disk) IsBlank() bool { return d.Revision <= 1 && d.Log.Change == 0 }
+
+// IsProvenBlank reports whether all of the disk was read, and has no write. Every other copy contains it.
+func (d Disk) IsProvenBlank() bool { return d.IsBlank() && d.Revision == 1 && d.IsWhole() }
+
+// SharesHistory reports whether two disks can be of one cluster. Only a readable log has the cluster id.
+func (d Disk) SharesHistory(o Disk) bool {
+	return d.Log.ClusterID == o.Log.ClusterID || d.Log.ClusterID == "" || o.Log.ClusterID == ""
+}
+
+// IsPeer reports whether two databases have applied the same log, so that they must have the same contents. That of a
+// member which restarted empty has not.
+func (d Disk) IsPeer(o Disk) bool {
+	sameIndex := d.Log.DBIndex > 0 && d.Log.DBIndex == o.Log.DBIndex
+	haveData := min(d.Revision, o.Revision) > 1 && !d.IsDamaged() && !o.IsDamaged()
+	return sameIndex && haveData && d.SharesHistory(o) && !d.HasOtherLog(o)
+}
+
+// HasHashOf reports whether the hashes of two peers prove that they have the same keys, users and roles.
+func (d Disk) HasHashOf(o Disk) bool {
+	return d.IsPeer(o) && d.Log.DBHash != "" && d.Log.DBHash == o.Log.DBHash && d.Log.DBAccess == o.Log.DBAccess
+}
+
+// HasOtherLog reports whether two members have reached one raft index by different changes.
+func (d Disk) HasOtherLog(o Disk) bool {
+	a, b := d.Log, o.Log
+	shared := min(a.DBIndex, b.DBIndex) // up to here, the logs of one history are equal
+	if a.Term == b.Term {
+		shared = min(a.Index, b.Index)
+	}
+	endWithinShared := min(a.Change, b.Change) > 0 && max(a.Change, b.Change) <= shared
+	return endWithinShared && a.Damage == "" && b.Damage == "" && a.ChangeSum != b.ChangeSum
+}
+
+// EndedWith reports whether two members have stopped together, in one term.
+func (d Disk) EndedWith(o Disk) bool {
+	return d.Log.Term == o.Log.Term && d.Log.Written.Sub(o.Log.Written).Abs() < 200*time.Millisecond
+}
+
+// MayExceed reports whether the disk can have changes that a backup and its captured changes lack. Changes of users
+// have no revision. At the last captured revision, the disk has the later users and leases.
+func (d Disk) MayExceed(b Backup) bool {
+	l := d.Log
+	isApplied := l.ClusterID == b.ClusterID && l.Term <= b.RaftTerm && l.Index < b.RaftIndex && d.Revision <= b.Revision
+	if isApplied || d.MaxRevision() < b.Reach() {
+		return false
+	}
+	return d.MaxRevision() > b.Revision || l.DBAuth != b.AuthHash
+}
+
+// Proof describes how much of the disk was read.
+func (d Disk) Proof() string {
+	text := "its log was read to the end"
+	switch {
+	case d.Log.Problem != "":
+		text = "its log cannot be read: " + d.Log.Problem
+	case d.Log.Damage != "":
+		text = "its log is damaged, and read up to there: " + d.Log.Damage
+	}
+	if d.Running {
+		text += ", it runs without a quorum"
+	}
+	return text
+}

@@ -1,0 +1,37 @@
+package lineage
+
+import (
+	"cmp"
+	"time"
+)
+
+// A Log is the end of a member's raft log, and what its database has applied. Hosts send it, and plans store it.
+type Log struct {
+	ClusterID string `json:"cluster_id"` // 16 hex digits
+	Term      uint64 `json:"term"`
+	Index     uint64 `json:"index"`
+	Commit    uint64 `json:"commit"`               // known here to be committed
+	Change    uint64 `json:"change,omitempty"`     // the last entry that changes keys, users or roles
+	ChangeSum uint32 `json:"change_sum,omitempty"` // its checksum
+	Damage    string `json:"damage,omitempty"`     // where and why it ends before its end
+	// why it cannot be read at all; then Term and Index are the database's
+	Problem string    `json:"problem,omitempty"`
+	Written time.Time `json:"written"` // its last change
+	// What the database file contains of it; zero if a process has the file open.
+	DBIndex    uint64 `json:"db_index,omitempty"`
+	DBRevision int64  `json:"db_revision,omitempty"`
+	DBBytes    int64  `json:"db_bytes,omitempty"`
+	Version    string `json:"version,omitempty"`   // of the cluster, such as 3.5.0
+	DBAuth     string `json:"db_auth,omitempty"`   // the hash of users and roles
+	DBAccess   string `json:"db_access,omitempty"` // one without the passwords, which members may salt differently
+	// On request, if etcd keeps crashing, or if the fields above cannot be read: the HashKV of the
+	// database and its compacted revision, or why the check failed.
+	DBHash      string `json:"db_hash,omitempty"`
+	DBCompacted int64  `json:"db_compacted,omitempty"`
+	DBDamage    string `json:"db_damage,omitempty"`
+}
+
+// Compare orders logs as an election does: by the term of the last entry, then by its index.
+func (l Log) Compare(o Log) int {
+	return cmp.Or(cmp.Compare(l.Term, o.Term), cmp.Compare(l.Index, o.Index))
+}

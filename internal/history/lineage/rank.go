@@ -1,0 +1,123 @@
+package lineage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Why a disk comes after the others, whatever its raft log shows.
+const (
+	Outvoted = "its data differs from that of the majority at the same raft index"
+	Lacking  = "another member's database has later revisions"
+)
+
+// Majority returns the size of a quorum.
+func Majority(voters int) int { return voters/2 + 1 }
+
+// Rank puts the most advanced disk first: by term and index of the last log entry, as in raft's elections. A log proves
+// nothing about a database, so those come last that are damaged, outvoted, or lack what another one has.
+func Rank(disks []Disk) {
+	for i := range disks {
+		d := &disks[i]
+		d.Passed = d.Log.DBDamage
+		if agree, differ := d.Votes(disks); d.Passed == "" && differ > agree {
+			d.Passed = Outvoted
+		}
+	}
+	sound := slices.DeleteFunc(slices.Clone(disks), func(d Disk) bool { return d.Passed != "" })
+	for i, d := range disks {
+		hasMore := func(o Disk) bool { return d.SharesHistory(o) && o.Revision > d.MaxRevision() }
+		if d.Passed == "" && slices.ContainsFunc(sound, hasMore) {
+			disks[i].Passed = Lacking
+		}
+	}
+	emptyFirst := func(a, b string) int { return cmp.Compare(min(1, len(a)), min(1, len(b))) }
+	slices.SortStableFunc(disks, func(a, b Disk) int {
+		return cmp.Or(emptyFirst(a.Passed, b.Passed), b.Log.Compare(a.Log), emptyFirst(a.Log.Problem, b.Log.Problem))
+	})
+}
+
+// Votes counts the peers of a disk that have its contents, with itself, and those that have other contents.
+func (d Disk) Votes(all []Disk) (agree, differ int) {
+	isOther := func(a, b string) bool { return a != "" && b != "" && a != b }
+	for _, o := range all {
+		sameCompaction := max(0, d.Log.DBCompacted) == max(0, o.Log.DBCompacted)
+		switch {
+		case !d.IsPeer(o):
+		case d.Revision != o.Revision, isOther(d.Log.DBAccess, o.Log.DBAccess),
+			sameCompaction && isOther(d.Log.DBHash, o.Log.DBHash):
+			differ++
+		default:
+			agree++
+		}
+	}
+	return agree, differ
+}
+
+// Disputed returns the best of the ranked disks with those that contest it, if as many have other contents at its raft
+// index as the same. Otherwise it returns nil. Disks with another log cannot outvote the best one, because they may be
+// the ones that went back.
+func Disputed(ranked []Disk) (parties []Disk) {
+	if len(ranked) == 0 {
+		return nil
+	}
+	best := ranked[0]
+	agree, differ := best.Votes(ranked)
+	for i, d := range ranked {
+		forked := !d.IsDamaged() && best.SharesHistory(d) && best.HasOtherLog(d)
+		if forked {
+			differ++
+		}
+		if i == 0 || forked || best.IsPeer(d) {
+			parties = append(parties, d)
+		}
+	}
+	if differ == 0 || agree > differ {
+		return nil
+	}
+	return parties
+}
+
+// MostAgreedFirst returns the disks as they are ranked or, if they are disputed, first those whose data most have.
+func MostAgreedFirst(ranked []Disk) (_ []Disk, isDisputed bool) {
+	if Disputed(ranked) == nil {
+		return ranked, false
+	}
+	return slices.SortedStableFunc(slices.Values(ranked), func(a, b Disk) int {
+		withA, _ := a.Votes(ranked)
+		withB, _ := b.Votes(ranked)
+		return cmp.Compare(withB, withA)
+	}), true
+}
+
+// DescribeGap returns why the ranked disks of a cluster may lack acknowledged writes, or "". Such a write is in the
+// logs of a majority, so the disks have all of them only if every majority has a member whose log was read.
+func DescribeGap(ranked []Disk, voters int) string {
+	witnesses := 0
+	for _, d := range ranked {
+		hasForgotten := d.IsBlank() && ranked[0].Revision > 1
+		if d.IsWhole() && d.SharesHistory(ranked[0]) && !hasForgotten {
+			witnesses++
+		}
+	}
+	switch {
+	case witnesses > (voters-1)/2:
+		return ""
+	case witnesses == 0:
+		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
+	}
+	return fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
+		"acknowledged without them is lost", witnesses, voters)
+}
+
+// Table compares disks for a person. Each row begins with a line break.
+func Table(disks []Disk) string {
+	var b strings.Builder
+	for _, d := range disks {
+		fmt.Fprintf(&b, "\n    %-12s term %d, index %d, revision %d or more, last written %s, cluster id %s; %s",
+			d.Name, d.Log.Term, d.Log.Index, d.Revision, Stamp(d.Log.Written), d.Log.ClusterID, d.Proof())
+	}
+	return b.String()
+}

@@ -1,0 +1,47 @@
+package lineage
+
+import (
+	"strings"
+	"testing"
+)
+
+// Members that went back can reach the raft index of the third one. They do not outvote it.
+func TestOtherLogIsNotOutvoted(t *testing.T) {
+	disk := func(revision int64, sum uint32) Disk {
+		return Disk{Revision: revision, Log: Log{Index: 9, DBIndex: 9, Change: 9, ChangeSum: sum}}
+	}
+	for sum, want := range map[uint32]string{1: Outvoted, 2: Lacking} {
+		found := []Disk{disk(5, 1), disk(5, 1), disk(4, sum)}
+		if Rank(found); found[2].Passed != want {
+			t.Errorf("with checksum %d: %q, want %q", sum, found[2].Passed, want)
+		}
+	}
+	// Nor does it win against them without a question.
+	found := []Disk{disk(7, 1), disk(5, 2), disk(5, 2)}
+	if Rank(found); Disputed(found) == nil {
+		t.Error("one member is chosen against two")
+	}
+	if first, isSplit := MostAgreedFirst(found); !isSplit || first[0].Revision != 5 {
+		t.Errorf("a rollback takes revision %d, which one member has", first[0].Revision)
+	}
+	// The logs show it, although a database has not applied its last entries.
+	unapplied := []Disk{disk(7, 1), disk(5, 2)}
+	if unapplied[1].Log.DBIndex = 7; Disputed(unapplied) == nil {
+		t.Error("logs of one term and length with other changes count as equal")
+	}
+}
+
+// The hash of a member that runs does not cover its users.
+func TestHashOfKeysDoesNotProveUsers(t *testing.T) {
+	running := Disk{Revision: 8, Log: Log{DBIndex: 9, DBHash: "keys"}}
+	stopped := running
+	if stopped.Log.DBAccess = "users"; stopped.HasHashOf(running) {
+		t.Error("the stopped disk would not be compared")
+	}
+}
+
+func TestGapWithoutAnyLog(t *testing.T) {
+	if got := DescribeGap(nil, 1); !strings.HasPrefix(got, "no member's raft log") {
+		t.Errorf("got %q", got)
+	}
+}

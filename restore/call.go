@@ -1,0 +1,111 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by them
+// or by the plan of an unfinished run, is in the other fields.
+type call struct {
+	*Options
+	Progress *stageClock // forwards to the one in Options
+
+	// rehearsal is set if the plan is only shown, and names its files in the spool. Such a plan is complete even if the
+	// cluster serves, which a restore refuses before it fetches anything.
+	rehearsal string
+
+	without []string // members that the run does not touch
+	answers Answers
+	later   *agents.Options // of this call, if it resumes a run
+
+	asked time.Time // when the call began; a relative moment counts from here
+
+	lacksQuorum bool // of the cluster that retired members are to be added to
+}
+
+// adopt takes over the decisions of an unfinished run. It returns an error if the configuration does not fit its plan.
+func (r *call) adopt(plan Plan) error {
+	without, err := r.fit(plan)
+	if err != nil {
+		return err
+	}
+	later := r.agentOptions()
+	r.without, r.answers, r.later = without, r.answers.or(plan.Request.Answers), &later
+	return nil
+}
+
+// fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
+func (r *call) fit(plan Plan) (without []string, err error) {
+	if plan.Format > capturedFormat {
+		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
+			plan.Run, plan.Format)
+	}
+	if without = r.without; len(without) == 0 {
+		without = plan.Without
+	}
+	var now []Member
+	for _, m := range except(r.Members, without) {
+		now = append(now, m.Member)
+	}
+	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m Member) bool {
+		return slices.Contains(plan.Lost, m.Name)
+	})
+	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
+		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
+			"since it was planned: continue with the earlier configuration and --without, or undo the run "+
+			"with them: %q",
+			plan.Run, r.Cluster, r.commandLine("rollback"))
+	}
+	return without, nil
+}
+
+// targets returns the members that the run works on.
+func (r *call) targets() []Placed { return except(r.Members, r.without) }
+
+// member returns the configured member with a name, which must exist.
+func (r *call) member(name string) Placed {
+	return r.Members[slices.IndexFunc(r.Members, func(m Placed) bool { return m.Name == name })]
+}
+
+func except(members []Placed, names []string) []Placed {
+	return slices.DeleteFunc(slices.Clone(members), func(m Placed) bool { return slices.Contains(names, m.Name) })
+}
+
+func clientURLs(members []Placed) (urls []string) {
+	for _, m := range members {
+		urls = append(urls, m.ClientURL)
+	}
+	return urls
+}
+
+// each calls f for all members at the same time and waits. It joins their errors; an error does not cancel the other
+// calls.
+func each(ctx context.Context, members []Placed, f func(ctx context.Context, i int, m Placed) error) error {
+	errs := make([]error, len(members))
+	var group errgroup.Group
+	for i, m := range members {
+		group.Go(func() error {
+			errs[i] = f(ctx, i, m)
+			return nil
+		})
+	}
+	_ = group.Wait() // f's errors are in errs
+	return errors.Join(errs...)
+}
+
+func joinMap(errs map[string]error) error {
+	var all []error
+	for _, name := range slices.Sorted(maps.Keys(errs)) {
+		all = append(all, errs[name])
+	}
+	return errors.Join(all...)
+}

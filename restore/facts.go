@@ -1,0 +1,207 @@
+package restore
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A gatherer collects the facts on which package decide works. It refuses nothing, and words no advice.
+type gatherer struct {
+	*call
+	fleet   *fleet
+	archive *archive
+	disks   *diskReader
+}
+
+// A groundwork is what is known for a plan.
+type groundwork struct {
+	history *storedHistory
+	o       *observation
+	src     *databaseSource // nil until it is chosen
+	facts   decide.Facts
+}
+
+// gather loads the stores and probes the members at the same time, and then asks the members that are not configured.
+func (ga *gatherer) gather(ctx context.Context) (*groundwork, error) {
+	g := &groundwork{}
+	group, both := errgroup.WithContext(ctx)
+	group.Go(func() (err error) {
+		g.history, err = ga.archive.loadStores(both)
+		return err
+	})
+	group.Go(func() (err error) {
+		g.o, err = ga.fleet.probeMembers(both, "", true)
+		return err
+	})
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	ga.findMembers(ctx, g.history, g.o)
+	g.history.addJournals(g.o.states)
+	g.facts = decide.Facts{Now: ga.Now(), Cluster: ga.fleet.describeCluster(ctx, g.o),
+		Stores: decide.Stores{Lines: g.history.lines}}
+	return g, nil
+}
+
+// addWentBack adds whether the cluster that serves lacks what its backups have, and then the disks that may have more.
+func (ga *gatherer) addWentBack(ctx context.Context, o *observation, f *decide.Facts) {
+	h := ga.fleet.compareHistory(ctx, o)
+	if h.WentBack == "" {
+		return
+	}
+	backup := listedBackup(h.Backup)
+	if m, err := ga.backupRepository().Manifest(ctx, h.Backup); err == nil {
+		backup = ga.archive.backupOf(m)
+	}
+	reach := catalog.Moment{Revision: h.Reached}
+	if latest := f.Stores.Latest; latest != nil && latest.ID == backup.ID {
+		reach.Time = latest.CapturedAt
+	}
+	f.Cluster.WentBack = &decide.WentBack{What: h.WentBack, Line: h.Line.Line, Backup: withChanges(backup, reach)}
+	f.Disks = ga.disks.stopped(ctx, o)
+}
+
+// listedBackup returns what the listing of a store shows of a backup.
+func listedBackup(s catalog.Snapshot) lineage.Backup {
+	return lineage.Backup{ID: s.ID, Line: s.Line, Time: s.Time, Revision: s.Revision}
+}
+
+// withChanges returns a backup with the captured changes up to a revision.
+func withChanges(b lineage.Backup, reach catalog.Moment) lineage.Backup {
+	b.Captured, b.CapturedAt = max(0, reach.Revision-b.Revision), reach.Time
+	return b
+}
+
+// describeStored returns a source in a store as a backup.
+func (ga *gatherer) describeStored(h *storedHistory, src *databaseSource) *lineage.Backup {
+	b := ga.archive.backupOf(*src.from.Manifest)
+	b.Captured, b.CapturedAt = src.Captured, h.captured.Reach(src.from.Backup).Time
+	return &b
+}
+
+// describeAlternative returns a backup with all that an offer of it needs.
+func (ga *gatherer) describeAlternative(ctx context.Context, g *groundwork, s catalog.Snapshot) lineage.Backup {
+	b := listedBackup(s)
+	if m, err := ga.backupRepository().Manifest(ctx, s); err == nil { // else the command that is offered reports it
+		b = ga.archive.backupOf(m)
+		b.Foreign = ga.describeForeign(ctx, g, identity.Stored(m), s.Line) != ""
+	}
+	return withChanges(b, g.history.captured.Reach(s))
+}
+
+// addLatest adds the latest stored state, and those of snaps that can be better.
+func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databaseSource, snaps []catalog.Snapshot) {
+	stores, chosen, m := &g.facts.Stores, latest.from.Backup, *latest.from.Manifest
+	stores.Latest = ga.describeStored(g.history, latest)
+	stores.Latest.Foreign = ga.describeForeign(ctx, g, identity.Stored(m), chosen.Line) != ""
+	if latest.broken.Behind {
+		stores.Break = latest.broken.Why
+	}
+	imports, newest := g.history.importLines(), map[string]catalog.Snapshot{}
+	var earlier []catalog.Snapshot
+	for _, s := range snaps {
+		switch {
+		case s.Failed() || imports[s.Line] || s.ID == chosen.ID:
+		case s.Line == chosen.Line:
+			if s.Revision <= chosen.Revision && isNewer(chosen, s) {
+				earlier = append(earlier, s)
+			}
+		case !s.Time.Before(newest[s.Line].Time):
+			newest[s.Line] = s
+		}
+	}
+	for _, line := range slices.Sorted(maps.Keys(newest)) {
+		// Only the manifests of rivals are read.
+		if s := newest[line]; g.facts.IsRival(withChanges(listedBackup(s), g.history.captured.Reach(s))) {
+			stores.Others = append(stores.Others, ga.describeAlternative(ctx, g, s))
+		}
+	}
+	for _, s := range ga.archive.findRivals(ctx, g.history, m) {
+		stores.Unseen = append(stores.Unseen, ga.describeAlternative(ctx, g, s))
+	}
+	stores.Earlier = ga.archive.findUnlike(ctx, earlier, *stores.Latest)
+}
+
+// addCompetingDisks adds the disks that a restore can choose, and what the stores know of them.
+func (g *groundwork) addCompetingDisks(disks []lineage.Disk) {
+	g.facts.Disks, g.facts.DisksCompete = disks, true
+	stores := &g.facts.Stores
+	current, _ := catalog.Current(g.history.lines)
+	for _, d := range disks {
+		if !g.history.hasEndOf(d) {
+			stores.Unstored = append(stores.Unstored, d.Name)
+		}
+		if g.history.restoredSince(current.Time, d.Log.ClusterID) {
+			stores.Rebuilt = append(stores.Rebuilt, d.Log.ClusterID)
+		}
+	}
+}
+
+// addSource adds the chosen source, as far as it is known before its database is fetched.
+func (ga *gatherer) addSource(ctx context.Context, g *groundwork) {
+	src := g.src
+	g.facts.Source = &decide.Source{
+		Kind: decide.SourceKind(src.Kind), ID: src.ID, Revision: src.Revision, Past: src.Past, Text: src.from.String(),
+		Ref: state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}.Ref(),
+	}
+	if src.Kind == state.KindStore {
+		g.facts.Source.Backup = ga.describeStored(g.history, src)
+	}
+	if src.listsMembers() {
+		ga.addForeign(ctx, g, identity.Stored(*src.from.Manifest).Members)
+	}
+	g.facts.Stores.LastRestore = g.describeLastRestore()
+}
+
+// describeLastRestore returns the last restore that has opened a cluster, or nil.
+func (g *groundwork) describeLastRestore() *decide.PastRestore {
+	last := findLastRestore(g)
+	if last.Run == "" {
+		return nil
+	}
+	was := last.Source
+	past := &decide.PastRestore{Run: last.Run, Started: last.Started, Opened: last.TargetRevision}
+	past.Installed = decide.Source{
+		Kind: decide.SourceKind(was.Kind), ID: was.ID, Revision: was.Revision, Ref: changes.RefAt(was.ID, was.Revision),
+	}
+	if was.Kind == state.KindStore {
+		past.Available = slices.ContainsFunc(g.history.snaps, func(s catalog.Snapshot) bool {
+			return s.ID == was.ID && !s.Failed()
+		})
+		return past
+	}
+	for _, s := range g.o.states {
+		past.Available = past.Available || slices.Contains(s.Kept, last.Run)
+	}
+	return past
+}
+
+// findLastRestore returns the last restore that has opened a cluster, or a zero report. Only the hosts know of a
+// restore whose record no store has accepted.
+func findLastRestore(g *groundwork) (last Report) {
+	for _, run := range g.history.runs {
+		var report Report
+		if run.Kind == catalog.RestoreRecords && run.Seen != nil && run.Started.After(last.Started) &&
+			json.Unmarshal(run.Detail, &report) == nil {
+			last, last.Run, last.Started = report, run.ID, run.Started
+		}
+	}
+	if h := latest(g.o.states); h != nil && h.Ended && h.Plan.Kind == PlanRestore && h.Plan.proven() &&
+		h.Plan.Started.After(last.Started) {
+		s := h.Plan.Source
+		last = Report{Run: h.Plan.Run, Started: h.Plan.Started, TargetRevision: h.Plan.TargetRevision,
+			Source: ReportSource{Kind: s.Kind, ID: s.ID, Revision: s.Revision}}
+	}
+	return last
+}

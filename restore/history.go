@@ -1,0 +1,262 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// An archive reads what the stores have of the cluster.
+type archive struct {
+	*call
+	spool *spool
+}
+
+// storedHistory is everything that the stores contain about the cluster.
+type storedHistory struct {
+	snaps    []catalog.Snapshot
+	lines    []catalog.Line
+	runs     []catalog.Run
+	captured changes.Listing // at least after the last backups of the recent lines
+	// proven has the clusters that runs built, by id, with the time of their proof. A killed run has left no record.
+	proven map[string]time.Time
+	// before is the history of the new cluster's own name, with Elsewhere
+	before *storedHistory
+	err    error // of stores that did not answer
+}
+
+// backupRun is the kind of the records of backups.
+const backupRun = "backup"
+
+// recordsFor is the age up to which records are read. Older revisions are in backups, too.
+const recordsFor = 35 * 24 * time.Hour
+
+// loadStores loads the history. An unreachable store is noted in it. If all are unreachable, the choice of a source
+// fails later.
+func (ar *archive) loadStores(ctx context.Context) (*storedHistory, error) {
+	h, err := ar.loadRepository(ctx, ar.backupRepository())
+	if err == nil {
+		err = ar.addOwnHistory(ctx, h)
+	}
+	return h, err
+}
+
+func (ar *archive) loadRepository(ctx context.Context, repo Repository) (*storedHistory, error) {
+	h := &storedHistory{}
+	var errs [3]error
+	var listings sync.WaitGroup
+	listings.Go(func() { h.snaps, errs[0] = repo.Snapshots(ctx) })
+	listings.Go(func() { h.lines, errs[1] = repo.Lines(ctx) })
+	listings.Go(func() { h.runs, errs[2] = repo.Runs(ctx, ar.Now().Add(-recordsFor)) })
+	listings.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	h.err = errors.Join(errs[:]...)
+	h.listCaptured(ctx, repo)
+	return h, nil
+}
+
+func (h *storedHistory) describe(store string) string {
+	s := catalog.Count(len(h.snaps), "backup") + " in " + catalog.Count(len(h.lines), "line")
+	if store != "" {
+		s += " of store " + store
+	}
+	if h.err != nil {
+		s += "; not every store answered: " + h.err.Error()
+	}
+	return s
+}
+
+// highestRevision returns the highest revision that was ever known, and where.
+func (h *storedHistory) highestRevision() (rev int64, from string) {
+	take := func(r int64, format string, args ...any) {
+		if r > rev {
+			rev, from = r, fmt.Sprintf(format, args...)
+		}
+	}
+	for _, s := range h.snaps {
+		take(s.Revision, "backup %s", s.ID)
+	}
+	for _, s := range h.captured.Streams {
+		take(s.End().Last, "the captured changes")
+	}
+	for _, l := range h.lines {
+		take(l.FirstRevision, "line %s", l.Line)
+	}
+	for _, run := range h.runs {
+		if run.Seen != nil {
+			take(run.Seen.Revision, "record of run %s", run.ID)
+		}
+	}
+	if h.before != nil {
+		if r, where := h.before.highestRevision(); r > rev {
+			return r, where
+		}
+	}
+	return rev, from
+}
+
+// restoredSince reports whether a restore after a moment opened the cluster with this id.
+func (h *storedHistory) restoredSince(after time.Time, clusterID string) bool {
+	return h.proven[clusterID].After(after) || slices.ContainsFunc(h.runs, func(run catalog.Run) bool {
+		return slices.Contains([]PlanKind{PlanRestore, PlanRollback}, PlanKind(run.Kind)) && run.Seen != nil &&
+			run.Seen.ClusterID == clusterID && run.Ended.After(after)
+	})
+}
+
+// lastServed returns the last moment at which the cluster served, according to the stores. The record of the run that
+// took the backup source does not count: it is as old as the backup.
+func (h *storedHistory) lastServed(source string) Moment {
+	var m Moment
+	take := func(t time.Time, format string, args ...any) {
+		if t.After(m.Time) {
+			m = Moment{Time: t.UTC(), Basis: fmt.Sprintf(format, args...)}
+		}
+	}
+	imports := h.importLines()
+	for _, s := range h.snaps {
+		if !imports[s.Line] {
+			take(s.Time, "backup %s", s.ID)
+		}
+	}
+	for _, run := range h.runs {
+		if run.Seen != nil && (run.Snapshot != source || run.Kind != backupRun) {
+			take(run.Seen.Time, "record of run %s", run.ID)
+		}
+	}
+	return m
+}
+
+// findRivals returns the backups that may be of another history than m, although no line shows that.
+func (ar *archive) findRivals(ctx context.Context, h *storedHistory, m catalog.Manifest) []catalog.Snapshot {
+	return identity.Rivals(ctx, ar.backupRepository(), h.lines, h.snaps, m, ar.Now())
+}
+
+// lineOf returns the newest line with the cluster id of a survivor, or "". An empty restart keeps the id, so its line
+// does not count for a survivor that has reached the higher revisions of the line before.
+func (h *storedHistory) lineOf(s lineage.Disk) (line string) {
+	reached := map[string]int64{}
+	for _, b := range h.snaps {
+		reached[b.Line] = max(reached[b.Line], b.Revision)
+	}
+	for _, l := range h.lines {
+		isBefore := l.Unconfirmed() && reached[l.Line] < reached[line] && reached[line] <= s.MaxRevision()
+		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID && !isBefore {
+			line = l.Line
+		}
+	}
+	return line
+}
+
+// hasEndOf reports whether the last line with the cluster id of a survivor is stored up to its revision.
+func (h *storedHistory) hasEndOf(s lineage.Disk) bool {
+	for _, l := range slices.Backward(h.lines) {
+		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID {
+			return h.endOf(l.Line) >= s.Revision
+		}
+	}
+	return true
+}
+
+// endOf returns the last stored revision of a line, or 0.
+func (h *storedHistory) endOf(line string) int64 {
+	end := h.captured.End(line, h.snaps).Last
+	for _, b := range h.snaps {
+		if b.Line == line {
+			end = max(end, b.Revision)
+		}
+	}
+	return end
+}
+
+// descendsFrom reports whether a backup is of the cluster of a disk, or of a cluster that restores have made from it.
+// Only then do their revisions show which is earlier.
+func (h *storedHistory) descendsFrom(m catalog.Manifest, s lineage.Disk) bool {
+	ids, line := []string{"", m.ClusterID}, m.Line // a disk without a readable log has no id
+	for _, l := range slices.Backward(h.lines) {
+		if l.Line == line {
+			if ids = append(ids, l.ClusterID); l.Run != "" {
+				line = l.Parent
+			}
+		}
+	}
+	return slices.Contains(ids, s.Log.ClusterID)
+}
+
+// newestBackup returns the last good backup in the line of the source or that in the current line, whichever has the
+// higher revision, or a zero value. A restore raises the revision, so the clusters that were restored since count.
+func (h *storedHistory) newestBackup(src *databaseSource) catalog.Snapshot {
+	current, _ := catalog.Current(h.lines)
+	last := map[string]catalog.Snapshot{}
+	for _, s := range h.snaps {
+		if isNewer(s, last[s.Line]) && !s.Failed() {
+			last[s.Line] = s
+		}
+	}
+	if last[src.Line].Revision > last[current.Line].Revision {
+		return last[src.Line]
+	}
+	return last[current.Line]
+}
+
+// laterHistory returns the id of the newest backup with writes of a history that revisions do not show to be later, or
+// "": that of a cluster which was started empty after the current line began, or the current one if it went back, or
+// if the source is of a line that no one has confirmed.
+func (h *storedHistory) laterHistory(src Source) string {
+	line := src.Line
+	if src.Kind == state.KindStore {
+		line = catalog.HistoryOf(h.lines, catalog.Snapshot{Line: line, Time: src.Time})
+	}
+	current, _ := catalog.Current(h.lines)
+	isUnconfirmed := slices.ContainsFunc(h.lines, func(l catalog.Line) bool { return l.Line == line && l.Unconfirmed() })
+	var last catalog.Snapshot
+	for _, s := range h.snaps {
+		if s.Line != line && h.captured.Reach(s).Revision > 1 && isNewer(s, last) &&
+			slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
+				wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
+					src.Kind == state.KindStore && !s.Time.Before(src.Time)
+				return l.Line == s.Line && (wentBack || isUnconfirmed && l.Line == current.Line ||
+					l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
+			}) {
+			last = s
+		}
+	}
+	return last.ID
+}
+
+// dateByBackup gives a survivor that may lack writes the time of the last backup that it contains, or no time. Its
+// files do not show since when it lacks them, because every start of etcd writes to these.
+func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
+	s := &plan.Source
+	var last catalog.Snapshot
+	for _, b := range h.snaps {
+		if b.Line == s.Line && b.Revision <= revision && isNewer(b, last) && !plan.Effect.Forked {
+			last = b
+		}
+	}
+	if reach := h.captured.Reach(last); reach.Revision > last.Revision && reach.Revision <= revision {
+		s.Time = reach.Time
+		s.Note = state.JoinNotes(s.Note, "it has all captured changes, from whose end the RPO counts")
+	} else if s.Time = last.Time; last.ID != "" {
+		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", from whose time the RPO counts")
+	}
+}
+
+// importLines returns the lines of imports.
+func (h *storedHistory) importLines() map[string]bool {
+	imports := map[string]bool{}
+	for _, l := range h.lines {
+		imports[l.Line] = l.Source == catalog.LineImport
+	}
+	return imports
+}

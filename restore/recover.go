@@ -1,0 +1,157 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+)
+
+// This file turns the data dir of a member into a database, on a copy.
+
+// recoverCopy writes the database of a survivor to dst, and applies the rest of its raft log. The survivor is not
+// changed. replayed describes what was applied, and doubt why the result may lack acknowledged writes.
+func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.File, progress func(int64)) (
+	replayed, doubt string, err error) {
+	if err := dr.fetchDB(ctx, s, dst, progress); err != nil {
+		return "", "", err
+	}
+	streamed := s.Server != nil // only then does it end with a checksum
+	if !streamed && s.Log.DBHash != "" && s.Log.Problem == "" && s.Log.Index <= s.Log.DBIndex {
+		return "", "", nil // nothing is applied, its host has checked it, and the caller checks the copy
+	}
+	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: streamed, Unhashed: !streamed})
+	if err != nil {
+		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, err)
+	}
+	if s.Log.Problem != "" {
+		return "its raft log could not be read (" + s.Log.Problem + "), so that what only the log held is lost", "", nil
+	}
+	if s.Log.Index <= report.ConsistentIndex {
+		return "", "", nil
+	}
+	if dr.Replay == nil {
+		return "", "", fmt.Errorf("%s has writes in its raft log alone, and nothing was given to apply them with", s.Name)
+	}
+	dr.Progress.Start("replay", 0)
+	dir := strings.TrimSuffix(dst.Name(), filepath.Ext(dst.Name())) + ".replay"
+	if err := os.RemoveAll(dir); err != nil {
+		return "", "", err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", "", fmt.Errorf("make a directory in the spool: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	data := filepath.Join(dir, "data")
+	recovery, err := dr.stageLog(ctx, s, dst, report.ConsistentIndex, data)
+	if err != nil {
+		return "", "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
+	}
+	if recovery.Log.Term < s.Log.Term || recovery.Log.Index < s.Log.Index {
+		return "", "", fmt.Errorf("recover %s on a copy: its log ended at term %d, index %d when it was looked at, "+
+			"and now at %d, %d", s.Name, s.Log.Term, s.Log.Index, recovery.Log.Term, recovery.Log.Index)
+	}
+	if err := dr.Replay(ctx, data); err != nil {
+		return "", "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
+	}
+	path, err := recovery.Finish(data)
+	if err != nil {
+		return "", "", err
+	}
+	if err = dst.Truncate(0); err == nil {
+		_, err = dst.Seek(0, io.SeekStart)
+	}
+	if err == nil {
+		err = state.File(path, 0).Write(ctx, dst, func(int64) {})
+	}
+	if err != nil {
+		return "", "", fmt.Errorf("copy the recovered database: %w", err)
+	}
+	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
+	dr.Progress.Done("replay", replayed)
+	return replayed, recovery.Doubt(), nil
+}
+
+// fetchDB copies the survivor's database. A running etcd that answers streams it, and so includes its last writes. If
+// it does not answer - without a quorum it checks no password, or its certificate has expired - the host reads the
+// file.
+func (dr *diskReader) fetchDB(ctx context.Context, s lineage.Disk, dst *os.File, progress func(int64)) error {
+	m := dr.member(s.Name)
+	if s.Server == nil {
+		return m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Running: s.Running},
+			progressWriter{dst, progress})
+	}
+	connect := func() (*cluster.Client, error) { return dr.Connect([]string{m.ClientURL}) }
+	if err := state.WriteSnapshot(ctx, connect, m.ClientURL, dst, progress); err != nil {
+		return fmt.Errorf("the database of %s, which runs without a quorum: %w; stop its etcd and call this again: a "+
+			"stopped member's data dir is read", s.Name, err)
+	}
+	return nil
+}
+
+// stageLog builds a data dir from the database in db and the later entries of the survivor's log.
+func (dr *diskReader) stageLog(ctx context.Context, s lineage.Disk, db *os.File, at uint64, data string) (
+	dbfile.Recovery,
+	error) {
+	if _, err := db.Seek(0, io.SeekStart); err != nil {
+		return dbfile.Recovery{}, err
+	}
+	m := dr.member(s.Name)
+	read, write := io.Pipe()
+	fetched := make(chan error, 1)
+	go func() {
+		err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true, After: at}, write)
+		write.CloseWithError(err)
+		fetched <- err
+	}()
+	recovery, err := dbfile.StageRecovery(ctx, data, db, at, read, writerOf(ctx, m, s))
+	read.CloseWithError(err) // else the writer would block
+	if fetchErr := <-fetched; err == nil {
+		err = fetchErr
+	}
+	return recovery, err
+}
+
+// writerOf describes the etcd that wrote the survivor's log. That of kept dirs may have been updated since.
+func writerOf(ctx context.Context, m Placed, s lineage.Disk) dbfile.Writer {
+	return dbfile.Writer{ClusterVersion: s.Log.Version, Version: func() string {
+		if s.Server != nil {
+			return s.Server.Version
+		}
+		if s.KeptBy != "" {
+			return ""
+		}
+		host, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Deep: true}) // without an answer, it is unknown
+		return host.Version
+	}}
+}
+
+// open is openBriefly for the data of a member, with what only its raft log has.
+func (dr *diskReader) open(ctx context.Context, s lineage.Disk) (db *state.Database, remove func(), err error) {
+	return dr.spool.openBriefly(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
+		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
+			_, _, err := dr.recoverCopy(ctx, s, dst, progress)
+			return err
+		}})
+}
+
+type progressWriter struct {
+	w        *os.File
+	progress func(int64)
+}
+
+func (p progressWriter) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	if p.progress != nil {
+		p.progress(int64(n))
+	}
+	return n, err
+}

@@ -1,0 +1,92 @@
+package restore
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// This file turns the options of a call into a request for the rules, and into the commands that messages name.
+
+// requestFor returns what the person has asked for, as package decide reads it.
+func (r *call) requestFor(action decide.Action) decide.Request {
+	q := decide.Request{Action: action, Cluster: r.Cluster, Program: r.Command}
+	if e := r.Elsewhere; e != nil {
+		q.Target = append([]string{e.Cluster}, e.Flags...)
+	}
+	q.Flags = append(advice.Each("--without", r.without...), advice.Each("--fenced", r.answers.Fenced...)...)
+	add := func(isGiven bool, name, value string) {
+		if isGiven {
+			q.Flags = append(q.Flags, advice.Flag{Name: name, Value: value})
+		}
+	}
+	key, isKey := strings.CutPrefix(r.At, BeforeKey)
+	add(isKey, "--before", key)
+	add(r.At != "" && !isKey, "--at", r.At)
+	add(r.From != "", "--from", r.From)
+	add(r.ReplaceHealthy != "", "--replace-healthy", r.ReplaceHealthy)
+	add(r.OtherCluster, "--other-cluster", "")
+	add(r.DiscardBackups, "--discard-backups", "")
+	add(r.DiscardWrites, "--discard-writes", "")
+	add(r.PruneUnproven, "--unproven", "")
+	return q
+}
+
+// assess applies the rules of an action to facts.
+func (r *call) assess(action decide.Action, f decide.Facts) decide.Decision {
+	return decide.Assess(f, r.requestFor(action))
+}
+
+// action returns the command that makes this kind of plan.
+func (k PlanKind) action() decide.Action {
+	switch k {
+	case PlanRollback:
+		return decide.Rollback
+	case PlanReplace:
+		return decide.ReplaceMember
+	}
+	return decide.Restore
+}
+
+// command returns a call of this program for this cluster.
+func (r *call) command(verb string, args ...string) advice.Command {
+	return r.requestFor(decide.Restore).Command(verb, args...)
+}
+
+// commandLine returns a command for a sentence. The arguments are quoted already.
+func (r *call) commandLine(verb string, args ...string) string {
+	return strings.Join(append([]string{r.command(verb).String()}, args...), " ")
+}
+
+// replaceCommand returns the command that rebuilds a member.
+func (r *call) replaceCommand(member string, flags ...string) string {
+	return r.commandLine("replace-member", safetext.Command(append([]string{member}, flags...)...))
+}
+
+// resumeCommand returns the command that resumes an unfinished run.
+func (r *call) resumeCommand(plan Plan) string {
+	switch {
+	case plan.Kind == PlanRollback || plan.Abandoned:
+		return r.commandLine("rollback")
+	case plan.Kind == PlanReplace:
+		return r.replaceCommand(plan.Replace.Member)
+	}
+	return r.commandLine("restore")
+}
+
+// unfinishedError is the error of a command that cannot begin because of an unfinished run.
+func (r *call) unfinishedError(last *HostRun) error {
+	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
+		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
+		len(last.Plan.Steps), r.resumeCommand(last.Plan))
+	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) && !last.Plan.isRemovalBegun() {
+		err = fmt.Errorf("%w, or undo it with %q", err, undo)
+	}
+	if last.Lock != nil && !last.LockDead {
+		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
+	}
+	return err
+}
