@@ -209,7 +209,7 @@ func TestChoiceIsAsked(t *testing.T) {
 	_, err := b.restorer(nil).Run(t.Context())
 	refusals, _ := agents.SplitRefusals(err)
 	if len(refusals) != 1 || !strings.Contains(refusals[0].What, "keys") ||
-		refusals[0].Flag != "--at "+empty.ID+" or --at "+full.ID {
+		refusals[0].Flag != "--at "+full.ID+" or --at "+empty.ID {
 		t.Fatalf("restore of a backup with few keys: %v", err)
 	}
 	plan, err := b.restorer(nil, func(o *restore.Options) { o.At = full.ID }).Plan(t.Context())

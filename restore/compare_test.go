@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -12,5 +13,12 @@ func TestLaterBackupOfTheSameSecond(t *testing.T) {
 	h := &storedHistory{snaps: []catalog.Snapshot{{ID: "b1", Time: at, Revision: 2}, {ID: "b2", Time: at, Revision: 3}}}
 	if got := h.newestBackup(&databaseSource{}).ID; got != "b2" {
 		t.Errorf("after revision 2: %q", got)
+	}
+}
+
+// Agents trust a complete source to be the latest state.
+func TestFailedComparisonProvesNothing(t *testing.T) {
+	if p := (Plan{Effect: &effect.Finding{Unknown: "the disk could not be fetched"}}); p.isComplete() {
+		t.Error("the source counts as complete")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Elsewhere is the cluster whose backups, or members' data, are restored under another name. Lines, records and the
@@ -130,52 +129,4 @@ func (fl *fleet) checkOldCluster(ctx context.Context) []Check {
 		}
 	}
 	return []Check{check}
-}
-
-// createHolds keeps the stores from expiring backups of either cluster. If a store is unreachable, the restore
-// continues.
-func (x *execution) createHolds(ctx context.Context) {
-	hold := catalog.Hold{Run: x.plan.Run, Cluster: x.Cluster, Started: x.plan.Started,
-		Owner:   fmt.Sprintf("%s on %s, pid %d", x.Owner.User, x.Owner.Host, x.Owner.PID),
-		Command: x.resumeCommand(*x.plan)}
-	if x.plan.Replace != nil {
-		hold.Member = x.plan.Replace.Member
-	}
-	for _, repo := range x.archive.repositories() {
-		if x.plan.reverts() { // the run's hold names the command that would have continued it
-			_ = repo.ReleaseHold(ctx, hold.Run) // if it stays, that command names the rollback
-		}
-		if err := repo.CreateHold(ctx, hold); err != nil && ctx.Err() == nil {
-			x.addNote("scheduled backups and expiry are not paused during this run: %v", err)
-		}
-	}
-}
-
-// releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster. Such a run has lost
-// its journals, or ended while a store was unreachable. No command can finish it, and its hold stops scheduled backups.
-func (x *execution) releaseEarlierHolds(ctx context.Context) {
-	repo, ok := x.Repository.(interface {
-		Holds(context.Context) ([]catalog.Hold, error)
-	})
-	if !ok || x.plan.Replace != nil || !x.plan.proven() {
-		return
-	}
-	holds, _ := repo.Holds(ctx) // check reports those that cannot be read
-	for _, h := range holds {
-		if h.Cluster != x.Cluster || !h.Started.Before(x.plan.Started) {
-			continue
-		}
-		if err := x.releaseHolds(ctx, h.Run); err != nil {
-			x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", h.Run, err)
-		}
-	}
-}
-
-// releaseHolds removes what createHolds created.
-func (x *execution) releaseHolds(ctx context.Context, run string) error {
-	var failed error
-	for _, repo := range x.archive.repositories() {
-		failed = errors.Join(failed, repo.ReleaseHold(ctx, run))
-	}
-	return failed
 }

@@ -65,8 +65,8 @@ func (b *bed) beside(name string, count int, from string, endpoints []string) (*
 		b.t.Fatal(err)
 	}
 	o.Cluster, o.Repository, o.TargetVersion = name, to.repositoryOf(name), etcdtest.Latest
-	o.Elsewhere = &restore.Elsewhere{Cluster: from, Repository: to.repositoryOf(from), Flags: []string{"--as " + name,
-		"--members FILE"},
+	o.Elsewhere = &restore.Elsewhere{Cluster: from, Repository: to.repositoryOf(from), Flags: []string{"--as", name,
+		"--members", "FILE"},
 		Connect: func() (*cluster.Client, error) {
 			return cluster.Dial(cluster.Options{Endpoints: endpoints, DialTimeout: 30 * time.Second})
 		}}

@@ -78,7 +78,7 @@ func TestEmpty(t *testing.T) {
 		}
 	}
 
-	refused("member etcd1 has data", "restore dcs --from survivor:etcd1", seeds)
+	refused("member etcd1 has data", "requorum restore dcs", seeds)
 	b.Wipe(t)
 	refused("backup "+taken.ID, "restore dcs\n", seeds)
 	r := b.restorer(nil, seeds, empty)
@@ -104,7 +104,7 @@ func TestEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused("names no Patroni scope", "patroni", withAgent(general))
-	refused("keeps data in this etcd", "find a backup", withAgent(struct{ agents.Agent }{general}))
+	refused("keeps data in this etcd", "--from file:FILE", withAgent(struct{ agents.Agent }{general}))
 	suggested(true, seeds)
 	suggested(false, withAgent(struct{ agents.Agent }{general}))
 	suggested(false, withAgent(general))

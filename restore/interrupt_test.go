@@ -87,7 +87,7 @@ func TestUsedAgainBeforeTheExchange(t *testing.T) {
 		_, err := b.restorer(nil).Run(t.Context())
 		questions, rest := agents.SplitRefusals(err)
 		if rest != nil || len(questions) != 1 || !strings.Contains(questions[0].What, "serves at") ||
-			!strings.Contains(questions[0].Risk, "rollback dcs") || questions[0].Flag != "--replace-healthy dcs" {
+			firstChoice(err) != "requorum rollback dcs" || questions[0].Flag != "--replace-healthy dcs" {
 			t.Fatalf("killed at %s, while the cluster serves: %v", c.point, err)
 		}
 		c.lost()

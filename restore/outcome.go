@@ -91,7 +91,7 @@ func (x reporter) reportStop(ctx context.Context, at StepKind, err error) (Repor
 	}
 	s := x.describeStop(ctx, at, err)
 	report := x.report(err)
-	if rerr := x.Repository.Record(ctx, x.runRecord(report, err.Error())); rerr != nil {
+	if rerr := x.Repository.Record(ctx, x.recorder().runRecord(report, err.Error())); rerr != nil {
 		x.Log.Warn("write the record of this run", "error", rerr)
 	}
 	x.releaseLocks(ctx, x.targets())

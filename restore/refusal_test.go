@@ -2,6 +2,7 @@ package restore_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -95,4 +96,12 @@ func TestRefusedBeforeTheFetch(t *testing.T) {
 	}
 	defer listener.Close()
 	refused(restorer(), "is taken by process")
+}
+
+// firstChoice returns the first command that a refusal offers, or "".
+func firstChoice(err error) string {
+	if refusal, ok := errors.AsType[restore.Refusal](err); ok {
+		return refusal.Offer.Choices[0].String()
+	}
+	return ""
 }

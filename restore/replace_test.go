@@ -55,8 +55,7 @@ func TestReplaceMember(t *testing.T) {
 	writes := b.write(2)
 	writes.waitFor(t, 10)
 	restoreOf := b.restorer(nil)
-	if _, err := restoreOf.Plan(t.Context()); err == nil || !strings.Contains(err.Error(),
-		"requorum replace-member dcs "+lost.Name) {
+	if _, err := restoreOf.Plan(t.Context()); firstChoice(err) != "requorum replace-member dcs "+lost.Name {
 		t.Errorf("a restore of a cluster that serves does not propose the small repair: %v", err)
 	}
 	plan, err := b.restorer(nil).PlanReplace(t.Context(), lost.Name)

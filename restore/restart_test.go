@@ -69,7 +69,7 @@ func TestPutBackOpensNothing(t *testing.T) {
 	_, err := b.before(restore.ActStop, func() { etcdtest.Put(t, b.Client(t), "/app/config", "later") },
 		overHealthy, b.withHold).Run(t.Context())
 	refusal, _ := errors.AsType[agents.Refusal](err)
-	if !strings.Contains(refusal.What, "etcd is DOWN") || !strings.HasPrefix(refusal.Flag, "--at "+id) ||
+	if !strings.Contains(refusal.What, "etcd is DOWN") || refusal.Flag != "the same command or --at "+id ||
 		!b.places("")["etcd1"].Stopped() {
 		t.Fatalf("want a stopped etcd, and a refusal that reports it and names the backup: %v", err)
 	}
@@ -256,12 +256,12 @@ func TestPutBackNamesThePoint(t *testing.T) {
 	_, err := b.restorer(nil, overHealthy, b.withHold, func(o *restore.Options) {
 		o.At = restore.BeforeKey + "/app/config"
 		o.Confirm = func(_ context.Context, p restore.Plan) (bool, error) {
-			want = fmt.Sprintf("--at %d ", p.Source.Revision)
+			want = fmt.Sprintf("--at %d", p.Source.Revision)
 			etcdtest.Put(t, b.Client(t), "/app/config", "later")
 			return true, nil
 		}
 	}).Run(t.Context())
-	if refusal, _ := errors.AsType[agents.Refusal](err); want == "" || !strings.HasPrefix(refusal.Flag, want) {
+	if refusal, _ := errors.AsType[agents.Refusal](err); want == "" || refusal.Flag != want {
 		t.Errorf("want the answer %q: %v", want, err)
 	}
 }

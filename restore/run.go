@@ -194,7 +194,7 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	beats.Go(func() { x.renewLocks(ctx, cancel) })
 	defer beats.Wait()
 	defer cancel(nil)
-	x.createHolds(ctx)
+	x.recorder().createHolds(ctx)
 	err := x.reclaimLostDirs(ctx)
 	if err == nil {
 		err = x.holdLate(ctx)

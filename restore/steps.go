@@ -166,12 +166,12 @@ var (
 		kind:    StepBackup,
 		does:    "take a first backup of the restored cluster",
 		planned: func(r *call) bool { return r.Backup != nil },
-		run:     (*execution).firstBackup,
+		run:     as(recorder.firstBackup),
 	}
 	endStep = stepDefinition{
 		kind: StepEnd,
 		does: "write the record, release holds and locks",
-		run:  withoutDetail((*execution).end),
+		run:  as(withoutDetail(recorder.end)),
 	}
 )
 

@@ -447,7 +447,8 @@ func TestSurvivorThatRestartedEmpty(t *testing.T) {
 	put("/empty/", 8)
 	m.Kill(t)
 	_, err := b.restorer(nil).Plan(t.Context())
-	if refused, _ := errors.AsType[agents.Refusal](err); refused.Flag != "--from store or --from survivor:"+m.Name {
+	if refused, _ := errors.AsType[agents.Refusal](err); !strings.HasPrefix(refused.Flag, "--at b") ||
+		!strings.HasSuffix(refused.Flag, " or --from survivor:"+m.Name) {
 		t.Errorf("a disk with another history is not asked about: %v", err)
 	}
 }
@@ -520,7 +521,7 @@ func TestRefusalOffersOwnBackup(t *testing.T) {
 	}
 	_, err = b.restorer(nil).Plan(t.Context())
 	refusals, _ := agents.SplitRefusals(err)
-	if len(refusals) == 0 || refusals[len(refusals)-1].Flag != "--at "+own.ID {
+	if len(refusals) == 0 || firstChoice(err) != "--at "+own.ID {
 		t.Fatalf("want a refusal that offers --at %s: %v", own.ID, err)
 	}
 	b.run(func(o *restore.Options) { o.At = own.ID })

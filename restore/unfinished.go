@@ -409,7 +409,7 @@ func (x *execution) supersede(ctx context.Context, of Plan) error {
 	if err := old.lockAll(ctx); err != nil {
 		return err
 	}
-	if err := x.releaseHolds(ctx, of.Run); err != nil {
+	if err := x.recorder().releaseHolds(ctx, of.Run); err != nil {
 		x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", of.Run, err)
 	}
 	if err := x.spool.remove(of.Run); err != nil { // a killed run has not removed it
