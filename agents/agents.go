@@ -206,6 +206,8 @@ type Restored struct {
 	Written map[string]bool
 	// LeftOut are the names and addresses of the machines whose members the restore has left out.
 	LeftOut []string
+	// Fenced are those of LeftOut that the operator has declared powered off. Verify does not wait for them.
+	Fenced []string
 	// KeysInDoubt means that the keys of [Seeder.Seed] may have changed after they were read.
 	KeysInDoubt bool
 	// Change writes to the restored cluster. It applies all changes, or none and returns false if a key no longer has

@@ -1,5 +1,7 @@
 package agents
 
+import "github.com/requorum/requorum/internal/text/advice"
+
 // Values of Verdict.Verdict. Converged includes Reconnected, and NoLoss includes both.
 const (
 	// Reconnected means that every expected program registered anew and renews its lease.
@@ -28,6 +30,8 @@ type Verdict struct {
 	Checks  []Check `json:"checks"`
 	// Unfinished describes work for this agent that the next call of the restore must complete, or "".
 	Unfinished string `json:"unfinished,omitempty"`
+	// Offer has the flags with which the next call can complete the work, if waiting cannot. Otherwise it is nil.
+	Offer *advice.Offer `json:"choices,omitempty"`
 	// Next is what the operator should do if the verdict is not OK, with a command to paste. It is "" if the checks are
 	// enough.
 	Next string `json:"next,omitempty"`

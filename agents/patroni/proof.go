@@ -70,7 +70,7 @@ func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Re
 		if done.Tell != nil {
 			done.Tell(v)
 		}
-		if v.Unfinished != "" && done.Change == nil { // waiting does not end a hold
+		if v.Unfinished != "" && (done.Change == nil || v.Offer != nil) { // waiting does not end this hold
 			return v, nil
 		}
 		if v.Unfinished == "" && (v.Verdict == agents.NoLoss || v.Verdict == agents.DataLossSuspected ||
@@ -272,6 +272,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	}
 	if v.Unfinished = p.release.waits; v.Unfinished != "" {
 		v.Unfinished += ". " + noReinit
+		v.Offer = p.release.offer
 	}
 	defer func() {
 		v.OK = v.OK && v.Unfinished == ""

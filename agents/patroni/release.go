@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
@@ -36,6 +37,9 @@ type release struct {
 	protects bool     // the primary may have had newer ones, so the release has set ignore_slots
 
 	mayBeNoStandby bool // the flag has ended the hold of a standby cluster
+
+	awaited []contender   // the nodes for which the hold waits, if --accept-unverified would end that
+	offer   *advice.Offer // see offerGivingUp
 
 	wasHeld  bool
 	ended    bool     // a sample has shown no hold, so a later pause is the operator's
@@ -67,6 +71,7 @@ func (a *Scope) newRelease(base baseline, done agents.Restored) *release {
 
 // advance does the next step that the sample allows.
 func (r *release) advance(ctx context.Context, s *sample) {
+	r.awaited, r.offer = nil, nil
 	h, held := holdOf(s.scope.value("config"))
 	if !held && !r.ended {
 		h, held = s.scope.unmarkedHold(!r.base.Holds && r.done.Written[r.dir+"config"] && !r.base.isPaused())
@@ -91,6 +96,7 @@ func (r *release) advance(ctx context.Context, s *sample) {
 	}
 	// A request that Patroni could not follow yet would replace the released node later.
 	if changes = append(changes, s.scope.changesTo(map[string][]byte{"failover": nil})...); len(changes) == 0 {
+		r.offer = r.offerGivingUp(s)
 		return
 	}
 	// If another program has changed a key first, the next sample shows it.
@@ -173,6 +179,11 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 			case n.err == nil && n.evidence >= primaryData: // a start would make it a second primary
 				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
 			case !r.givesUp || r.mayCome(n):
+				if !r.givesUp {
+					r.awaited = slices.DeleteFunc(slices.Clone(nodes), func(o contender) bool {
+						return o.tells() && !o.hasVanished()
+					})
+				}
 				start := "Start Patroni there"
 				if n.isGone() {
 					start = mountVolume
@@ -255,6 +266,9 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		return nil, "waits a moment for nodes that have not registered"
 	}
 	waits := r.adviseMissing(s, h, c)
+	if flagReleases := c.best != nil && !c.barred && !r.givesUp; flagReleases || !s.isAnswered() {
+		r.awaited = c.missing
+	}
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.
 	early := waited < r.wait && slices.ContainsFunc(c.missing, func(n contender) bool { return n.err != nil }) &&
 		!slices.ContainsFunc(nodes, contender.mustStart)
