@@ -206,7 +206,7 @@ type Restored struct {
 	Written map[string]bool
 	// LeftOut are the names and addresses of the machines whose members the restore has left out.
 	LeftOut []string
-	// Fenced are those of LeftOut that the operator has declared powered off. Verify does not wait for them.
+	// Fenced are the names and addresses of machines that stay powered off. Verify does not wait for them.
 	Fenced []string
 	// KeysInDoubt means that the keys of [Seeder.Seed] may have changed after they were read.
 	KeysInDoubt bool

@@ -21,7 +21,8 @@ func TestCheckAdvisesNoStartWithoutData(t *testing.T) {
 	s.Members[2].Wipe(t)
 	r := s.run("check", "dcs")
 	for _, want := range []string{"quorum lost: start etcd on etcd1 and etcd2\n",
-		"etcd on etcd3 is stopped", "do not start it; once the cluster serves: requorum replace-member dcs etcd3"} {
+		"etcd on etcd3 is stopped", "has no database: do not start it",
+		"wait until the cluster serves, then:\n    requorum replace-member dcs etcd3"} {
 		if !strings.Contains(r.Stdout+r.Stderr, want) {
 			t.Errorf("check does not report %q:\n%s", want, r)
 		}

@@ -314,7 +314,7 @@ func TestEarlyRollbackHoldsTheAgents(t *testing.T) {
 	b.backup()
 	etcdtest.Put(t, b.Client(t), "/later", "kept")
 	again := b.interruptAt("done:exchange", overHealthy)
-	if d, err := b.restorer(nil).Diagnose(t.Context()); err != nil || !strings.Contains(d.Advice, "finish it") {
+	if d, err := b.restorer(nil).Diagnose(t.Context()); err != nil || !strings.Contains(d.Advice, "finishes it") {
 		t.Errorf("want the advice to finish the run: %+v, %v", d, err)
 	}
 	_, err := b.restorer(nil, again[1:]...).Rollback(t.Context(), "")

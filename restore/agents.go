@@ -249,6 +249,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 			done.LeftOut = append(done.LeftOut, m.Name, u.Hostname())
 		}
 	}
+	done.Fenced = fencedMachines(x.Members, x.plan.memberNames(), x.answers.Fenced)
 	done.Written = map[string]bool{}
 	for _, e := range x.plan.Edits {
 		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"
@@ -281,9 +282,29 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		}
 	}
 	if unfinished != "" {
-		return "", fmt.Errorf("%w. The next command continues to wait for:%s", ErrAgents, unfinished)
+		return "", fmt.Errorf("%w. The run still waits for:%s", ErrAgents, unfinished)
 	}
 	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
+}
+
+// fencedMachines returns the names and addresses of the fenced members that are not rebuilt. An address that another
+// member shares is left out, because that machine can run.
+func fencedMachines(members []Placed, rebuilt, fenced []string) (machines []string) {
+	var others []string
+	for _, m := range members {
+		known := []string{m.Name}
+		for _, address := range []string{m.PeerURL, m.ClientURL, m.Host} {
+			if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
+				known = append(known, u.Hostname())
+			}
+		}
+		if slices.Contains(fenced, m.Name) && !slices.Contains(rebuilt, m.Name) {
+			machines = append(machines, known...)
+		} else {
+			others = append(others, known...)
+		}
+	}
+	return slices.DeleteFunc(machines, func(machine string) bool { return slices.Contains(others, machine) })
 }
 
 // fewAgents is the number of agents up to which plans and progress describe each of them in full.

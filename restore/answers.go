@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 const acceptFlag = "--accept-unverified"
@@ -57,24 +57,22 @@ func (r *call) agentOptions() agents.Options {
 }
 
 // repeatFlags returns the answers as flags, for commands that are printed.
-func (r *call) repeatFlags() []string {
+func (r *call) repeatFlags() (flags []advice.Flag) {
 	a := r.answers
-	flags := r.ControlPlane.Flags()
-	add := func(flag string, values ...string) {
-		for _, v := range values {
-			flags = append(flags, safetext.Command(flag, v))
-		}
+	for _, name := range r.ControlPlane.Flags() {
+		flags = append(flags, advice.Switch(name))
 	}
+	add := func(flag string, values ...string) { flags = append(flags, advice.Each(flag, values...)...) }
 	add("--without", r.without...)
 	add("--fenced", a.Fenced...)
 	if r.OtherCluster {
-		flags = append(flags, "--other-cluster")
+		flags = append(flags, advice.Switch("--other-cluster"))
 	}
 	if a.PatroniSync != "" {
 		add("--patroni-sync", a.PatroniSync)
 	}
 	if a.OpenPaused {
-		flags = append(flags, "--open-paused")
+		flags = append(flags, advice.Switch("--open-paused"))
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)

@@ -3,9 +3,10 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
@@ -28,7 +29,7 @@ type Diagnosis struct {
 	State  DiagnosisState `json:"state"`
 	What   string         `json:"what"`
 	Advice string         `json:"advice,omitempty"`
-	// Offer has the restores that the known facts allow, if the cluster is lost or unknown.
+	// Offer has the choices of Advice, or is nil.
 	Offer *advice.Offer `json:"choices,omitempty"`
 	// Empty are the members that are stopped and have no data. etcd must not be started there: the member would vote
 	// without what it has acknowledged.
@@ -36,6 +37,8 @@ type Diagnosis struct {
 	// Unfit has, by name, what a person must know before a stopped member is started: its data is damaged, or the start
 	// would destroy some of it.
 	Unfit map[string]string `json:"unfit,omitempty"`
+	// Outage has all that the disks have shown, for the advice about single members.
+	Outage decide.Outage `json:"-"`
 }
 
 // diagnose is [Restorer.Diagnose].
@@ -44,50 +47,84 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	history, o := g.history, g.o
-	restore := r.assess(decide.Restore, g.facts)
-	unfit, forked, err := r.findUnfit(ctx, history, o)
+	outage, err := r.readOutage(ctx, g.history, g.o)
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	d := Diagnosis{Empty: r.emptyMembers(o), Unfit: unfit}
-	if len(o.healthy) > 0 {
+	d := Diagnosis{Empty: outage.Empty, Unfit: outage.Unfit, Outage: outage}
+	if outage.Serves {
 		d.State, d.What = StateServing, g.facts.Cluster.DescribeServing(r.Cluster)
 		return d, nil
 	}
-	fit := slices.DeleteFunc(r.restartableMembers(o), func(name string) bool { return unfit[name] != "" })
-	if d.Advice = startAdvice(fit, r.countLeaderless(o), lineage.Majority(len(r.Members))); d.Advice != "" && !forked {
-		d.State, d.What = StateStopped, "no quorum: too many members are stopped, and their data is there"+
-			r.roster.cautionAgainstStart()
-		switch last := latest(o.states); {
-		case last == nil || !r.roster.hasAgentsToHold(&last.Plan):
-		case !last.Ended:
-			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" is unfinished",
-				"do not start it by hand; if the run is dead, finish it: "+r.resumeCommand(last.Plan)
-		case last.Plan.reverts():
-			d.State, d.What, d.Advice = StateLost, "quorum lost: etcd is stopped, and run "+last.Plan.Run+" was undone",
-				r.adviseHeldStart()
-		}
-		return d, nil
+	var restores []advice.Choice
+	restore := r.assess(decide.Restore, g.facts)
+	if restore.Offer != nil {
+		restores = restore.Commands(r.requestFor(decide.Restore)).Choices
 	}
-	d.Offer = restore.Commands(r.requestFor(decide.Restore))
-	if refused := restore.Refusals(); len(refused) > 0 {
-		d.State, d.What, d.Advice = StateUnknown, refused[0].What, "repair the connection"
-		if first := d.Offer.Choices[0]; first.If != "" && first.First == "" {
-			d.Advice += "; if " + first.If + ": " + first.Command.String()
-		}
-		return d, nil
+	choices, starters, last := outage.AdviseQuorum(restores...), outage.Starters(), latest(g.o.states)
+	isHeld := last != nil && r.roster.hasAgentsToHold(&last.Plan)
+	const stopped = "quorum lost: etcd is stopped, and run %s %s: do not start it by hand"
+	switch refused := restore.Refusals(); {
+	case starters == "" && len(refused) > 0:
+		d.State, d.What = StateUnknown, refused[0].What
+	case starters == "":
+		d.State, d.What = StateLost, "the quorum is lost: "+describeLostVoters(g.facts.Cluster.Lists[0], outage)
+	case isHeld && !last.Ended:
+		d.State, d.What = StateLost, fmt.Sprintf(stopped, last.Plan.Run, "is unfinished")
+		choices = []advice.Choice{advice.Paste(r.resumeCommand(last.Plan)).OnlyIf("the run is dead").Noting("finishes it")}
+	case isHeld && last.Plan.reverts():
+		d.State, d.What = StateLost, fmt.Sprintf(stopped, last.Plan.Run, "was undone")
+		choices = []advice.Choice{{Command: r.command("restore"), Note: "starts it, and protects the primary"}}
+	default:
+		d.State, d.What = StateStopped, "quorum lost: start etcd on "+starters
 	}
-	var found []string
-	for _, v := range g.facts.Cluster.Lists[0] {
-		if why := unfit[v.Name]; why != "" {
-			v.Why += ", and " + why
-		}
-		found = append(found, v.Name+": "+v.Why)
-	}
-	d.State, d.What = StateLost, "the quorum is lost: "+strings.Join(found, "; ")
-	d.Advice = r.commandLine("restore", "--plan")
+	d.Offer = advice.Of(choices...)
+	d.Advice = d.Offer.Sentence()
 	return d, nil
+}
+
+// describeLostVoters returns what was found of each voter and of its disk.
+func describeLostVoters(voters decide.Voters, outage decide.Outage) string {
+	voters = slices.Clone(voters)
+	for i, v := range voters {
+		switch found, _ := outage.AdviseMember(v.Name); {
+		case v.Why == outage.Unread[v.Name]:
+			voters[i].Why = found
+		case found != "":
+			voters[i].Why += ", and " + found
+		}
+	}
+	return voters.String()
+}
+
+// readOutage reads and compares the disks of all members.
+func (r *restoration) readOutage(ctx context.Context, history *storedHistory, o *observation) (decide.Outage, error) {
+	reached := r.on(slices.Collect(maps.Keys(o.states))...)
+	disks, failures, err := reached.disks.survivors(ctx, o.statuses, "")
+	if err != nil {
+		return decide.Outage{}, err
+	}
+	outage := decide.Outage{Cluster: r.Cluster, Serves: len(o.healthy) > 0, Voters: len(r.Members),
+		Leaderless: r.countLeaderless(o), Promotes: slices.ContainsFunc(r.Agents, mustBeHeld), Unread: map[string]string{}}
+	leader := r.findLeadingDisk(disks, o)
+	outage.Unfit, outage.Forked = r.findUnfit(ctx, history, o, disks, leader)
+	for _, m := range r.targets() {
+		s, isReached := o.states[m.Name]
+		isRead := slices.ContainsFunc(disks, func(d lineage.Disk) bool { return d.Name == m.Name })
+		switch {
+		case s.Unseen:
+			outage.Unread[m.Name] = "this user may not read " + m.DataDir
+		case !isReached, s.Exists && !isRead:
+			why := cmp.Or(o.errs[m.Name], errors.Join(failures...), errors.New("it has changed meanwhile"))
+			outage.Unread[m.Name], outage.Slow = why.Error(), outage.Slow || errors.Is(why, errSlowHost)
+		case !s.Stopped():
+		case !s.Exists:
+			outage.Empty = append(outage.Empty, m.Name)
+		case leader != nil && outage.Unfit[m.Name] == "":
+			outage.Fit = append(outage.Fit, m.Name)
+		}
+	}
+	return outage, nil
 }
 
 // countLeaderless counts the members that run and have no quorum.
@@ -100,52 +137,22 @@ func (r *restoration) countLeaderless(o *observation) (running int) {
 	return running
 }
 
-// startAdvice returns the advice to start some of the stopped members, if a cluster has a majority with them; else "".
-func startAdvice(stopped []string, running, majority int) string {
-	needed := majority - running
-	switch {
-	case needed <= 0 || needed > len(stopped):
-		return ""
-	case needed == len(stopped):
-		return "start etcd on " + strings.Join(stopped, " and ")
-	case needed == 1:
-		return "start etcd on " + strings.Join(stopped, " or ")
-	}
-	return fmt.Sprintf("start etcd on %d of %s", needed, strings.Join(stopped, ", "))
-}
-
-// emptyMembers returns the members that are stopped, without data.
-func (r *restoration) emptyMembers(o *observation) (names []string) {
-	for _, m := range r.targets() {
-		if s, known := o.states[m.Name]; known && !s.Exists && !s.Unseen && s.Stopped() {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-// restartableMembers returns the members that are stopped, with their data.
-func (r *restoration) restartableMembers(o *observation) (names []string) {
-	for _, m := range r.targets() {
-		if s := o.states[m.Name]; s.Exists && s.Stopped() {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-// findUnfit returns [Diagnosis].Unfit. A start gives a member the data of the leader, so each disk is compared with
-// that of a member that serves, or else would be elected. forked reports that a disk or a store has other writes.
-func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *observation) (unfit map[string]string,
-	forked bool, err error) {
-	disks, _, err := r.disks.survivors(ctx, o.statuses, "") // a host without an answer gets no advice
-	serves := func(s lineage.Disk) bool { return slices.Contains(o.healthy, r.member(s.Name).ClientURL) }
-	var leader *lineage.Disk
+// findLeadingDisk returns the disk of a member that serves, or else would be elected. It is nil if none was read.
+func (r *restoration) findLeadingDisk(disks []lineage.Disk, o *observation) (leader *lineage.Disk) {
 	for _, s := range disks {
-		if s.IsWhole() && serves(s) == (len(o.healthy) > 0) && (leader == nil || s.Log.Compare(leader.Log) > 0) {
+		mayLead := len(o.healthy) == 0 || slices.Contains(o.healthy, r.member(s.Name).ClientURL)
+		if s.IsWhole() && mayLead && (leader == nil || s.Log.Compare(leader.Log) > 0) {
 			leader = &s
 		}
 	}
+	return leader
+}
+
+// findUnfit returns [Diagnosis].Unfit. A start gives a member the data of the leader, so each disk is compared with
+// that one. forked reports that a disk or a store has other writes.
+func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *observation, disks []lineage.Disk,
+	leader *lineage.Disk) (unfit map[string]string, forked bool) {
+	serves := func(s lineage.Disk) bool { return slices.Contains(o.healthy, r.member(s.Name).ClientURL) }
 	unfit, behind := map[string]string{}, 0
 	for _, s := range disks {
 		switch {
@@ -169,5 +176,5 @@ func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *
 	if leader != nil && !serves(*leader) && leader.MaxRevision() < history.endOf(history.lineOf(*leader)) {
 		unfit[leader.Name], forked = "its disk is older than what the stores have", true
 	}
-	return unfit, forked, err
+	return unfit, forked
 }

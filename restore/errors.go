@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -85,7 +87,24 @@ type Stopped struct {
 	Step    StepKind
 	Err     error
 	Members []Standing
-	Next    []string // exact commands, each with a word on what it does
+	Next    []string      // exact commands, each with a word on what it does
+	Offer   *advice.Offer // has the commands of Next as values
+}
+
+// offering returns the error with its next commands, in Offer and in Next.
+func (e *Stopped) offering(choices ...advice.Choice) *Stopped {
+	e.Offer = advice.Of(choices...)
+	for _, c := range choices {
+		does := c.Note
+		if c.If != "" {
+			does = "if " + c.If + ": " + does
+		}
+		if c.Loses != "" {
+			does += ", and loses " + c.Loses
+		}
+		e.Next = append(e.Next, c.Command.String()+"  ("+safetext.Line(does)+")")
+	}
+	return e
 }
 
 // A Standing describes the state of one member's directories, for a person.
@@ -97,7 +116,11 @@ type Standing struct {
 
 func (e *Stopped) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "run %s stopped at %q: %v", e.Run, e.Step, e.Err)
+	if e.Step == "" {
+		fmt.Fprintf(&b, "run %s is unfinished: %v", e.Run, e.Err)
+	} else {
+		fmt.Fprintf(&b, "run %s stopped at %q: %v", e.Run, e.Step, e.Err)
+	}
 	for _, m := range e.Members {
 		fmt.Fprintf(&b, "\n  %s%s: %s", m.Member, onHost(m.Host), m.State)
 	}

@@ -90,12 +90,3 @@ func (ro *roster) needsNewHold(p *Plan, states map[string]State) bool {
 	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || ro.addedAgents(p) != "" && p.opened(states)) &&
 		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
 }
-
-// cautionAgainstStart returns the sentences that follow the advice to start etcd, or "". Only a restore holds agents.
-func (ro *roster) cautionAgainstStart() string {
-	if !slices.ContainsFunc(ro.Agents, mustBeHeld) {
-		return ""
-	}
-	return ". But ONLY if Patroni runs on the last primary: otherwise it promotes a replica, which can lack rows. " +
-		"If in doubt, restore, which waits for the primary"
-}

@@ -48,7 +48,8 @@ func TestNextOfRetirement(t *testing.T) {
 	x := &execution{parts: r.parts, plan: &Plan{Kind: PlanRestore, Steps: []Step{{Kind: StepStop}, {Kind: StepRevert},
 		{Kind: StepDiscard}, {Kind: StepEnd}}}}
 	got := x.plan.kind().next(x.reporter(), true)
-	if len(got) != 1 || strings.Contains(got[0], "--without") || !slices.Contains(strings.Fields(got[0]), "rollback") {
+	if len(got) != 1 || strings.Contains(got[0].String(), "--without") ||
+		!slices.Contains(strings.Fields(got[0].String()), "rollback") {
 		t.Errorf("next %q", got)
 	}
 }

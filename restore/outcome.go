@@ -11,7 +11,6 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/decide"
-	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // A reporter describes what a run has done, and what can follow.
@@ -116,73 +115,11 @@ func (x reporter) describeStop(ctx context.Context, at StepKind, err error) *Sto
 		}
 		s.Members = append(s.Members, Standing{Member: m.Name, Host: m.Host, State: state})
 	}
-	s.Next = x.plan.kind().next(x, begun || len(states) == 0)
-	if lost := slices.Sorted(maps.Keys(errs)); len(lost) > 0 && begun && x.plan.Kind == PlanRestore &&
-		!x.plan.retires() {
-		flags := x.repeatFlags()
-		for _, name := range lost {
-			flags = append(flags, safetext.Command("--without", name))
-		}
-		s.Next = append(s.Next, x.commandLine("rollback", flags...)+"  (if "+strings.Join(lost, ", ")+
-			" is lost: undoes it on the others)")
-		if x.plan.opened(states) { // whose old dirs may have been lost before the run
-			s.Next = append(s.Next, x.commandLine("restore", flags...)+
-				"  (if "+strings.Join(lost, ", ")+" is lost: ends this run, and plans anew without it)")
-		}
+	next := x.plan.kind().next(x, begun || len(states) == 0)
+	if len(errs) > 0 && begun && x.plan.Kind == PlanRestore && !x.plan.retires() {
+		next = append(next, x.nextWithout(slices.Sorted(maps.Keys(errs)), states)...)
 	}
-	return s
-}
-
-// nextOfRestore returns the commands for a restore that has stopped.
-func (x reporter) nextOfRestore(begun bool) []string {
-	flags := x.repeatFlags()
-	if !begun {
-		return []string{x.commandLine("restore", flags...) + "  (begins anew; nothing was changed)"}
-	}
-	on, back := x.resumeLine("restore", flags), x.commandLine("rollback", flags...)
-	if x.opened() && x.plan.Disks != nil && len(x.plan.Disks) == 0 { // there is no old data
-		return []string{on}
-	}
-	if x.opened() {
-		return []string{on, back + "  (restores what was there before; it says first which writes that would discard)"}
-	}
-	if x.plan.holdsAgents() {
-		return []string{on, back + "  (puts the old data dirs back; a stopped etcd stays down until a restore)"}
-	}
-	return []string{on, back + "  (puts everything back as it was; no new member has run)"}
-}
-
-// nextOfRollback returns the commands for a restore from old data dirs that has stopped.
-func (x reporter) nextOfRollback(begun bool) []string {
-	flags := x.repeatFlags()
-	if !begun {
-		return []string{x.commandLine("rollback", flags...) + "  (begins anew; nothing was changed)"}
-	}
-	if x.DiscardWrites {
-		flags = append(flags, "--discard-writes")
-	}
-	return []string{x.resumeLine("rollback", flags)}
-}
-
-// resumeLine returns the command that resumes the run. A cluster that may still serve is asked about again.
-func (x reporter) resumeLine(verb string, flags []string) string {
-	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
-		flags = slices.Concat(flags, []string{"--replace-healthy " + x.Cluster})
-	}
-	if x.opened() { // the next call could give up other rows with it; an agent that needs it says so
-		flags = slices.DeleteFunc(slices.Clone(flags), func(f string) bool { return strings.HasPrefix(f, acceptFlag) })
-	}
-	return x.commandLine(verb, flags...) + "  (continues from here)"
-}
-
-// nextOfRevert returns the command for a rollback by renames that has stopped.
-func (x reporter) nextOfRevert(bool) []string {
-	return []string{x.commandLine("rollback", x.repeatFlags()...) + "  (continues to put the old data dirs back)"}
-}
-
-// nextOfRetirement returns the command for a retirement that has stopped.
-func (x reporter) nextOfRetirement(bool) []string {
-	return []string{x.commandLine("rollback") + "  (continues to put the old data dir back)"}
+	return s.offering(next...)
 }
 
 // describe describes the state for a person.

@@ -121,25 +121,6 @@ func TestListedMembers(t *testing.T) {
 	}
 }
 
-// A cluster whose members are only stopped is started again, and not restored.
-func TestStartable(t *testing.T) {
-	for _, tc := range []struct {
-		stopped []string
-		running int
-		want    string
-	}{
-		{[]string{"m1", "m2"}, 1, "start etcd on m1 or m2"},
-		{[]string{"m1", "m2"}, 0, "start etcd on m1 and m2"},
-		{[]string{"m1", "m2", "m3"}, 0, "start etcd on 2 of m1, m2, m3"},
-		{[]string{"m1"}, 0, ""}, // the others are lost
-		{nil, 2, ""},            // they run, and find no leader
-	} {
-		if got := startAdvice(tc.stopped, tc.running, 2); got != tc.want {
-			t.Errorf("%v stopped, %d running: %q, want %q", tc.stopped, tc.running, got, tc.want)
-		}
-	}
-}
-
 func refusalsOf(t *testing.T, r *restoration, o *observation) []Refusal {
 	return r.assess(decide.Restore, decide.Facts{Cluster: r.fleet.describeCluster(t.Context(), o)}).Refusals()
 }

@@ -433,16 +433,6 @@ func (p Plan) describeReplacement(line lineWriter) {
 	}
 }
 
-// nextOfReplacement returns the commands for a replacement that has stopped.
-func (x reporter) nextOfReplacement(bool) []string {
-	next := []string{x.replaceCommand(x.plan.Replace.Member) + "  (continues from here)"}
-	if !x.plan.isRemovalBegun() {
-		next = append(next, x.commandLine("rollback")+"  (starts what was there before; the cluster has not "+
-			"removed it yet)")
-	}
-	return next
-}
-
 // isRemovalBegun reports whether a replacement has begun to remove the old member: etcd never readmits it.
 func (p *Plan) isRemovalBegun() bool {
 	s := p.step(StepRemove)

@@ -74,7 +74,11 @@ func (r *Restorer) Prune(ctx context.Context, run string, dryRun bool) ([]Kept, 
 // Diagnose reports whether the cluster serves, is only stopped, has lost its quorum, or could not be asked. It asks as
 // a restore does: from here, on the members' own hosts, and members that only the newest backup or the disks name. It
 // changes nothing. The error is that of ctx, or names what the options lack.
-func (r *Restorer) Diagnose(ctx context.Context) (Diagnosis, error) { return r.begin().diagnose(ctx) }
+func (r *Restorer) Diagnose(ctx context.Context) (Diagnosis, error) {
+	o := r.Options
+	o.Members = limitHosts(o.Members)
+	return newRestoration(&o).diagnose(ctx)
+}
 
 // Latest returns the latest run that the hosts remember, or the unfinished one if there is one. It returns nil if they
 // remember no run.

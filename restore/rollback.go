@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // rollback is [Restorer.Rollback].
@@ -263,8 +264,8 @@ func (r *restoration) restoreOldDirs(ctx context.Context, of Plan, unfinished bo
 		return r.disks.chooseOldDirs(ctx, of)
 	})
 	if errors.Is(err, ErrNothingToRestore) && unfinished && of.mayHold() {
-		err = &Stopped{Run: of.Run, Step: StepAgents, Err: err,
-			Next: []string{r.resumeCommand(of) + "  (continues the run, which still holds its agents)"}}
+		stopped := &Stopped{Run: of.Run, Step: StepAgents, Err: err}
+		err = stopped.offering(advice.Paste(r.resumeCommand(of)).Noting("continues the run, which still holds its agents"))
 	}
 	if err != nil {
 		return Report{}, errors.Join(err, r.spool.remove(plan.Run))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // A runKind is one of the kinds of runs.
@@ -14,7 +16,7 @@ type runKind struct {
 	describe func(p Plan, line lineWriter)
 	// next returns the commands that resume or undo a run which has stopped. begun reports whether a host may know of
 	// the run.
-	next func(x reporter, begun bool) []string
+	next func(x reporter, begun bool) []advice.Choice
 }
 
 // The kinds of runs. Saved plans have the names of their steps: these names stay.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -23,6 +24,7 @@ type Outage struct {
 	Empty  []string          // stopped, without data
 	Unfit  map[string]string // why a start fails, or destroys data
 	Unread map[string]string // why the disk is unknown
+	Slow   bool              // a disk is unread only because its host needs more time
 	Forked bool              // a disk or a store has writes that the next leader would lack
 }
 
@@ -57,18 +59,10 @@ func (o Outage) Replace(member string) advice.Choice {
 	return advice.Run("replace-member", o.Cluster, member)
 }
 
-// needed returns how many members must start for a quorum.
-func (o Outage) needed() int { return o.Voters/2 + 1 - o.Leaderless }
-
-// MayStart reports whether a start could bring the quorum back, if the unread disks turn out to fit.
-func (o Outage) MayStart() bool {
-	return !o.Forked && o.needed() > 0 && o.needed() <= len(o.Fit)+len(o.Unread)
-}
-
 // Starters returns on which members a start brings the quorum back without a loss, such as "m1 or m2", or "".
 func (o Outage) Starters() string {
-	switch needed := o.needed(); {
-	case !o.MayStart() || len(o.Unread) > 0:
+	switch needed := lineage.Majority(o.Voters) - o.Leaderless; {
+	case o.Forked, len(o.Unread) > 0, needed <= 0, needed > len(o.Fit):
 		return ""
 	case needed == len(o.Fit):
 		return strings.Join(o.Fit, " and ")
@@ -79,13 +73,17 @@ func (o Outage) Starters() string {
 	}
 }
 
-// AdviseQuorum returns the choices for a cluster that has lost its quorum. gone are as in [Outage.Plan].
-func (o Outage) AdviseQuorum(gone ...string) []advice.Choice {
+// AdviseQuorum returns the choices for a cluster without a quorum. restores are those that [Assess] offers, if a
+// restore needs flags.
+func (o Outage) AdviseQuorum(restores ...advice.Choice) []advice.Choice {
+	if len(restores) == 0 {
+		restores = []advice.Choice{o.Plan()}
+	}
 	switch {
-	case !o.MayStart() && len(gone) == 0:
-		return []advice.Choice{o.Plan()}
+	case len(o.Unread) > 0:
+		return slices.Concat([]advice.Choice{o.readAgain()}, restores)
 	case o.Starters() == "":
-		return []advice.Choice{o.readAgain(slices.Sorted(maps.Keys(o.Unread))...), o.Plan(gone...)}
+		return restores
 	case o.Promotes:
 		return []advice.Choice{o.start(o.Fit...).OnlyIf("Patroni runs on the last primary"),
 			advice.Run("restore", o.Cluster).Noting("waits for the primary, so that no replica leads that lacks rows")}
@@ -106,9 +104,11 @@ func (o Outage) AdviseMember(name string) (found string, choices []advice.Choice
 	case o.Unfit[name] != "":
 		found, choice = o.Unfit[name]+": do not start it", choice.Keeping("its data dir")
 	case o.Unread[name] != "":
-		found, choice = "its disk was not read ("+o.Unread[name]+")", o.readAgain(name)
+		found, choice = "its disk was not read ("+o.Unread[name]+")", o.readAgain()
+	case o.Serves && !slices.Contains(o.Fit, name) && len(o.Unread) > 0:
+		found, choice = "its disk was not compared with the others", o.readAgain()
 	case !slices.Contains(o.Fit, name):
-		found, choice = "its disk was not compared with the others", o.Check().After("see the log of its service")
+		choice = o.Check().After("see the log of its service")
 	case !o.Serves:
 		return "", nil
 	default:
@@ -117,22 +117,21 @@ func (o Outage) AdviseMember(name string) (found string, choices []advice.Choice
 	if !o.Serves && o.Starters() == "" {
 		return found, nil
 	}
-	return found, []advice.Choice{choice}
-}
-
-// DescribeUnread names the disks that are unknown, or returns "".
-func (o Outage) DescribeUnread() string {
-	var found []string
-	for _, name := range slices.Sorted(maps.Keys(o.Unread)) {
-		found = append(found, fmt.Sprintf("the disk of %s was not read (%s)", name, o.Unread[name]))
+	if choices = []advice.Choice{choice}; o.Unread[name] != "" {
+		choices = append(choices, o.Replace(name).OnlyIf("it is lost"))
 	}
-	return strings.Join(found, "; ")
+	return found, choices
 }
 
 func (o Outage) start(members ...string) advice.Choice {
-	return o.Check().After("systemctl start etcd on " + strings.Join(members, " and ") + ", or however it is run there")
+	return o.Check().After("systemctl start etcd on " + strings.Join(members, ", ") + " (or however it is run there)")
 }
 
-func (o Outage) readAgain(members ...string) advice.Choice {
-	return o.Check().After("start no member yet; let requorum read the disk of " + strings.Join(members, " and "))
+func (o Outage) readAgain() advice.Choice {
+	disk := "the disk of " + strings.Join(slices.Sorted(maps.Keys(o.Unread)), " or ")
+	again := o.Check().After("start no member yet; let requorum read that disk")
+	if o.Slow && !o.Serves {
+		again = o.Plan().Noting("waits longer for it, so run it before you start any member")
+	}
+	return again.OnlyIf(disk + " still exists")
 }

@@ -34,11 +34,6 @@ type Continuity struct {
 	WentBack string
 }
 
-// RestoreFlags returns the flags with which a restore of the cluster with this name undoes that it went back.
-func (h Continuity) RestoreFlags(name string) string {
-	return "--at " + changes.RefUpTo(h.Backup, h.Reached) + " --replace-healthy " + name
-}
-
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
 func (h Continuity) Advice(name string) string {
 	return advice.Of(h.OfferRestore(name), h.OfferAccept(name)).Sentence()

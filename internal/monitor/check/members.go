@@ -15,7 +15,6 @@ import (
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -85,7 +84,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		problems = slices.Delete(problems, whole, whole+1)
 	}
 	if diagnosis != nil {
-		adviseStopped(c.Cluster, problems, o.Members, *diagnosis)
+		adviseStopped(problems, o.Members, *diagnosis)
 	}
 	c.add(problems...)
 	if len(unnamed) > 0 {
@@ -196,9 +195,8 @@ func adviseUnread(name string, problems []health.Finding, why error) {
 	}
 }
 
-// adviseStopped replaces the advice to start etcd where a start can lose writes. A member without its data would vote
-// without what it has acknowledged, and one with other data would be overwritten.
-func adviseStopped(name string, problems []health.Finding, members []health.Member, d restore.Diagnosis) {
+// adviseStopped gives each stopped member the advice that follows from the disks.
+func adviseStopped(problems []health.Finding, members []health.Member, d restore.Diagnosis) {
 	for _, m := range members {
 		i := slices.IndexFunc(problems, func(p health.Finding) bool {
 			return p.Name == health.MemberDown && p.Subject == m.Endpoint
@@ -206,39 +204,23 @@ func adviseStopped(name string, problems []health.Finding, members []health.Memb
 		if i < 0 || m.Proves != cluster.AnswerNothingListens {
 			continue
 		}
-		p, replace := &problems[i], safetext.Command("requorum", "replace-member", name, m.Name)
-		p.Advise()
-		switch {
-		case d.State == restore.StateLost:
-			p.Advice = "do not start it before the restore"
-		case slices.Contains(d.Empty, m.Name):
-			p.What += ", and its data dir has no database"
-			p.Advice = "do not start it; once the cluster serves: " + replace
-		case d.Unfit[m.Name] != "":
-			p.What += ", and " + d.Unfit[m.Name]
-			p.Advice = "do not start it; once the cluster serves, this keeps its data dir: " + replace
-		case d.State == restore.StateServing:
-			p.Advice = "systemctl start etcd on the host, or however it is run there"
+		found, choices := d.Outage.AdviseMember(m.Name)
+		if found != "" {
+			problems[i].What += ", and " + found
 		}
+		problems[i].Advise(choices...)
 	}
 }
 
 // diagnosed returns the problem that a diagnosis describes.
 func (c *Result) diagnosed(d restore.Diagnosis, o health.Observation) health.Finding {
 	p := health.NewFinding(problem.Critical, health.Quorum, d.What, d.Advice)
-	p.Verbatim = true // the restorer knows the whole command
+	p.Offer = d.Offer
 	switch d.State {
 	case restore.StateServing:
 		c.Serving = health.ServingYes
 		p = health.NewFinding(problem.Unknown, health.Access, d.What, "requorum config check")
-	case restore.StateStopped:
-		c.Serving = health.ServingNo
-		p.What, p.Advice = "quorum lost: "+d.Advice, "systemctl start etcd on the host, or however it is run "+
-			"there: the members' data is there"
-		if _, caution, ok := strings.Cut(d.What, ". "); ok {
-			p.Advice += ". " + caution
-		}
-	case restore.StateLost:
+	case restore.StateStopped, restore.StateLost:
 		c.Serving = health.ServingNo
 	case restore.StateUnknown:
 		c.Serving = health.ServingUnknown

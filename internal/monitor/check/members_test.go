@@ -1,10 +1,12 @@
 package check
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
@@ -30,10 +32,10 @@ func TestDiagnosed(t *testing.T) {
 	}{
 		"serving": {restore.Diagnosis{State: restore.StateServing, What: "it is healthy"},
 			seen(stopped, stopped, stopped), health.ServingYes, problem.Unknown, "it is healthy"},
-		"stopped": {restore.Diagnosis{State: restore.StateStopped, Advice: "start etcd on m0 and m1"},
-			seen(silent, silent, silent), health.ServingNo, problem.Critical, "quorum lost: start etcd on m0 and m1"},
-		"stopped, and one has no data": {restore.Diagnosis{State: restore.StateStopped, Advice: "start etcd on m0 and m1"},
-			seen(stopped, stopped, stopped), health.ServingNo, problem.Critical, "quorum lost: start etcd on m0 and m1"},
+		"stopped": {restore.Diagnosis{State: restore.StateStopped, What: "start etcd on m0 and m1"},
+			seen(silent, silent, silent), health.ServingNo, problem.Critical, "start etcd on m0 and m1"},
+		"stopped, and one has no data": {restore.Diagnosis{State: restore.StateStopped, What: "start etcd on m0 and m1"},
+			seen(stopped, stopped, stopped), health.ServingNo, problem.Critical, "start etcd on m0 and m1"},
 		"lost": {restore.Diagnosis{State: restore.StateLost, What: "it is lost"},
 			seen(silent, silent, silent), health.ServingNo, problem.Critical, "it is lost"},
 		"unknown": {restore.Diagnosis{State: restore.StateUnknown, What: "it is unknown"},
@@ -68,5 +70,17 @@ func TestDescribeMembers(t *testing.T) {
 		if got := DescribeMembers(test.members, test.serving); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+// If the diagnosis fails as a whole, check names the unread disk, and does not advise itself without a repair.
+func TestAdviseUnread(t *testing.T) {
+	down := health.NewFinding(problem.Warning, health.MemberDown, "m1 is stopped", "")
+	down.NeedsDisks = true
+	problems := []health.Finding{down.Offering(decide.Outage{Cluster: "dcs"}.ReadDisks())}
+	adviseUnread("dcs", problems, errors.New("too slow"))
+	if p := problems[0]; !strings.HasSuffix(p.What, "its disk was not read (too slow)") ||
+		!strings.HasPrefix(p.Advice, "before you start a member, repair") {
+		t.Errorf("got %+v", p)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -25,6 +26,7 @@ func TestPageEscapes(t *testing.T) {
 			Drilled: &Rehearsed{ID: evil, Time: now}, Stores: []StoreState{{Name: evil}},
 			Next: map[Kind]time.Time{Kind(evil): now}}},
 		Alerts: []Alert{
+			{Problem: problem.Problem{Offer: advice.Of(advice.Run("check", evil).OnlyIf(evil), advice.Paste(evil))}},
 			{Problem: problem.Problem{Name: evil, Severity: problem.Severity(evil), What: evil, Advice: evil},
 				Cluster: evil, Since: now},
 			{Problem: problem.Problem{Name: evil, What: evil}}}}.Page()

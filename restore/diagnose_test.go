@@ -1,0 +1,39 @@
+package restore_test
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/restore"
+)
+
+// A destroyedHost cannot be inspected.
+type destroyedHost struct{ restore.Host }
+
+func (destroyedHost) Inspect(context.Context, restore.InspectRequest) (restore.State, error) {
+	return restore.State{}, os.ErrDeadlineExceeded
+}
+
+// All members are stopped with their data, and one host after the other does not answer.
+func TestDiagnosisOfUnreadDisks(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 3})
+	b.backup()
+	b.Kill(t)
+	r := b.restorer(nil)
+	for i, want := range []string{"systemctl start etcd", "restore dcs --without etcd1 --fenced etcd1",
+		"restore dcs --without etcd1 --without etcd2 --fenced etcd1 --fenced etcd2"} {
+		d, err := r.Diagnose(t.Context())
+		if err != nil || !strings.Contains(d.Advice, want) || len(d.Outage.Unread) != i {
+			t.Errorf("%d hosts are away: want %q: %+v, %v", i, want, d, err)
+		}
+		if i > 0 && (strings.Contains(d.What+d.Advice, "start etcd") || !strings.Contains(d.Advice, "the disk of etcd1")) {
+			t.Errorf("%d hosts are away: want no start, and the name of the disk: %+v", i, d)
+		}
+		t.Log(d.What, "\n", d.Offer.List("try"))
+		r.Members[i].On = destroyedHost{}
+	}
+}
