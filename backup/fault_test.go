@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/file"
@@ -285,7 +286,8 @@ func TestStores(t *testing.T) {
 		if !errors.Is(err, backup.ErrPartial) || len(r.Stores) != 1 || r.Stores[0] != "offsite" {
 			t.Errorf("stores %q, %v; want offsite alone and ErrPartial", r.Stores, err)
 		}
-		if !strings.Contains(err.Error(), "requorum -c r.yaml copy dcs --to main)") {
+		if e, ok := errors.AsType[*advice.Error](err); !ok ||
+			e.Offer.Choices[0].Command.String() != "requorum -c r.yaml copy dcs --to main" {
 			t.Errorf("%q does not say what to do", err)
 		}
 		if log := b.log.String(); strings.Count(log, storagetest.ErrInjected.Error()) != 1 {

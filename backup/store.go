@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -140,7 +141,8 @@ func (r *backupRun) copyToOthers(ctx context.Context, up *repository.Upload,
 	err := fmt.Errorf("%w: backup %s is in store %s, but not in every other: %w",
 		ErrPartial, manifest.ID, up.Store(), errors.Join(failed...))
 	if r.Command != "" {
-		err = fmt.Errorf("%w (after the repair: %s)", err, strings.Join(commands, "; "))
+		copyAgain := advice.Paste(strings.Join(commands, "; ")).After("repair the store")
+		err = &advice.Error{Err: err, Offer: advice.Of(copyAgain)}
 	}
 	return result, err
 }

@@ -46,8 +46,8 @@ func (s *site) paste(advice, verb string, more ...string) command.Result {
 	for part := range strings.SplitSeq(advice, ";") {
 		if _, args, ok := strings.Cut(part, "requorum "); ok && slices.Contains(strings.Fields(args), verb) {
 			r := s.run(append(strings.Fields(args), more...)...)
-			if _, next, ok := strings.Cut(r.Stderr, "To continue all the same:"); ok && strings.HasSuffix(args, "restore dcs") {
-				r = s.run(strings.Fields(next)[1:]...)
+			if r.Code == command.ExitRefused && strings.HasSuffix(args, "restore dcs") {
+				r = s.run(command.Offers(r.Stderr)[0].Args...)
 			}
 			return r.Exits(s.t, command.ExitOK)
 		}

@@ -18,7 +18,7 @@ var _ = flag.Bool("update", false, "write the golden files")
 
 // varying replaces what differs between two runs.
 var varying = []struct{ pattern, by string }{
-	{`\b([bdr])[0-9a-z]{11}\b`, "${1}ID"}, {`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d UTC|\d{8}T\d{6}Z`, "TIME"},
+	{`\b([bdr])[0-9a-z]{11}\b`, "${1}ID"}, {`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d UTC|[\d-]{8,}T[\d:]{6,}Z`, "TIME"},
 	{`\d+ (second|minute)s? ago`, "N ago"}, {`[\d.]+ (s|kB)\b`, "N $1"}, {`(term|index) \d+`, "$1 N"},
 	{`127\.[\d.]+:\d+`, "ADDRESS"}, {`; entries applied from its raft log: \d+`, ""}, {`(?m)^  waiting for .*\n`, ""},
 	{`(?m)^warning: .*\s+is\s+in\s+memory\s.*\n(  .*\n)*`, ""}, {`version: [\d.]+`, "version: N"},
@@ -110,7 +110,7 @@ func TestAdviceToStartWarnsOfPatroni(t *testing.T) {
 	}
 	s.cluster = "    agents: [{patroni: {scope: main}}]"
 	s.configure()
-	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "ONLY if Patroni runs on the last primary")
+	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "only if Patroni runs on the last primary")
 }
 
 // lastLine returns the last line of a text, without indentation.

@@ -41,7 +41,7 @@ func TestTwoStores(t *testing.T) {
 
 	stores("/dev/null/gone")
 	pause(first)
-	s.run("backup", "dcs").Exits(t, command.ExitPartly, "copy dcs --to offsite)")
+	s.run("backup", "dcs").Exits(t, command.ExitPartly, "copy dcs --to offsite\n")
 	s.run("list", "dcs").Exits(t, command.ExitPartly, first.ID, "offsite")
 	s.run("expire", "dcs").Exits(t, command.ExitError, "offsite") // it needs the list of every store
 	stores(offsite)

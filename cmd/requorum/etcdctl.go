@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // This file accepts what people type for etcdctl.
@@ -53,7 +55,7 @@ func (a *app) rejectClusterAsPrefix(cmd *cobra.Command, args []string) error {
 	moved := a.call
 	moved.args = slices.Concat(a.args[:i], a.args[i+1:])
 	return usage("--prefix has taken the cluster %s for its value. Write it after the key:\n  %s", a.args[i+1],
-		moved.repeat([]string{"--prefix"}))
+		moved.repeat([]advice.Flag{advice.Switch("--prefix")}))
 }
 
 // isFlag reports whether an argument is a flag of a command, or the end of the flags.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -146,7 +147,7 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 	}
 	if len(rows) == 0 {
 		a.printNote("no backups; %s",
-			cmp.Or(targets[0].adviseOtherClusters(ctx), "take one with: requorum backup CLUSTER"))
+			cmp.Or(targets[0].adviseOtherClusters(ctx), "take one with: "+a.spell(advice.Command{Verb: "backup"})))
 		return partly
 	}
 	a.printNote("%s", commonFacts(rows))

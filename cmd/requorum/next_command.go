@@ -1,13 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"regexp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
@@ -19,51 +21,118 @@ func (e unconfirmedError) Unwrap() error { return e.error }
 
 func needsYes(format string, args ...any) error { return unconfirmedError{usage(format, args...)} }
 
-// nextCommands returns the choice of commands that follows a refusal or the failure of a store, and what they are for.
-func (a *app) nextCommands(err error) (label string, commands []string) {
-	refusals, rest := agents.SplitRefusals(err)
-	if wrapped, ok := errors.AsType[agents.Refusal](err); ok && len(refusals) == 0 {
-		refusals, rest = []agents.Refusal{wrapped}, nil
+// offerAfter returns the commands that lead out of an error, each with its whole line, or nil.
+func (a *app) offerAfter(err error) *advice.Offer {
+	if a.flags == nil { // the error is about the syntax
+		return nil
 	}
-	locked, _ := errors.AsType[*restore.LockedError](err)
-	switch {
-	case a.flags != nil && locked != nil && locked.Dead && a.flags.Lookup("take-over") != nil:
-		return "To continue in its place", []string{a.repeat([]string{safetext.Command("--take-over", locked.Lock.Run)})}
-	case a.flags == nil, errors.As(err, new(*restore.Stopped)), errors.Is(err, context.Canceled):
-		return "", nil
-	case errors.As(err, new(unconfirmedError)):
-		return "To continue without a question", []string{a.repeat([]string{"--yes"})}
-	case len(refusals) > 0 && rest == nil:
-		for _, r := range refusals {
-			if len(findChoices(a.flags, r.Flag)) == 0 {
-				label, command := a.remedyCommand(r.Flag)
-				return label, []string{command}
-			}
-		}
-		return "To continue all the same", a.answerCommands(refusals)
-	case len(refusals) > 0:
-	case !errors.As(err, new(*storage.Error)), adviceFor(err) != "", anyCommand.MatchString(err.Error()):
-		return "", nil
-	case exitCode(err, 0) == exitPartly: // the work must not be repeated
-		return "To see what is left to do", []string{a.finishText("requorum check CLUSTER")}
+	all := a.choicesAfter(err)
+	if len(all) == 0 {
+		return nil
 	}
-	return "After the repair", []string{a.repeat(nil)}
+	choices := slices.DeleteFunc(slices.Clone(all), func(c advice.Choice) bool {
+		return c.Command.Repeats() && !a.takes(c.Command.Flags) // as when a drill meets the question of a restore
+	})
+	if len(choices) == 0 {
+		choices = []advice.Choice{advice.Run("check").Noting("shows the state of the cluster")}
+	}
+	for i, c := range choices {
+		choices[i].Command.Line = a.spell(c.Command)
+	}
+	return advice.Of(choices...)
 }
 
-// fileFlag matches a flag that needs the name of a file.
-var fileFlag = regexp.MustCompile(`--[a-z-]+ \S+[=:]FILE`)
-
-// remedyCommand returns the command for an answer that flags of this call cannot give.
-func (a *app) remedyCommand(answer string) (label, command string) {
-	switch command, flags := anyCommand.FindString(answer), fileFlag.FindAllString(answer, -1); {
-	case command != "" && strings.HasPrefix(answer, command):
-		return "Instead", command
-	case strings.Contains(answer, "--at "), hasFlag(flags, "--from"):
-		return "To see the backups", a.finishText("requorum list CLUSTER")
-	case len(flags) > 0:
-		return "With the name of your file for FILE", a.repeat(flags)
-	case strings.HasPrefix(answer, "--"): // of another command
-		return "To see the state of the cluster", a.finishText("requorum check CLUSTER")
+// choicesAfter returns the choices that an error has, or else those that follow from its kind.
+func (a *app) choicesAfter(err error) []advice.Choice {
+	locked, _ := errors.AsType[*restore.LockedError](err)
+	stopped, _ := errors.AsType[*restore.Stopped](err)
+	offers := findOffers(err)
+	switch {
+	case locked != nil && locked.Dead && a.flags.Lookup("take-over") != nil:
+		takeOver := advice.Repeat(advice.Flag{Name: "--take-over", Value: locked.Lock.Run})
+		return []advice.Choice{takeOver.Noting("continues in the place of the dead process")}
+	case stopped != nil && stopped.Offer != nil:
+		return stopped.Offer.Choices
+	case errors.Is(err, context.Canceled), errors.Is(err, restore.ErrNothingToRollBack):
+		return nil
+	case errors.As(err, new(unconfirmedError)):
+		return []advice.Choice{advice.Repeat(advice.Switch("--yes"))}
+	case len(offers) > 0:
+		if _, rest := agents.SplitRefusals(err); rest != nil && len(findOffers(rest)) == 0 {
+			offers = append(offers, advice.Of(advice.After(repairCause)))
+		}
+		return advice.Combine(offers...)
 	}
-	return "After that", a.repeat(nil)
+	return choicesByKind(err)
+}
+
+const repairCause = "repair what has failed"
+
+// choicesByKind returns the choices for an error of a package that knows no commands.
+func choicesByKind(err error) []advice.Choice {
+	list, isOfStore := advice.Run("list").Noting("shows the backups"), errors.As(err, new(*storage.Error))
+	switch {
+	case adviceFor(err) != "":
+		return nil
+	case errors.Is(err, restore.ErrAgents):
+		return []advice.Choice{advice.Run("check").After("do not restore again; repair what is marked NO")}
+	case errors.Is(err, restore.ErrPartly), isOfStore && exitCode(err, 0) == exitPartly: // it must not be repeated
+		return []advice.Choice{advice.Run("check").Noting("shows what is left to do")}
+	case errors.As(err, new(notInBackups)):
+		return []advice.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
+	case errors.Is(err, restore.ErrNothingToRestore):
+		return []advice.Choice{list,
+			advice.Run("restore").With(advice.From("file:FILE")).OnlyIf("you have a snapshot from elsewhere, as FILE")}
+	case errors.Is(err, storage.ErrFull):
+		return []advice.Choice{advice.After("make room in the store"),
+			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
+	case isOfStore:
+		return []advice.Choice{advice.After(repairCause)}
+	}
+	return nil
+}
+
+// findOffers returns the offers of all errors in the tree of err.
+func findOffers(err error) (offers []*advice.Offer) {
+	switch e := any(err).(type) { // not errors.As, which finds only the first
+	case agents.Refusal:
+		offers = append(offers, cmp.Or(e.Offer, advice.Of(advice.After(e.Flag))))
+	case *advice.Error:
+		if e.Offer != nil {
+			offers = append(offers, e.Offer)
+		}
+		offers = append(offers, findOffers(e.Err)...)
+	case interface{ Unwrap() error }:
+		offers = findOffers(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			offers = append(offers, findOffers(part)...)
+		}
+	}
+	return offers
+}
+
+// spell returns a command as it is typed, with the configuration and the cluster of this call.
+func (a *app) spell(c advice.Command) string {
+	if c.Repeats() {
+		return a.repeat(c.Flags)
+	}
+	if c.Program == "" && a.configFile != "" {
+		c.Program = strings.TrimSpace(a.commandPrefix())
+	}
+	if len(c.Args) == 0 {
+		c.Args = a.meantCluster()
+	}
+	return c.String()
+}
+
+// meantCluster returns the cluster of this call, or else the only configured one, or nothing.
+func (a *app) meantCluster() []string {
+	if a.named != "" {
+		return []string{a.named}
+	}
+	if clusters := a.configured().Clusters; len(clusters) == 1 {
+		return slices.Collect(maps.Keys(clusters))
+	}
+	return nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -26,28 +28,29 @@ func reported(t *testing.T, err error) string {
 	return strings.ReplaceAll(out.String(), safetext.Command(os.Args[0]), "requorum")
 }
 
-func failedPut(key, cause, advice string) error {
-	return fmt.Errorf("store off: %w", &storage.Error{Op: "put", Store: "file:///off", Key: key, Advice: advice,
+func failedPut(key, cause, try string) error {
+	return fmt.Errorf("store off: %w", &storage.Error{Op: "put", Store: "file:///off", Key: key, Advice: try,
 		Kind: storage.ErrDenied, Err: &os.PathError{Op: "mkdir", Path: "/off/" + key, Err: errors.New(cause)}})
 }
 
 func TestLastLineIsACommand(t *testing.T) {
 	broken := failedPut("a", "broken", "")
+	refuse := agents.Refusal{}.Offering
+	foreign := refuse(advice.Repeat(advice.Switch("--other-cluster")))
 	for _, tc := range []struct {
 		err  error
 		want string
 	}{
 		{needsYes("give --yes"), "restore dcs --yes"},
 		{agents.Refusal{Flag: "correct data_dir, or end that process"}, "restore dcs"},
-		{agents.Refusal{Flag: "requorum -c 'a, b' rollback dcs, or move it away"}, "-c 'a, b' rollback dcs"},
-		{agents.Refusal{Flag: "instead of --before, --at ID@4 with a backup"}, "list dcs"},
-		{agents.Refusal{Flag: "--patroni-config main=FILE"}, "restore dcs --patroni-config main=FILE"},
-		{errors.Join(agents.Refusal{Flag: "--other-cluster"}, os.ErrClosed), "restore dcs"},
-		{fmt.Errorf("plan: %w", agents.Refusal{Flag: "--other-cluster"}), "restore dcs --other-cluster"},
+		{refuse(advice.Run("rollback")), "rollback dcs"},
+		{refuse(advice.Repeat(advice.Switch("--ignore-quota"))), "check dcs"},
+		{errors.Join(foreign, os.ErrClosed), "restore dcs --other-cluster"},
+		{fmt.Errorf("plan: %w", foreign), "restore dcs --other-cluster"},
 		{broken, "restore dcs"},
 		{errors.Join(backup.ErrPartial, broken), "check dcs"},
-		{failedPut("a", "full", "or run: requorum expire CLUSTER --now"), "expire dcs --now"},
-		{fmt.Errorf("%w (then: requorum copy dcs --to a; requorum copy dcs --to b); more", broken), "copy dcs --to b"},
+		{&storage.Error{Kind: storage.ErrFull, Err: os.ErrClosed}, "expire dcs --now"},
+		{&restore.Stopped{Err: foreign, Offer: advice.Of(advice.Paste("requorum rollback c"))}, "rollback c"},
 	} {
 		if got := reported(t, tc.err); !strings.HasSuffix(got, "  requorum "+tc.want+"\n") {
 			t.Errorf("the last line is not requorum %s:\n%s", tc.want, got)
@@ -62,5 +65,23 @@ func TestEachCauseIsPrintedOnce(t *testing.T) {
 		if strings.Count(got, word) != 1 {
 			t.Errorf("%s is missing or repeated:\n%s", word, got)
 		}
+	}
+}
+
+func TestEachCommandAnswersAllObstacles(t *testing.T) {
+	got := reported(t, errors.Join(
+		&advice.Error{Err: os.ErrClosed, Offer: advice.Of(advice.Repeat(advice.Each("--without", "m2")...))},
+		agents.Refusal{}.Offering(advice.Repeat(advice.Each("--fenced", "m2")...).OnlyIf("m2 is off")),
+		agents.Refusal{}.Offering(advice.Run("rollback").Keeping("all"), advice.Repeat(advice.At("b1")).Losing("a key"))))
+	const want = `To continue:
+  keeps:  all
+  requorum rollback dcs
+or:
+  if:     m2 is off
+  loses:  a key
+  requorum restore dcs --at b1 --without m2 --fenced m2
+`
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%s", got)
 	}
 }

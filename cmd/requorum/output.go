@@ -66,7 +66,8 @@ func (a *app) printResult(v any, err error) error {
 	if err == nil || errors.Is(err, errReported) {
 		return err
 	}
-	fmt.Fprintf(a.prose(a.err), "requorum: %v\n", err)
+	fmt.Fprintf(a.prose(a.err), "requorum: %s\n", a.describeError(err))
+	a.printOffer(err)
 	return codeError{exitCode(err, 0)}
 }
 

@@ -2,9 +2,7 @@ package main
 
 import (
 	"io"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -17,9 +15,8 @@ var advised = regexp.MustCompile("(^|[ \"`(])requorum (backup|check|config check
 // finishText prepares a message for a person: its commands get the -c of this call, and its lines fit the screen.
 func (a *app) finishText(text string) string {
 	if !a.isDetailed() {
-		text = a.shortenCauses(liftCommands(text))
+		text = a.shortenCauses(text)
 	}
-	text = a.fillCluster(text)
 	if a.configFile != "" && !strings.Contains(text, " [flags]") { // a synopsis is no advice
 		text = advised.ReplaceAllString(text, "${1}"+strings.ReplaceAll(a.commandPrefix(), "$", "$$")+"${2}")
 	}
@@ -27,48 +24,6 @@ func (a *app) finishText(text string) string {
 		return text
 	}
 	return safetext.Wrap(text)
-}
-
-// unnamed matches a command from a package that does not know the name of the cluster.
-var unnamed = regexp.MustCompile(`requorum [a-z]+ CLUSTER\b`)
-
-// fillCluster puts the cluster of this call, or else the only configured one, into the commands of a text.
-func (a *app) fillCluster(text string) string {
-	if a.flags == nil { // the text is about the syntax
-		return text
-	}
-	return unnamed.ReplaceAllStringFunc(text, func(command string) string {
-		names := []string{a.named}
-		if a.named == "" {
-			names = slices.Collect(maps.Keys(a.configured().Clusters))
-		}
-		if len(names) != 1 {
-			return command
-		}
-		return strings.TrimSuffix(command, "CLUSTER") + safetext.Command(names[0])
-	})
-}
-
-// ownCommand matches a call of this program, under any name, up to the end of its clause.
-const ownCommand = `(?:requorum|(?:'[^']*'|\S+) -c) (?:'[^']*'|[^'(),;\n]|,\S)+`
-
-var (
-	anyCommand = regexp.MustCompile(ownCommand)
-	// enclosed matches advice in parentheses that ends with commands.
-	enclosed = regexp.MustCompile(` \(([^()\n]+?): (` + ownCommand + `(?:; ` + ownCommand + `)*)\)`)
-)
-
-// liftCommands moves advice with commands out of its parentheses, to lines of its own at the end of the text.
-func liftCommands(text string) string {
-	var lifted []string
-	for _, found := range enclosed.FindAllStringSubmatch(text, -1) {
-		advice := "\n  " + found[1] + ":\n    " + strings.Join(anyCommand.FindAllString(found[2], -1), "\n    ")
-		if !slices.Contains(lifted, advice) {
-			lifted = append(lifted, advice)
-		}
-	}
-	body := strings.TrimRight(text, "\n")
-	return enclosed.ReplaceAllString(body, "") + strings.Join(lifted, "") + text[len(body):]
 }
 
 var (

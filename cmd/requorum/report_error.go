@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,9 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // report writes an error to stderr, and as JSON to stdout with -o json.
@@ -27,48 +28,50 @@ func (a *app) report(ctx context.Context, err error) {
 	case rest != nil:
 		fmt.Fprintf(a.prose(a.err), "requorum: %s\n", a.describeError(rest))
 	}
+	isCombined := len(slices.Compact(findOffers(err))) > 1
 	for _, r := range refusals {
-		fmt.Fprintf(a.prose(a.err), "requorum: refused: %s\n  risk:   %s\n  answer: %s\n", r.What, r.Risk, r.Flag)
+		fmt.Fprintf(a.prose(a.err), "requorum: refused: %s\n  risk:   %s\n", r.What, r.Risk)
+		if a.isDetailed() || isCombined { // the commands below do not show every combination
+			fmt.Fprintf(a.prose(a.err), "  answer: %s\n", r.Flag)
+		}
 	}
 	var unknown checkError
 	if errors.As(err, &unknown) && !a.json() {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		fmt.Fprintf(a.out, "UNKNOWN: %s\n", first)
 	}
-	if advice := adviceFor(err); advice != "" {
-		fmt.Fprintf(a.prose(a.err), "  %s\n", advice)
+	if text := adviceFor(err); text != "" {
+		fmt.Fprintf(a.prose(a.err), "  %s\n", text)
 	}
-	if label, commands := a.nextCommands(err); len(commands) > 0 {
-		fmt.Fprintf(a.err, "%s:\n  %s\n", label, strings.Join(commands, "\nor:\n  "))
-	}
+	offer := a.printOffer(err)
 	if a.json() {
-		_ = a.printJSON(map[string]any{"error": map[string]any{
-			"what": err.Error(), "where": whereOf(err), "advice": adviceIn(err), "code": exitCode(err, s.Signal)}})
+		fields := map[string]any{"what": err.Error(), "where": whereOf(err), "advice": adviceIn(err),
+			"code": exitCode(err, s.Signal)}
+		if offer != nil {
+			fields["advice"], fields["choices"] = cmp.Or(adviceIn(err), offer.Sentence()), offer
+		}
+		_ = a.printJSON(map[string]any{"error": fields})
 	}
 }
 
-// describeError returns the text of an error. Without -v, each command for an unfinished run has a line of its own, and
-// the one that continues is the last.
+// printOffer prints and returns the commands that lead out of an error, if there are any.
+func (a *app) printOffer(err error) *advice.Offer {
+	offer := a.offerAfter(err)
+	if offer != nil {
+		fmt.Fprint(a.err, offer.Table())
+	}
+	return offer
+}
+
+// describeError returns the text of an error. Without -v, that of an unfinished run lacks its step and its commands.
 func (a *app) describeError(err error) string {
 	stopped, ok := errors.AsType[*restore.Stopped](err)
 	if !ok || a.isDetailed() {
 		return err.Error()
 	}
-	state := *stopped
-	state.Next = nil
-	text := strings.Replace(state.Error(), fmt.Sprintf(" stopped at %q:", state.Step), " is unfinished:", 1)
-	for i, next := range slices.Backward(stopped.Next) {
-		label := "other command"
-		if i == 0 {
-			label = "next command"
-		}
-		command, does, explained := strings.Cut(next, "  (")
-		if explained {
-			label += " (" + does
-		}
-		text += "\n  " + label + ":\n    " + command
-	}
-	return strings.Replace(err.Error(), stopped.Error(), text, 1)
+	brief := *stopped
+	brief.Step, brief.Next = "", nil
+	return strings.Replace(err.Error(), stopped.Error(), brief.Error(), 1)
 }
 
 // splitRefusals returns the refusals in an error and the rest of the error. If the error has further text around the
@@ -103,8 +106,8 @@ func whereOf(err error) string {
 
 // adviceIn returns the advice for the JSON of an error: that of adviceFor, or else that of the error.
 func adviceIn(err error) string {
-	if advice := adviceFor(err); advice != "" {
-		return advice
+	if text := adviceFor(err); text != "" {
+		return text
 	}
 	var flags []string
 	refusals, _ := agents.SplitRefusals(err)
@@ -130,7 +133,7 @@ func adviceIn(err error) string {
 	return ""
 }
 
-// adviceFor returns advice that needs the command line, which the error itself does not know.
+// adviceFor returns advice that has no command, and that the error itself does not know.
 func adviceFor(err error) string {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, errReported), errors.Is(err, restore.ErrNothingToRollBack):
@@ -140,17 +143,6 @@ func adviceFor(err error) string {
 	case errors.Is(err, seal.ErrCannotDecrypt):
 		return "give the key that fits as identity_file in the configuration; commands that only read also take " +
 			"--identity-file FILE"
-	case errors.As(err, new(*restore.Stopped)): // its text has the advice
-		return ""
-	case errors.Is(err, restore.ErrAgents):
-		return "Do not restore again. Repair what is marked NO, and then: requorum check CLUSTER"
-	case errors.Is(err, restore.ErrPartly):
-		return "To see what is left to do: requorum check CLUSTER"
-	case errors.As(err, new(notInBackups)):
-		return "requorum list shows the backups; --at also accepts the ID of one"
-	case errors.Is(err, restore.ErrNothingToRestore), errors.Is(err, catalog.ErrNothingToRestore):
-		return "requorum list shows the backups; to restore a snapshot from elsewhere: " +
-			"requorum restore CLUSTER --from file:FILE"
 	}
 	return ""
 }

@@ -72,7 +72,7 @@ func (s *Store) wrapError(op, key string, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		e.Kind = fs.ErrNotExist
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		e.Kind, e.Advice = storage.ErrFull, "free some space there, or run: requorum expire CLUSTER --now"
+		e.Kind, e.Advice = storage.ErrFull, "free some space there, or delete old backups with expire --now"
 	case errors.Is(err, syscall.EROFS):
 		e.Kind, e.Advice = storage.ErrDenied, "the file system is mounted read-only"
 	case errors.Is(err, fs.ErrPermission):

@@ -171,7 +171,7 @@ var advice = map[error]string{
 	storage.ErrDenied: "check the policies of the user and of the bucket: putting needs s3:PutObject, " +
 		"s3:AbortMultipartUpload and s3:ListBucket, reading s3:GetObject, expiring s3:DeleteObject, " +
 		"s3:DeleteObjectVersion and s3:ListBucketVersions",
-	storage.ErrFull:        "raise the quota, or delete old backups without writing: requorum expire CLUSTER --now",
+	storage.ErrFull:        "raise the quota, or delete old backups with expire --now, which needs no room",
 	storage.ErrArchived:    "restore it from the archive in the storage console, then try again",
 	storage.ErrCertificate: "give the authority that signed it as ca",
 	storage.ErrUnreachable: "check the endpoint, the network, the name server and the proxy",

@@ -14,8 +14,8 @@ func Combine(offers ...*Offer) (combined []Choice) {
 	offers = slices.Compact(slices.Clone(offers)) // the findings of one decision share an offer
 	lead := max(0, slices.IndexFunc(offers, func(o *Offer) bool { return len(o.Choices) > 1 }))
 	for _, choice := range offers[lead].Choices {
-		for i, other := range offers {
-			if i != lead && choice.Command.Repeats() && len(other.Choices) > 0 {
+		for _, other := range offers {
+			if other != offers[lead] && choice.Command.Repeats() && len(other.Choices) > 0 {
 				choice = choice.and(other.withoutDeclined(offers[lead], choice).fitting(choice))
 			}
 		}

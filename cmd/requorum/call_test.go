@@ -1,0 +1,36 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+func TestRepeat(t *testing.T) {
+	for _, tc := range []struct{ call, flag, value, want string }{
+		{"restore c -y --fenced a", "--fenced", "b", "restore c -y --fenced a --fenced b"},
+		{"restore c --fenced a", "--fenced", "a", "restore c --fenced a"},
+		{"restore c --rev=7", "--at", "b1", "restore c --at b1"},
+		{"restore c --from file:x", "--at", "b1", "restore c --at b1"},
+		{"restore c --before k", "--at", "b1@4", "restore c --at b1@4"},
+		{"restore c --replace-healthy x", "--replace-healthy", "c", "restore c --replace-healthy c"},
+		{"restore c", "--drop-leased", "a or b", "restore c --drop-leased 'a or b'"},
+		{"restore c --at now", "--empty", "", "restore c --empty --at 2026-01-02T16:00:00Z"},
+		{"restore-keys c -- -k", "--ignore-quota", "", "restore-keys c --ignore-quota -- -k"},
+		{"backup c --user me:secret", "--unencrypted", "", "backup c --unencrypted --user me"},
+	} {
+		args := strings.Fields(tc.call)
+		cmd, rest, err := newRoot(&app{}).Find(args)
+		if err != nil || cmd.ParseFlags(rest) != nil {
+			t.Fatal(tc.call, err)
+		}
+		c := call{args, cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
+		if got := c.repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package patroni
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// Two of three machines are destroyed, and one had the primary. Two commands bring the database back.
+func TestPrimaryOnFencedMachine(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{})
+	l.writer.more(20)
+	l.backup()
+	l.lose()
+	args := []string{"restore", "dcs", "--yes", "--agent-deadline", "1h"} // longer than any command may take
+	for i, name := range []string{"a", "b"} {
+		l.node(name).kill()
+		l.etcd.Members[i].Name = name // all machines of a lab have one address
+		args = append(args, "--without", name, "--fenced", name)
+	}
+	l.configure()
+	r := l.requorum(args...).Exits(t, command.ExitAgents)
+	t.Log(r.Stderr)
+	next := command.Offers(r.Stderr)[0]
+	if !slices.Contains(next.Args, "--accept-unverified") || !strings.Contains(next.Intro, "loses: the rows") ||
+		l.node("c").leads() {
+		t.Fatalf("c must wait for the flag, and the first command must have it:\n%s", r)
+	}
+	l.requorum(append(next.Args, "--yes")...).Exits(t, command.ExitPartly)
+	l.until("c to lead", l.node("c").leads)
+}
