@@ -21,7 +21,8 @@ type clusterState struct {
 	asked    time.Time // when the members had reported their revisions
 	revision int64     // the highest of them
 
-	gaps identity.Gaps // for the manifest
+	gaps    identity.Gaps    // for the manifest
+	earlier catalog.Timeline // the backups of the line
 }
 
 // checkHolds looks for a restore of this cluster. Its data may be discarded soon, and its members may be half restored.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -116,7 +117,7 @@ func describeFile(m *catalog.Manifest, r dbfile.Report) {
 
 // previousBackup returns the manifest of the last backup of the line, or of the line before a new one. If that one has
 // rivals, it returns the first instead. It returns nil if there is none, or if it cannot be read. It
-// notes the gaps for the manifest in source.
+// notes the gaps and the earlier backups for the manifest in source.
 func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *catalog.Manifest {
 	line := source.line.Line
 	if source.newLine {
@@ -127,6 +128,7 @@ func (r *backupRun) previousBackup(ctx context.Context, source *clusterState) *c
 		return nil // this member has failed, and a warning would be wrong in the backup of the next one
 	}
 	last, ok := lastOfLine(snaps, line)
+	source.earlier = catalog.NewTimeline([]catalog.Line{{Line: source.line.Line}}, snaps)
 	source.gaps = r.gapSince(last, source, snaps, err)
 	if err != nil && len(snaps) == 0 {
 		r.warn("the number of keys was not compared with the last backup: %v", err)
@@ -179,6 +181,16 @@ func (r *backupRun) compareKeys(last *catalog.Manifest, keys int64) {
 		r.alert(fmt.Sprintf("the cluster has %d keys, fewer than half of the %d in the last backup, %s of %s: "+
 			"if that was not intended, protect that backup: requorum keep %s %[3]s",
 			keys, last.Keys, last.ID, last.Time.Format(time.RFC3339), r.Cluster))
+	}
+}
+
+// noteDeletions records the mass deletions since the last backup, so that a restore knows them without the database.
+func (r *backupRun) noteDeletions(ctx context.Context, source *clusterState, db deletion.Database, m *catalog.Manifest,
+	facts *catalog.Facts) {
+	var err error
+	m.Deletions, facts.DeletedBelow, err = deletion.Describe(ctx, r.Repository, db, source.earlier, m.Moments)
+	if err != nil && ctx.Err() == nil {
+		r.warn("the backup was not searched for mass deletions: %v", err)
 	}
 }
 

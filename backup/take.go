@@ -15,6 +15,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -217,6 +218,8 @@ func (r *backupRun) streamAndCheck(ctx context.Context, source *clusterState, m 
 	facts.Files = r.readFiles(ctx, &manifest)
 	r.compareKeys(previous, manifest.Keys)
 	manifest.Moments = r.joinMoments(source, previous, manifest)
+	db := deletion.Database{File: spool.file, Trimmed: new(spool.writer.Layout()), Report: report}
+	r.noteDeletions(ctx, source, db, &manifest, &facts)
 	return manifest, facts, ctx.Err()
 }
 

@@ -49,6 +49,9 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 	found.BackupFork, found.BackupID = c.compareWithLatest(ctx, db.Whole)
 	known, err := c.findKnown(ctx, db.Whole)
 	found.Against, found.Disk, found.ForkedDisk = known.name, known.disk, known.forked
+	if err == nil && found.BackupFork != effect.ProvenFork {
+		c.continueDeletion(ctx, known)
+	}
 	installed := dbfile.State{File: c.own.File, Revision: db.State.Revision}
 	c.noteLaterNodes(ctx, plan, installed, known.State)
 	if err == nil && known.State != installed {
@@ -117,13 +120,15 @@ type knownState struct {
 	disk   string // the member whose disk it is, or ""
 	forked string // the same member, if its disk has another history than the source
 	doubt  string // why a disk may have another history, or ""
+
+	clusterID string
 }
 
 // findKnown opens the cluster if it serves, else the best disk if that is ahead of the source or of another cluster,
 // else a disk that has another history. Without any of them, the result is the source's own file, which whole
 // describes.
 func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownState, error) {
-	own := knownState{State: c.own, name: c.src.from.String(), report: whole}
+	own := knownState{State: c.own, name: c.src.from.String(), report: whole, clusterID: c.src.from.ClusterID}
 	if c.src.Kind == state.KindCluster {
 		own.doubt = state.JoinNotes(c.src.from.Split, c.compareStopped(ctx, own))
 		return own, nil
@@ -206,7 +211,7 @@ func (c comparison) open(ctx context.Context, src *databaseSource) (known knownS
 	f.Create, f.Progress, c.spool.probe.finder = c.spool.createProbe, oneStage{c.Options.Progress, "compare"}, f
 	if known.File, err = f.Open(ctx, src.from); err == nil {
 		known.name, known.report = src.from.String(), src.from.Report()
-		known.Revision = known.report.Revision
+		known.Revision, known.clusterID = known.report.Revision, src.from.ClusterID
 	}
 	if src.Kind == "survivor" {
 		known.disk = src.ID

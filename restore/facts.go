@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
@@ -30,6 +31,9 @@ type groundwork struct {
 	o       *observation
 	src     *databaseSource // nil until it is chosen
 	facts   decide.Facts
+
+	deletions   *deletion.History // nil if the source is not of the current line
+	deletionErr error             // why they can be incomplete
 }
 
 // gather loads the stores and probes the members at the same time, and then asks the members that are not configured.

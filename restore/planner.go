@@ -208,6 +208,9 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 	if g.src != nil {
 		pl.gatherer.addSource(ctx, g)
 	}
+	if plan.Kind == PlanRestore {
+		pl.gatherer.addDeletion(ctx, g)
+	}
 	stores, doubts := pl.archive.checkStores(history)
 	if !pl.Sandbox {
 		g.facts.Stores.Doubts = doubts
@@ -287,6 +290,7 @@ func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, 
 	if !g.src.listsMembers() {
 		pl.gatherer.addForeign(ctx, g, listedIn(report))
 	}
+	plan.Checks = append(plan.Checks, g.checkDeletion()...)
 	decision := pl.assess(plan.Kind.action(), g.facts)
 	for _, w := range decision.Warnings() {
 		plan.Checks = append(plan.Checks, Check{Name: string(w.Rule), Status: CheckWarning, Detail: w.String()})

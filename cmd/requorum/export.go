@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/export"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 type exportFlags struct {
@@ -79,7 +81,11 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	if err != nil {
 		return err
 	}
-	finder, point, err := t.findPoint(ctx, r)
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return err
+	}
+	finder, point, err := t.findPointIn(ctx, repo, r)
 	if err != nil {
 		return err
 	}
@@ -89,7 +95,7 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 		"exact": point.Exact()}, ""
 	if f.prepared {
 		var done export.Result
-		done, err = t.exportPrepared(ctx, f, finder, point)
+		done, err = t.exportPrepared(ctx, f, repo, finder, point)
 		result["prepared"], remarks = done, fmt.Sprintf(", raised to revision %d, without %s", done.Revision,
 			catalog.Count(done.Removed, "leased key"))
 	} else {
@@ -109,9 +115,10 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	return nil
 }
 
-func (t *target) exportPrepared(ctx context.Context, f exportFlags, finder *state.Finder, p state.Point) (
-	done export.Result, err error) {
-	o := export.Options{Pods: t.podFinder()}
+func (t *target) exportPrepared(ctx context.Context, f exportFlags, repo *repository.Repository, finder *state.Finder,
+	p state.Point) (done export.Result, err error) {
+	o := export.Options{Pods: t.podFinder(), Repository: repo,
+		Request: decide.Request{Action: decide.Export, Cluster: t.cluster.Name, Program: t.command()}}
 	if o.Agents, err = t.allAgents(); err != nil {
 		return done, err
 	}

@@ -11,11 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorekeys"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 type restoreKeysFlags struct {
@@ -121,10 +125,6 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	}
 	if at == "" {
 		t.printNote("%s", point)
-		if ref := finder.Captured(ctx, point.Revision).Ref(point.Backup); ref != point.ID {
-			t.printNote("warning: later values were captured, and need --at; to find their revision: requorum log %s "+
-				"--since %s", t.cluster.Name, point.ID)
-		}
 	}
 	defer finder.Close()
 	r := f.Request
@@ -136,7 +136,13 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return err
 	}
 	writes := slices.DeleteFunc(slices.Clone(steps), func(s restorekeys.Step) bool { return s.Skip != "" })
-	if err := t.confirmSteps(ctx, f, steps, len(writes)); err != nil {
+	if err := t.showSteps(f, steps, len(writes)); err != nil {
+		return err
+	}
+	if at == "" {
+		t.offerBetterState(ctx, finder, repo, r)
+	}
+	if err := t.confirmWrites(ctx, f, len(writes)); err != nil {
 		return err
 	}
 	var done restorekeys.Outcome
@@ -177,24 +183,57 @@ func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []res
 	return err
 }
 
-// confirmSteps shows the steps. If keys will be written, it asks, and returns an error unless the answer is yes.
-func (t *target) confirmSteps(ctx context.Context, f restoreKeysFlags, steps []restorekeys.Step, writes int) error {
-	asks := writes > 0 && !f.dryRun && !f.yes
-	if !t.json() || asks {
-		out := t.out
-		if t.json() { // stdout gets the same as JSON at the end
-			out = t.err
-		}
-		if err := restorekeys.Show(out, steps); err != nil {
-			return err
-		}
+// showSteps shows the steps, unless only a program reads them.
+func (t *target) showSteps(f restoreKeysFlags, steps []restorekeys.Step, writes int) error {
+	switch asks := writes > 0 && !f.dryRun && !f.yes; {
+	case !t.json():
+		return restorekeys.Show(t.out, steps)
+	case asks: // stdout gets the same as JSON at the end
+		return restorekeys.Show(t.err, steps)
 	}
+	return nil
+}
+
+// offerBetterState offers the command with the state just before the deletion, if the newest backup is another state.
+func (t *target) offerBetterState(ctx context.Context, finder *state.Finder, repo *repository.Repository,
+	r restorekeys.Request) {
+	ref, mass, err := r.FindDeletion(ctx, finder, repo)
+	if err != nil {
+		t.printNote("warning: %s", deletion.DescribeUnknown(err))
+	}
+	better := advice.Repeat(advice.At(ref)).Noting("puts the keys back as they were just before the deletion")
+	switch p := r.Point; {
+	case ref == "" && finder.Captured(ctx, p.Revision).Ref(p.Backup) != p.ID:
+		t.printNote("warning: later values were captured, and need --at; to find their revision: requorum log %s "+
+			"--since %s", t.cluster.Name, p.ID)
+	case ref == "", ref == p.ID:
+	case mass != nil:
+		t.printNote("warning: %s; backup %s is not the state just before that", mass, p.ID)
+		t.printInstead(better, mass.Acknowledge(decide.Request{Cluster: t.cluster.Name}))
+	default:
+		t.printNote("warning: changes were captured between backup %s and the last deletion of these keys", p.ID)
+		t.printInstead(better)
+	}
+}
+
+// printInstead prints commands that are better than the present one, which continues.
+func (a *app) printInstead(choices ...advice.Choice) {
+	for i, c := range choices {
+		choices[i].Command.Line = a.spell(c.Command)
+	}
+	if !a.quiet {
+		fmt.Fprint(a.err, advice.Of(choices...).List("  try"))
+	}
+}
+
+// confirmWrites asks if keys will be written, and returns an error unless the answer is yes.
+func (t *target) confirmWrites(ctx context.Context, f restoreKeysFlags, writes int) error {
 	switch {
 	case writes == 0:
 		t.printNote("nothing to write; requorum log %s shows when keys were changed, for --at", t.cluster.Name)
 	case f.dryRun:
 		t.printNote("would write %s", catalog.Count(writes, "key"))
-	case asks:
+	case !f.yes:
 		t.printNote("This writes %s into the running cluster %s.", catalog.Count(writes, "key"), t.cluster.Name)
 		if confirmed, err := t.askName(ctx); err != nil || !confirmed {
 			return errors.Join(err, errors.New("not confirmed: nothing was written"))

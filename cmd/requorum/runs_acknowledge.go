@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -18,13 +22,16 @@ func newAcknowledgeCommand(a *app) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "acknowledge CLUSTER RUN",
-		Short: "End the warning about an incomplete restore, or a suspicious backup",
+		Short: "End the warning about an incomplete restore, a suspicious backup or a mass deletion",
 		Long: `After a restore or rollback that did not prove everything - an agent lost data, may have lost data, or is not
 back, a member or a backup is missing - "requorum check" and serve warn until somebody acknowledges the run. A member
 that was left out needs no acknowledgement after "requorum replace-member" has rebuilt it.
 
 serve also reports a backup that lost most of its keys, or that shows another cluster, for a day. To end that,
 acknowledge the id of the backup.
+
+For a day after a mass deletion, restore, restore-keys and export offer the state before it. If it was intended,
+acknowledge deletion@REVISION as they print it. That covers all mass deletions up to this revision.
 
 Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it. Nothing else changes.`,
 		Args: a.exactArgs("CLUSTER", "RUN"),
@@ -53,6 +60,9 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	if err != nil {
 		return err
 	}
+	if strings.HasPrefix(id, decide.DeletionID) {
+		return t.acknowledgeDeletion(ctx, repo, id, dryRun)
+	}
 	run, open, covered, err := check.FindRecord(ctx, repo, id)
 	if errors.Is(err, check.ErrNoRecord) {
 		return usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
@@ -75,8 +85,7 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	case dryRun:
 		message = fmt.Sprintf("would acknowledge %s: %s", what, result.Unproven)
 	default:
-		now := catalog.Acknowledgement{Run: id, Cluster: t.cluster.Name, User: username(), Host: hostname(),
-			Time: now().UTC().Truncate(time.Second)}
+		now := t.newAcknowledgement(id)
 		for _, r := range covered {
 			err = errors.Join(err, repo.Acknowledge(ctx, r, now))
 		}
@@ -94,6 +103,53 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	}
 	fmt.Fprintln(a.out, message)
 	return err
+}
+
+// acknowledgeDeletion closes the mass deletions up to the revision in an id.
+func (t *target) acknowledgeDeletion(ctx context.Context, repo *repository.Repository, id string, dryRun bool) error {
+	revision, err := strconv.ParseInt(strings.TrimPrefix(id, decide.DeletionID), 10, 64)
+	if err != nil || revision < 1 {
+		return usage("%s: expected %sREVISION", id, decide.DeletionID)
+	}
+	f, err := t.finderIn(ctx, repo)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	backups := catalog.NewTimeline(f.Lines, f.Snaps)
+	if len(backups) == 0 {
+		return usage("cluster %s has no backup, so no mass deletion is known", t.cluster.Name)
+	}
+	last := backups[len(backups)-1]
+	if revision > f.Captured(ctx, last.Revision).Reach(last).Revision {
+		// A typing error would hide the next deletion. If etcd is stopped, a disk can have the revision.
+		if live, err := f.Live(ctx); err == nil && live.Last < revision {
+			return usage("%s: the running cluster is only at revision %d", id, live.Last)
+		}
+	}
+	result := acknowledged{Cluster: t.cluster.Name, Run: id,
+		Unproven: fmt.Sprint("the mass deletions up to revision ", revision)}
+	verb := "would acknowledge"
+	if !dryRun {
+		verb, result.Acknowledged = "acknowledged", new(t.newAcknowledgement(catalog.NewID(catalog.KindRun)))
+		err = repo.Record(ctx, deletion.Acknowledgement(last.Line, revision, *result.Acknowledged))
+	}
+	if errors.Is(err, repository.ErrNoStore) {
+		return err
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
+	}
+	if t.json() {
+		return t.printResult(result, err)
+	}
+	fmt.Fprintln(t.out, verb, result.Unproven)
+	return err
+}
+
+func (t *target) newAcknowledgement(run string) catalog.Acknowledgement {
+	return catalog.Acknowledgement{Run: run, Cluster: t.cluster.Name, User: username(), Host: hostname(),
+		Time: now().UTC().Truncate(time.Second)}
 }
 
 // acknowledgedBy returns who acknowledged a run, and when.

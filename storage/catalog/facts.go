@@ -10,6 +10,8 @@ type Facts struct {
 	Format int            `json:"format"`
 	Leased []LeasedPrefix `json:"leased"`
 	Agents []AgentFacts   `json:"agents"`
+	// DeletedBelow is the prefix of the keys of [Manifest.Deletions].
+	DeletedBelow string `json:"deleted_below,omitempty"`
 	// Files are the contents of the stored files by path. They are private keys, so they are not in the JSON form of
 	// this type, only in the stored object.
 	Files map[string][]byte `json:"-"`

@@ -124,6 +124,9 @@ type Manifest struct {
 	// Moments show when the cluster had the revisions in the database's history, and those since the last backup.
 	Moments Moments `json:"moments,omitempty"`
 
+	// Deletions are the mass deletions in the database's recent history, without names of keys. They can be missing.
+	Deletions json.RawMessage `json:"deletions,omitempty"`
+
 	Proofs   []Proof  `json:"proofs"`
 	Warnings []string `json:"warnings,omitempty"`
 

@@ -151,7 +151,9 @@ func (c *childReply) setDone(done int64) {
 // RunChild must be the first statement of main, and of TestMain, in every program that calls CheckInChild, ReadState or
 // ReadHistory. In the child process, it does the work and ends the process. In other processes, it returns immediately.
 func RunChild() {
-	work := map[string]func(f *os.File, in io.Reader, out io.Writer) error{childRole: serve, historyRole: serveHistory}
+	work := map[string]func(f *os.File, in io.Reader, out io.Writer) error{
+		childRole: serve, historyRole: serveHistory, countsRole: serveCounts,
+	}
 	run := work[os.Getenv(childVariable)]
 	if run == nil {
 		return

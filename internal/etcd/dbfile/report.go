@@ -34,6 +34,7 @@ type Report struct {
 	HashKV          HashKV
 	Keys            int64 // live keys at Revision
 	Rows            int64 // rows of the key bucket, with tombstones and old versions
+	Tombstones      Tombstones
 
 	// EarlierHashKV is HashKV at the revision of [CheckOptions.Follows], or zero if the two cannot be compared.
 	EarlierHashKV HashKV

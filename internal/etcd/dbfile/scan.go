@@ -44,6 +44,8 @@ type scan struct {
 	earlier   *census.Census // of an earlier backup, or nil
 	otherKeys bool           // they contradict it
 
+	tombstones Tombstones
+
 	covered                 suffixCRC // checksum of the rows that HashKV covers
 	everything              suffixCRC // the same if no key is live; computed only while liveCount is 0
 	inCovered, inEverything []bool    // for each row of the current page
@@ -123,6 +125,9 @@ func (s *scan) addPage(g page, d *scannedPage) error {
 			s.live.add(false) // liveRows counts every row of the file
 			s.inCovered[i], s.inEverything[i] = false, false
 			continue
+		}
+		if r.tombstone {
+			s.tombstones.add(r.main)
 		}
 		live := !s.seen.hasHash(r.hash, !r.created) && !r.tombstone
 		s.live.add(live)

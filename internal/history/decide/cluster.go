@@ -123,6 +123,7 @@ func (f Facts) describeHealthy(r Request) Finding {
 		found.What += "; but " + f.Deletion.String()
 		found.instead = f.putKeysBack(r, f.Deletion.Ref, f.Deletion.Prefix)
 		found.states = []candidate{f.ofSource()}
+		found.otherwise = []advice.Choice{f.Deletion.Acknowledge(r)}
 	case !r.WantsNewest() && !r.gives(fromCopy) && s.Foreign == "" && s.Revision < c.Revision:
 		for _, choice := range f.putKeysBack(r, s.Ref, "") {
 			choice.If = "you only want deleted keys back"

@@ -111,10 +111,16 @@ func (f Finding) flags() string {
 	return advice.Of(own...).String()
 }
 
-// String returns the finding in one line, with the choice that loses least.
+// String returns the finding in one line, with the choice that loses least, and other commands that have a condition.
 func (f Finding) String() string {
 	if len(f.Answer.Choices) == 0 {
 		return f.What + "; " + f.Risk
 	}
-	return f.What + "; " + f.Risk + ": " + f.Answer.Choices[0].String()
+	text := f.What + "; " + f.Risk + ": " + f.Answer.Choices[0].String()
+	for _, c := range f.otherwise {
+		if c.If != "" {
+			text += "; if " + c.If + ": " + c.String()
+		}
+	}
+	return text
 }

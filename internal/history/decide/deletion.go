@@ -15,6 +15,17 @@ type Deletion struct {
 	Prefix  string    `json:"prefix"`  // that all deleted keys share; it can be empty
 	Before  int64     `json:"before"`  // the last revision before it that can be restored
 	Ref     string    `json:"ref"`     // the value of --at for that revision
+	Last    int64     `json:"last"`    // the revision at which it had ended
+}
+
+// DeletionID, followed by [Deletion.Last], names a deletion for "runs acknowledge".
+const DeletionID = "deletion@"
+
+// Acknowledge returns the choice that closes the deletion.
+func (d Deletion) Acknowledge(r Request) advice.Choice {
+	command := r.Command("runs acknowledge")
+	command.Args = []string{command.Args[0], fmt.Sprint(DeletionID, d.Last)} // the cluster of the backups, without --as
+	return advice.Choice{Command: command, If: "the deletion was intended"}
 }
 
 func (d Deletion) String() string {
@@ -29,11 +40,6 @@ func (d Deletion) String() string {
 	return text
 }
 
-// lacksDeletedKeys reports whether the source is from after an open mass deletion.
-func (f Facts) lacksDeletedKeys() bool {
-	return f.Deletion != nil && f.Source != nil && f.Source.Revision > f.Deletion.Before
-}
-
 func (f Facts) ofStateBeforeDeletion() candidate {
 	d := f.Deletion
 	return candidate{flag: advice.At(d.Ref), name: fmt.Sprintf("the %d keys from just before the deletion", d.Of),
@@ -41,24 +47,29 @@ func (f Facts) ofStateBeforeDeletion() candidate {
 }
 
 // withStateBeforeDeletion adds the last state before an open mass deletion, and marks the later ones. In one history,
-// it replaces the earlier ones.
+// it replaces the earlier ones, unless it lacks most of their keys because of another deletion.
 func (f Facts) withStateBeforeDeletion(named []candidate, isForked bool) []candidate {
 	if f.Deletion == nil {
 		return named
 	}
 	var states []candidate
+	before := f.ofStateBeforeDeletion()
 	for _, c := range named {
 		c.isShrunk = c.isShrunk || c.revision > f.Deletion.Before
-		if isContained := !isForked && c.revision > 0 && c.revision <= f.Deletion.Before; !isContained {
+		switch isEarlier := !isForked && c.revision > 0 && c.revision <= f.Deletion.Before; {
+		case !isEarlier:
 			states = append(states, c)
+		case c.keys > 2*f.Deletion.Of:
+			states, before = append(states, c.as(beforeMistake)), before.as(ordinary)
 		}
 	}
-	return append(states, f.ofStateBeforeDeletion())
+	return append(states, before)
 }
 
 // putKeysBack returns the choice to write deleted keys into the cluster that serves, if restore-keys can do that.
 func (f Facts) putKeysBack(r Request, ref, prefix string) []advice.Choice {
-	if !f.Cluster.Serves() || f.Cluster.WentBack != nil || f.Cluster.Kubernetes {
+	isElsewhere := r.Target != nil
+	if !f.Cluster.Serves() || f.Cluster.WentBack != nil || f.Cluster.Kubernetes || isElsewhere {
 		return nil
 	}
 	keys := advice.Switch("--all-keys")
@@ -69,16 +80,29 @@ func (f Facts) putKeysBack(r Request, ref, prefix string) []advice.Choice {
 		Keeps: "the deleted keys and all later writes, while etcd serves", Loses: "nothing"}}
 }
 
-// findDeletion finds a source that lacks the keys of an open mass deletion.
+// findDeletion finds a source that lacks the keys of an open mass deletion, or that a restore has chosen although it
+// lacks writes from before the deletion.
 func findDeletion(f Facts, r Request) []Finding {
-	if !f.lacksDeletedKeys() {
+	d := f.Deletion
+	if d == nil || f.Source == nil {
 		return nil
 	}
-	found := Finding{What: f.Deletion.String(), Risk: "this state lacks them, too. To bring them back",
-		instead: f.putKeysBack(r, f.Deletion.Ref, f.Deletion.Prefix)}
-	if found.instead == nil {
-		found.Risk = "this state lacks them, too. For the state before, repeat the command with"
+	found := Finding{What: d.String(), instead: f.putKeysBack(r, d.Ref, d.Prefix),
+		answers: []advice.Choice{f.ofStateBeforeDeletion().choice()}, otherwise: []advice.Choice{d.Acknowledge(r)}}
+	switch isChosen := r.Action == Restore && r.WantsNewest() && f.sourceIs(FromStore); {
+	case f.Source.Revision > d.Before && f.Cluster.Serves() && f.Source.Revision == f.Cluster.Revision:
+		found.Risk = "this state lacks them, too, so the restore would change nothing in the keys"
+	case f.Source.Revision > d.Before:
+		found.Risk = "this state lacks them, too"
+	case isChosen && f.Source.Revision < d.Before:
+		found.Risk = "this state lacks the last writes before that"
+	default:
+		return nil
 	}
-	found.answers = []advice.Choice{f.ofStateBeforeDeletion().choice()}
+	if found.instead != nil {
+		found.Risk += ". To bring the keys back"
+	} else {
+		found.Risk += ". For the state just before, repeat the command with"
+	}
 	return []Finding{found}
 }

@@ -31,6 +31,7 @@ type candidate struct {
 	flag     advice.Flag // that names it
 	name     string      // for a person
 	revision int64       // estimated for a disk; 0 if unknown
+	keys     int64       // without a lease, in a backup; else 0
 	standing standing
 	isShrunk bool // many keys of an earlier state are missing
 	isUnfit  bool // it is empty or damaged, so it is offered only if nothing else is
@@ -40,7 +41,7 @@ type candidate struct {
 
 func (f Facts) ofBackup(b lineage.Backup) candidate {
 	c := candidate{flag: advice.At(b.Ref()), name: "backup " + b.String(), revision: b.Reach(), isUnfit: b.IsBlank(),
-		isForeign: b.Foreign, isUnsigned: b.Unsigned}
+		isForeign: b.Foreign, isUnsigned: b.Unsigned, keys: b.Keys - b.LeasedKeys}
 	if b.Captured > 0 {
 		c.name = fmt.Sprintf("backup %s with its captured changes", b.ID)
 	}

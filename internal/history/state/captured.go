@@ -111,6 +111,12 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 	return p, nil
 }
 
+// ChangesAfter returns the unbroken changes that continue a backup, at most up to a revision, or nil.
+func (f *Finder) ChangesAfter(ctx context.Context, backup *Source, until int64) (*changes.Chain, error) {
+	p, err := f.extend(ctx, backup.Whole(), until)
+	return p.Chain, err
+}
+
 // approach is extend for a point whose note describes its distance from the revision.
 func (f *Finder) approach(ctx context.Context, p Point, revision int64) (Point, error) {
 	note := p.Note

@@ -14,6 +14,8 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/podpatroni"
 	"github.com/requorum/requorum/restore"
@@ -24,6 +26,8 @@ type Options struct {
 	Agents       []agents.Configured
 	AgentOptions agents.Options
 	Pods         *podpatroni.Finder
+	Repository   deletion.Repository
+	Request      decide.Request
 }
 
 // A Result describes a prepared snapshot.
@@ -69,6 +73,7 @@ func (o Options) prepare(ctx context.Context, f *state.Finder, p state.Point, pa
 		return result, err
 	}
 	result = Result{Revision: raise(ctx, f, db.Whole.Revision), Warnings: d.Notes}
+	result.Warnings = append(result.Warnings, o.warnOfDeletion(ctx, f, p, db)...)
 	for _, g := range d.Removed {
 		result.Removed += g.Count
 	}

@@ -1,0 +1,182 @@
+package deletion
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A budget limits how many captured changes between backups are read, because a restore waits for that.
+type budget struct{ revisions, objects, bytes int64 }
+
+// chooseChanges returns for each backup up to which revision its captured changes are read, or 0. Those after the
+// newest backup are all read. Earlier ones show what etcd has compacted: many are read where two backups differ by a
+// mass deletion, and otherwise a few.
+func (h *History) chooseChanges(ctx context.Context) (until []int64) {
+	newest := len(h.backups) - 1
+	until = make([]int64, len(h.backups))
+	if len(h.finder.Captured(ctx, h.backups[newest].Last).Streams) == 0 {
+		return until
+	}
+	until[newest] = changes.Newest
+	few, many := budget{5_000, 200, 4 << 20}, budget{2_000_000, 5_000, 256 << 20}
+	budgets, first := make([]*budget, newest), h.backups[newest].Last
+	for i := range slices.Backward(budgets) {
+		from, to, b := countOf(h.backups[i]), countOf(h.backups[i+1]), &few
+		if isMass(from.Keys-to.Keys, from.Keys) && from.Revision >= h.detector.acknowledged {
+			b = &many
+		}
+		if b.revisions -= to.Revision - from.Revision; b.revisions >= 0 {
+			budgets[i], first = b, from.Revision
+		}
+	}
+	listed := h.finder.Captured(ctx, first)
+	for i, b := range slices.Backward(budgets) {
+		if next := h.backups[i+1].Last; b != nil && b.pays(listed, h.backups[i].Backup, next) {
+			until[i] = next
+		}
+	}
+	return until
+}
+
+// pays subtracts the objects from a backup up to a revision, and reports whether the budget was enough.
+func (b *budget) pays(listed changes.Listing, backup catalog.Snapshot, until int64) bool {
+	reached := backup.Revision
+	for _, s := range listed.After(backup) {
+		for _, o := range s.Objects {
+			if reached < min(o.Last, until) && o.First <= until {
+				b.objects, b.bytes, reached = b.objects-1, b.bytes-o.Size, o.Last
+			}
+		}
+	}
+	return b.objects >= 0 && b.bytes >= 0
+}
+
+// addChanges continues the history from a backup with its captured changes, at most up to a revision.
+func (h *History) addChanges(ctx context.Context, b *state.Source, until int64, fetched *state.Source) (err error) {
+	var chain *changes.Chain
+	if fetched != nil && fetched.ID == b.ID && fetched.Last == min(until, h.reach(ctx, b)) {
+		chain = fetched.Chain
+	} else {
+		chain, err = h.finder.ChangesAfter(ctx, b, until)
+	}
+	if chain == nil || chain.HasUnsigned() || err != nil {
+		return err
+	}
+	var facts catalog.Facts
+	if b.Manifest.LeasedKeys > 0 {
+		if facts, err = h.repo.Facts(ctx, b.Backup, *b.Manifest); err != nil {
+			return err
+		}
+	}
+	if until == changes.Newest {
+		h.newest, h.newestFacts = chain, facts
+	}
+	var received changes.Receipt // of the revision that the tally has not reported yet
+	tally := dbfile.NewTally(h.detector.keys, newLeasedKeys(facts).take, func(c dbfile.Count) {
+		h.detector.add(step{Count: c, from: c.Revision - 1, after: h.stored.Time, by: received.Time})
+	})
+	_, err = chain.Rows(ctx, "", func(r changes.Row) error {
+		if r.Revision != received.Revision {
+			tally.Flush()
+			received, h.stored.Revision = r.Receipt, r.Revision-1
+			if !r.Late {
+				h.stored.Time = r.Time
+			}
+		}
+		return tally.Add(r.Revision, r.Data, r.Deleted)
+	})
+	if err == nil {
+		tally.Flush()
+		h.stored.Revision = chain.Last
+	}
+	h.detector.revision = h.stored.Revision
+	return err
+}
+
+// BeforeLast returns the value of --at for the state before the last deletions of some keys, however few they were, or
+// "". It reads the captured changes after the newest backup.
+func (h *History) BeforeLast(ctx context.Context, selects func(key string) bool) (ref string, err error) {
+	if h.newest == nil {
+		return "", nil
+	}
+	var keys int64
+	var received changes.Receipt
+	var deleted time.Time // when the deletions began; zero if a key was created since
+	tally := dbfile.NewTally(keys, newLeasedKeys(h.newestFacts).take, func(c dbfile.Count) {
+		switch {
+		case c.Keys >= keys:
+			deleted = time.Time{}
+		case received.Time.Sub(deleted) > window:
+			ref, deleted = changes.RefUpTo(h.backups[len(h.backups)-1].Backup, c.Revision-1), received.Time
+		}
+		keys = c.Keys
+	})
+	var kv mvccpb.KeyValue
+	_, err = h.newest.Rows(ctx, "", func(r changes.Row) error {
+		if r.Revision != received.Revision {
+			tally.Flush()
+			received = r.Receipt
+		}
+		if err := proto.Unmarshal(r.Data, &kv); err != nil || !selects(string(kv.Key)) {
+			return err
+		}
+		return tally.Add(r.Revision, r.Data, r.Deleted)
+	})
+	if err != nil {
+		return "", err
+	}
+	tally.Flush()
+	return ref, nil
+}
+
+// reach returns the last captured revision that continues a backup.
+func (h *History) reach(ctx context.Context, b *state.Source) int64 {
+	return h.finder.Captured(ctx, b.Last).Reach(b.Backup).Revision
+}
+
+// leasedKeys are those of a backup. The row of a deletion does not show whether its key had a lease.
+type leasedKeys struct {
+	named   map[string]bool
+	unnamed []catalog.LeasedPrefix // large groups, of which the facts name only the first keys
+}
+
+func newLeasedKeys(facts catalog.Facts) leasedKeys {
+	l := leasedKeys{named: map[string]bool{}}
+	for _, group := range facts.Leased {
+		for _, owner := range group.Owners {
+			l.named[owner.Key] = true
+		}
+		if group.Truncated > 0 {
+			l.unnamed = append(l.unnamed, group)
+		}
+	}
+	return l
+}
+
+// take reports whether a key is among the leased ones, and removes it.
+func (l leasedKeys) take(key []byte) bool {
+	name := string(key)
+	if l.named[name] {
+		delete(l.named, name)
+		return true
+	}
+	for i := range l.unnamed {
+		group := &l.unnamed[i]
+		followsNamed := len(group.Owners) == 0 || name > group.Owners[len(group.Owners)-1].Key
+		if group.Truncated > 0 && followsNamed && strings.HasPrefix(name, group.Prefix) {
+			group.Truncated--
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,29 @@
+package export
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// warnOfDeletion returns a warning if the point lacks the keys of an open mass deletion.
+func (o Options) warnOfDeletion(ctx context.Context, f *state.Finder, p state.Point, db *state.Database) (
+	warnings []string) {
+	if current, _ := catalog.Current(f.Lines); p.Line != current.Line {
+		return nil
+	}
+	history, storeErr := deletion.Find(ctx, f, o.Repository, p.Line, p.Source)
+	history, err := history.Continue(ctx, deletion.Database{File: db.File, Report: db.Whole})
+	if err = cmp.Or(storeErr, err); err != nil {
+		warnings = append(warnings, deletion.DescribeUnknown(err))
+	}
+	source := decide.Source{Kind: decide.SourceKind(p.Kind), ID: p.ID, Revision: db.State.Revision, Ref: p.Ref()}
+	for _, found := range decide.Assess(decide.Facts{Source: &source, Deletion: history.Open()}, o.Request).Warnings() {
+		warnings = append(warnings, found.String())
+	}
+	return warnings
+}
