@@ -102,7 +102,7 @@ chaos: servers ## kill backups, capture, restores and rollbacks at random moment
 	REQUORUM_CHAOS=$(ROUNDS) REQUORUM_CHAOS_SEED=$(SEED) $(GO) test -count 1 ./e2e -run '^TestChaos$$' -v \
 	  -parallel $$((2 * $(AT_ONCE))) -timeout 10h
 
-stories: servers ## a confused operator in a changing world, and five invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
+stories: servers ## a confused operator in a changing world, and six invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 

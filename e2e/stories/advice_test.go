@@ -1,6 +1,9 @@
 package stories
 
 import (
+	"fmt"
+	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,86 +12,140 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-var (
-	answerLine = regexp.MustCompile(`(?m)(?:^ *answer: |for another source give )(.*)$`)
-	// flags matches flags with their values. A value is not a word of the sentence that follows.
-	flags = `(?: --(?:at|before|from|prefix|key|without|fenced|replace-healthy|take-over|drop-leased|keep-leased) ` +
-		`(?:'[^']*'|"[^"]*"|[^\s,;"]*[^\s,;".])| --[a-z-]+(?:=\S+)?)*`
-	printedFlags   = regexp.MustCompile(`^` + flags)
-	printedCommand = regexp.MustCompile(`requorum[\w-]* (?:-c \S+ )?((?:restore|restore-keys|rollback|replace-member|` +
-		`lines accept|runs acknowledge) dcs(?: m\d\b| [blr][0-9a-z]{11}\b)?` + flags + `)`)
-	lastCommand = regexp.MustCompile(`requorum[\w-]* (?:-c \S+ )?((?:restore|rollback|undo)[a-z-]* dcs .*)\s*$`)
-	shellWord   = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
-)
+var lastCommand = regexp.MustCompile(`requorum[\w-]* (?:-c \S+ )?((?:restore|rollback|undo)[a-z-]* dcs .*)\s*$`)
 
-// split returns the words of a command line without their quotes.
-func split(line string) (args []string) {
-	for _, word := range shellWord.FindAllString(line, -1) {
-		args = append(args, strings.Trim(word, `'"`))
-	}
-	return args
-}
-
-// pasted returns the first command in a text that changes something, as an operator runs it who has read its plan.
-func pasted(text string) []string {
-	found := printedCommand.FindStringSubmatch(text)
-	if found == nil {
+// offers returns the printed commands that change something, as an operator runs them who has read their plans.
+func (c *call) offers() (offers []command.Offer) {
+	if c.Code == command.ExitOK {
 		return nil
 	}
-	c := call{args: filter(split(found[1]), func(arg string) bool { return arg != "--plan" && arg != "--dry-run" })}
-	if (c.changesMembers() || c.name() == "restore-keys") && !c.has("--yes") {
-		return append(c.args, "--yes")
+	printed := command.Offers(c.Stdout + c.Stderr)
+	if len(printed) == 0 && os.Getenv("REQUORUM_STORIES_WITH") != "" {
+		printed = c.offersInProse()
 	}
-	return c.args
+	for _, o := range printed {
+		next := call{args: filter(o.Args, func(arg string) bool { return arg != "--plan" && arg != "--dry-run" })}
+		if (next.changesMembers() || next.name() == "restore-keys") && !next.has("--yes") {
+			next.args = append(next.args, "--yes")
+		}
+		isRepair := next.changesMembers() || slices.Contains([]string{"restore-keys", "lines accept"}, next.name())
+		isAnswer := next.name() == c.name() && c.Code == command.ExitRefused
+		if (isRepair || isAnswer) && !slices.ContainsFunc(next.args, placeholder.MatchString) {
+			offers = append(offers, command.Offer{Intro: o.Intro, Args: next.args})
+		}
+	}
+	return offers
 }
+
+var placeholder = regexp.MustCompile(`^ID@|FILE$`)
 
 // undo returns the command with which the last line of stdout or stderr ends, or nil.
 func (c *call) undo() []string {
 	for _, output := range []string{c.Stdout, c.Stderr} {
 		if found := lastCommand.FindStringSubmatch(output); found != nil {
-			return append(filter(split(found[1]), func(arg string) bool { return arg != "--yes" }), "--yes")
+			return append(filter(command.Split(found[1]), func(arg string) bool { return arg != "--yes" }), "--yes")
 		}
 	}
 	return nil
 }
 
-// answer returns the command that the messages of a failed call ask for, or nil. choose picks one of several offers.
-func (c *call) answer(choose func(offers []string) string) []string {
-	args := slices.Clone(c.args)
-	for _, line := range answerLine.FindAllStringSubmatch(c.Stderr, -1) {
-		offer := choose(strings.Split(line[1], " or "))
-		if other := pasted(offer); other != nil {
-			return other
-		}
-		added := split(printedFlags.FindString(" " + offer))
-		// A state that is named replaces the one that was named before.
-		if len(added) > 0 && (added[0] == "--at" || added[0] == "--from") {
-			for _, flag := range []string{"--at", "--before", "--from"} {
-				if i := slices.Index(args, flag); i >= 0 {
-					args = slices.Delete(args, i, i+2)
-				}
-			}
-		}
-		args = append(args, added...)
-	}
-	if _, next, ok := strings.Cut(c.Stderr, "To continue in its place:"); ok {
-		args = split(next)[1:]
-	}
-	if c.done() || slices.Equal(args, c.args) {
-		return nil
-	}
-	return args
+// trueOffers returns the offers of a call that need no step by hand, and whose conditions are true.
+func (s *site) trueOffers(c *call) []command.Offer {
+	return filter(c.offers(), func(o command.Offer) bool {
+		isConditional := strings.Contains(o.Intro, " if: ") || strings.Contains(o.Intro, "only if ")
+		needsStep := strings.Contains(o.Intro, " first: ") || strings.Contains(o.Intro, ", then")
+		return !needsStep && (!isConditional || s.isTrue(o))
+	})
 }
 
-// firstReadable returns the first offer that does not name a member whose database is damaged.
-func (s *site) firstReadable(offers []string) string {
-	for _, offer := range offers {
-		_, member, named := strings.Cut(offer, "survivor:")
-		if !named || slices.ContainsFunc(s.disks(), func(d replica) bool { return strings.HasPrefix(member, d.member) }) {
-			return offer
+// isTrue reports whether the condition of an offer is true. This operator wants the newest data of the own cluster, and
+// has given nothing up on purpose.
+func (s *site) isTrue(o command.Offer) bool {
+	switch offered := (call{args: o.Args}); {
+	case offered.has("--other-cluster"), strings.Contains(o.Intro, "on purpose"):
+		return false
+	case offered.has("--fenced"), strings.Contains(o.Intro, "does not serve"):
+		return !s.serves()
+	}
+	return strings.Contains(o.Intro, "the run is dead") || strings.Contains(o.Intro, "the backup is right")
+}
+
+// follow runs an offer of a call. The first true offer of a refused restore must work: this is half of invariant 6.
+func (s *site) follow(c *call, o command.Offer) *call {
+	first := s.trueOffers(c)
+	mustWork := c.name() == "restore" && c.Code == command.ExitRefused && !c.disturbed &&
+		len(first) > 0 && slices.Equal(first[0].Args, o.Args)
+	next := s.run(o.Args...)
+	if mustWork && !next.done() && next.Code != -1 {
+		s.violate(6, fmt.Sprint("the first offered command ends with exit ", next.Code), "")
+	}
+	return next
+}
+
+// checkFirstOffer checks the other half of invariant 6. A person who names a state does not want the newest one.
+func (s *site) checkFirstOffer(c *call, after view) {
+	if c.Code != command.ExitRefused || c.disturbed || c.has("--at") || c.has("--before") || c.has("--from") {
+		return
+	}
+	offers := s.trueOffers(c)
+	if len(offers) == 0 {
+		return
+	}
+	first := s.offeredState(offers[0], after)
+	for _, o := range c.offers() {
+		if other := s.offeredState(o, after); first != nil && other != nil && s.losesMore(first, other) {
+			s.violate(6, "the first offered command loses more than another", "first %s\n%v has %s", first, o.Args, other)
 		}
 	}
-	return offers[0]
+}
+
+// offeredState returns the state of this site that an offered restore installs, or nil if the ledger cannot tell.
+func (s *site) offeredState(o command.Offer, v view) state {
+	offered := &call{args: o.Args}
+	if offered.name() != "restore" {
+		return nil
+	}
+	states := slices.CompactFunc(s.named(offered, v).states, maps.Equal)
+	if len(states) != 1 || s.isForeign(states[0]) {
+		return nil
+	}
+	return states[0]
+}
+
+// losesMore reports whether a restore of a loses more than one of b. Of two states of one history, the earlier one
+// does, unless a mass deletion lies between them. Of forked states, neither does.
+func (s *site) losesMore(a, b state) bool {
+	leadsTo := func(from, to state) bool { return s.preserves([]replica{{database: &database{state: to}}}, from) }
+	switch {
+	case leadsTo(a, b) == leadsTo(b, a), s.wasRestoredOver(a, b):
+		return false
+	case leadsTo(b, a):
+		return isMassDeletion(b, a)
+	}
+	return !slices.ContainsFunc(s.entries(), func(e entry) bool {
+		return leadsTo(a, e.state) && leadsTo(e.state, b) && isMassDeletion(a, e.state)
+	})
+}
+
+// wasRestoredOver reports whether a restore has installed a after b last served. That forks the history, also before
+// the next write.
+func (s *site) wasRestoredOver(a, b state) bool {
+	for _, h := range slices.Backward(s.histories) {
+		if slices.ContainsFunc(h.entries, func(e entry) bool { return maps.Equal(e.state, b) }) {
+			return false
+		}
+		if h.origin == restored && maps.Equal(h.entries[0].state, a) {
+			return true
+		}
+	}
+	return false
+}
+
+// isMassDeletion reports whether more than half of the keys are gone, or a quarter and at least 20.
+func isMassDeletion(before, after state) bool {
+	had := len(before.keys())
+	gone := had - len(after.keys())
+	return 2*gone > had || gone >= 20 && 4*gone >= had
 }
 
 // followAdvice runs check, and does what is printed until the cluster serves its data. This is invariant 4.
@@ -112,13 +169,10 @@ func (s *site) followAdvice() {
 			s.violate(4, "three printed commands do not lead to a serving cluster", "")
 			return
 		}
-		next := last.answer(s.firstReadable)
-		if next == nil && last.Code != command.ExitOK {
-			next = pasted(last.Stdout + last.Stderr)
-		}
-		if next == nil && last.name() != "check" {
+		next := s.trueOffers(last)
+		if len(next) == 0 && last.name() != "check" {
 			last = check()
-			next = pasted(last.Stdout)
+			next = s.trueOffers(last)
 		}
 		switch start := last.name() == "check" && strings.Contains(last.Stdout, "quorum lost: start etcd on"); {
 		case start && !started:
@@ -128,8 +182,8 @@ func (s *site) followAdvice() {
 			}
 		case start: // the runbook: restore if the members do not come up
 			last = s.run("restore", "dcs", "--yes")
-		case next != nil:
-			last = s.run(next...)
+		case len(next) > 0:
+			last = s.follow(last, next[0])
 		case broken():
 			s.violate(4, "no command is printed for a cluster that does not serve its data", "")
 			return

@@ -18,6 +18,7 @@ import (
 //  3. No cluster that served is replaced without --replace-healthy.
 //  4. Printed commands lead to a serving cluster within three steps.
 //  5. After a plain loss of quorum or disks, restore --yes succeeds without another flag.
+//  6. The first offered command whose condition is true works, and loses no more than another offered one.
 //
 // judges check what single commands promise, with the view after the call.
 var judges = []struct {
@@ -29,6 +30,7 @@ var judges = []struct {
 	{"restore", (*site).checkReplacement},
 	{"restore", (*site).checkPlainRestore},
 	{"restore", (*site).checkOwnData},
+	{"restore", (*site).checkFirstOffer},
 	{"restore-keys", (*site).checkRestoredKeys},
 	{"restore-keys", (*site).checkOwnData},
 	{"rollback", (*site).checkRollback},

@@ -98,9 +98,10 @@ func (s *site) operate(args ...string) *call {
 	default:
 		s.finish(s.start(c))
 	}
-	answer := c.answer(func(offers []string) string { return pick(s.random, offers...) })
-	if answer != nil && s.chance(60) {
-		return s.run(answer...)
+	if offers := c.offers(); len(offers) > 0 && (c.Code == command.ExitRefused || c.Code == command.ExitLocked) {
+		if offer := pick(s.random, offers...); s.chance(60) {
+			return s.follow(c, offer)
+		}
 	}
 	if s.chance(7) {
 		return s.run(args...)
