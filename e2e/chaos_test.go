@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -113,7 +114,9 @@ func (c *chaos) save() {
 // round kills one command, recovers from it as a user would, and returns what it did.
 func (c *chaos) round() string {
 	c.write()
-	switch c.random.IntN(14) {
+	switch c.random.IntN(15) {
+	case 14:
+		return c.killDefrag()
 	case 12, 13:
 		return c.killCapture()
 	case 0, 1, 2, 3, 4:
@@ -146,6 +149,18 @@ func (c *chaos) killBackup() string {
 	}
 	c.save()
 	return "backup, taken again"
+}
+
+// killDefrag kills the command that ends a NOSPACE alarm, and repeats it.
+func (c *chaos) killDefrag() string {
+	want := c.rows()
+	c.RaiseAlarm(c.t, c.Members[0], pb.AlarmType_NOSPACE)
+	args := []string{"defrag", "dcs", "--compact", "--yes"}
+	c.interrupt(args...)
+	c.watch(c.site, args...).Exits(c.t, command.ExitOK)
+	c.expect(want)
+	c.write()
+	return "defrag, repeated"
 }
 
 // killKeys kills a command that resets all keys to those of a backup, and repeats it.

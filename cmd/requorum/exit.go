@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/recovery/undelete"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -91,7 +92,8 @@ func exitCode(err error, caught syscall.Signal) int {
 	case errors.Is(err, restore.ErrAgents):
 		return exitAgents
 	case errors.Is(err, backup.ErrPartial), errors.Is(err, restore.ErrPartly), errors.Is(err, check.ErrPartly),
-		errors.Is(err, drills.ErrObjective), errors.Is(err, undelete.ErrPartly), errors.As(err, &kept):
+		errors.Is(err, drills.ErrObjective), errors.Is(err, undelete.ErrPartly), errors.As(err, &kept),
+		errors.Is(err, defrag.ErrPartly):
 		return exitPartly
 	}
 	return exitError

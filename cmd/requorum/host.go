@@ -148,6 +148,10 @@ func (a *app) disconnectHosts() {
 	if err := a.tunnels.pods.close(); err != nil {
 		a.log().Warn("remove the helper pods", "error", err)
 	}
+	a.closeSSH()
+}
+
+func (a *app) closeSSH() {
 	if a.ssh == nil {
 		return
 	}

@@ -136,7 +136,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		{"keys", "Keys:", []*cobra.Command{newGetCommand(a), newLogCommand(a), newDiffCommand(a),
 			newOpenCommand(a), newRestoreKeysCommand(a), newKubeCommand(a)}},
 		{"restore", "Restore:", []*cobra.Command{newRestoreCommand(a), newRollbackCommand(a),
-			newReplaceMemberCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
+			newReplaceMemberCommand(a), newDefragCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
 		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
 			newNotifyCommand(a), newDrillCommand(a), newDrillsCommand(a), newSchedulesCommand(a)}},
 		{"setup", "Set up:", []*cobra.Command{newInitCommand(a), newConfigCommand(a), newKeygenCommand(a),

@@ -117,7 +117,7 @@ func (t *target) served(ctx context.Context, moments *momentLog) (serve.Cluster,
 		return serve.Cluster{}, err
 	}
 	return serve.Cluster{
-		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(),
+		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(), Defrag: t.defragScheduled,
 		Agents: t.allAgents, ExpireOptions: t.expireOptions, Drill: t.drillWork(), LastDrill: t.lastDrill(repo),
 		Observed: func(o health.Observation) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {

@@ -32,6 +32,9 @@ var commands = []action{
 	{"expire", func(s *site) int { return 2 + when(len(s.protected) > 0, 8) }, func(s *site) {
 		s.operate(slices.Concat(words("expire dcs"), s.maybe(30, "--now", "--yes"), s.maybe(40, "--accept-unusual"))...)
 	}},
+	{"defrag", func(s *site) int { return 1 + when(s.serves(), 1) }, func(s *site) {
+		s.operate(slices.Concat(words("defrag dcs --yes"), s.maybe(60, "--compact"))...)
+	}},
 	{"keep", always(2), func(s *site) {
 		s.operate(append([]string{"keep", "dcs", s.someBackup()}, s.maybe(20, "--release")...)...)
 	}},

@@ -74,7 +74,7 @@ func ParseAcknowledgement(key string, b []byte) (Acknowledgement, error) {
 }
 
 // routine are the kinds of runs that come by themselves all the time.
-var routine = []string{"backup", CoordinationRecords, DoubtRecords, "expire", "verify", "watch"}
+var routine = []string{"backup", CoordinationRecords, DoubtRecords, "defrag", "expire", "verify", "watch"}
 
 // Spent returns the runs whose records are not needed any more, if all runs are old. runs is in the order of time.
 // These are the runs of routine kinds, except the newest of each kind and outcome. Records of restores, rollbacks,

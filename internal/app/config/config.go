@@ -84,6 +84,7 @@ type Schedules struct {
 	Verify      Crons    `yaml:"verify"`
 	Expire      Crons    `yaml:"expire"`
 	Drill       Crons    `yaml:"drill"`
+	Defrag      Crons    `yaml:"defrag"`
 	Jitter      Duration `yaml:"jitter" default:"1m"`
 	Deadline    Duration `yaml:"deadline" default:"2h"`
 	VerifyCount int      `yaml:"verify_count" default:"10"`

@@ -21,6 +21,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -41,6 +42,8 @@ type Cluster struct {
 	Take func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error)
 	// ExpireOptions returns the options of retention in a repository.
 	ExpireOptions func(*repository.Repository) backup.ExpireOptions
+	// Defrag is [defrag.RunScheduled].
+	Defrag func(context.Context, *slog.Logger, *repository.Repository) (defrag.Report, error)
 	// Drill rehearses a restore.
 	Drill daemon.Work
 	// LastDrill is [daemon.Cluster.Drilled].

@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/internal/upkeep/mirror"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage"
@@ -42,6 +43,9 @@ func (c clusterWork) jobs() (map[daemon.Kind]daemon.Job, error) {
 	}
 	if !when[daemon.Drill].IsZero() {
 		jobs[daemon.Drill] = daemon.Job{Schedule: when[daemon.Drill], Record: drills.RecordKind, Work: c.Drill}
+	}
+	if !when[daemon.Defrag].IsZero() {
+		jobs[daemon.Defrag] = daemon.Job{Schedule: when[daemon.Defrag], Record: defragRecords, Work: c.defrag}
 	}
 	_, retained := c.Config.Policy()
 	if retained || !when[daemon.Expire].IsZero() {
@@ -187,6 +191,8 @@ func classify(err error) (daemon.Outcome, daemon.Reason) {
 	switch {
 	case errors.Is(err, backup.ErrHeld):
 		return daemon.Skipped, daemon.Held
+	case errors.Is(err, defrag.ErrSkipped):
+		return daemon.Skipped, daemon.Other
 	case errors.Is(err, backup.ErrUnusual):
 		return outcome, daemon.Unusual
 	case errors.Is(err, seal.ErrCannotDecrypt):

@@ -41,7 +41,7 @@ func parseSchedules(c config.Schedules) ([]schedule, error) {
 		record string
 		crons  config.Crons
 	}{{daemon.Snapshot, "backup", c.Snapshot}, {daemon.Verify, "verify", c.Verify}, {daemon.Expire, "expire",
-		c.Expire}, {daemon.Drill, "drill", c.Drill}} {
+		c.Expire}, {daemon.Drill, "drill", c.Drill}, {daemon.Defrag, defragRecords, c.Defrag}} {
 		if len(s.crons) == 0 {
 			continue
 		}

@@ -182,7 +182,7 @@ func diagnoseResponse(cause error, authenticating bool) *diagnosis {
 			sentinels: []error{ErrTooLarge}}
 	case errors.Is(cause, rpctypes.ErrNoSpace):
 		return &diagnosis{what: "the database has reached its quota (NOSPACE)",
-			advice: "compact and defragment it, then: etcdctl alarm disarm"}
+			advice: "free space with requorum defrag --compact"}
 	case slices.ContainsFunc(quorumErrors, func(target error) bool { return errors.Is(cause, target) }):
 		what := "the member has no quorum: "
 		if authenticating {

@@ -167,6 +167,17 @@ func (h *History) Open() *decide.Deletion {
 		Last: f.Last, Ref: h.refOf(f.Before)}
 }
 
+// OpenSpan returns the revision before the first open mass deletion, and the last revision of the newest one. Both are
+// 0 if none is open.
+func (h *History) OpenSpan() (before, last int64) {
+	for _, f := range h.detector.falls {
+		if f.By.IsZero() || h.finder.Now.Sub(f.By) <= openFor {
+			before, last = cmp.Or(before, f.Before), f.Last
+		}
+	}
+	return before, last
+}
+
 // refOf returns the value of --at for a revision that the detector has seen.
 func (h *History) refOf(revision int64) string {
 	ref := fmt.Sprint(revision)

@@ -21,10 +21,11 @@ const (
 	Copy     Kind = "copy"     // make up for copies that a store lacks
 	Verify   Kind = "verify"   // read backups back
 	Drill    Kind = "drill"    // rehearse a restore
+	Defrag   Kind = "defrag"   // free space in the databases
 )
 
 // Kinds are all kinds of runs.
-var Kinds = []Kind{Snapshot, Expire, Copy, Verify, Drill}
+var Kinds = []Kind{Snapshot, Expire, Copy, Verify, Drill, Defrag}
 
 // Outcome is how a run, or one attempt of it, ended.
 type Outcome string
@@ -35,7 +36,7 @@ const (
 	// done, but not in every store; of a drill: a restore is proven, and an objective missed
 	Partly  Outcome = "partly"
 	Failed  Outcome = "failed"  // nothing was achieved
-	Skipped Outcome = "skipped" // not begun: a restore is under way
+	Skipped Outcome = "skipped" // not begun: a restore is under way, or clients would pause
 	Stopped Outcome = "stopped" // undone, because the service stops or its lease was lost
 )
 

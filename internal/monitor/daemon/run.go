@@ -177,7 +177,7 @@ func (s *Service) execute(ctx context.Context, c Cluster, run Run, work Work) Re
 
 // shouldRetry reports whether another attempt can succeed.
 func shouldRetry(kind Kind, r Result) bool {
-	if r.Outcome != Failed {
+	if r.Outcome != Failed || kind == Defrag { // each attempt would stall the members again
 		return false
 	}
 	if kind == Drill { // another drill finds the same, unless a store did not answer

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -89,8 +90,8 @@ func (j *judgement) alarms() {
 		}
 		switch a.Type {
 		case cluster.AlarmNoSpace:
-			j.add(problem.Critical, NoSpace, a.Member, what+": the cluster takes no writes",
-				"compact and defragment, then: etcdctl alarm disarm")
+			full := NewFinding(problem.Critical, NoSpace, what+": the cluster takes no writes", "").About(a.Member)
+			j.problems = append(j.problems, full.Offering(advice.Run("defrag", j.name).With(advice.Switch("--compact"))))
 		case cluster.AlarmCorrupt:
 			j.add(problem.Critical, Corrupt, a.Member, what+": members hold different data",
 				"see docs/alerts.md before anything is disarmed")
@@ -117,18 +118,18 @@ func (j *judgement) database() {
 		}
 	}
 	what := fmt.Sprintf("the database of %s has reached %.0f %% of its quota", fullest.Name, 100*full)
-	const advice = "compact and defragment, find out what grows, or raise --quota-backend-bytes; at 100 % " +
+	const makeRoom = "compact and defragment, find out what grows, or raise --quota-backend-bytes; at 100 % " +
 		"the cluster takes no writes"
 	switch {
 	case j.above(full, j.t.DatabaseCritical, problem.Critical, Database, ""):
-		j.add(problem.Critical, Database, "", what, advice)
+		j.add(problem.Critical, Database, "", what, makeRoom)
 	case j.above(full, j.t.DatabaseWarning, problem.Warning, Database, ""):
-		j.add(problem.Warning, Database, "", what, advice)
+		j.add(problem.Warning, Database, "", what, makeRoom)
 	}
 	if j.above(loose, j.t.Fragmentation, problem.Warning, Fragmentation, "") {
-		j.add(problem.Warning, Fragmentation, "", fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose,
-			loosest.Name),
-			"defragment one member after the other, the leader last: etcdctl defrag --endpoints URL")
+		what := fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose, loosest.Name)
+		unused := NewFinding(problem.Warning, Fragmentation, what, "")
+		j.problems = append(j.problems, unused.Offering(advice.Run("defrag", j.name)))
 	}
 }
 

@@ -106,7 +106,7 @@ func (d *definitions) defineBackups() {
 func (d *definitions) defineRuns() {
 	d.group = "Runs"
 	d.runs = d.counter("requorum_runs_total",
-		"Runs that ended, by kind (snapshot, expire, copy, verify, drill) and outcome (ok, partly, failed, "+
+		"Runs that ended, by kind (snapshot, expire, copy, verify, drill, defrag) and outcome (ok, partly, failed, "+
 			"skipped, stopped).", "cluster", "kind", "outcome")
 	d.failures = d.counter("requorum_run_failures_total",
 		"Runs that were not ok, by reason, of a closed set: the words are in the log and in the record.",
