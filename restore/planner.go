@@ -158,6 +158,9 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 	}
 	plan.Source = g.src.Source // fetching may have added to it
 	plan.Source.Revision = db.State.Revision
+	if g.src.isSalvaged {
+		plan.Format = max(plan.Format, salvagedFormat)
+	}
 	g.facts.Source.Revision, g.facts.Source.Gap = db.State.Revision, g.src.Gap
 	err = pl.compareWithKnown(ctx, plan, g, p.path, db)
 	pl.spool.closeProbe()

@@ -42,12 +42,9 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.F
 		return "", "", fmt.Errorf("%s has writes in its raft log alone, and nothing was given to apply them with", s.Name)
 	}
 	dr.Progress.Start("replay", 0)
-	dir := strings.TrimSuffix(dst.Name(), filepath.Ext(dst.Name())) + ".replay"
-	if err := os.RemoveAll(dir); err != nil {
+	dir, err := makeReplayDir(dst)
+	if err != nil {
 		return "", "", err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return "", "", fmt.Errorf("make a directory in the spool: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	data := filepath.Join(dir, "data")
@@ -66,6 +63,25 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.F
 	if err != nil {
 		return "", "", err
 	}
+	if err := overwrite(ctx, dst, path); err != nil {
+		return "", "", err
+	}
+	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
+	dr.Progress.Done("replay", replayed)
+	return replayed, recovery.Doubt(), nil
+}
+
+// makeReplayDir makes an empty directory beside a file in the spool.
+func makeReplayDir(beside *os.File) (string, error) {
+	dir := strings.TrimSuffix(beside.Name(), filepath.Ext(beside.Name())) + ".replay"
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return "", fmt.Errorf("make a directory in the spool: %w", err)
+	}
+	return dir, nil
+}
+
+// overwrite replaces the contents of dst with the recovered database at path.
+func overwrite(ctx context.Context, dst *os.File, path string) (err error) {
 	if err = dst.Truncate(0); err == nil {
 		_, err = dst.Seek(0, io.SeekStart)
 	}
@@ -73,11 +89,9 @@ func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.F
 		err = state.File(path, 0).Write(ctx, dst, func(int64) {})
 	}
 	if err != nil {
-		return "", "", fmt.Errorf("copy the recovered database: %w", err)
+		return fmt.Errorf("copy the recovered database: %w", err)
 	}
-	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
-	dr.Progress.Done("replay", replayed)
-	return replayed, recovery.Doubt(), nil
+	return nil
 }
 
 // fetchDB copies the survivor's database. A running etcd that answers streams it, and so includes its last writes. If

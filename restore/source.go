@@ -24,6 +24,9 @@ type databaseSource struct {
 	broken        state.Break // of its captured changes
 	// latest is the newest backup, if the source is a survivor or a file.
 	latest *databaseSource
+
+	isNamed    bool // a person has chosen this survivor
+	isSalvaged bool // its damaged database was rebuilt
 }
 
 // A sourceFinder finds the source of a new plan, and that of a run which continues.

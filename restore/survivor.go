@@ -39,11 +39,13 @@ func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*dat
 	if err != nil {
 		return nil, err
 	}
+	unsalvaged := sf.disks.rankSalvaged(ctx, all, g.facts.Stores.Latest)
 	g.addCompetingDisks(all)
 	if best := decide.Choose(g.facts); best != nil {
 		src := sf.disks.survivorSource(g.history, *best, all)
 		src.Note = "the newest that was found, " + src.Note
 		src.addNote(describeUnreadable(unreadable))
+		src.addNote(unsalvaged)
 		src.addRival(stored, storedErr)
 		return src, nil
 	}
@@ -58,6 +60,7 @@ func (sf *sourceFinder) chooseFreshest(ctx context.Context, g *groundwork) (*dat
 		stored.Candidates = append(stored.Candidates, c)
 	}
 	stored.addNote(describeUnreadable(unreadable))
+	stored.addNote(unsalvaged)
 	return stored, nil
 }
 
@@ -115,6 +118,7 @@ func (dr *diskReader) chooseSurvivor(ctx context.Context, history *storedHistory
 			ErrNothingToRestore, name, cmp.Or(lineage.Table(found), " none")), errors.Join(unreadable...))
 	}
 	src := dr.survivorSource(history, found[i], found)
+	src.isNamed = true
 	src.addNote(describeUnreadable(unreadable))
 	return src, nil
 }
@@ -167,8 +171,16 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 	src.Gap = dr.describeGap(all)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
+		var further []advice.Choice
+		if kind == "survivor" && dr.canSalvage(s, err) {
+			if result, failure := dr.salvage(ctx, src, s, dst); failure != nil {
+				further, err = dr.explainUnsalvaged(s, err, failure)
+			} else {
+				replayed, doubt, err = result.Note, result.Doubt, nil
+			}
+		}
 		if err != nil && kind == "survivor" {
-			offer := advice.Of(others...)
+			offer := advice.Of(slices.Concat(others, further)...)
 			return &advice.Error{Err: fmt.Errorf("%w; for another source give %s", err, offer), Offer: offer}
 		}
 		if err != nil {
@@ -213,7 +225,9 @@ func (dr *diskReader) reloadSurvivor(ctx context.Context, plan *Plan) (*database
 	}
 	for _, s := range found {
 		if s.Name == name && s.Log.Compare(lineage.Log{Term: p.Term, Index: p.Index}) >= 0 {
-			return holder.recoveredSource(s, found, p.Kind), nil
+			src := holder.recoveredSource(s, found, p.Kind)
+			src.isNamed = plan.Request.From != ""
+			return src, nil
 		}
 	}
 	return nil, errors.Join(fmt.Errorf("%s no longer holds what was to be restored, raft term %d, index %d; "+

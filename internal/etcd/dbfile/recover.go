@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -51,26 +52,25 @@ func StageRecovery(
 	ctx context.Context, dataDir string, db io.Reader, at uint64, log io.Reader, w Writer,
 ) (r Recovery, err error) {
 	defer panicToError(&err)
-	l, entries, err := readCopiedLog(log)
+	copied, err := openCopiedLog(log)
 	if err != nil {
 		return r, err
 	}
-	r.Log = l
-	for len(entries) > 0 && entries[0].GetIndex() <= at {
-		entries = entries[1:]
+	r.Log = copied.Log
+	entries, err := copied.readAfter(at, math.MaxInt)
+	if err == nil {
+		err = r.stage(ctx, dataDir, db, entries, w)
 	}
-	if l.Index > at && (len(entries) == 0 || entries[0].GetIndex() != at+1) {
-		first := l.Index
-		if len(entries) > 0 {
-			first = entries[0].GetIndex()
-		}
-		return r, fmt.Errorf("%w: the database ends at raft index %d, the log continues at %d", ErrLogGap, at, first)
-	}
+	return r, err
+}
+
+// stage builds the data directory, and counts the entries.
+func (r *Recovery) stage(ctx context.Context, dataDir string, db io.Reader, entries []*raftpb.Entry, w Writer) error {
 	var replay [][]byte
 	for _, e := range entries {
 		data, err := requestToReplay(e)
 		if err != nil {
-			return r, fmt.Errorf("entry %d of the raft log: %w", e.GetIndex(), err)
+			return fmt.Errorf("entry %d of the raft log: %w", e.GetIndex(), err)
 		}
 		if data == nil {
 			r.Skipped++
@@ -78,17 +78,17 @@ func StageRecovery(
 			replay = append(replay, data)
 		}
 	}
-	r.Replayed = len(replay)
+	r.Replayed += len(replay)
 	if err := StageAlone(ctx, dataDir, db); err != nil {
-		return r, err
+		return err
 	}
 	if err := r.keepPermitted(filepath.Join(dataDir, "member", "snap", "db"), replay, w); err != nil {
-		return r, err
+		return err
 	}
 	if err := appendEntries(filepath.Join(dataDir, "member", "wal"), replay); err != nil {
-		return r, fmt.Errorf("write the raft log to be replayed: %w", err)
+		return fmt.Errorf("write the raft log to be replayed: %w", err)
 	}
-	return r, nil
+	return nil
 }
 
 // requestToReplay returns the request in an entry, or nil if it changes only the members or the version of the cluster.

@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -26,7 +24,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// This file reads and copies the write-ahead log of a member that is stopped, or that runs without a quorum. It locks
+// This file reads the write-ahead log of a member that is stopped, or that runs without a quorum. It locks
 // and writes nothing, so the member can continue to run.
 
 // Log describes the write-ahead log of a member.
@@ -54,14 +52,13 @@ type Log struct {
 // truncated or has a wrong checksum, ReadLog reports what it could read before, and sets Damage. It returns an error if
 // it could read nothing.
 func ReadLog(ctx context.Context, dir string) (Log, error) {
-	log, _, err := readLog(ctx, dir, logReader{after: math.MaxUint64})
-	return log, err
+	return readLog(ctx, dir, new(logReader))
 }
 
 // SumEntry returns the checksum of an entry in the write-ahead log in dir, as [Log].ChangeSum has it. It is nil if the
 // log lacks the entry.
 func SumEntry(ctx context.Context, dir string, index uint64) (sum *uint32, err error) {
-	_, _, err = readLog(ctx, dir, logReader{after: math.MaxUint64, visit: func(e *raftpb.Entry) {
+	_, err = readLog(ctx, dir, &logReader{visit: func(e *raftpb.Entry) {
 		if e.GetIndex() == index {
 			sum = new(crc32.ChecksumIEEE(e.Data))
 		}
@@ -69,93 +66,25 @@ func SumEntry(ctx context.Context, dir string, index uint64) (sum *uint32, err e
 	return sum, err
 }
 
-// CopyLog writes the description of the write-ahead log in dir, and its entries above the index after, to w.
-// [StageRecovery] reads this format. CopyLog returns the errors of ReadLog and of w.
-func CopyLog(ctx context.Context, dir string, after uint64, w io.Writer) error {
-	log, entries, err := readLog(ctx, dir, logReader{after: after})
-	if err != nil {
-		return err
-	}
-	b := bufio.NewWriter(w)
-	if err := json.NewEncoder(b).Encode(log); err != nil { // ends with a newline
-		return err
-	}
-	for _, e := range entries {
-		data, err := proto.Marshal(e)
-		if err != nil {
-			return err
-		}
-		if _, err := b.Write(binary.AppendUvarint(nil, uint64(len(data)))); err != nil {
-			return err
-		}
-		if _, err := b.Write(data); err != nil {
-			return err
-		}
-	}
-	if err := b.WriteByte(0); err != nil { // an entry with 0 bytes marks the end
-		return err
-	}
-	return b.Flush()
-}
-
-// readCopiedLog reads the output of CopyLog. If the end is missing, the error is io.ErrUnexpectedEOF.
-func readCopiedLog(r io.Reader) (log Log, entries []*raftpb.Entry, err error) {
-	defer func() {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			err = fmt.Errorf("receive the raft log: %w", err)
-		}
-	}()
-	const maxEntrySize = 1 << 30 // etcd limits requests to 1.5 MB by default
-	b := bufio.NewReader(r)
-	line, err := b.ReadBytes('\n')
-	if err != nil {
-		return log, nil, err
-	}
-	if err := json.Unmarshal(line, &log); err != nil {
-		return log, nil, err
-	}
-	for {
-		n, err := binary.ReadUvarint(b)
-		if err != nil || n == 0 {
-			return log, entries, err
-		}
-		if n > maxEntrySize {
-			return log, nil, fmt.Errorf("an entry of %d bytes", n)
-		}
-		data := make([]byte, n)
-		if _, err := io.ReadFull(b, data); err != nil {
-			return log, nil, err
-		}
-		e := new(raftpb.Entry)
-		if err := proto.Unmarshal(data, e); err != nil {
-			return log, nil, err
-		}
-		entries = append(entries, e)
-	}
-}
-
 // logReader reads the files of a write-ahead log.
 type logReader struct {
 	Log
-	after   uint64
 	visit   func(*raftpb.Entry) // gets every entry, also one that is replaced later; may be nil
-	entries []*raftpb.Entry     // entries above after, without entries that were replaced later
+	floor   uint64              // up to this index, a snapshot has data that the entries lack
+	founded uint64              // the end of the entries about members with which a complete log begins
 	terms   []position          // the first entry of each term, without those that were replaced later
 	crc     uint32              // checksum at the end of the last file, with which the next file begins
 	end     int64               // offset after the last whole record of that file
 }
 
-func readLog(ctx context.Context, dir string, r logReader) (Log, []*raftpb.Entry, error) {
+func readLog(ctx context.Context, dir string, r *logReader) (Log, error) {
 	names, err := logFiles(dir)
 	if err != nil {
-		return Log{}, nil, err
+		return Log{}, err
 	}
 	for i, name := range names {
 		if err := ctx.Err(); err != nil {
-			return Log{}, nil, context.Cause(ctx)
+			return Log{}, context.Cause(ctx)
 		}
 		err := r.readFile(filepath.Join(dir, name))
 		if i == len(names)-1 && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) { // a crash can cut a record
@@ -166,22 +95,22 @@ func readLog(ctx context.Context, dir string, r logReader) (Log, []*raftpb.Entry
 		}
 		if err != nil {
 			if r.Index == 0 {
-				return Log{}, nil, fmt.Errorf("read the write-ahead log in %s: %s: %w", dir, name, err)
+				return Log{}, fmt.Errorf("read the write-ahead log in %s: %s: %w", dir, name, err)
 			}
 			r.Damage = fmt.Sprintf("%s: %v", name, err)
 			break
 		}
 	}
 	for _, name := range names { // etcd cuts a file where it cannot read on, and keeps the original
-		err := new(logReader{after: math.MaxUint64}).readFile(filepath.Join(dir, name+".broken"))
+		err := new(logReader).readFile(filepath.Join(dir, name+".broken"))
 		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			r.Damage = cmp.Or(r.Damage, fmt.Sprintf("%s.broken: %v", name, err))
 		}
 	}
 	if r.ClusterID == 0 {
-		return Log{}, nil, fmt.Errorf("read the write-ahead log in %s: it does not say which cluster it is of", dir)
+		return Log{}, fmt.Errorf("read the write-ahead log in %s: it does not say which cluster it is of", dir)
 	}
-	return r.Log, r.entries, nil
+	return r.Log, nil
 }
 
 // ReadLogIDs returns the ids of cluster and member that the write-ahead log in dir begins with. It reads no entries.
@@ -356,8 +285,10 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 			return err
 		}
 		if at := (position{index: s.GetIndex(), term: s.GetTerm()}); r.isReplacedBy(at) {
-			r.Term, r.Index, r.entries, r.Change = at.term, at.index, nil, 0
+			r.Term, r.Index, r.floor, r.Change = at.term, at.index, at.index, 0
 			r.terms = []position{at}
+		} else if at.index == r.founded { // etcdutl has restored a database
+			r.floor = max(r.floor, at.index)
 		}
 	case wal.EntryType:
 		e := new(raftpb.Entry)
@@ -400,13 +331,19 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 	} else if r.Index <= r.Change {
 		r.Change = 0
 	}
-	at, _ := slices.BinarySearchFunc(r.entries, e.GetIndex(), func(e *raftpb.Entry, index uint64) int {
-		return cmp.Compare(e.GetIndex(), index)
-	})
-	r.entries = r.entries[:at]
-	if e.GetIndex() > r.after {
-		r.entries = append(r.entries, e)
+	if e.GetType() == raftpb.EntryConfChange && r.Index == r.founded+1 {
+		r.founded++
 	}
+}
+
+// contains reports whether an entry that was read is still a part of the log. In raft, index and term identify it.
+func (r *logReader) contains(e *raftpb.Entry) bool {
+	for _, first := range slices.Backward(r.terms) {
+		if first.index <= e.GetIndex() {
+			return first.term == e.GetTerm() && r.floor < e.GetIndex() && e.GetIndex() <= r.Index
+		}
+	}
+	return false
 }
 
 // changeFields are the fields of an InternalRaftRequest that change keys, users or roles.

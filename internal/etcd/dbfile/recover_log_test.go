@@ -2,7 +2,6 @@ package dbfile
 
 import (
 	"errors"
-	"math"
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -27,23 +26,42 @@ func TestSnapshotAmongEntries(t *testing.T) {
 		"the leader's, before them":   {position{index: 2, term: 4}, true},
 		"the leader's, after them":    {position{index: 12, term: 3}, true},
 	} {
-		for _, after := range []uint64{0, math.MaxUint64} {
-			r := logReader{after: after}
-			for i, term := range []uint64{2, 2, 2, 3, 3, 3, 3} {
-				r.addEntry(&raftpb.Entry{Index: new(uint64(3 + i)), Term: &term})
-			}
-			want, entries := end, len(r.entries)
-			if c.replaces {
-				want, entries = c.snapshot, 0
-			}
-			data, err := proto.Marshal(&walpb.Snapshot{Index: &c.snapshot.index, Term: &c.snapshot.term})
-			if err = errors.Join(err, r.addRecord(&walpb.Record{Type: new(wal.SnapshotType), Data: data})); err != nil {
-				t.Fatal(err)
-			}
-			if got := (position{index: r.Index, term: r.Term}); got != want || len(r.entries) != entries {
-				t.Errorf("%s: the log ends at %+v with %d entries, want %+v with %d", name, got, len(r.entries), want,
-					entries)
+		var r logReader
+		var entries []*raftpb.Entry
+		for i, term := range []uint64{2, 2, 2, 3, 3, 3, 3} {
+			entries = append(entries, &raftpb.Entry{Index: new(uint64(3 + i)), Term: &term})
+			r.addEntry(entries[i])
+		}
+		want := end
+		if c.replaces {
+			want = c.snapshot
+		}
+		data, err := proto.Marshal(&walpb.Snapshot{Index: &c.snapshot.index, Term: &c.snapshot.term})
+		if err = errors.Join(err, r.addRecord(&walpb.Record{Type: new(wal.SnapshotType), Data: data})); err != nil {
+			t.Fatal(err)
+		}
+		if got := (position{index: r.Index, term: r.Term}); got != want {
+			t.Errorf("%s: the log ends at %+v, want %+v", name, got, want)
+		}
+		for _, e := range entries {
+			if r.contains(e) == c.replaces {
+				t.Errorf("%s: the log contains entry %d: %v", name, e.GetIndex(), c.replaces)
 			}
 		}
 	}
+}
+
+func FuzzRemnants(f *testing.F) {
+	leaf := make([]byte, pageHeaderSize+elementSize)
+	leaf[8], leaf[10], leaf[20], leaf[24] = flagLeaf, 1, elementSize, rowKeySize
+	f.Add(append(leaf, rowKey{main: 2}.bytes()...))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		b := make([]byte, minPageSize)
+		copy(b, data)
+		for _, r := range readRemnants(0, b) {
+			if uint64(len(r.start)) > r.size || len(r.key) < rowKeySize {
+				t.Errorf("got the row %+v", r)
+			}
+		}
+	})
 }

@@ -19,7 +19,8 @@ type Disk struct {
 	Crashing bool    // its etcd ends each time that it is started
 	Server   *Server // nil unless its etcd answers
 
-	Passed string // why [Rank] puts it after the others, or ""
+	Salvaged bool   // its damaged database is proven to come back from its raft log
+	Passed   string // why [Rank] puts it after the others, or ""
 }
 
 // A Server is what the etcd on a disk reports.
@@ -52,15 +53,17 @@ func (d Disk) LikelyRevision(b *Backup) int64 {
 
 func entriesAfter(index, last uint64) int64 { return int64(last - min(last, index)) }
 
-// IsDamaged reports whether the database has failed its check.
-func (d Disk) IsDamaged() bool { return d.Log.DBDamage != "" }
+// IsDamaged reports whether the database has failed its check, and was not rebuilt.
+func (d Disk) IsDamaged() bool { return d.Log.DBDamage != "" && !d.Salvaged }
 
 // IsUnusable reports whether neither requorum nor the member's own etcd can read the database. A failed check alone
 // does not give up a disk, because etcd may still serve its later writes.
 func (d Disk) IsUnusable() bool { return d.IsDamaged() && d.Crashing }
 
 // IsWhole reports whether the database and the raft log could be read to their ends.
-func (d Disk) IsWhole() bool { return d.Log.Problem == "" && d.Log.Damage == "" && !d.IsDamaged() }
+func (d Disk) IsWhole() bool {
+	return (d.Log.Problem == "" || d.Salvaged) && d.Log.Damage == "" && !d.IsDamaged()
+}
 
 // IsBlank reports whether the disk shows no write, as after an empty start.
 func (d Disk) IsBlank() bool { return d.Revision <= 1 && d.Log.Change == 0 }
@@ -117,7 +120,7 @@ func (d Disk) MayExceed(b Backup) bool {
 func (d Disk) Proof() string {
 	text := "its log was read to the end"
 	switch {
-	case d.Log.Problem != "":
+	case d.Log.Problem != "" && !d.Salvaged:
 		text = "its log cannot be read: " + d.Log.Problem
 	case d.Log.Damage != "":
 		text = "its log is damaged, and read up to there: " + d.Log.Damage

@@ -21,9 +21,13 @@ func Majority(voters int) int { return voters/2 + 1 }
 func Rank(disks []Disk) {
 	for i := range disks {
 		d := &disks[i]
-		d.Passed = d.Log.DBDamage
-		if agree, differ := d.Votes(disks); d.Passed == "" && differ > agree {
+		switch agree, differ := d.Votes(disks); {
+		case d.IsDamaged():
+			d.Passed = d.Log.DBDamage
+		case differ > agree:
 			d.Passed = Outvoted
+		default:
+			d.Passed = ""
 		}
 	}
 	sound := slices.DeleteFunc(slices.Clone(disks), func(d Disk) bool { return d.Passed != "" })

@@ -1,0 +1,169 @@
+// Package salvage builds the database of a member again whose own is damaged: from its raft log alone, or from a backup
+// and the log after it.
+//
+// Ids, terms and indexes do not show that a backup and a log belong together, because a cluster that is created again
+// with the same flags repeats them. The proof is that the readable rows of the damaged file appear again.
+package salvage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// PartSize is the [dbfile.LongLog.PartSize] that balances memory and the number of starts of a server.
+const PartSize = 16 << 20
+
+const (
+	maxManifests = 50
+	maxBackups   = 3 // that are fetched
+)
+
+var (
+	// ErrUnproven means that nothing contradicts a result, and too little confirms it.
+	ErrUnproven     = errors.New("too few rows of the damaged file are readable to confirm the result")
+	errContradicted = errors.New("the damaged file has another history")
+)
+
+// A Member is what is left of one member, and where a backup of it may be.
+type Member struct {
+	Damaged   io.ReaderAt
+	Log       dbfile.LongLog
+	ClusterID string
+	Backups   *state.Finder
+	// AcceptUnproven turns [ErrUnproven] into a doubt.
+	AcceptUnproven bool
+}
+
+// A Result describes a database that was built again.
+type Result struct {
+	Note  string // what it was built from
+	Doubt string // why it may differ from the original, or ""
+}
+
+// Rebuild writes the database to path, in a directory that has nothing else. The error names all that was tried.
+func (m Member) Rebuild(ctx context.Context, path string) (Result, error) {
+	var failed failures
+	err := m.Log.Continues(0)
+	if errors.Is(err, dbfile.ErrLogGap) {
+		failed = append(failed, errors.New("the log does not reach back to the first write"))
+	} else if result, err := m.fromNothing(ctx, path); err != nil {
+		failed = append(failed, fmt.Errorf("with the log alone, %w", err))
+	} else {
+		return result, nil
+	}
+	backups, err := m.findBackups(ctx)
+	for _, backup := range backups {
+		result, err := m.fromBackup(ctx, path, backup)
+		if err == nil {
+			return result, nil
+		}
+		failed = append(failed, fmt.Errorf("with backup %s, %w", backup.ID, err))
+	}
+	if err != nil {
+		failed = append(failed, fmt.Errorf("not every backup could be tried: %w", err))
+	} else if len(backups) == 0 {
+		failed = append(failed, errors.New("no backup is from the time that the log covers"))
+	}
+	return Result{}, failed
+}
+
+// findBackups returns the newest backups and imports that the log may continue. They are valid also with an error.
+func (m Member) findBackups(ctx context.Context) (found []state.Point, unread error) {
+	snaps := slices.DeleteFunc(slices.Clone(m.Backups.Snaps), catalog.Snapshot.Failed)
+	slices.SortStableFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	unread = m.Backups.Unlisted
+	for _, s := range snaps[:min(len(snaps), maxManifests)] {
+		p, err := m.Backups.Resolve(ctx, state.Request{At: s.ID, Installs: true}) // it checks the signature
+		switch {
+		case err != nil:
+			unread = err
+		case p.Chain != nil, p.Partial():
+		case p.Manifest.ClusterID != "" && p.Manifest.ClusterID != m.ClusterID:
+		case p.Manifest.RaftIndex == 0, m.Log.Continues(p.Manifest.RaftIndex) == nil:
+			found = append(found, p)
+		}
+		if len(found) == maxBackups {
+			break
+		}
+	}
+	return found, unread
+}
+
+func (m Member) fromNothing(ctx context.Context, path string) (Result, error) {
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), dbfile.NewBlank(path)); err != nil {
+		return Result{}, err
+	}
+	return m.applyLog(ctx, path, 0, "its complete raft log")
+}
+
+func (m Member) fromBackup(ctx context.Context, path string, backup state.Point) (Result, error) {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return Result{}, err
+	}
+	db, err := state.Open(ctx, backup, file, state.OpenOptions{Progress: progress.Discard{}})
+	if err := errors.Join(err, file.Close()); err != nil {
+		return Result{}, err
+	}
+	return m.applyLog(ctx, path, db.Whole.ConsistentIndex, "backup "+backup.ID+" and its raft log")
+}
+
+// applyLog continues the database at path from a raft index, and proves the result.
+func (m Member) applyLog(ctx context.Context, path string, at uint64, origin string) (Result, error) {
+	before, err := dbfile.CompareRemains(ctx, m.Damaged, path)
+	if err != nil {
+		return Result{}, err
+	}
+	if before.Different > 0 {
+		return Result{}, errContradicted
+	}
+	recovery, err := m.Log.Apply(ctx, path, at)
+	if err != nil {
+		return Result{}, err
+	}
+	after, err := dbfile.CompareRemains(ctx, m.Damaged, path)
+	if err != nil {
+		return Result{}, err
+	}
+	result := Result{Note: "its database is damaged, and was rebuilt from " + origin, Doubt: recovery.Doubt()}
+	if err = judge(before, after); errors.Is(err, ErrUnproven) && m.AcceptUnproven {
+		result.Doubt, err = state.JoinNotes(result.Doubt, err.Error()), nil
+	}
+	return result, err
+}
+
+// judge returns nil if the damaged file confirms both the backup and the result of the log.
+func judge(backup, result dbfile.Agreement) error {
+	keepsRowsOfBackup := result.First <= backup.Last
+	switch {
+	case result.Different > 0, result.Later > 0:
+		return errContradicted
+	case result.Same == 0, keepsRowsOfBackup && backup.Same == 0:
+		return ErrUnproven
+	case max(backup.NewestSame, result.NewestSame) < backup.Last: // two histories can begin alike
+		return ErrUnproven
+	}
+	return nil
+}
+
+// failures are the reasons of all attempts. They match only [ErrUnproven], because a refused or damaged backup is not
+// the cause of the outage.
+type failures []error
+
+func (f failures) Error() string {
+	return strings.ReplaceAll(errors.Join(f...).Error(), "\n", "; ")
+}
+
+func (f failures) Is(target error) bool {
+	return target == ErrUnproven && errors.Is(errors.Join(f...), target)
+}
