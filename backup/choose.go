@@ -59,6 +59,7 @@ func (r *backupRun) chooseMembers(ctx context.Context) (*clusterState, error) {
 	if len(usable) == 0 {
 		return nil, &cluster.Unusable{Rejected: rejected}
 	}
+	r.Client, all = r.Client.Majority(all)
 	for _, m := range rejected {
 		r.warn("%s cannot be backed up: %s", m.Name, m.Why)
 	}

@@ -30,16 +30,20 @@ type Rejected struct {
 //
 // A usable member responds, has a vote, knows a leader, has no CORRUPT or NOSPACE alarm, and is at most [MaxLag]
 // entries behind. If NOSPACE is the only reason against all members, they are usable nevertheless: a full database is
-// complete, and needs a backup more than others. If the endpoints belong to different clusters, Choose rejects all.
+// complete, and needs a backup more than others. If the endpoints belong to different clusters, only that of
+// a majority of them is usable; see [Client.Majority].
 //
 // The order is: members that are not behind first, so that the backup contains every acknowledged write; then followers
 // before the leader, because a snapshot slows its member down; then the smallest database.
 func Choose(all []MemberStatus) (usable []MemberStatus, rejected []Rejected) {
 	var full []MemberStatus
-	mixed := MixedClusters(all)
+	mixed, strays := MixedClusters(all), findStrays(all)
 	for i, s := range all {
 		why := rejectReason(s)
-		if why == "" && mixed != "" {
+		if strays[s.Endpoint] {
+			why = fmt.Sprintf("it belongs to another cluster (%016x) than the majority", s.ClusterID)
+		}
+		if why == "" && len(strays) == 0 {
 			why = mixed
 		}
 		if why == "" {

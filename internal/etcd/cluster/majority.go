@@ -9,3 +9,34 @@ func (c *Client) Only(members []MemberStatus) *Client {
 	}
 	return &Client{options: c.options, endpoints: slices.DeleteFunc(slices.Clone(c.endpoints), isOther)}
 }
+
+// Majority returns c and all, a result of [Client.Status], without the members that findStrays returns. Requests of
+// this client never reach them. It must not be closed.
+func (c *Client) Majority(all []MemberStatus) (*Client, []MemberStatus) {
+	strays := findStrays(all)
+	if len(strays) == 0 {
+		return c, all
+	}
+	own := slices.DeleteFunc(slices.Clone(all), func(s MemberStatus) bool { return strays[s.Endpoint] })
+	return c.Only(own), own
+}
+
+// findStrays returns the endpoints that answer for another cluster than most endpoints do, as a member does that was
+// installed again. The majority must have a leader. Without such a majority, the result is empty.
+func findStrays(all []MemberStatus) map[string]bool {
+	voters := map[uint64][]uint64{} // by cluster
+	strays := map[string]bool{}
+	for _, s := range all {
+		if s.Err == nil && s.Leader != 0 && !s.IsLearner && !slices.Contains(voters[s.ClusterID], s.MemberID) {
+			voters[s.ClusterID] = append(voters[s.ClusterID], s.MemberID)
+		}
+	}
+	for id, members := range voters {
+		for _, s := range all {
+			if 2*len(members) > len(all) && s.Err == nil && s.ClusterID != id {
+				strays[s.Endpoint] = true
+			}
+		}
+	}
+	return strays
+}

@@ -97,13 +97,14 @@ func (c *Client) Status(ctx context.Context) ([]MemberStatus, error) {
 			lists[i], _ = c.memberList(ctx, e)
 		}
 	})
-	var committed uint64
+	committed := map[uint64]uint64{} // by cluster
 	for _, s := range out {
-		committed = max(committed, s.RaftIndex)
+		committed[s.ClusterID] = max(committed[s.ClusterID], s.RaftIndex)
 	}
 	c.eachEndpoint(func(i int, e *endpoint) {
 		for try := 0; out[i].Err == nil; try++ {
-			out[i].Lag = committed - min(committed, out[i].RaftAppliedIndex)
+			last := committed[out[i].ClusterID]
+			out[i].Lag = last - min(last, out[i].RaftAppliedIndex)
 			if out[i].Lag == 0 || try == lagRetries {
 				return
 			}

@@ -143,7 +143,7 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 	}
 	defer client.Close()
 	began := time.Now()
-	member, err := c.chooseMember(ctx, client, attempt)
+	client, member, err := c.chooseMember(ctx, client, attempt)
 	if err != nil {
 		return err
 	}
@@ -158,9 +158,10 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 	return fmt.Errorf("%w: %w", err, errBroken)
 }
 
-// chooseMember returns a member that agrees with the others. It waits for slow ones only if no other can be used.
-func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, attempt int) (m cluster.MemberStatus,
-	err error) {
+// chooseMember returns a member that agrees with the others, and a client of only their cluster.
+// It waits for slow ones only if no other can be used.
+func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, attempt int) (
+	_ *cluster.Client, m cluster.MemberStatus, err error) {
 	quick, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	all, err := client.Status(quick)
@@ -170,17 +171,18 @@ func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, atte
 		usable, rejected = cluster.Choose(all)
 	}
 	if len(usable) == 0 {
-		return m, &cluster.Unusable{Rejected: rejected}
+		return nil, m, &cluster.Unusable{Rejected: rejected}
 	}
+	client, all = client.Majority(all)
 	compare := client.CompareRevisions
 	if time.Since(c.compared) > reviewTime { // hashes stall the members
 		compare, c.compared = client.CompareData, time.Now()
 	}
 	if d := compare(ctx, all); d.What != "" {
 		c.compared = time.Time{}
-		return d.Agreeing(usable)[0], nil
+		return client, d.Agreeing(usable)[0], nil
 	}
-	return usable[attempt%len(usable)], nil
+	return client, usable[attempt%len(usable)], nil
 }
 
 // noteWatching records that a session continues a stream.

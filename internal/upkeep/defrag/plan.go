@@ -86,6 +86,7 @@ func (r *run) findMembers(ctx context.Context) error {
 	if usable, rejected := cluster.Choose(all); len(usable) == 0 {
 		return &cluster.Unusable{Rejected: rejected}
 	}
+	r.Client, all = r.Client.Majority(all)
 	serving := r.Client.Serving(ctx, all)
 	if len(serving) == 0 {
 		return fmt.Errorf("no member of %s serves: %w", r.Cluster, cluster.ErrNoLeader)

@@ -1,0 +1,44 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// The first endpoint was installed again, as a cluster of its own, and has more writes than the others.
+func TestBackupsContinueBesideAStray(t *testing.T) {
+	need.Time(t)
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.fill(20, 100)
+	before, stray := s.backup(), s.Members[0]
+	stray.Stop(t)
+	stray.Wipe(t)
+	stray.Args = append(stray.Args, "--initial-cluster="+stray.Name+"="+stray.PeerURL)
+	stray.Start(t)
+	stray.WaitHealthy(t)
+	alone, majority := s.Client(t, stray.ClientURL), s.Client(t, s.Members[1].ClientURL)
+	for range 200 {
+		etcdtest.Put(t, alone, "/key", "of the stray")
+	}
+	revision := etcdtest.Put(t, majority, "/key", "backed up")
+	b := s.backup()
+	if b.Line != before.Line || b.Revision != revision || len(b.Members) != 3 || len(b.Warnings) != 1 {
+		t.Errorf("after line %s at revision %d, the backup is %+v", before.Line, revision, b)
+	}
+
+	s.replace("    members:", propCapture+"    members:")
+	serve := s.start("serve", "--listen", "127.0.0.1:0")
+	serve.WaitStderr(t, "changes are captured")
+	revision = etcdtest.Put(t, majority, "/key", "captured")
+	until(t, "the write is captured", func() bool {
+		found, _ := filepath.Glob(fmt.Sprintf("%s/dcs/changes/*/%019d-*", s.storeDir(), revision))
+		return len(found) > 0
+	})
+	s.run("get", "dcs", "/key", "--at", fmt.Sprint(revision)).Exits(t, command.ExitOK, "captured")
+}
