@@ -68,6 +68,10 @@ func TestDefragKeepsWhatIsNeeded(t *testing.T) {
 	s.exhaustQuota(10_000)
 	s.backup()
 	compact := []string{"defrag", "dcs", "--compact", "--yes"}
+	s.Stop(t)
+	s.Members[0].Args = append(s.Members[0].Args, "--quota-backend-bytes=2000000")
+	s.Start(t)
+	s.WaitHealthy(t)
 	s.run(compact...).Exits(t, command.ExitRefused, "/app/events/", "--quota-backend-bytes")
 
 	before := etcdtest.Delete(t, s.Client(t), "/app/", clientv3.WithPrefix()) - 1

@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -56,6 +57,7 @@ func (s *site) copyStopped() string {
 }
 
 func TestSalvageAfterABadPage(t *testing.T) {
+	need.Time(t)
 	s := newSingleSite(t)
 	s.writeRows(1, 100, "one")
 	want := s.rows()
@@ -85,10 +87,12 @@ func TestSalvageAfterABadPage(t *testing.T) {
 }
 
 func TestSalvageWithoutRowsMustBeNamed(t *testing.T) {
+	need.Time(t)
 	s := newSingleSite(t)
 	s.writeRows(1, 20, "one")
 	want := s.rows()
 	s.losePages("")
+	s.replace("    members:", "    target_version: "+etcdtest.Latest+"\n    members:") // only the database had it
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitVerify, "too few rows", "--from survivor:etcd1")
 	s.run("restore", "dcs", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "too few rows")
 	etcdtest.MustEqual(t, want, s.rows())
@@ -96,6 +100,7 @@ func TestSalvageWithoutRowsMustBeNamed(t *testing.T) {
 
 // The cluster keeps its id, and its log begins at index 1 again. Neither the log alone nor an earlier backup fits.
 func TestSalvageAfterARestoreByHand(t *testing.T) {
+	need.Time(t)
 	s := newSingleSite(t)
 	s.writeRows(1, 30, "one")
 	s.backup()
@@ -115,6 +120,7 @@ func TestSalvageAfterARestoreByHand(t *testing.T) {
 
 // Ids, terms, indexes and revisions of the backup fit the log of a cluster that was created again.
 func TestSalvageMixesNoHistories(t *testing.T) {
+	need.Time(t)
 	s := newSingleSite(t)
 	s.writeRows(1, 30, "one")
 	s.backup()

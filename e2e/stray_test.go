@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // The first endpoint was installed again, as a cluster of its own, and has more writes than the others.
@@ -27,7 +28,8 @@ func TestBackupsContinueBesideAStray(t *testing.T) {
 		etcdtest.Put(t, alone, "/key", "of the stray")
 	}
 	revision := etcdtest.Put(t, majority, "/key", "backed up")
-	b := s.backup()
+	var b catalog.Manifest
+	s.run("backup", "dcs", "-o", "json").Exits(t, command.ExitOK).Decode(t, &b)
 	if b.Line != before.Line || b.Revision != revision || len(b.Members) != 3 || len(b.Warnings) != 1 {
 		t.Errorf("after line %s at revision %d, the backup is %+v", before.Line, revision, b)
 	}

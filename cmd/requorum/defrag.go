@@ -122,6 +122,7 @@ func (t *target) defragOptions(client *cluster.Client, repo *repository.Reposito
 	progress backup.Progress) defrag.Options {
 	return defrag.Options{
 		Cluster: t.cluster.Name, Client: client, Quota: int64(t.cluster.Thresholds.Quota), FreeBytes: t.freeBytes,
+		Log: t.log(),
 		Backup: func(ctx context.Context) (catalog.Manifest, error) {
 			result, err := t.take(ctx, repo, takeFlags{prove: true, held: true}, progress)
 			if errors.Is(err, backup.ErrPartial) { // one store is enough

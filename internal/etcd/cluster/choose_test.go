@@ -65,6 +65,9 @@ func TestChoose(t *testing.T) {
 		}, "m1", map[string]string{"m2": "CORRUPT"}},
 		{"two clusters", []MemberStatus{member(1, nil), member(2, func(s *MemberStatus) { s.ClusterID = 8 })}, "",
 			map[string]string{"m1": "different clusters", "m2": "different clusters"}},
+		{"a cluster of its own", []MemberStatus{
+			member(1, nil), member(2, nil), member(3, func(s *MemberStatus) { s.ClusterID = 8 }),
+		}, "m2 m1", map[string]string{"m3": "another cluster"}},
 		{"two endpoints of one member", []MemberStatus{
 			member(1, nil), member(1, func(s *MemberStatus) { s.Endpoint, s.Name = "http://again", "again" }),
 		}, "m1", map[string]string{"again": "the same member as http://b"}},

@@ -19,7 +19,7 @@ import (
 // A log that is applied in parts gives the database of the server that wrote it.
 func TestLongLogInParts(t *testing.T) {
 	need.Time(t)
-	for _, version := range etcdtest.Versions {
+	for _, version := range etcdtest.Versions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Version: version})

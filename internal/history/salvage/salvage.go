@@ -137,7 +137,8 @@ func (m Member) applyLog(ctx context.Context, path string, at uint64, origin str
 	}
 	result := Result{Note: "its database is damaged, and was rebuilt from " + origin, Doubt: recovery.Doubt()}
 	if err = judge(before, after); errors.Is(err, ErrUnproven) && m.AcceptUnproven {
-		result.Doubt, err = state.JoinNotes(result.Doubt, err.Error()), nil
+		result.Note += ", but " + err.Error()
+		result.Doubt, err = state.JoinNotes(result.Doubt, "the rebuilt database is not proven"), nil
 	}
 	return result, err
 }

@@ -91,7 +91,7 @@ func Running(ctx context.Context, connect func() (*cluster.Client, error)) (*Sou
 	}
 	difference := c.CompareData(ctx, all)
 	m, split := difference.Agreeing(usable)[0], ""
-	if difference.What != "" {
+	if difference.What != "" || cluster.MixedClusters(all) != "" {
 		split = "the members have different data, and only " + m.Label() + " was compared"
 	}
 	write := func(ctx context.Context, dst *os.File, progress func(int64)) error {

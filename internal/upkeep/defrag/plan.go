@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -33,6 +34,7 @@ type Options struct {
 	Limit func(context.Context, catalog.Manifest) (Limit, error)
 	// Done reports a finished step to a person.
 	Done func(step string)
+	Log  *slog.Logger
 }
 
 // A Report is the plan, and what was done of it. It is the JSON contract of defrag.

@@ -201,5 +201,18 @@ func (r *run) endAlarm(ctx context.Context) error {
 	}
 	r.report.Disarmed = true
 	r.Done("the NOSPACE alarm has ended, and the cluster takes writes")
+	r.warnIfNearlyFull()
 	return nil
+}
+
+func (r *run) warnIfNearlyFull() {
+	for _, m := range r.report.Members {
+		if m.Quota > 0 && m.After > m.Quota/100*80 {
+			warning := fmt.Sprintf("%s is still at %d %% of its quota: %s; delete keys, or raise --quota-backend-bytes",
+				m.Name, 100*m.After/m.Quota, r.report.Live)
+			r.report.Warnings = append(r.report.Warnings, warning)
+			r.Log.Warn(warning)
+			return
+		}
+	}
 }

@@ -1,0 +1,49 @@
+package restore_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/restore"
+)
+
+// The member with the last write has lost both meta pages. A sound disk and the backup are behind.
+func TestSalvagedDiskBeatsASoundOne(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{})
+	b.fill(100)
+	b.backup()
+	damaged, lost, behind := b.Members()[0], b.Members()[1], b.Members()[2]
+	behind.Stop(t)
+	revision := etcdtest.Put(t, b.Client(t, damaged.ClientURL), "/late", "acknowledged")
+	damaged.Kill(t)
+	lost.Kill(t)
+	lost.Wipe(t)
+	path := filepath.Join(damaged.DataDir, "member/snap/db")
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(data[:2*os.Getpagesize()])
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o, err := b.options(func(string) {}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.Members[0].On = crashLoop{o.Members[0].On}
+	r, err := restore.New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if plan, err := r.Plan(t.Context()); err != nil || plan.Source.Revision != revision {
+		t.Errorf("in a crash loop, the source is %+v: %v", plan.Source, err)
+	}
+	report := b.run()
+	if report.Source.ID != damaged.Name || report.Source.Revision != revision {
+		t.Errorf("the source is %+v, want %s at revision %d", report.Source, damaged.Name, revision)
+	}
+}
