@@ -499,9 +499,8 @@ func TestDiskReturnsAfterEmptyStart(t *testing.T) {
 	back := s.backup()
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, back.ID)
 	s.lose()
-	if r := s.run("restore", "dcs", "--yes"); strings.Count(r.Stderr, "two histories") != 1 ||
-		!strings.Contains(r.Stderr, empty.ID) {
-		t.Errorf("only the empty history is a rival: %s", r)
+	if r := s.restore(); r.Source.ID != back.ID {
+		t.Errorf("%s is restored; the empty %s is no rival of %s", r.Source.ID, empty.ID, back.ID)
 	}
 }
 
