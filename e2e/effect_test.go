@@ -153,7 +153,7 @@ func TestCompactedDiskOfAnotherHistory(t *testing.T) {
 	s.Start(t)
 	s.putEach("/old/", 20) // the same keys, created at the same revisions
 	compactAndStop()
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have been started empty", "--from store")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "may have been started empty", "answer: --at b")
 	r := s.run("restore", "dcs", "--yes", "--from", "survivor:"+s.Members[0].Name).
 		Exits(t, command.ExitOK, "which is of another history")
 	if strings.Contains(r.Stdout, "RPO") {

@@ -65,12 +65,12 @@ func TestRebuiltClusterPassesItsBackup(t *testing.T) {
 func TestRebuiltDiskIsNotChosenSilently(t *testing.T) {
 	s := newSingleSite(t)
 	s.put(1, 4)
-	s.backup()
+	b := s.backup()
 	s.rebuild(6)
 	s.Stop(t)
 	from := "survivor:" + s.Members[0].Name
 	s.run("restore", "dcs", "--yes").
-		Exits(t, command.ExitRefused, "other data at revision 5", "--from store or --from "+from)
+		Exits(t, command.ExitRefused, "other data at revision 5", "--at "+b.ID+" or --from "+from)
 	s.run("restore", "dcs", "--plan", "--from", from).Exits(t, command.ExitOK)
 }
 

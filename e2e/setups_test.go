@@ -91,7 +91,7 @@ put() { exec 3<>/dev/tcp/127.0.0.1/2379; printf 'POST /v3/kv/put HTTP/1.0\nConte
 	grep -q revision <&3; }
 up one 2379 `+flags+`; put YWFh; $init; kill $!; wait $! || true; rm -r one
 requorum restore dcs --yes; put YmJi; kill $(pgrep -x etcd); timeout 60 pidwait -x etcd || true
-advice=$(requorum restore dcs --empty --yes 2>&1 | grep -o 'requorum -c .* --from .*')
+advice=$(requorum restore dcs --empty --yes 2>&1 | grep -o 'requorum -c .* --from .*' | tail -n 1)
 eval "$advice --plan"; test ! -e ran
 requorum restore dcs --at latest --yes; requorum runs prune dcs
 requorum get dcs bbb --at $(requorum list dcs 2>&1 | awk '/was saved/ {print $1}')`).Exits(t, command.ExitOK)

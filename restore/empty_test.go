@@ -78,7 +78,7 @@ func TestEmpty(t *testing.T) {
 		}
 	}
 
-	refused("member etcd1 has data", "requorum restore dcs", seeds)
+	refused("member etcd1 has data", "restore dcs --from survivor:etcd1", seeds)
 	b.Wipe(t)
 	refused("backup "+taken.ID, "restore dcs\n", seeds)
 	r := b.restorer(nil, seeds, empty)

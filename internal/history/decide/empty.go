@@ -76,6 +76,9 @@ func (m MemberRemains) find(r Request) []Finding {
 			What:    fmt.Sprintf("member %s has data in %s", m.Name, m.DataDir),
 			Risk:    risk + "; only if a restore reports that the data is damaged, move it away and try again",
 			answers: []advice.Choice{{Command: r.Command("restore"), Keeps: "the newest backup or disk"}},
+			otherwise: []advice.Choice{
+				{Command: r.Command("restore").With(SurvivorFlag(m.Name)), Keeps: "all that is on the disk of " + m.Name},
+			},
 		}}
 	case len(m.KeptBy) > 0:
 		return []Finding{{
