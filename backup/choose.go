@@ -35,6 +35,9 @@ func (r *backupRun) checkHolds(ctx context.Context) error {
 		if h.Run == r.Run {
 			continue
 		}
+		if lines, _ := r.Repository.Lines(ctx); identity.IsProven(h, lines) { // without its line, the hold counts
+			continue
+		}
 		if r.RefuseHeld {
 			return fmt.Errorf("%w: run %s of %s, since %s: no scheduled backup of %s is taken meanwhile "+
 				"(when it is dead, finish it with: %s)",

@@ -151,6 +151,7 @@ func (r *expireRun) run(ctx context.Context) error {
 			return r.unreadable[s.Prefix]
 		})
 	}
+	r.keepArchived(ctx, lines)
 	if err := r.keepUnseen(ctx, lines, own); err != nil {
 		return err
 	}
@@ -274,7 +275,8 @@ func (r *expireRun) keepUnseen(ctx context.Context, lines []catalog.Line, own []
 			continue
 		}
 		m, err := r.Repository.Manifest(ctx, last)
-		if err != nil && !errors.Is(err, ErrVerify) && !errors.Is(err, storage.ErrDenied) {
+		staysUnread := errors.Is(err, ErrVerify) || errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrArchived)
+		if err != nil && !staysUnread {
 			return fmt.Errorf("nothing is expired: whether keys were lost is unknown: %w", err)
 		}
 		m.ID, m.Line, m.Time, m.Revision = last.ID, last.Line, last.Time, last.Revision // also if it cannot be read

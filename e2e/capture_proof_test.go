@@ -3,7 +3,6 @@ package e2e
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -68,13 +67,10 @@ func proofStop(t *testing.T, serve *command.Command) command.Result {
 
 // proofForge returns an intact object in which a revision creates a key with a value that etcd never had.
 func proofForge(s *site, file, key string, revision int64) []byte {
-	spool, err := os.Create(filepath.Join(s.dir, "forged"))
-	proofMust(s.t, err)
-	defer spool.Close()
 	row, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), Value: []byte("wrong"), CreateRevision: revision,
 		ModRevision: revision, Version: 1})
 	proofMust(s.t, err)
-	w := changes.Writer{File: spool}
+	var w changes.Writer
 	w.Recipients = append(w.Recipients, s.key.Recipient())
 	w.Begin("")
 	w.Revision(revision, time.Now(), false)
@@ -82,9 +78,7 @@ func proofForge(s *site, file, key string, revision int64) []byte {
 	object, err := w.End(changes.ParseStream(filepath.Base(filepath.Dir(file))), changes.Label{
 		Span: changes.Span{First: revision, Last: revision}, Time: time.Now(), Tag: strings.Repeat("0", 16)})
 	proofMust(s.t, err)
-	data, err := io.ReadAll(object())
-	proofMust(s.t, err)
-	return data
+	return object
 }
 
 // Wrong or damaged changes must fail verify, and must not discredit an intact backup.

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/store/azure"
+	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/storagetest"
@@ -58,25 +61,43 @@ func TestLabStoresAzure(t *testing.T) {
 	t.Run("suite", func(t *testing.T) {
 		storagetest.Run(t, func(t *testing.T) storage.Store { return open(t, server.String()) })
 	})
-	t.Run("a damaged block and a lost answer", func(t *testing.T) {
-		var damaged, lost atomic.Bool
-		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if comp := r.URL.Query().Get("comp"); comp == "block" && !damaged.Swap(true) {
-				r.Body = io.NopCloser(strings.NewReader("wrong"))
-			} else if comp == "blocklist" && !lost.Swap(true) {
-				w.WriteHeader(http.StatusBadGateway)
-				w = httptest.NewRecorder()
+	for name, size := range map[string]int{"blob": 5, "block": 2 << 20} {
+		t.Run("a damaged "+name+" and a lost answer", func(t *testing.T) {
+			var damaged, lost atomic.Bool
+			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if !damaged.Swap(true) {
+					_, _ = io.Copy(io.Discard, r.Body)
+					r.Body = io.NopCloser(strings.NewReader(strings.Repeat("w", size)))
+				} else if r.Method == http.MethodPut && r.URL.Query().Get("comp") != "block" && !lost.Swap(true) {
+					w.WriteHeader(http.StatusBadGateway)
+					w = httptest.NewRecorder()
+				}
+				httputil.NewSingleHostReverseProxy(server).ServeHTTP(w, r)
+			}))
+			defer proxy.Close()
+			s, right := open(t, proxy.URL), strings.Repeat("r", size)
+			if _, err := s.Put(t.Context(), "a", strings.NewReader(right)); err == nil { // Azurite's code is a permanent one
+				t.Error("damaged bytes were accepted")
 			}
-			httputil.NewSingleHostReverseProxy(server).ServeHTTP(w, r)
-		}))
-		defer proxy.Close()
-		s := open(t, proxy.URL)
-		if _, err := s.Put(t.Context(), "a", strings.NewReader("right")); err == nil { // Azurite's code is a permanent one
-			t.Error("a damaged block was accepted")
+			storagetest.Put(t, s, "a", []byte(right))
+			if got := storagetest.Get(t, s, "a", 0); string(got) != right || !lost.Load() {
+				t.Errorf("%.10q is stored", got)
+			}
+		})
+	}
+	t.Run("a batch and a start", func(t *testing.T) {
+		s := open(t, server.String())
+		for _, key := range []string{"a/10", "a/20", "a/30", "a/40"} {
+			storagetest.Put(t, s, key, nil)
 		}
-		storagetest.Put(t, s, "a", []byte("right"))
-		if got := storagetest.Get(t, s, "a", 0); string(got) != "right" || !lost.Load() {
-			t.Errorf("%q is stored", got)
+		deleted := objectlock.DeleteMany(t.Context(), s, []string{"a/20", "a/25", "a/40"})
+		var left []string
+		for o, err := range s.List(paging.WithUniformNames(t.Context()), "a/", "a/10") {
+			proofMust(t, err)
+			left = append(left, o.Key)
+		}
+		if len(deleted) != 2 || deleted["a/25"] || !slices.Equal(left, []string{"a/30"}) {
+			t.Errorf("%v are deleted, and %v are listed", deleted, left)
 		}
 	})
 	t.Run("life", func(t *testing.T) {

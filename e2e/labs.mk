@@ -33,7 +33,7 @@ LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
 
-.PHONY: bench bench-fast bench-disk fuzz soak chaos stories kubernetes manifests
+.PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories kubernetes manifests
 .PHONY: lab lab-danger lab-kubernetes lab-stores lab-release
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
@@ -42,6 +42,9 @@ bench: bench-fast ## bench-fast and bench-disk, then random histories against re
 
 bench-fast: packages servers ## speed against etcd's own tools, and the cost of capture (BENCH=. measures more)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m ./e2e/bench
+
+bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and Azure
+	REQUORUM_BENCH_REQUESTS=1 $(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./internal/app/serve
 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'

@@ -38,6 +38,7 @@ func (x prover) prove(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	x.recorder().announceProof(ctx)
 	return catalog.Count(members, "member") + " healthy", nil
 }
 

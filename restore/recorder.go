@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -44,6 +46,17 @@ func (x recorder) firstBackup(ctx context.Context) (string, error) {
 	}
 	x.backup = id
 	return id, nil
+}
+
+// announceProof opens the line of a cluster with capture. Then serve takes the backup that new changes follow, even if
+// this run never reaches its own.
+func (x recorder) announceProof(ctx context.Context) {
+	if x.Backup == nil || !changes.Of(x.Repository).IsCaptured() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the agents must not wait for a store
+	defer cancel()
+	_ = x.openLine(ctx) // firstBackup tries again, and reports a failure
 }
 
 func (x recorder) openLine(ctx context.Context) error {

@@ -74,6 +74,12 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	} else if objects > 0 {
 		t.printNote("copied %s with captured changes", catalog.Count(objects, "object"))
 	}
+	records, evidenceErr := mirror.Evidence(ctx, repo, to, dryRun)
+	if err = cmp.Or(err, evidenceErr); records > 0 && dryRun {
+		t.printNote("would copy %s of runs, drills and verifications", catalog.Count(records, "record"))
+	} else if records > 0 {
+		t.printNote("copied %s of runs, drills and verifications", catalog.Count(records, "record"))
+	}
 	switch {
 	case a.json():
 		if err := a.printJSON(map[string]any{"to": to, "copied": copied,

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -135,7 +134,7 @@ func (a *app) demoProduct(ctx context.Context, configFile string) (p demo.Produc
 	p.Capture = func(ctx context.Context, needsBackup func(), stored func(time.Time)) {
 		capture.Run(ctx, capture.Options{
 			Interval: time.Duration(t.cluster.Capture), Connect: t.dial, Repository: captured,
-			Create: t.spool().Create, NoteFile: filepath.Join(t.spool().Dir, "capture-demo.json"),
+			Queue: captured.Changes().Queue,
 			Backup: func(context.Context) bool {
 				needsBackup()
 				return false // the demo's scheduler takes it

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/recovery/podpatroni"
 	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -108,6 +109,9 @@ func (t *target) repositoryOptions(ctx context.Context) (repository.Options, err
 	o := repository.Options{Cluster: t.cluster.Name, Path: t.cluster.Path, Log: t.log(),
 		SweepAfter: time.Duration(t.cluster.SweepAfter), Identities: t.identities, Trust: t.cluster.Trust()}
 	o.Trust.AllowUnsigned = t.allowUnsigned
+	if t.cluster.Capture > 0 {
+		o.Queue = changes.QueueIn(t.spool().Dir, t.cluster.Name)
+	}
 	for _, name := range t.cluster.Stores {
 		s, open := t.stores[name]
 		if !open {

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -41,10 +40,7 @@ func (to backupStore) newStream(b *testing.B, servers *etcdtest.Cluster, now fun
 	b.Helper()
 	archive := changes.Archive{Recipients: []age.Recipient{to.identity.Recipient()}}
 	stream := archive.NewStream(fmt.Sprintf("%016x", servers.Members[0].Status(b).Header.ClusterId), now())
-	file, err := os.Create(filepath.Join(workDir(b), "segment"))
-	must(b, err)
-	b.Cleanup(func() { must(b, file.Close()) })
-	return &madeStream{Stream: stream, writer: changes.Writer{File: file, Recipients: archive.Recipients}, now: now}
+	return &madeStream{Stream: stream, writer: changes.Writer{Recipients: archive.Recipients}, now: now}
 }
 
 // write stores an object of dcs without waiting for the disk.
@@ -73,9 +69,7 @@ func (m *madeStream) next(b *testing.B, n int64, number func(revision int64) int
 		digest.Add(row)
 		m.digest = digest.Sum()
 	}
-	read, err := m.writer.End(m.Stream, label)
-	must(b, err)
-	object, err = io.ReadAll(read())
+	object, err := m.writer.End(m.Stream, label)
 	must(b, err)
 	return m.Key(label), object
 }

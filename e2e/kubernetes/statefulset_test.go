@@ -125,6 +125,7 @@ func TestHelmForKubeadm(t *testing.T) {
 		`+helm+`install requorum `+chart+` --wait --set kubeadm=true,storeClaim=store \
 			--set "recipients={$(grep -o 'age1\w*' requorum.key)}"
 		`+helm+`test requorum --logs
+		test -f /var/lib/requorum-*-requorum/capture-etcd.json
 		requorum show etcd latest --store /var/volumes/store | grep sa.key`)
 }
 

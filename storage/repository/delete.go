@@ -25,6 +25,9 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 	if err != nil {
 		return err
 	}
+	if len(stores) == 1 && r.view(stores[0].Name).IsStillLocked(ctx, snap, r.now()) {
+		return fmt.Errorf("deleting %s: %w", snap.ID, &StoreError{stores[0].Name, storage.ErrLocked})
+	}
 	if err := r.refuseHeld(ctx); err != nil {
 		return fmt.Errorf("deleting %s: %w", snap.ID, err)
 	}
@@ -46,6 +49,11 @@ func (r *Repository) Delete(ctx context.Context, snap catalog.Snapshot) error {
 		}
 		return remove(ctx, s, snap)
 	})
+	for _, e := range StoreErrors(err) {
+		if errors.Is(e, storage.ErrLocked) {
+			r.view(e.Store).NoteLocked(snap, r.now())
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("deleting %s: %w", snap.ID, err)
 	}

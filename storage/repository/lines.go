@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -21,7 +22,7 @@ const maxRecords = 100
 // key.
 func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	found := make([]map[string]catalog.Line, len(r.stores))
-	accepted := make([][]string, len(r.stores))
+	accepted, archived := make([][]string, len(r.stores)), make([][]catalog.Line, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) error {
 		found[i] = map[string]catalog.Line{}
 		var bad []error
@@ -39,6 +40,12 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			}
 			l := catalog.Line{Line: id, Time: t}
 			b, err := get(ctx, s.Store, o.Key)
+			if errors.Is(err, storage.ErrArchived) {
+				if l, err = r.deduceLine(ctx, s, l); err == nil {
+					archived[i] = append(archived[i], l)
+					continue
+				}
+			}
 			damaged := errors.Is(err, errNotSmall)
 			if err == nil {
 				l, err = catalog.ParseLine(o.Key, b)
@@ -68,6 +75,11 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 			}
 		}
 	}
+	for _, l := range slices.Concat(archived...) {
+		if all[l.Line].Source == "" {
+			all[l.Line] = l
+		}
+	}
 	for _, id := range slices.Concat(accepted...) {
 		if l, known := all[id]; known {
 			l.Accepted = true
@@ -78,6 +90,30 @@ func (r *Repository) Lines(ctx context.Context) ([]catalog.Line, error) {
 	catalog.SortLines(lines)
 	doubtSecondBeginning(lines)
 	return lines, err
+}
+
+// deduceLine describes a line whose object is archived by the manifest of its newest backup. If that is archived too,
+// the history is unknown, like that of an import: the line is neither continued nor chosen.
+func (r *Repository) deduceLine(ctx context.Context, s Named, l catalog.Line) (catalog.Line, error) {
+	l.Format, l.Cluster, l.Source, l.Reason = catalog.Format, r.cluster, catalog.LineImport, "its object is archived"
+	snaps, err := r.scan(ctx, s)
+	snaps = slices.DeleteFunc(snaps, func(b catalog.Snapshot) bool { return !b.Committed || b.Line != l.Line })
+	trust.Sort(snaps)
+	for _, b := range slices.Backward(snaps) {
+		switch m, _, err := r.manifest(ctx, s, b); {
+		case errors.Is(err, ErrVerify):
+			continue
+		case errors.Is(err, storage.ErrArchived):
+		case err != nil:
+			return catalog.Line{Line: l.Line, Time: l.Time}, err
+		case m.Source == catalog.SourceImport:
+			l.SavedUntil = m.SavedUntil
+		default:
+			l.Source, l.ClusterID = catalog.LineLive, m.ClusterID
+		}
+		break
+	}
+	return l, err
 }
 
 // doubtSecondBeginning makes a line unconfirmed that was opened as the first one, although there are earlier ones and

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -61,7 +62,7 @@ func isRecord(key string) bool {
 func (r *Repository) Recorded(ctx context.Context, since time.Time) ([]catalog.Run, error) {
 	found := make([][]string, len(r.stores))
 	err := r.each(r.stores, func(i int, s Named) error {
-		for o, err := range s.Store.List(ctx, catalog.RunsPrefix, catalog.RunsSince(since)) {
+		for o, err := range s.Store.List(paging.WithUniformNames(ctx), catalog.RunsPrefix, catalog.RunsSince(since)) {
 			if err != nil {
 				return err
 			}
@@ -200,6 +201,8 @@ func readAll[T any](ctx context.Context, r *Repository, what, prefix, after stri
 	for i, v := range values {
 		if errs[i] == nil {
 			good = append(good, v)
+		} else if prefix == catalog.RunsPrefix && errors.Is(errs[i], storage.ErrArchived) { // the audit reports that
+			errs[i] = nil
 		}
 	}
 	if err := errors.Join(errList, errors.Join(errs...)); err != nil {

@@ -68,6 +68,7 @@ type Options struct {
 	SweepAfter time.Duration    // default DefaultSweepAfter
 
 	Trust trust.Settings // for requorum's own packages
+	Queue changes.Queue  // the same
 }
 
 // Repository contains the backups of one cluster. Several goroutines and several processes can use it at once.
@@ -81,12 +82,14 @@ type Repository struct {
 	sweepAfter time.Duration
 	oldest     *oldestCache
 	trust      *trust.Guard
+	queue      changes.Queue
+	outlines   *changes.Outlines
 }
 
 // New returns a Repository without accessing a store.
 func New(o Options) (*Repository, error) {
 	r := &Repository{cluster: o.Cluster, recipients: o.Recipients, identities: o.Identities, log: o.Log, now: o.Now,
-		sweepAfter: o.SweepAfter, oldest: new(oldestCache)}
+		sweepAfter: o.SweepAfter, oldest: new(oldestCache), queue: o.Queue, outlines: new(changes.Outlines)}
 	if o.Cluster == "" {
 		return nil, errors.New("repository: no cluster is named")
 	}
@@ -146,9 +149,14 @@ func (r *Repository) Stores() []string {
 	return names
 }
 
+func (r *Repository) view(store string) *trust.View {
+	return r.trust.Views[slices.Index(r.Stores(), store)]
+}
+
 // Changes returns the place of the captured changes, for requorum's own packages.
 func (r *Repository) Changes() *changes.Archive {
-	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges, Trust: r.trust}
+	a := &changes.Archive{Recipients: r.recipients, Identities: r.identities, BackupRanges: r.backupRanges, Trust: r.trust,
+		Queue: r.queue, Outlines: r.outlines}
 	for _, s := range r.stores {
 		a.Stores = append(a.Stores, changes.Store{Name: s.Name, Store: s.Store})
 	}

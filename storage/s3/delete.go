@@ -14,10 +14,18 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// Delete implements [storage.Store]. It takes a request to list the versions and one for each of them.
+// Delete implements [storage.Store]. Where there may be versions, it takes a request to list them and one for each.
 func (s *Store) Delete(ctx context.Context, key string) error {
 	if err := storage.CheckKey(key); err != nil {
 		return s.wrapError(ctx, "delete", key, err)
+	}
+	if s.isUnversioned() {
+		out, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.o.Bucket, Key: &key})
+		if err == nil && !aws.ToBool(out.DeleteMarker) { // a marker shows that versions were just turned on
+			return nil
+		} else if err != nil && !isDeclined(err) {
+			return s.wrapError(ctx, "delete", key, err)
+		}
 	}
 	versions, err := s.versions(ctx, key)
 	if err != nil {
@@ -49,7 +57,7 @@ func (s *Store) versions(ctx context.Context, key string) ([]*string, error) {
 	var newestFirst []*string
 	in := &s3.ListObjectVersionsInput{Bucket: &s.o.Bucket, Prefix: &key}
 	for {
-		out, err := s.client.ListObjectVersions(ctx, in)
+		out, err := s.listVersions(ctx, in)
 		if err != nil {
 			return s.versionToDelete(ctx, key, err)
 		}
@@ -75,7 +83,7 @@ func (s *Store) versions(ctx context.Context, key string) ([]*string, error) {
 // do not suffice.
 func (s *Store) versionToDelete(ctx context.Context, key string, err error) ([]*string, error) {
 	switch {
-	case status(err) == http.StatusNotImplemented, errorCode(err) == "NotImplemented":
+	case status(err) == http.StatusNotImplemented, errorCode(err) == "NotImplemented", errors.Is(err, errNoVersionIDs):
 		return []*string{nil}, nil
 	case errorCode(err) != "AccessDenied":
 		return nil, err
@@ -93,6 +101,9 @@ func (s *Store) versionToDelete(ctx context.Context, key string, err error) ([]*
 // IsLocked reports whether a version of the object is known to have a retention or a legal hold. It needs no right to
 // read the object.
 func (s *Store) IsLocked(ctx context.Context, key string) bool {
+	if s.isUnversioned() {
+		return false
+	}
 	versions, _ := s.versions(ctx, key) // Delete reports the error
 	return slices.ContainsFunc(versions, func(version *string) bool {
 		// Locks need versions, and a server without them may answer these requests with the whole object.

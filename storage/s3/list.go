@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/storage"
 )
 
@@ -28,7 +29,10 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 	return func(yield func(storage.Object, error) bool) {
 		var held []storage.Object
 		last, inOrder, passed := "", true, false
-		list := s.listUnsorted
+		list, enough := s.listUnsorted, trustedAfter
+		if paging.HasUniformNames(ctx) {
+			enough = paging.NearlyAPage
+		}
 		if objectlock.Requested(ctx).History {
 			list = s.listHistories
 		}
@@ -41,7 +45,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 				return
 			}
 			held, last = append(held, o), o.Key
-			if passed = passed || inOrder && len(held) == trustedAfter; passed {
+			if passed = passed || inOrder && len(held) == enough; passed {
 				if !yieldAll(held, yield) {
 					return
 				}
@@ -95,7 +99,7 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 		folder := stringOrNil(prefix[:strings.LastIndexByte(prefix, '/')+1])
 		in := &s3.ListObjectsV2Input{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix),
 			EncodingType: types.EncodingTypeUrl} // XML cannot contain every key
-		in.StartAfter = stringOrNil(findStart(prefix, after))
+		in.StartAfter = stringOrNil(paging.Start(ctx, prefix, after))
 		for {
 			out, err := s.client.ListObjectsV2(ctx, in)
 			isNarrow := in.StartAfter != nil || aws.ToString(in.Prefix) != aws.ToString(folder)
@@ -115,19 +119,6 @@ func (s *Store) listPages(ctx context.Context, prefix, after string) iter.Seq2[*
 			}
 		}
 	}
-}
-
-// findStart returns a text that is before after, and at which every server can begin a listing, or "". Some sort
-// folders by their names without the slash, and some continue after the position of a whole key in their own order.
-func findStart(prefix, after string) string {
-	name, inside := strings.CutPrefix(after, prefix)
-	if end := strings.IndexFunc(name, func(r rune) bool { return r <= '/' || r > '~' }); end >= 0 {
-		name = name[:end]
-	}
-	if !inside || len(name) < 2 || prefix != "" && !strings.HasSuffix(prefix, "/") {
-		return ""
-	}
-	return prefix + name[:len(name)-1]
 }
 
 // find returns the object with exactly this key. It lists, which needs no right to read.

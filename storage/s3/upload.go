@@ -170,6 +170,19 @@ func (s *Store) digest(m protocolParts, b []byte) (crc uint64, crcHeader, md5Hea
 	return crc, nil, aws.String(base64.StdEncoding.EncodeToString(sum[:]))
 }
 
+// smallestBilled is the size that the classes for infrequent access bill for any smaller object.
+const smallestBilled = 128 << 10
+
+// classFor returns the storage class for an object of a size. Other classes can be the only ones that a server has.
+func (s *Store) classFor(size int) types.StorageClass {
+	infrequent := []string{"STANDARD_IA", "ONEZONE_IA", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE", "NEARLINE", "COLDLINE",
+		"ARCHIVE"}
+	if size < smallestBilled && slices.Contains(infrequent, s.o.StorageClass) {
+		return ""
+	}
+	return types.StorageClass(s.o.StorageClass)
+}
+
 // putWhole stores an object by one request.
 func (s *Store) putWhole(ctx context.Context, key string, b []byte) (storage.Object, error) {
 	var out *s3.PutObjectOutput
@@ -186,7 +199,7 @@ func (s *Store) putWhole(ctx context.Context, key string, b []byte) (storage.Obj
 				}
 				in := &s3.PutObjectInput{
 					Bucket: &s.o.Bucket, Key: &key, Body: bytes.NewReader(b), ContentLength: aws.Int64(int64(len(b))),
-					StorageClass:         types.StorageClass(s.o.StorageClass),
+					StorageClass:         s.classFor(len(b)),
 					ServerSideEncryption: types.ServerSideEncryption(s.o.SSE),
 					SSEKMSKeyId:          stringOrNil(s.o.KMSKey),
 				}

@@ -458,9 +458,12 @@ func TestUploadHeaders(t *testing.T) {
 		}
 		return next.Do(r)
 	}))
-	for _, size := range twoSizes {
+	for _, size := range []int{smallestBilled - 1, smallestBilled, twoSizes[1]} {
 		if _, err := s.Put(t.Context(), fmt.Sprint("k", size), bytes.NewReader(make([]byte, size))); err == nil {
 			t.Error("the request was not stopped")
+		}
+		if class := headers["put"].Get("X-Amz-Storage-Class"); size < smallestBilled && class != "" {
+			t.Errorf("a small object gets the class %s, which bills more than its size", class)
 		}
 	}
 	for _, what := range []string{"put", "begin"} {

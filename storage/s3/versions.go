@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
@@ -25,6 +26,32 @@ import (
 type versioning struct {
 	lacking string // why they cannot be listed, or ""
 	asked   time.Time
+}
+
+const keepsNoVersions = "it keeps no versions"
+
+// errNoVersionIDs is about Google's server. It lists generations, also those of deleted objects, and pages them in a
+// way of its own.
+var errNoVersionIDs = errors.New("it lists versions without their ids")
+
+// listVersions returns one page of versions, or errNoVersionIDs.
+func (s *Store) listVersions(ctx context.Context, in *s3.ListObjectVersionsInput) (
+	*s3.ListObjectVersionsOutput, error,
+) {
+	out, err := s.client.ListObjectVersions(ctx, in)
+	hasID := func(v types.ObjectVersion) bool { return v.VersionId != nil }
+	if err == nil && len(out.Versions) > 0 && !slices.ContainsFunc(out.Versions, hasID) {
+		s.versioning.Store(&versioning{errNoVersionIDs.Error(), time.Now()})
+		return nil, errNoVersionIDs
+	}
+	return out, err
+}
+
+// isUnversioned reports whether the bucket has recently shown that it has no versions to delete.
+func (s *Store) isUnversioned() bool {
+	v := s.versioning.Load()
+	return v != nil && time.Since(v.asked) <= askAgainAfter &&
+		(v.lacking == keepsNoVersions || v.lacking == errNoVersionIDs.Error())
 }
 
 // askAgainAfter is the time after which a running service notices new rights, or that versions were turned on.
@@ -43,7 +70,7 @@ func (s *Store) mayHaveVersions(ctx context.Context) (bool, error) {
 		v = &versioning{asked: time.Now()}
 		switch out, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.o.Bucket}); {
 		case err == nil && out.Status == "":
-			v.lacking = "it keeps no versions"
+			v.lacking = keepsNoVersions
 		case err != nil && !isDeclined(err):
 			return false, err
 		}
@@ -62,7 +89,9 @@ func (s *Store) listHistories(ctx context.Context, prefix, after string) iter.Se
 				begun = true
 				return !isWanted(o.Key, prefix, after) || yield(o, nil)
 			})
-			if !begun && isDeclined(err) {
+			if !begun && errors.Is(err, errNoVersionIDs) {
+				versioned, err = false, nil
+			} else if !begun && isDeclined(err) {
 				s.versioning.Store(&versioning{"its versions cannot be listed (s3:ListBucketVersions)", time.Now()})
 				versioned, err = false, nil
 			}
@@ -78,10 +107,10 @@ func (s *Store) listHistories(ctx context.Context, prefix, after string) iter.Se
 // walkVersions calls f with the newest version of each key, until f returns false.
 func (s *Store) walkVersions(ctx context.Context, prefix, after string, f func(storage.Object) bool) error {
 	in := &s3.ListObjectVersionsInput{Bucket: &s.o.Bucket, Prefix: stringOrNil(prefix),
-		KeyMarker: stringOrNil(findStart(prefix, after)), EncodingType: types.EncodingTypeUrl}
+		KeyMarker: stringOrNil(paging.Start(ctx, prefix, after)), EncodingType: types.EncodingTypeUrl}
 	open := map[string]objectlock.History{}
 	for {
-		out, err := s.client.ListObjectVersions(ctx, in)
+		out, err := s.listVersions(ctx, in)
 		if err != nil {
 			return err
 		}

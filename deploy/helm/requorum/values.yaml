@@ -44,6 +44,9 @@ podLabels: {}     # such as azure.workload.identity/use: "true"
 
 replicas: 1 # more than one elect a leader, in the etcd that they back up
 spoolSize: 40Gi
+# A PersistentVolumeClaim for the spool of one replica, so that changes which wait for a store outlast the pod. Without
+# it they outlast only the container; with kubeadm they are in /var/lib/requorum-NAMESPACE-RELEASE on the node.
+spoolClaim: ""
 resources:
   requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 1Gi}
   limits: {memory: 1Gi}

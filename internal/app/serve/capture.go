@@ -1,34 +1,39 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/upkeep/capture"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// capturePatience is how long capture can be behind, beyond two intervals, before people are notified.
+// capturePatience is how long capture may need after its start, beyond two intervals, before the RPO counts.
 const capturePatience = 30 * time.Second
 
 // capture is a [daemon.Capturer].
 func (c clusterWork) capture(ctx context.Context, backup func(context.Context) bool,
 	report func(time.Time, ...problem.Problem)) {
 	name, interval := c.Config.Name, time.Duration(c.Config.Capture)
-	log, fine := c.program.Log.With("cluster", name), time.Now()
+	log := c.program.Log.With("cluster", name)
+	alert := captureAlert{cluster: name, began: time.Now(), patience: max(3*interval, time.Minute)}
 	capture.Run(ctx, capture.Options{
-		Interval: interval, Repository: c.Repository, Create: c.Spool.Create, Backup: backup, Log: log,
-		NoteFile: filepath.Join(c.Spool.Dir, "capture-"+name+".json"),
-		Connect:  func() (*cluster.Client, error) { return c.Check.Connect(nil) },
+		Interval: interval, Repository: c.Repository, Backup: backup, Log: log,
+		Queue: changes.QueueIn(c.Spool.Dir, name), Listed: c.listed,
+		Connect: func() (*cluster.Client, error) { return c.Check.Connect(nil) },
 		WentBack: func(ctx context.Context, client *cluster.Client, fall catalog.Seen) error {
 			statuses, err := client.Status(ctx)
 			w := watcher{client: client, repo: c.Repository, log: log, fall: fall}
@@ -40,26 +45,66 @@ func (c clusterWork) capture(ctx context.Context, backup func(context.Context) b
 			c.wentBack.Store(true)
 			return err
 		},
-		Report: func(s capture.Status) {
-			if s.Obstacle == nil && s.Stored.After(fine) {
-				fine = s.Stored
-			}
-			if time.Since(fine) < 2*interval+capturePatience {
-				report(s.Stored)
-				return
-			}
-			what := fmt.Sprintf("changes of %s since %s are not in every store", name, fine.UTC().Format(time.RFC3339))
-			if s.Obstacle != nil {
-				what += ": " + s.Obstacle.Error()
-			}
-			report(s.Stored, problem.Problem{Name: health.Capture, Severity: problem.Warning, What: what,
-				Advice: "requorum check " + name, Cause: health.Quorum})
-		},
+		Report: func(s capture.Status) { report(s.Stored, alert.judge(s, time.Now())...) },
 	})
+}
+
+// A captureAlert reports the stores that are behind. Its words stay while the stores do, because each attempt can fail
+// with another key or request id, and new words are a new message.
+type captureAlert struct {
+	cluster  string
+	began    time.Time
+	patience time.Duration
+
+	behind []string
+	what   string
+}
+
+func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem {
+	var behind []string
+	var obstacle error
+	since := now
+	for _, store := range s.Stores {
+		stored := slices.MaxFunc([]time.Time{store.Stored, a.began}, time.Time.Compare)
+		if now.Sub(stored) < a.patience {
+			continue
+		}
+		behind, obstacle = append(behind, store.Name), cmp.Or(obstacle, store.Obstacle)
+		if stored.Before(since) {
+			since = stored
+		}
+	}
+	if !slices.Equal(behind, a.behind) {
+		a.behind = behind
+		a.what = fmt.Sprintf("a restore of %s from store %s may lack the changes since %s", a.cluster,
+			strings.Join(behind, " or "), since.UTC().Format(time.RFC3339))
+		if obstacle != nil {
+			a.what += ": " + obstacle.Error()
+		}
+	}
+	if len(behind) == 0 {
+		return nil
+	}
+	return []problem.Problem{{Name: health.Capture, Severity: problem.Warning, What: a.what,
+		Advice: "requorum check " + a.cluster, Cause: health.Quorum}}
+}
+
+// deliverRegularly stores what waits in the queues of clusters that this replica does not capture, until ctx ends.
+func (s *server) deliverRegularly(ctx context.Context) {
+	for clock.Sleep(ctx, sweepEvery) == nil {
+		for _, c := range *s.opened.Load() {
+			log := s.Log.With("cluster", c.Config.Name)
+			err := capture.Deliver(ctx, c.Repository.Changes(), changes.QueueIn(c.Spool.Dir, c.Config.Name), log)
+			if err != nil && ctx.Err() == nil {
+				log.Warn("captured changes wait for a store", "error", err)
+			}
+		}
+	}
 }
 
 // joinChanges joins the small objects of a cluster without a retention.
 func (c clusterWork) joinChanges(ctx context.Context, _ *slog.Logger, _ string) (_ daemon.Report, err error) {
+	ctx = cache.Allow(ctx)
 	for _, store := range c.Repository.Stores() {
 		listed := c.Repository.Changes().In(store).List(ctx, nil, 0) // the service reports a store that is away
 		_, joinErr := changes.Retention{Listing: listed, Keep: changes.Forever}.Apply(ctx, false)

@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/storage"
@@ -57,7 +58,8 @@ type clusterWork struct {
 	Cluster
 	program  Options
 	events   *events
-	wentBack *atomic.Bool // capture has recorded that, and the watcher does not know it yet
+	wentBack *atomic.Bool  // capture has recorded that, and the watcher does not know it yet
+	listed   chan struct{} // see [daemon.Cluster.Listed]
 }
 
 // clusters returns the clusters of a configuration for the service. They share the open stores.
@@ -68,20 +70,22 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]daemon.Clu
 		if err != nil {
 			return nil, err
 		}
-		stores[name] = s.events.metrics.Store(name, opened)
+		stores[name] = cache.Store(s.events.metrics.Store(name, opened))
 	}
 	var all []daemon.Cluster
+	var allOpened []Cluster
 	for _, cl := range cfg.Sorted() {
 		opened, err := s.Open(ctx, cfg, cl, stores)
 		var c daemon.Cluster
 		if err == nil {
-			c, err = clusterWork{opened, s.Options, s.events, new(atomic.Bool)}.serviceCluster(cfg)
+			c, err = clusterWork{opened, s.Options, s.events, new(atomic.Bool), make(chan struct{}, 1)}.serviceCluster(cfg)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cluster %s: %w", cl.Name, err)
 		}
-		all = append(all, c)
+		all, allOpened = append(all, c), append(allOpened, opened)
 	}
+	s.opened.Store(&allOpened)
 	return all, nil
 }
 
@@ -102,6 +106,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 	}
 	return daemon.Cluster{
 		Capture: capturer,
+		Listed:  c.listed,
 		Drilled: c.LastDrill,
 		RPO:     time.Duration(cl.Objectives.RPO),
 		Name:    cl.Name, Settings: settings, Repository: repo, Jobs: jobs,

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/upkeep/defrag"
@@ -69,7 +70,7 @@ func (c clusterWork) jobs() (map[daemon.Kind]daemon.Job, error) {
 
 // snapshot takes a backup.
 func (c clusterWork) snapshot(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
-	result, err := c.Take(ctx, log, run)
+	result, err := c.Take(cache.Allow(ctx), log, run)
 	return daemon.Report{Backup: result.ID, Time: result.Time, Bytes: result.Data.Bytes,
 		StoredBytes: result.Data.StoredBytes, Keys: result.Keys,
 		Seconds: result.Seconds, Alerts: result.Alerts}, err
@@ -80,7 +81,7 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 	o := c.ExpireOptions(c.Repository.Logging(log))
 	o.ID, o.Log = run, log
 	policy, _ := c.Config.Policy()
-	result, err := backup.Expire(ctx, policy, false, o)
+	result, err := backup.Expire(cache.Allow(ctx), policy, false, o)
 	if errors.Is(err, backup.ErrUnusual) {
 		err = fmt.Errorf("%w; if that is right: requorum expire %s --accept-unusual", err, c.Config.Name)
 	}
@@ -109,6 +110,7 @@ func (c clusterWork) expire(ctx context.Context, log *slog.Logger, run string) (
 // copy makes the copies that stores lack.
 func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (daemon.Report, error) {
 	policy, _ := c.Config.Policy()
+	ctx = cache.Allow(ctx)
 	copied, err := backup.MakeUp(ctx, policy, c.Repository.Logging(log), time.Now(), c.program.Progress(log))
 	for _, store := range c.Repository.Stores() {
 		if err == nil {
@@ -126,7 +128,7 @@ func (c clusterWork) copy(ctx context.Context, log *slog.Logger, _ string) (daem
 	return daemon.Report{}, err
 }
 
-// verify verifies the backups that selectToVerify returns.
+// verify verifies the first backups that selectToVerify returns, except old ones in an archive.
 func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (daemon.Report, error) {
 	repo := c.Repository.Logging(log)
 	snaps, err := repo.Snapshots(ctx)
@@ -134,7 +136,15 @@ func (c clusterWork) verify(ctx context.Context, log *slog.Logger, _ string) (da
 		return daemon.Report{}, err
 	}
 	var errs []error
-	for _, snap := range selectToVerify(snaps, c.Config.Schedules.VerifyCount) {
+	left := c.Config.Schedules.VerifyCount
+	for i, snap := range selectToVerify(snaps, len(snaps)) {
+		if left == 0 {
+			break
+		}
+		if i > 0 && repo.Changes().Trust.IsArchived(ctx, snap) {
+			continue
+		}
+		left--
 		scope := backup.ScopeFull
 		if snap.Encrypted && c.Config.IdentityFile == "" {
 			scope = backup.ScopeStored

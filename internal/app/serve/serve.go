@@ -13,6 +13,7 @@ import (
 	"os"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -52,6 +53,7 @@ type server struct {
 	started *config.Config // the configuration at the start
 	service *daemon.Service
 	events  *events
+	opened  atomic.Pointer[[]Cluster] // of the configuration in use
 }
 
 // Run serves until ctx ends, and then waits for the current runs and for their notifications. It returns an error only
@@ -87,6 +89,7 @@ func Run(ctx context.Context, o Options) error {
 	var runs, notifier sync.WaitGroup
 	runs.Go(func() { s.service.Run(ctx, clusters) })
 	runs.Go(func() { s.sweepRegularly(ctx, string(cfg.SpoolDir)) })
+	runs.Go(func() { s.deliverRegularly(ctx) })
 	notifier.Go(func() { s.events.notifier.Run(notifications) })
 	o.Log.Info("serving", "clusters", len(clusters), "version", o.Version, "configuration", cfg.File)
 	s.supervise(ctx)

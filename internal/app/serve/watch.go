@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -153,9 +154,10 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 	}
 	was := w.previous
 	w.previous = *o
-	due := w.details.At.Equal(o.Time) || o.Healthy != was.Healthy || o.Revision < was.Revision ||
+	hasSign := o.Healthy != was.Healthy || o.Revision < was.Revision ||
 		raftIndex(*o) < raftIndex(was) || o.RaftTerm != was.RaftTerm ||
 		!slices.Equal(o.ClusterIDs, was.ClusterIDs) || !slices.Equal(o.Alarms, was.Alarms)
+	due := hasSign || w.details.At.Equal(o.Time)
 	if due {
 		w.difference = w.client.CompareData(ctx, o.Statuses)
 	}
@@ -169,9 +171,18 @@ func (w *watcher) compare(ctx context.Context, o *health.Observation) {
 		}
 		w.last = seen
 	}
-	if w.wentBack.Swap(false) || due || !w.fall.Time.IsZero() || !w.historyDue.IsZero() && !o.Time.Before(w.historyDue) {
+	isRepeated := !w.historyDue.IsZero() && !o.Time.Before(w.historyDue)
+	if w.wentBack.Swap(false) || hasSign || !w.fall.Time.IsZero() || isRepeated || due && !w.continuesListed(ctx, o) {
 		w.compareHistory(ctx, o)
 	}
+}
+
+// continuesListed reports whether the cluster still continues its backups as they were last listed.
+func (w *watcher) continuesListed(ctx context.Context, o *health.Observation) bool {
+	ctx, cancel := context.WithTimeout(cache.AllowListings(ctx, o.Time.Add(-detailsInterval)), 10*time.Second)
+	defer cancel()
+	h := identity.CompareHistory(ctx, w.client, o.Statuses, w.repo, o.Time)
+	return !h.Unknown && !h.New && h.WentBack == "" && h.Line.Line == w.history.Line.Line
 }
 
 // raftIndex returns the highest one of the members.

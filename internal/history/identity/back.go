@@ -104,7 +104,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 	lines []catalog.Line, snaps []catalog.Snapshot, latest catalog.Snapshot, now time.Time, fall catalog.Seen) Continuity {
 	// A member without a leader may be what is left of the cluster that was replaced.
 	statuses = slices.DeleteFunc(slices.Clone(statuses), func(s cluster.MemberStatus) bool { return s.Leader == 0 })
-	captured := changes.Of(stored).In(latest.Stores...).List(ctx, lines, latest.Revision)
+	captured := changes.Of(stored).In(latest.Stores...).WithQueue().List(ctx, lines, latest.Revision)
 	serving := c.Serving(ctx, statuses) // after the listings, so that no backup is newer than the answers
 	if len(serving) == 0 {
 		return Continuity{Unknown: true}

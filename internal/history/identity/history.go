@@ -36,7 +36,7 @@ func (h History) FindForeign(ctx context.Context, e Evidence, line string) *Find
 	}
 	if i := slices.IndexFunc(h.Snaps, func(s catalog.Snapshot) bool { return s.ID == f.Backup }); i >= 0 {
 		own := h.Snaps[i]
-		f.Backup = changes.Of(h.Backups).In(own.Stores...).List(ctx, h.Lines, own.Revision).Ref(own)
+		f.Backup = changes.Of(h.Backups).In(own.Stores...).WithQueue().List(ctx, h.Lines, own.Revision).Ref(own)
 	}
 	return f
 }
@@ -131,4 +131,11 @@ func (h History) oldestOf(line string) (first *catalog.Snapshot) {
 		}
 	}
 	return first
+}
+
+// IsProven reports whether the run of a hold has proven its new cluster, which may be backed up from then on. The run
+// shows that by opening the current line.
+func IsProven(hold catalog.Hold, lines []catalog.Line) bool {
+	current, ok := catalog.Current(lines)
+	return ok && current.Run == hold.Run
 }

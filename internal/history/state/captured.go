@@ -24,7 +24,7 @@ func (f *Finder) Captured(ctx context.Context, after int64) changes.Listing {
 	case f.Listed.Covers(after) && f.Listed.Err == nil:
 		f.captured = f.Listed
 	default:
-		archive := changes.Of(f.Backups)
+		archive := changes.Of(f.Backups).WithQueue()
 		if f.Store != "" {
 			archive = archive.In(f.Store)
 		}

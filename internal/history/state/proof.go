@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -33,12 +34,16 @@ func (f *Finder) HasChanges(ctx context.Context) bool {
 // and the changes after the newest backup must apply. Every copy of these objects is checked and marked; no backup is.
 // A Finder without Create checks only the stored bytes, needs no identity, and removes no mark.
 func (f *Finder) Prove(ctx context.Context, snap catalog.Snapshot) Proof {
-	p := prover{finder: f, listed: f.Captured(ctx, 0), legs: legsOf(f.timeline(snap.Line))}
+	p := prover{finder: f, legs: legsOf(f.timeline(snap.Line))}
 	wanted := slices.DeleteFunc(slices.Clone(p.legs), func(l leg) bool {
 		return l.Last != snap.Revision && (l.Last != changes.Newest || l.from.Revision != snap.Revision)
 	})
+	if len(wanted) == 0 {
+		return Proof{}
+	}
+	p.list(ctx, wanted[0].from.Revision)
 	streams := p.listed.OfLine(snap.Line, f.Snaps)
-	if len(streams) == 0 || len(wanted) == 0 {
+	if len(streams) == 0 {
 		return Proof{}
 	}
 	p.Unknown = p.listed.Err
@@ -83,6 +88,27 @@ type prover struct {
 	finder *Finder
 	listed changes.Listing
 	legs   []leg
+}
+
+// list lists the stored changes after a revision. A marked object needs the earlier ones too; see proveStream.
+func (p *prover) list(ctx context.Context, after int64) {
+	hasMark := func(s *changes.Stream) bool {
+		return slices.ContainsFunc(s.Objects, func(o changes.Object) bool { return o.Failed })
+	}
+	if slices.ContainsFunc(p.finder.Captured(ctx, after).Streams, hasMark) {
+		after = 0
+	}
+	p.listed = p.finder.Captured(ctx, after).InStores()
+	p.listed.Streams = slices.DeleteFunc(p.listed.Streams, p.awaitsBackup)
+}
+
+// firstBackupTime is how long a new stream may follow no backup before that is damage.
+const firstBackupTime = time.Hour
+
+// awaitsBackup reports whether the first backup of a stream may be under way: the watch begins before it.
+func (p *prover) awaitsBackup(s *changes.Stream) bool {
+	isBase := func(b catalog.Snapshot) bool { return p.listed.MayInclude(s, b) }
+	return p.finder.Now.Sub(s.Began) < firstBackupTime && !slices.ContainsFunc(p.finder.Snaps, isBase)
 }
 
 // proveStream checks and marks the objects of a stream that have revisions of a span.

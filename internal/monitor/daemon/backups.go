@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -140,6 +141,7 @@ func (u *unit) listRegularly(ctx context.Context, stop <-chan struct{}, c Cluste
 			next = retryInterval
 		}
 		signal(listed)
+		signal(c.Listed)
 		if !u.waitListing(ctx, stop, c, next) {
 			return
 		}
@@ -195,17 +197,17 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 		return false
 	}
 	defer leave()
-	list, cancel := context.WithTimeout(ctx, smallTimeout)
+	list, cancel := context.WithTimeout(cache.AllowListings(ctx, time.Now()), smallTimeout)
 	defer cancel()
 	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
 	stored.Backups, stored.Err = c.Repository.Marked(list)
 	c.Repository.FailUnreadable(list, stored.Backups)
 	stored.Holds, stored.HoldsErr = c.Repository.Holds(list)
-	stored.Restores, stored.RestoresErr = c.Repository.Restores(list)
 	runs, err := c.Repository.Recorded(list, u.s.o.Now().Add(-historyHours*time.Hour))
 	if err == nil {
 		stored.History = NewHistory(runs, u.s.o.Now())
 	}
+	stored.readRestores(list, c, runs, u.current().Stored)
 	for _, r := range runs {
 		if isFailure(r) {
 			stored.failures = append(stored.failures, r)
@@ -244,4 +246,31 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 		u.s.reportStores(c.Name, stored.StoreErr)
 	})
 	return stored.Err == nil && stored.HoldsErr == nil
+}
+
+// restoresReading is when, and with which results, the records of restores were last read.
+type restoresReading struct {
+	at       time.Time
+	settings string
+	recent   []string // the keys of the records of the last days
+}
+
+// readRestores reads the records of restores. That takes a listing of all records, so the last result counts for a day,
+// unless the recent records show a change, or a restore waits for its acknowledgement. old can be nil.
+func (s *Stored) readRestores(ctx context.Context, c Cluster, recent []catalog.Run, old *Stored) {
+	s.restores = restoresReading{at: s.begun, settings: c.Settings}
+	for _, r := range recent {
+		if r.Kind == catalog.RestoreRecords || r.Kind == catalog.RollbackRecords || r.Kind == catalog.ReplaceRecords {
+			s.restores.recent = append(s.restores.recent, catalog.RunKey(r))
+		}
+	}
+	if old != nil && old.RestoresErr == nil && s.History != nil {
+		isOpen := func(r catalog.Run) bool { return r.Acknowledged == nil && c.Unproven != nil && c.Unproven(r) }
+		isSame := old.restores.settings == c.Settings && slices.Equal(old.restores.recent, s.restores.recent)
+		if isSame && s.begun.Sub(old.restores.at) < cache.MaxAge && !slices.ContainsFunc(old.Restores, isOpen) {
+			s.Restores, s.restores = old.Restores, old.restores
+			return
+		}
+	}
+	s.Restores, s.RestoresErr = c.Repository.Restores(ctx)
 }

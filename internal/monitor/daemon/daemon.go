@@ -61,6 +61,8 @@ type Cluster struct {
 	Patience time.Duration // the timeout of one observation; longer than Interval if members hang
 
 	Capture Capturer // can be nil
+	// Listed gets a signal after each listing of the stores, if it has room. It can be nil.
+	Listed chan<- struct{}
 
 	// Judge returns the problems of the backups. It can be nil.
 	Judge func(now time.Time, s Stored) []problem.Problem

@@ -151,6 +151,8 @@ type Stored struct {
 
 	Drill    *LastDrill // the newest that proved a restore, or nil
 	DrillErr error      // why it is not known
+
+	restores restoresReading
 }
 
 // Known reports whether the backups are known. If not, there may be backups although the list is empty.

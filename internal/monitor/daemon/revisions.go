@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -57,7 +58,7 @@ func (r *revisionRecorder) writeIfDue(ctx context.Context) {
 }
 
 func (r *revisionRecorder) write(ctx context.Context, seen catalog.Seen, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
+	ctx, cancel := context.WithTimeout(cache.Allow(ctx), smallTimeout)
 	defer cancel()
 	c, s := r.cluster, r.unit.s
 	if line, opens, _, err := c.Repository.Continue(ctx, seen); err == nil && !opens {

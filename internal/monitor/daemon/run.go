@@ -20,6 +20,8 @@ const (
 const (
 	// patience is how many attempts must fail before the failure is reported, if further ones follow.
 	patience = 3
+	// firstBaseTime is how long a verification or drill waits for the backup with which capture begins.
+	firstBaseTime = 5 * time.Minute
 	// orphanDelay is the longest time that orphans wait for each other.
 	orphanDelay = 10 * time.Minute
 )
@@ -90,11 +92,14 @@ func (u *unit) job(
 }
 
 // waitsForBackup reports whether a verification or drill that has been due since the given time must wait: there is no
-// backup yet, or one is due and has not been tried since.
+// backup yet, capture has none, or one is due and has not been tried since.
 func (u *unit) waitsForBackup(c Cluster, since time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if stored := u.state.Stored; stored == nil || stored.Err == nil && len(stored.Backups) == 0 {
+		return true
+	}
+	if c.Capture != nil && u.state.Captured.IsZero() && u.s.o.Now().Sub(since) < firstBaseTime {
 		return true
 	}
 	next, planned := u.state.Next[Snapshot]

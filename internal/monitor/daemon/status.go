@@ -140,7 +140,8 @@ func (s *Stored) readTrust(ctx context.Context, repo *repository.Repository) {
 	for _, v := range guard.Views {
 		s.protection[v.Name] = v.Protection(ctx, s.Backups, s.begun)
 	}
-	if guard.Requires() && len(s.Tampered) == 0 { // no manifest names the newest backup
+	isTampering := func(p problem.Problem) bool { return p.Name == "" }
+	if guard.Requires() && !slices.ContainsFunc(s.Tampered, isTampering) { // no manifest names the newest backup
 		lines, _ := repo.Lines(ctx) // without lines, nothing is found
 		if id := repo.LostBackup(ctx, lines, s.Backups); id != "" {
 			s.Tampered = []problem.Problem{{Severity: problem.Warning, What: "the newest backup " + id + " has vanished",

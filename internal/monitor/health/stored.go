@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ type Stored struct {
 	Snapshots    []catalog.Snapshot // including those marked for deletion, the oldest first
 	SnapshotsErr error              // why some can be missing
 	Complete     bool               // no backup is missing, because an earlier listing had no error
-	Tampered     []problem.Problem  // without names
+	Tampered     []problem.Problem  // with names only if they are no tampering
 	Holds        []catalog.Hold
 	HoldsErr     error
 	Verdicts     []Verdict // of restores that did not prove everything, unless a person acknowledged them
@@ -84,7 +85,7 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 		j.fail(severity, Stores, "backups", s.SnapshotsErr)
 	}
 	for _, p := range s.Tampered {
-		j.add(p.Severity, Tampered, "", p.What, p.Advice)
+		j.add(p.Severity, cmp.Or(p.Name, Tampered), "", p.What, p.Advice)
 	}
 	j.badBackups()
 	j.age()

@@ -15,15 +15,18 @@ import (
 	"iter"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
+	"github.com/requorum/requorum/internal/store/paging"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
@@ -71,14 +74,12 @@ func (r stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// List sorts the whole listing, because an account with a hierarchical namespace has another order.
+// List sorts the whole listing, because an account with a hierarchical namespace has another order. Uniform names are
+// passed on page by page.
 func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		var all []storage.Object
-		pages := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: new(blobName(prefix)),
-			Include: container.ListBlobsInclude{Metadata: true}})
-		for pages.More() {
-			page, err := ask(ctx, pages.NextPage)
+		var held []storage.Object
+		for page, err := range s.listPages(ctx, prefix, after) {
 			if err != nil {
 				yield(storage.Object{}, s.wrapError(ctx, "list", prefix, err))
 				return
@@ -86,17 +87,59 @@ func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[storag
 			for _, b := range value(page.Segment).BlobItems {
 				key, p := strings.ReplaceAll(value(b.Name), backslash, `\`), value(b.Properties)
 				if key > after && storage.CheckKey(key) == nil && metadata(b.Metadata, "hdi_isfolder") != "true" {
-					all = append(all, storage.Object{Key: key, Size: value(p.ContentLength), Modified: value(p.LastModified)})
+					held = append(held, storage.Object{Key: key, Size: value(p.ContentLength), Modified: value(p.LastModified)})
 				}
 			}
+			if hasMore := value(page.NextMarker) != ""; hasMore && !paging.HasUniformNames(ctx) {
+				continue
+			}
+			slices.SortFunc(held, func(a, b storage.Object) int { return strings.Compare(a.Key, b.Key) })
+			for _, o := range held {
+				if !yield(o, nil) {
+					return
+				}
+			}
+			held = held[:0]
 		}
-		slices.SortFunc(all, func(a, b storage.Object) int { return strings.Compare(a.Key, b.Key) })
-		for _, o := range all {
-			if !yield(o, nil) {
+	}
+}
+
+// listPages yields answers that contain at least the wanted keys. Not every server obeys or accepts a start. A key with
+// a backslash has its blob at another place, so only a listing of requorum's own names has a start.
+func (s *store) listPages(ctx context.Context, prefix, after string) iter.Seq2[container.ListBlobsFlatResponse, error] {
+	return func(yield func(container.ListBlobsFlatResponse, error) bool) {
+		o := container.ListBlobsFlatOptions{Prefix: new(blobName(prefix)),
+			Include: container.ListBlobsInclude{Metadata: true}}
+		start := ""
+		if paging.HasUniformNames(ctx) {
+			o.MaxResults = new(int32(1000)) // the caller may want only the first ones
+			start = blobName(paging.Start(ctx, prefix, after))
+		}
+		for {
+			page, err := ask(context.WithValue(ctx, startKey{}, start), s.client.NewListBlobsFlatPager(&o).NextPage)
+			answer, isAnswer := errors.AsType[*azcore.ResponseError](err)
+			switch {
+			case isAnswer && answer.StatusCode == http.StatusBadRequest && start != "":
+				start = ""
+			case !yield(page, err) || err != nil || value(page.NextMarker) == "":
 				return
+			default:
+				o.Marker, o.MaxResults = page.NextMarker, nil
 			}
 		}
 	}
+}
+
+type startKey struct{}
+
+// startPolicy adds the start of a listing to its request. azblob 1.6.4 has the option StartFrom, but does not send it.
+type startPolicy struct{}
+
+func (startPolicy) Do(r *policy.Request) (*http.Response, error) {
+	if start, _ := r.Raw().Context().Value(startKey{}).(string); start != "" {
+		r.Raw().URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(start), "+", "%20")
+	}
+	return r.Next()
 }
 
 // ask sends a request that must be answered soon.
@@ -131,6 +174,34 @@ func (s *store) Delete(ctx context.Context, key string) error {
 		return nil
 	}
 	return s.wrapError(ctx, "delete", key, err)
+}
+
+// maxBatch is the number of deletions that the service takes in one request.
+const maxBatch = 256
+
+// DeleteMany is for objectlock.DeleteMany.
+func (s *store) DeleteMany(ctx context.Context, sorted []string) (deleted []string) {
+	for keys := range slices.Chunk(sorted, maxBatch) {
+		batch, err := s.client.NewBatchBuilder()
+		for _, key := range keys {
+			if err == nil {
+				err = batch.Delete(blobName(key), nil)
+			}
+		}
+		if err != nil {
+			break
+		}
+		out, err := s.client.SubmitBatch(ctx, batch, nil)
+		if err != nil {
+			break
+		}
+		for _, r := range out.Responses {
+			if i := value(r.ContentID); r.Error == nil && r.ContentID != nil && i >= 0 && i < len(keys) {
+				deleted = append(deleted, keys[i])
+			}
+		}
+	}
+	return deleted
 }
 
 // Unfinished yields nothing, because the service removes uncommitted blocks after a week.

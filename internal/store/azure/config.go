@@ -102,6 +102,7 @@ func (c *Config) newClient() (*container.Client, error) {
 	}
 	common := azcore.ClientOptions{Transport: &http.Client{Transport: transport}}
 	o := &container.ClientOptions{ClientOptions: common}
+	o.PerCallPolicies = []policy.Policy{startPolicy{}}
 	o.Retry = policy.RetryOptions{MaxRetries: -1} // package storage repeats requests
 	if key := cmp.Or(secret.Reveal(), os.Getenv("AZURE_STORAGE_KEY")); key != "" {
 		shared, err := container.NewSharedKeyCredential(c.Account, key)

@@ -23,27 +23,27 @@ import (
 
 const (
 	blockSize = 8 << 20 // the service takes 50,000 blocks
-	inFlight  = 3       // besides the one that is read
+	smallSize = 1 << 20
+	inFlight  = 3 // besides the one that is read
 	uploadTag = "requorumupload"
 )
 
-// Put sends blocks and commits them. Their IDs are this upload's own, because uncommitted blocks belong to the name of
-// the blob. The blob has the ID of the upload, too, by which it is recognized after a lost answer.
+// Put sends a small object with one request, and any other in blocks. The blob has the ID of the upload, by which it is
+// recognized after a lost answer.
 func (s *store) Put(ctx context.Context, key string, r io.Reader) (storage.Object, error) {
 	if err := storage.CheckKey(key); err != nil {
 		return storage.Object{}, s.wrapError(ctx, "put", key, err)
 	}
 	upload, client := rand.Text(), s.client.NewBlockBlobClient(blobName(key))
-	blocks, size, err := s.stageAll(ctx, key, upload, r)
-	o := storage.Object{Key: key, Size: size}
-	if err == nil {
-		err = s.retry.Do(ctx, func() error {
-			out, err := client.CommitBlockList(ctx, blocks, &blockblob.CommitBlockListOptions{
-				Metadata: map[string]*string{uploadTag: &upload}, AccessConditions: &blob.AccessConditions{
-					ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}}})
-			o.Modified = value(out.LastModified)
-			return s.wrapError(ctx, "put", key, err)
-		})
+	var o storage.Object
+	head, err := io.ReadAll(io.LimitReader(stoppable{r, ctx.Err}, smallSize))
+	switch {
+	case err != nil:
+		return o, fmt.Errorf("put %s: %w", key, cmp.Or(context.Cause(ctx), err))
+	case len(head) < smallSize:
+		o, err = s.putWhole(ctx, key, upload, head)
+	default:
+		o, err = s.putBlocks(ctx, key, upload, io.MultiReader(bytes.NewReader(head), r))
 	}
 	// A taken name also shows as an immutable blob, or as blocks that the commit of another upload has discarded.
 	if errors.Is(err, storage.ErrExists) || errors.Is(err, storage.ErrLocked) || errors.Is(err, storage.ErrRefused) {
@@ -57,6 +57,40 @@ func (s *store) Put(ctx context.Context, key string, r io.Reader) (storage.Objec
 		return storage.Object{}, err
 	}
 	return o, nil
+}
+
+func onlyIfNew() *blob.AccessConditions {
+	isNew := &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}
+	return &blob.AccessConditions{ModifiedAccessConditions: isNew}
+}
+
+func (s *store) putWhole(ctx context.Context, key, upload string, data []byte) (storage.Object, error) {
+	o, sum := storage.Object{Key: key, Size: int64(len(data))}, md5.Sum(data) //nolint:gosec // see the import
+	err := s.retry.Do(ctx, func() error {
+		out, err := s.client.NewBlockBlobClient(blobName(key)).Upload(ctx, streaming.NopCloser(bytes.NewReader(data)),
+			&blockblob.UploadOptions{Metadata: map[string]*string{uploadTag: &upload}, AccessConditions: onlyIfNew(),
+				TransactionalValidation: blob.TransferValidationTypeMD5(sum[:])})
+		o.Modified = value(out.LastModified)
+		return s.wrapError(ctx, "put", key, err)
+	})
+	return o, err
+}
+
+// putBlocks sends blocks and commits them. Their IDs are this upload's own, because uncommitted blocks belong to the
+// name of the blob.
+func (s *store) putBlocks(ctx context.Context, key, upload string, r io.Reader) (storage.Object, error) {
+	blocks, size, err := s.stageAll(ctx, key, upload, r)
+	o := storage.Object{Key: key, Size: size}
+	if err != nil {
+		return o, err
+	}
+	err = s.retry.Do(ctx, func() error {
+		out, err := s.client.NewBlockBlobClient(blobName(key)).CommitBlockList(ctx, blocks,
+			&blockblob.CommitBlockListOptions{Metadata: map[string]*string{uploadTag: &upload}, AccessConditions: onlyIfNew()})
+		o.Modified = value(out.LastModified)
+		return s.wrapError(ctx, "put", key, err)
+	})
+	return o, err
 }
 
 // stageAll sends all of r, and returns the IDs of the blocks.

@@ -12,6 +12,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -34,6 +35,10 @@ type Archive struct {
 		catalog.Ranges, error)
 	// Trust is the guard of the repository, also for its backups. It can be nil.
 	Trust *trust.Guard
+	// Queue is where changes wait on this machine; see [Archive.WithQueue]. It is empty without capture.
+	Queue Queue
+	// Outlines can be nil.
+	Outlines *Outlines
 
 	onlySigned bool
 }
@@ -73,6 +78,9 @@ func (a *Archive) List(ctx context.Context, lines []catalog.Line, after int64) L
 		return len(spans) > 1 || len(spans) == 1 && after > 0 && spans[0].First > after+1
 	}
 	if l.Err == nil && slices.ContainsFunc(l.Streams, hasGap) { // perhaps objects were joined meanwhile
+		if cache.IsAllowed(ctx) {
+			ctx = cache.Allow(ctx) // but not the same listing again
+		}
 		l = a.list(ctx, after)
 	}
 	l.Lines, l.after = lines, after
@@ -83,7 +91,14 @@ func (a *Archive) list(ctx context.Context, after int64) Listing {
 	found, errs := make([][]*Stream, len(a.Stores)), make([]error, len(a.Stores))
 	var all sync.WaitGroup
 	for i, store := range a.Stores {
-		all.Go(func() { found[i], errs[i] = store.streams(ctx, after) })
+		all.Go(func() {
+			if found[i], errs[i] = a.Outlines.list(ctx, store, after); errs[i] != nil {
+				errs[i] = fmt.Errorf("list the captured changes in store %s: %w", store.Name, errs[i])
+			}
+		})
+		if store.Name == queueName { // it is the first, so the stores have what leaves it meanwhile
+			all.Wait()
+		}
 	}
 	all.Wait()
 	byName := map[string]*Stream{}
@@ -95,54 +110,24 @@ func (a *Archive) list(ctx context.Context, after int64) Listing {
 	}
 	l := Listing{Archive: a, Err: errors.Join(errs...)}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		slices.SortStableFunc(byName[name].Objects, func(a, b Object) int {
-			return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(b.Last, a.Last))
-		})
+		byName[name].sort()
 		l.Streams = append(l.Streams, byName[name])
 	}
 	return l
 }
 
-// skipAfter is the number of needless objects after which a new request is faster. It is nearly a page of S3.
-const skipAfter = 900
-
-// streams lists one store. Objects of other kinds are ignored.
-func (st Store) streams(ctx context.Context, after int64) (streams []*Stream, err error) {
-	var s *Stream
-	for from, needless := "", skipAfter; needless == skipAfter; {
-		needless = 0
-		for o, err := range st.List(ctx, Prefix, from) {
-			if err != nil {
-				return streams, fmt.Errorf("list the captured changes in store %s: %w", st.Name, err)
-			}
-			stream, name, _ := strings.Cut(strings.TrimPrefix(o.Key, Prefix), "/")
-			if s == nil || s.Name != stream {
-				if s = ParseStream(stream); s == nil {
-					continue
-				}
-				streams = append(streams, s)
-			}
-			name, isMark := strings.CutSuffix(name, failedSuffix)
-			switch label, ok := parseLabel(name); {
-			case !ok:
-			case label.Last <= after:
-				needless++
-			case !isMark:
-				s.Objects = append(s.Objects, Object{Label: label, Store: st.Name, Size: o.Size, Failed: o.Size == 0})
-			case len(s.Objects) > 0 && s.Objects[len(s.Objects)-1].Label == label:
-				s.Objects[len(s.Objects)-1].Failed = true
-			}
-			if needless == skipAfter {
-				from = fmt.Sprintf("%s%s/%019d~", Prefix, stream, after)
-				break
-			}
-		}
-	}
-	return streams, nil
+// sort gives the objects the order that [Stream] describes.
+func (s *Stream) sort() {
+	slices.SortStableFunc(s.Objects, func(a, b Object) int {
+		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(b.Last, a.Last))
+	})
 }
 
 // Mark records whether an object has failed a verification. A failed object is a gap in listings.
 func (a *Archive) Mark(ctx context.Context, s *Stream, o Object, failed bool) (err error) {
+	if failed != o.Failed {
+		defer a.Outlines.forget(o.Store)
+	}
 	switch key := s.Key(o.Label) + failedSuffix; {
 	case o.Failed && !failed:
 		err = a.store(o.Store).Delete(ctx, key)

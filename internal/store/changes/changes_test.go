@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"math/rand/v2"
 	"slices"
@@ -17,7 +16,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
@@ -40,15 +38,13 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB, step time.Duration) *fixture {
-	key, keyErr := age.GenerateX25519Identity()
-	file, err := disk.Temp(t.TempDir())
+	key, err := age.GenerateX25519Identity()
 	f := &fixture{t: t, step: step}
-	f.must(errors.Join(keyErr, err))
-	t.Cleanup(func() { _ = file.Close() })
+	f.must(err)
 	f.Archive = &Archive{Stores: []Store{{"a", memory.New(time.Now)}, {"b", memory.New(time.Now)}},
 		Recipients: []age.Recipient{key.Recipient()},
 		Identities: func() ([]age.Identity, error) { return []age.Identity{key}, nil }}
-	f.stream, f.writer = f.NewStream(clusterID, start), Writer{File: file, Recipients: f.Recipients}
+	f.stream, f.writer = f.NewStream(clusterID, start), Writer{Recipients: f.Recipients}
 	return f
 }
 
@@ -78,9 +74,7 @@ func (f *fixture) segment(first, last int64, suffix string) []byte {
 		f.writer.Revision(revision, f.time(revision), false)
 		f.writer.Row(fmt.Append(nil, revision, suffix), false)
 	}
-	read, err := f.writer.End(f.stream, f.label(first, last))
-	f.must(err)
-	data, err := io.ReadAll(read())
+	data, err := f.writer.End(f.stream, f.label(first, last))
 	f.must(err)
 	return data
 }

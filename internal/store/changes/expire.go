@@ -120,6 +120,17 @@ func (r Retention) split(s *Stream) (old, kept []Object) {
 	return old, kept
 }
 
+// portions divides objects into the parts that are deleted together. Each entry of an outline is a part.
+func portions(objects []Object) (parts [][]Object) {
+	for i, o := range objects {
+		if i == 0 || isOutline(o) || isOutline(objects[i-1]) || len(parts[len(parts)-1]) == skipAfter {
+			parts = append(parts, nil)
+		}
+		parts[len(parts)-1] = append(parts[len(parts)-1], o)
+	}
+	return parts
+}
+
 // Expired is the result of a retention in one store, in numbers of objects.
 type Expired struct {
 	Store   string `json:"store"`
@@ -146,15 +157,19 @@ func (r Retention) Apply(ctx context.Context, dryRun bool) (e Expired, err error
 		if e.Objects, e.Old = e.Objects+len(s.Objects), e.Old+len(old); dryRun {
 			continue
 		}
-		for part := range slices.Chunk(old, atOnce) {
-			if !succeeded("deleted", r.Archive.remove(ctx, s, part)) {
+		for _, listed := range portions(old) {
+			part, failure := r.Archive.resolve(ctx, s, listed)
+			if failure == nil {
+				failure = r.Archive.remove(ctx, s, part)
+			}
+			if !succeeded("deleted", failure) {
 				break
 			}
 			e.Deleted += len(part)
 		}
 		for _, group := range groups(kept, s.End().Last) {
-			failure := r.Archive.join(ctx, s, group)
-			if errors.Is(failure, errUnsigned) {
+			failure := r.Archive.joinListed(ctx, s, group)
+			if errors.Is(failure, errUnsigned) || errors.Is(failure, storage.ErrArchived) {
 				continue
 			}
 			if succeeded("joined", failure) {

@@ -25,7 +25,7 @@ func groups(objects []Object, end int64) (all [][]Object) {
 	var last Label
 	var size int64
 	for _, o := range objects {
-		if o.Failed || o.Last == end {
+		if isNewest := o.Last == end && o.outlines < 2; o.Failed || isNewest {
 			continue
 		}
 		if o.Last > last.Last { // otherwise it is left from a join that was interrupted
@@ -37,7 +37,18 @@ func groups(objects []Object, end int64) (all [][]Object) {
 		}
 		all[len(all)-1] = append(all[len(all)-1], o)
 	}
-	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) < 2 })
+	return slices.DeleteFunc(all, func(group []Object) bool { return len(group) == 1 && group[0].outlines < 2 })
+}
+
+// joinListed joins a group of a listing, which can have entries of an outline.
+func (a *Archive) joinListed(ctx context.Context, s *Stream, listed []Object) error {
+	objects, err := a.resolve(ctx, s, listed)
+	for _, group := range groups(objects, s.End().Last) {
+		if err == nil {
+			err = a.join(ctx, s, group)
+		}
+	}
+	return err
 }
 
 // join replaces consecutive objects of one store by one. Unsigned segments must not replace signed ones.
@@ -82,11 +93,33 @@ func (a *Archive) transfer(ctx context.Context, s *Stream, span Span, to Store) 
 	return o, err
 }
 
+// remove deletes objects of one store with their marks, if possible many with one request. The first and the last one
+// take the ordinary way, which shows locks and missing rights, and lets the decorators of the store see the change.
 func (a *Archive) remove(ctx context.Context, s *Stream, objects []Object) error {
+	if len(objects) <= atOnce {
+		return a.removeEach(ctx, s, objects)
+	}
+	if err := a.removeEach(ctx, s, objects[:1]); err != nil {
+		return err
+	}
+	var keys []string
+	for _, o := range objects[1 : len(objects)-1] {
+		keys = append(keys, s.Key(o.Label))
+	}
+	deleted := objectlock.DeleteMany(ctx, a.store(objects[0].Store).Store, keys)
+	return a.removeEach(ctx, s, slices.DeleteFunc(slices.Clone(objects[1:]), func(o Object) bool {
+		return deleted[s.Key(o.Label)] && !o.Failed
+	}))
+}
+
+func (a *Archive) removeEach(ctx context.Context, s *Stream, objects []Object) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	for _, o := range objects {
 		group.Go(func() error {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
 			if err := a.store(o.Store).Delete(ctx, s.Key(o.Label)); err != nil {
 				return err
 			}
@@ -102,16 +135,14 @@ var ErrMarked = errors.New("captured changes that are marked as failed are not c
 // Copy copies to a store what only others have and keep, and returns the number of objects.
 func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied int, err error) {
 	for _, s := range r.Streams {
-		own := Stream{Objects: slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Store != store })}
-		has, done := own.Spans(), int64(0)
+		has, done := s.In(store).Spans(), int64(0)
 		_, kept := r.split(s)
 		good, marked := s.Spans(), 0
 		for _, o := range kept {
-			covers := func(span Span) bool { return span.First <= o.First && o.Last <= span.Last }
-			if o.Store != store && o.Failed && !slices.ContainsFunc(good, covers) {
+			if o.Store != store && o.Failed && !slices.ContainsFunc(good, o.IsWithin) {
 				marked++
 			}
-			if o.Store == store || o.Failed || o.Last <= done || slices.ContainsFunc(has, covers) {
+			if o.Store == store || o.Failed || o.Last <= done || slices.ContainsFunc(has, o.IsWithin) {
 				continue
 			}
 			var failure error
@@ -133,6 +164,7 @@ func (r Retention) Copy(ctx context.Context, store string, dryRun bool) (copied 
 
 // copy copies a span to a store, in the place of the failed objects within it. They stay if the store refuses that.
 func (a *Archive) copy(ctx context.Context, s *Stream, span Span, store string) error {
+	defer a.Outlines.forget(store)
 	_, err := a.Signed().transfer(ctx, s, span, a.store(store))
 	if errors.Is(err, errUnsigned) {
 		_, err = a.transfer(ctx, s, span, a.store(store))

@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +38,9 @@ func (s Span) String() string {
 
 // continues reports whether the span has the revision after this one.
 func (s Span) continues(revision int64) bool { return s.First <= revision+1 && revision < s.Last }
+
+// IsWithin reports whether another span has all revisions of this one.
+func (s Span) IsWithin(other Span) bool { return other.First <= s.First && s.Last <= other.Last }
 
 // A Label describes a segment or an object.
 type Label struct {
@@ -76,6 +80,8 @@ type Object struct {
 	Store  string
 	Size   int64
 	Failed bool // it is empty, or has failed its last verification
+
+	outlines int // for an entry of an outline, which cannot be read, the number of objects that it stands for
 }
 
 // A Stream has revisions of one history, perhaps with gaps.
@@ -112,4 +118,13 @@ func ParseStream(name string) *Stream {
 }
 
 // Key returns the key of the stream's object with a label.
-func (s *Stream) Key(l Label) string { return Prefix + s.Name + "/" + l.name() }
+func (s *Stream) Key(l Label) string { return s.folder() + l.name() }
+
+func (s *Stream) folder() string { return Prefix + s.Name + "/" }
+
+// In returns the stream with only the objects of one store.
+func (s *Stream) In(store string) *Stream {
+	part := *s
+	part.Objects = slices.DeleteFunc(slices.Clone(s.Objects), func(o Object) bool { return o.Store != store })
+	return &part
+}

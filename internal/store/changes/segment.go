@@ -2,13 +2,13 @@ package changes
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -56,14 +56,12 @@ func (d Digest) Sum() string {
 	return string(d.h.Sum(nil))
 }
 
-// A Writer writes one segment after the other to a file. Its memory does not depend on their size. End returns the
-// first error.
+// A Writer writes one segment after the other to memory. End returns the first error.
 type Writer struct {
-	File       *os.File
 	Recipients []age.Recipient
 	Trust      *trust.Guard // signs; can be nil
 
-	body    *io.OffsetWriter
+	body    *bytes.Buffer
 	sum     hash.Hash
 	sealer  seal.Sealer
 	scratch []byte
@@ -72,8 +70,8 @@ type Writer struct {
 
 // Begin begins a segment after the revision with this digest, in the place of the last segment.
 func (w *Writer) Begin(before string) {
-	w.body, w.sum = io.NewOffsetWriter(w.File, 0), sha256.New()
-	w.err = errors.Join(w.File.Truncate(0), w.sealer.Begin(io.MultiWriter(w.body, w.sum), w.Recipients))
+	w.body, w.sum = new(bytes.Buffer), sha256.New()
+	w.err = w.sealer.Begin(io.MultiWriter(w.body, w.sum), w.Recipients)
 	w.record(recordBefore, []byte(before))
 }
 
@@ -111,19 +109,19 @@ func (w *Writer) record(kind byte, data []byte) {
 	}
 }
 
-// End completes the segment, and returns a function that reads it until the next Begin. Rows after the last revision of
-// the label do not count.
-func (w *Writer) End(s *Stream, l Label) (read func() io.Reader, err error) {
+// Size returns the bytes that the segment has so far, without those that wait for compression.
+func (w *Writer) Size() int { return w.body.Len() }
+
+// End completes the segment, and returns it. Rows after the last revision of the label do not count.
+func (w *Writer) End(s *Stream, l Label) ([]byte, error) {
 	if w.err == nil {
 		w.err = w.sealer.Close()
 	}
-	size, _ := w.body.Seek(0, io.SeekCurrent) // it only returns a field
+	size := w.body.Len()
 	w.sum.Write([]byte(s.Key(l)))
 	sum := fmt.Sprintf("%x", w.sum.Sum(nil))
 	header := strings.TrimSpace(fmt.Sprintf("%s %d %s %s", l.name(), size, sum, w.Trust.Sign(trust.Segment, sum))) + "\n"
-	return func() io.Reader {
-		return io.MultiReader(strings.NewReader(header), io.NewSectionReader(w.File, 0, size))
-	}, w.err
+	return append([]byte(header), w.body.Bytes()...), w.err
 }
 
 // A segment is the place of a checked segment in a file.

@@ -3,6 +3,8 @@ package objectlock
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -28,6 +30,26 @@ func Is(ctx context.Context, store any, key string) bool {
 		IsLocked(ctx context.Context, key string) bool
 	}](store)
 	return ok && t.IsLocked(ctx, prefix+key)
+}
+
+// DeleteMany deletes objects of one folder with few requests, if the store can, and returns the keys of which nothing
+// is left. The caller deletes the others one by one, which also shows why that fails.
+func DeleteMany(ctx context.Context, store any, keys []string) map[string]bool {
+	deleter, prefix, ok := find[interface {
+		DeleteMany(ctx context.Context, sorted []string) (deleted []string)
+	}](store)
+	if !ok {
+		return nil
+	}
+	var whole []string
+	for _, key := range slices.Sorted(slices.Values(keys)) {
+		whole = append(whole, prefix+key)
+	}
+	deleted := map[string]bool{}
+	for _, key := range deleter.DeleteMany(ctx, whole) {
+		deleted[strings.TrimPrefix(key, prefix)] = true
+	}
+	return deleted
 }
 
 // A Lock forbids the deletion of a version. The zero value is no lock.

@@ -70,6 +70,11 @@ func (g *Guard) vanished(ctx context.Context, s *Survey) (gone []catalog.Snapsho
 	for _, b := range slices.Concat(all, s.Own(s.Retired)) {
 		delete(missed, b.Prefix)
 	}
+	for _, b := range slices.Concat(s.counted, s.Suspect) {
+		if g.WasArchived(b.ManifestKey()) {
+			delete(missed, b.Prefix)
+		}
+	}
 	if len(missed) == 0 {
 		return nil, nil
 	}
@@ -131,7 +136,7 @@ func AddSigner(cluster string) string {
 
 const newKeys = "unless you did that, replace the keys of the store"
 
-// Audit returns what others have done to the backups of the last listing. The problems have no names.
+// Audit returns what others have done to the backups of the last listing. Only the problem of an archive has a name.
 func (g *Guard) Audit(ctx context.Context) (found []problem.Problem) {
 	s := g.Last()
 	add := func(severity problem.Severity, ids []string, what, advice string) {
@@ -140,6 +145,7 @@ func (g *Guard) Audit(ctx context.Context) (found []problem.Problem) {
 		}
 	}
 	for _, v := range g.Views {
+		found = append(found, v.auditArchive()...)
 		for _, how := range []change{hidden, overwritten} {
 			add(problem.Critical, s.changed[alteration{v.Name, how}],
 				fmt.Sprintf("backups were %s in store %s, and are read from their older versions", how, v.Name), newKeys)
@@ -165,7 +171,7 @@ func (g *Guard) Audit(ctx context.Context) (found []problem.Problem) {
 	if !g.Requires() || s.Unlisted != nil || s.denied && len(s.signed) == 0 {
 		return found
 	}
-	if n := len(s.counted); n > 0 && !s.IsSigned(s.counted[n-1]) {
+	if n := len(s.counted); n > 0 && !s.IsSigned(s.counted[n-1]) && !g.WasArchived(s.counted[n-1].ManifestKey()) {
 		if _, isOurs := g.written.Load(s.counted[n-1].Prefix); isOurs || len(s.signed) == 0 {
 			add(problem.Warning, []string{s.counted[n-1].ID}, "the newest backup has no valid signature",
 				"take a backup with signing_key_file; to create that: "+AddSigner(g.Cluster))

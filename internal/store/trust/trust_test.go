@@ -1,6 +1,7 @@
 package trust_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -37,6 +38,7 @@ type site struct {
 	line     catalog.Line
 	now      time.Time
 	revision int64
+	queue    changes.Queue
 }
 
 func newSite(t *testing.T, store storage.Store) *site {
@@ -56,7 +58,7 @@ func (s *site) must(err error) {
 }
 
 func (s *site) open(cluster string, settings trust.Settings) *repository.Repository {
-	r, err := repository.New(repository.Options{Cluster: cluster, Path: "dcs", Trust: settings,
+	r, err := repository.New(repository.Options{Cluster: cluster, Path: "dcs", Trust: settings, Queue: s.queue,
 		Stores: []repository.Named{{Name: "main", Store: s.store}}})
 	s.must(err)
 	return r
@@ -219,15 +221,12 @@ func TestOnlySignedChangesContinue(t *testing.T) {
 	s.take(s.own())
 	stream := s.own().Changes().NewStream(s.line.ClusterID, s.now)
 	put := func(r *repository.Repository, first, last int64) string {
-		file, err := os.CreateTemp(t.TempDir(), "")
-		s.must(err)
-		defer file.Close()
-		w := changes.Writer{File: file, Trust: r.Changes().Trust}
+		w := changes.Writer{Trust: r.Changes().Trust}
 		w.Begin("")
 		l := changes.Label{Span: changes.Span{First: first, Last: last}, Time: s.now, Tag: s.line.ClusterID}
-		read, err := w.End(stream, l)
+		data, err := w.End(stream, l)
 		s.must(err)
-		o, err := s.store.Put(t.Context(), "dcs/"+stream.Key(l), read())
+		o, err := s.store.Put(t.Context(), "dcs/"+stream.Key(l), bytes.NewReader(data))
 		s.must(err)
 		return o.Key
 	}
@@ -254,6 +253,28 @@ func TestOnlySignedChangesContinue(t *testing.T) {
 	s.line.Time, s.line.ClusterID = s.line.Time.Add(-time.Hour), "00000000000000bb" // it is listed before the true one
 	s.must(s.other().OpenLine(t.Context(), s.line))
 	reaches(5)
+}
+
+// The queue continues a backup, with the same check of signatures as a store.
+func TestOnlySignedChangesInTheQueueCount(t *testing.T) {
+	s := newSite(t, memory.New(time.Now))
+	s.queue = changes.QueueIn(t.TempDir(), "dcs")
+	s.take(s.own())
+	stream := s.own().Changes().NewStream(s.line.ClusterID, s.now)
+	queue, err := s.queue.Open()
+	s.must(err)
+	for revision, r := range map[int64]*repository.Repository{2: s.own(), 3: s.other()} {
+		w := changes.Writer{Trust: r.Changes().Trust}
+		w.Begin("")
+		l := changes.Label{Span: changes.Span{First: revision, Last: revision}, Time: s.now, Tag: s.line.ClusterID}
+		data, err := w.End(stream, l)
+		s.must(err)
+		_, err = queue.Put(t.Context(), stream.Key(l), bytes.NewReader(data))
+		s.must(err)
+	}
+	if p, _, err := s.resolve(""); err != nil || p.Revision != 2 || !strings.Contains(p.Break.Why, "signature") {
+		t.Errorf("want revision 2: %v, %v", p, err)
+	}
 }
 
 // Without signers: a hidden backup is found if it is kept, and what has ended stays ended.

@@ -28,6 +28,8 @@ type View struct {
 	Name string
 
 	histories sync.Map // *objectlock.History by key, from the last listing of this key
+	archived  sync.Map // by key, when an object was last found to be in an archive
+	locks     lockMemory
 }
 
 // NewView returns the view of a store.
@@ -126,6 +128,11 @@ func (v *View) Get(ctx context.Context, key string, offset int64) (io.ReadCloser
 			return body, nil
 		}
 	}
+	if errors.Is(err, storage.ErrArchived) && !strings.HasPrefix(key, changesPrefix) { // changes are too many
+		v.archived.Store(key, time.Now())
+	} else if err == nil {
+		v.archived.Delete(key)
+	}
 	return body, err
 }
 
@@ -194,6 +201,7 @@ func (v *View) Delete(ctx context.Context, key string) error {
 	err := v.Store.Delete(ctx, key)
 	if err == nil {
 		v.histories.Delete(key)
+		v.archived.Delete(key)
 	}
 	return err
 }
@@ -247,7 +255,7 @@ func (v *View) Protection(ctx context.Context, snaps []catalog.Snapshot, now tim
 	text := "has no backup yet that shows whether it refuses deletion"
 	if snaps = copiesIn(v.Name, snaps); len(snaps) > 0 {
 		key := snaps[len(snaps)-1].ManifestKey()
-		switch l, err := b.Lock(v.oldest(ctx, key), prefix+key); {
+		switch l, err := v.locks.read(v.oldest(ctx, key), b, prefix+key); {
 		case err != nil:
 			text = "does not show whether it refuses deletion (s3:GetObjectRetention)"
 		case l.Until.After(now):

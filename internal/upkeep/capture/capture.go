@@ -1,16 +1,15 @@
-// Package capture watches all keys of a cluster, and stores what changes. ../changes/DESIGN.md has the rules.
+// Package capture watches all keys of a cluster, and stores what changes. The rules are in
+// internal/store/changes/DESIGN.md.
 //
-// Three kinds of goroutines share the work, so that none slows another: a session reads the watch, an uploader for each
-// store sends segments, and the guard asks for a backup if the stored changes follow none.
+// Three kinds of goroutines share the work, so that none slows another: a session reads the watch and fills the queue,
+// an uploader for each store sends the queue, and the guard completes each store, by copies or with a backup.
 package capture
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -27,16 +26,18 @@ const (
 	retryTime = time.Second
 	// lastUploadTime is how long stores may take for the last segment when capture ends.
 	lastUploadTime = 5 * time.Second
+	compareTime    = time.Minute // the least between two comparisons of the hashes of the members
 	listTime       = 20 * time.Second
 )
 
-// Options configure [Run]. All are needed.
+// Options configure [Run]. All but Listed are needed.
 type Options struct {
 	Interval   time.Duration
 	Connect    func() (*cluster.Client, error)
 	Repository *repository.Repository
-	Create     func(size int64) (*os.File, error) // an empty file without a name
-	NoteFile   string                             // lets the next process continue the stream; its directory is Create's
+	Queue      changes.Queue
+	// Listed signals that the stores were just listed, so that the guard can use the same answers.
+	Listed <-chan struct{}
 	// Backup takes a backup, and returns when that has ended in any way. It returns false if another one is under way.
 	Backup func(context.Context) bool
 	// WentBack records that the cluster lacks captured revisions. It is called again after an error.
@@ -45,24 +46,18 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Status is how far capture is.
-type Status struct {
-	// Stored is the last moment at which everything was known to be restorable, or zero.
-	Stored   time.Time
-	Obstacle error // what keeps changes from a store now, or nil
-}
-
 // A capture is the work for one cluster.
 type capture struct {
 	Options
-	archive   *changes.Archive
-	uploaders []*uploader
-	review    chan struct{} // wakes the guard
+	archive      *changes.Archive
+	queue        *queue
+	note         note
+	destinations []*destination
+	review       chan struct{} // wakes the guard
 
 	// Only sessions use these.
-	note   note
 	writer changes.Writer
-	last   int64  // the last revision that the uploaders have got, or the start
+	last   int64  // the last revision that the queue has got, or the start
 	tag    string // of last; empty if unknown
 	// unanswered are the leases of the stream whose TTL is asked for again at the end of each segment.
 	unanswered []int64
@@ -70,40 +65,65 @@ type capture struct {
 	compared   time.Time // when the members last had the same data
 
 	mu       sync.Mutex
-	stream   *changes.Stream  // nil until a session has confirmed one
-	start    int64            // the revision before the stream's first
-	stored   map[string]int64 // the last revision of the stream, by store
-	reached  catalog.Moment   // by the best store
+	stream   *changes.Stream // nil until a session has begun one
+	start    int64           // the revision before the stream's first
+	resumed  int64           // its last revision when this process took it over
 	access   access
-	lacks    error // why the stream follows no backup, or nil
 	watchErr error
-	status   Status
 }
+
+var errNotBegun = errors.New("the watch has not begun")
 
 // Run captures until ctx ends.
 func Run(ctx context.Context, o Options) {
-	c := &capture{Options: o, archive: o.Repository.Changes(), review: make(chan struct{}, 1)}
+	q, err := newQueue(o.Repository.Changes(), o.Queue, o.Log)
+	if err != nil {
+		o.Log.Error("changes are not captured", "error", err)
+		return
+	}
+	run(ctx, o, q)
+}
+
+func run(ctx context.Context, o Options, q *queue) {
+	c := &capture{Options: o, archive: o.Repository.Changes(), queue: q, review: make(chan struct{}, 1),
+		watchErr: errNotBegun}
+	c.writer.Recipients, c.writer.Trust = c.archive.Recipients, c.archive.Trust
+	for _, store := range c.archive.Stores {
+		c.destinations = append(c.destinations, &destination{Store: store, wake: make(chan struct{}, 1)})
+	}
+	c.resume(ctx)
+	defer c.note.file.Close() // it is synced; it can be nil
+
 	var all sync.WaitGroup
 	uploading, stopUploads := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopUploads()
-	for _, store := range c.archive.Stores {
-		u := &uploader{store: store, create: o.Create, stored: c.noteStored, log: o.Log, wake: make(chan struct{}, 1)}
-		c.uploaders = append(c.uploaders, u)
-		all.Go(func() { u.run(uploading) })
+	for _, d := range c.destinations {
+		signal(d.wake)
+		all.Go(func() { c.upload(uploading, d) })
+		all.Go(func() { c.extendLocks(ctx, d.Store) })
 	}
 	all.Go(func() { c.guard(ctx) })
 	all.Go(func() {
 		for clock.Sleep(ctx, c.Interval) == nil {
 			c.Report(c.currentStatus())
+			c.flush(ctx) // the disk may have room again
 		}
 	})
 	c.runSessions(ctx)
-	for _, u := range c.uploaders {
-		close(u.wake)
+	for _, d := range c.destinations {
+		close(d.wake)
 	}
 	defer time.AfterFunc(lastUploadTime, stopUploads).Stop()
 	all.Wait()
-	_, _ = c.writer.File.Close(), c.note.file.Close() // neither has data that is still needed; each can be nil
+	c.flush(ctx)
+	q.logRest()
+}
+
+// flush writes the queue to the disk, also after ctx has ended.
+func (c *capture) flush(ctx context.Context) {
+	if last := c.queue.flush(context.WithoutCancel(ctx)); last != nil {
+		c.note.advance(last)
+	}
 }
 
 // runSessions watches one member after the other.
@@ -112,11 +132,12 @@ func (c *capture) runSessions(ctx context.Context) {
 		began := time.Now()
 		err := c.runSession(ctx, attempt)
 		c.mu.Lock()
-		if ctx.Err() == nil && (c.watchErr == nil || errors.Is(err, errBroken)) {
+		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
+		if ctx.Err() == nil && isNews {
 			c.Log.Warn("the capture of changes is interrupted", "error", err)
 		}
 		if c.watchErr = err; errors.Is(err, errBroken) {
-			c.stream, c.note.Stream, c.unanswered = nil, "", nil
+			c.stream, c.unanswered = nil, nil
 		}
 		c.mu.Unlock()
 		if errors.Is(err, errBroken) || time.Since(began) < retryTime {
@@ -130,12 +151,8 @@ var errBroken = errors.New("capture begins again with a backup")
 
 // runSession returns why the session has ended.
 func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
-	if c.writer.File == nil {
-		if c.writer.File, err = c.Create(0); err != nil {
-			return err
-		}
-		c.writer.Recipients, c.writer.Trust = c.archive.Recipients, c.archive.Trust
-		c.resume(ctx)
+	if err := c.queue.makeRoom(ctx); err != nil {
+		return err
 	}
 	client, err := c.Connect()
 	if err != nil {
@@ -175,7 +192,7 @@ func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, atte
 	}
 	client, all = client.Majority(all)
 	compare := client.CompareRevisions
-	if time.Since(c.compared) > reviewTime { // hashes stall the members
+	if time.Since(c.compared) > compareTime { // hashes stall the members
 		compare, c.compared = client.CompareData, time.Now()
 	}
 	if d := compare(ctx, all); d.What != "" {
@@ -183,69 +200,6 @@ func (c *capture) chooseMember(ctx context.Context, client *cluster.Client, atte
 		return client, d.Agreeing(usable)[0], nil
 	}
 	return client, usable[attempt%len(usable)], nil
-}
-
-// noteWatching records that a session continues a stream.
-func (c *capture) noteWatching(s *changes.Stream) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	signal(c.review)
-	if c.watchErr = nil; c.stream == nil {
-		c.stream, c.start, c.reached, c.stored = s, c.note.Start, catalog.Moment{Revision: c.last}, map[string]int64{}
-		for _, store := range c.archive.Stores {
-			c.stored[store.Name] = c.last
-		}
-		c.suspect(errors.New("the changes wait for their first backup"))
-	}
-}
-
-// noteStored records that a store has taken an object.
-func (c *capture) noteStored(store, stream string, l changes.Label) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stream == nil || c.stream.Name != stream {
-		return
-	}
-	if l.First > c.stored[store]+1 {
-		c.suspect(fmt.Errorf("store %s has missed changes", store))
-	}
-	if c.stored[store] = l.Last; l.Last > c.reached.Revision {
-		if c.reached.Revision = l.Last; !l.Late {
-			c.reached.Time = l.Time
-		}
-	}
-}
-
-// noteProbe records what a session has found out about the cluster.
-func (c *capture) noteProbe(p probe) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p.Revision == c.reached.Revision {
-		c.reached.Time = p.Time
-	}
-	if p.access.revision != c.access.revision && p.access.revision > 0 || p.access.enabled != c.access.enabled {
-		c.access = p.access
-		c.suspect(errUsersChanged)
-	}
-}
-
-// suspect lets the guard find out whether a backup is needed. The caller holds mu.
-func (c *capture) suspect(why error) {
-	c.lacks = why
-	signal(c.review)
-}
-
-func (c *capture) currentStatus() Status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lacks == nil && c.reached.Time.After(c.status.Stored) {
-		c.status.Stored = c.reached.Time
-	}
-	c.status.Obstacle = cmp.Or(c.watchErr, c.lacks)
-	for _, u := range c.uploaders {
-		c.status.Obstacle = cmp.Or(c.status.Obstacle, u.obstacle())
-	}
-	return c.status
 }
 
 func signal(c chan<- struct{}) {

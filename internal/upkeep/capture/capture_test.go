@@ -2,7 +2,6 @@ package capture
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -217,7 +216,7 @@ func hanging(bad int, good string) func(*fixture) {
 				f.t.Fatalf("the good store does not count: %v", f.lastStatus())
 			}
 		}
-		if f.lastStatus().Obstacle == nil {
+		if f.lastStatus().obstacle() == nil {
 			f.t.Error("the hanging store is not reported")
 		}
 		f.stores[bad].hangs.Store(false)
@@ -269,11 +268,9 @@ func TestInterruptions(t *testing.T) {
 			f.await("the good store", func(s Status) bool { return s.Stored.After(written) })
 			f.expectIn("offsite")
 		},
-		"the spool is full": func(f *fixture) {
+		"the spool is full, so the stores are served from memory": func(f *fixture) {
 			f.isSpoolFull.Store(true)
 			f.write(1)
-			f.await("an obstacle", func(s Status) bool { return s.Obstacle != nil })
-			f.isSpoolFull.Store(false)
 			f.expect(1)
 		},
 		"an object is lost": func(f *fixture) {
@@ -288,23 +285,4 @@ func TestInterruptions(t *testing.T) {
 			f.expect(2)
 		},
 	})
-}
-
-// The queue of a store that is away keeps the object that is being sent, and the newest changes.
-func TestQueueLimit(t *testing.T) {
-	stream, dir := (&changes.Archive{}).NewStream("000000000000000a", time.Now()), t.TempDir()
-	for _, size := range []int64{1, batchSize, 10 * batchSize} {
-		u := &uploader{create: func(int64) (*os.File, error) { return os.CreateTemp(dir, "") }}
-		for revision := int64(2); revision <= 200; revision += 2 {
-			label := changes.Label{Span: changes.Span{First: revision, Last: revision}}
-			if err := u.add(stream, label, strings.NewReader("x")); err != nil {
-				t.Fatal(err)
-			}
-			u.waiting[len(u.waiting)-1].size = size
-		}
-		n := int64(len(u.waiting))
-		if n > maxBatches || (n-1)*size >= 256<<20 || u.waiting[0].First != 2 || u.waiting[n-1].Last != 200 {
-			t.Errorf("%d objects of %d bytes wait, from %s to %s", n, size, u.waiting[0].Span, u.waiting[n-1].Span)
-		}
-	}
 }

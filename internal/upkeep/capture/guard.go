@@ -1,20 +1,24 @@
 package capture
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 const (
-	reviewTime = time.Minute // between two reviews, if nothing is suspected
+	// The time between two reviews grows after each event, up to one of these limits.
+	reviewTime = 11 * time.Minute // all stores are complete; Options.Listed comes earlier
+	repairTime = time.Minute      // one is not
+	urgentTime = 5 * time.Second  // none is, or a backup is needed
+
+	sharedFor = time.Minute // the age of the listings that a review may use after Options.Listed
+
 	// The pause after a backup doubles while further ones are needed, so that a lasting cause does not load etcd.
 	shortestPause = time.Second
 	longestPause  = 5 * time.Minute
@@ -29,59 +33,86 @@ type access struct {
 
 var errUsersChanged = errors.New("users or roles have changed since the last backup")
 
-// guard takes a backup whenever the stored changes do not follow one without a gap, whatever the cause.
+// guard reviews the stores, and takes a backup if that is the only way to complete one, whatever the cause.
 func (c *capture) guard(ctx context.Context) {
 	var taken time.Time
-	extended := map[string]time.Time{} // by store
 	for wait, pause := reviewTime, shortestPause; ; {
+		reviewing := cache.Allow(ctx)
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.review:
 			wait = 0
+		case <-c.Listed:
+			reviewing = cache.AllowListings(ctx, time.Now().Add(-sharedFor))
 		case <-time.After(wait):
 		}
-		c.extendLocks(ctx, extended)
-		helps, lacks := c.reviewStores(ctx)
-		quiet := min(2*wait+time.Second, reviewTime) // a new line is recorded some time after the event
-		switch wait = min(pause, 10*time.Second); {
-		case lacks == nil:
-			wait = quiet
-		case helps && time.Since(taken) >= pause && ctx.Err() == nil:
-			isRepeated := time.Since(taken) < pause+reviewTime/2
-			if !c.Backup(ctx) {
-				break
-			}
-			c.Log.Info("capture has needed a backup", "reason", lacks)
-			if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
-				pause = shortestPause
-			}
+		limit, reason := c.reviewStores(reviewing)
+		wait = min(2*wait+time.Second, limit) // a new line is recorded some time after the event
+		if reason == nil || time.Since(taken) < pause {
+			continue
+		}
+		isRepeated := time.Since(taken) < pause+repairTime/2
+		if c.isHeld(ctx) || ctx.Err() != nil || !c.Backup(ctx) {
+			wait = retryTime
+			continue
+		}
+		c.Log.Info("capture has needed a backup", "reason", reason)
+		if wait, taken, pause = 0, time.Now(), min(2*pause, longestPause); !isRepeated {
+			pause = shortestPause
 		}
 	}
 }
 
-// reviewStores returns why the stream may not be restorable, or nil, and whether a backup helps now.
-func (c *capture) reviewStores(ctx context.Context) (helps bool, lacks error) {
+// reviewStores completes the stores. It returns the longest time until the next review, and why a backup is needed now.
+func (c *capture) reviewStores(ctx context.Context) (limit time.Duration, backupReason error) {
 	c.mu.Lock()
-	stream, start, stored, users, isWatching := c.stream, c.start, maps.Clone(c.stored), c.access, c.watchErr == nil
-	c.mu.Unlock()
-	if stream == nil {
-		return false, nil
-	}
-	base, lacks := c.findBase(ctx, stream, start, users)
-	if helps = lacks != nil; !helps {
-		helps, lacks = c.findGap(ctx, stream, base, stored)
-	}
-	c.mu.Lock()
-	if len(c.review) == 0 { // otherwise the result is outdated
-		c.lacks = lacks
+	r := review{repo: c.Repository, stream: c.stream, start: c.start, users: c.access}
+	var taken []int64
+	for _, d := range c.destinations {
+		taken = append(taken, d.taken.Revision)
 	}
 	c.mu.Unlock()
-	if helps {
-		holds, _ := briefly(ctx, c.Repository.Holds) // the backup asks again
-		helps = len(holds) == 0 && isWatching
+	if r.stream == nil {
+		return reviewTime, nil
 	}
-	return helps, lacks
+	r.listBases(ctx)
+	complete := 0
+	for i, d := range c.destinations {
+		found := r.complete(ctx, d.Name, taken[i])
+		if found.lacks == nil {
+			complete++
+		}
+		if c.noteFinding(d, found) {
+			backupReason = found.lacks
+		}
+	}
+	switch {
+	case complete == len(c.destinations):
+		return reviewTime, nil
+	case complete > 0 && backupReason == nil:
+		return repairTime, nil
+	}
+	return urgentTime, backupReason
+}
+
+// noteFinding records the result of a review, and reports whether a backup would help the store now.
+func (c *capture) noteFinding(d *destination, found finding) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isOutdated := len(c.review) > 0; !isOutdated {
+		d.lacks = found.lacks
+	}
+	return found.needsBackup && c.watchErr == nil
+}
+
+// isHeld reports whether a restore runs that has not proven its cluster yet.
+func (c *capture) isHeld(ctx context.Context) bool {
+	holds, _ := briefly(ctx, c.Repository.Holds) // the backup asks again
+	return slices.ContainsFunc(holds, func(h catalog.Hold) bool {
+		lines, _ := briefly(ctx, c.Repository.Lines)
+		return !identity.IsProven(h, lines)
+	})
 }
 
 // briefly gives a listing its own time, so that a store that hangs does not take that of the next one.
@@ -89,55 +120,4 @@ func briefly[T any](ctx context.Context, list func(context.Context) (T, error)) 
 	ctx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
 	return list(ctx)
-}
-
-// findBase returns the newest backup that is a state of the stream and has the present users. An import does not
-// count, because no restore chooses it.
-func (c *capture) findBase(ctx context.Context, s *changes.Stream, start int64, users access) (
-	catalog.Snapshot, error,
-) {
-	backups, err := briefly(ctx, c.Repository.Snapshots)
-	lines, _ := briefly(ctx, c.Repository.Lines) // the same stores fail
-	catalog.Mark(backups, lines)
-	for i, l := range slices.Backward(lines) { // the next backup continues the cluster's last line
-		if l.ClusterID == s.ClusterID && l.Source != catalog.LineImport {
-			lines = lines[i:]
-			break
-		}
-	}
-	for _, b := range slices.Backward(backups) {
-		if b.Failed() || b.Imported || b.Revision < start || b.Time.After(time.Now()) ||
-			!(changes.Listing{Lines: lines}).MayInclude(s, b) {
-			continue
-		}
-		if b.Time.After(users.seen) { // members can count the changes of users differently
-			return b, nil
-		}
-		m, _ := briefly(ctx, func(ctx context.Context) (catalog.Manifest, error) { return c.Repository.Manifest(ctx, b) })
-		if users.revision > 1 && users.revision != m.AuthRevision || users.enabled && !m.AuthEnabled {
-			return b, errUsersChanged
-		}
-		return b, nil
-	}
-	return catalog.Snapshot{}, cmp.Or(err, errors.New("the changes follow no backup"))
-}
-
-// findGap returns an error if a store lacks revisions that it has taken, or if no store answers.
-func (c *capture) findGap(ctx context.Context, s *changes.Stream, base catalog.Snapshot, stored map[string]int64) (
-	helps bool, lacks error,
-) {
-	answered := false
-	for store, last := range stored {
-		listed, err := briefly(ctx, func(ctx context.Context) (*changes.Stream, error) {
-			l := c.archive.In(store).List(ctx, nil, base.Revision)
-			return l.Named(s.Name), l.Err
-		})
-		if reach := listed.Reach(catalog.Moment{Revision: base.Revision}).Revision; err == nil && reach < last {
-			return true, fmt.Errorf("store %s lacks revision %d", store, reach+1)
-		}
-		if answered, lacks = answered || err == nil, err; answered {
-			lacks = nil
-		}
-	}
-	return false, lacks
 }

@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage"
@@ -64,7 +65,7 @@ func runCases(t *testing.T, cases map[string]func(*fixture)) {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{fakeCluster: newFakeCluster(t), t: t, dir: t.TempDir(), note: "note"}
+	f := &fixture{fakeCluster: newFakeCluster(t), t: t, dir: etcdtest.MemoryDir(t), note: "note"}
 	var limited, direct []repository.Named
 	for _, name := range []string{"main", "offsite"} {
 		s := &limitedStore{Store: memory.New(nil)}
@@ -87,21 +88,50 @@ func (f *fixture) must(err error) {
 	}
 }
 
-func (f *fixture) create(int64) (*os.File, error) {
+// free leaves less than a backup needs, or nothing.
+func (f *fixture) free(string) (int64, error) {
 	if f.isSpoolFull.Load() {
-		return nil, errors.New("the spool is full")
+		return 0, nil
 	}
-	return os.CreateTemp(f.dir, "")
+	return 50e6, nil
+}
+
+func (f *fixture) queueDir() changes.Queue { return changes.QueueIn(f.dir, f.note) }
+
+func (f *fixture) log() *slog.Logger { return slog.New(slog.NewTextHandler(f.t.Output(), nil)) }
+
+func (f *fixture) newQueue() *queue {
+	q, err := newQueue(f.limited.Changes(), f.queueDir(), f.log())
+	f.must(err)
+	q.free = f.free
+	return q
+}
+
+// obstacle returns the first one of any store.
+func (s Status) obstacle() (err error) {
+	for _, store := range s.Stores {
+		err = cmp.Or(err, store.Obstacle)
+	}
+	return err
+}
+
+// kill ends capture, and lets it write nothing more.
+func (f *fixture) kill() {
+	synctest.Wait()
+	for _, fault := range []*atomic.Bool{&f.isSpoolFull, &f.stores[0].isAway, &f.stores[1].isAway} {
+		defer fault.Store(fault.Swap(true))
+	}
+	f.stop()
 }
 
 func (f *fixture) start() {
 	ctx, cancel := context.WithCancel(f.t.Context())
-	note := filepath.Join(f.dir, f.note)
+	q := f.newQueue()
 	var running sync.WaitGroup
 	running.Go(func() {
-		Run(ctx, Options{
-			Interval: time.Second, Connect: f.connect, Repository: f.limited, Create: f.create,
-			NoteFile: note, Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)),
+		run(ctx, Options{
+			Interval: time.Second, Connect: f.connect, Repository: f.limited,
+			Queue: changes.Queue(q.dir), Log: f.log(),
 			Report: func(s Status) { f.locked(func() { f.status = s }) },
 			Backup: func(context.Context) bool {
 				if err := f.backup(catalog.SourceLive); err != nil {
@@ -113,7 +143,7 @@ func (f *fixture) start() {
 				f.locked(func() { f.falls++ })
 				return nil
 			},
-		})
+		}, q)
 	})
 	f.stop = func() {
 		cancel()
@@ -129,7 +159,7 @@ func (f *fixture) restart(change func()) {
 	f.start()
 }
 
-// backup stores a backup without a database in both stores.
+// backup stores a backup without a database in both stores, or in the first one while the second is away.
 func (f *fixture) backup(source string) error {
 	ctx, m := context.Background(), catalog.Manifest{Source: source, Version: "test", RaftTerm: 2}
 	f.locked(func() {
@@ -157,6 +187,9 @@ func (f *fixture) backup(source string) error {
 		return io.NopCloser(strings.NewReader("database")), nil
 	})
 	_, commitErr := u.Commit(ctx, m)
+	if f.stores[1].isAway.Load() {
+		return errors.Join(err, commitErr)
+	}
 	return errors.Join(err, commitErr, f.direct.Copy(ctx, u.Snapshot(), "offsite", nil))
 }
 
@@ -180,7 +213,9 @@ func (f *fixture) lastStatus() (s Status) {
 func (f *fixture) expect(backups int) {
 	f.t.Helper()
 	since := time.Now().Add(2 * time.Second)
-	f.await("all changes", func(s Status) bool { return s.Obstacle == nil && s.Stored.After(since) })
+	f.await("all changes", func(s Status) bool {
+		return s.obstacle() == nil && s.Stored.After(since) && s.Stores[0].Stored.Equal(s.Stores[1].Stored)
+	})
 	var taken []int64
 	if f.locked(func() { taken = f.backups }); len(taken) != backups {
 		f.t.Fatalf("backups were taken at %v, want %d of them", taken, backups)
@@ -209,7 +244,7 @@ func (f *fixture) expectIn(store string) (ttls map[int64]int64, late []int64) {
 			for _, e := range slices.Concat(history[span.First : span.Last+1]...) {
 				want = append(want, fmt.Sprint(e.Kv.ModRevision, e.Type == mvccpb.DELETE, e.Kv.Key, e.Kv.Value))
 			}
-			file, err := f.create(0)
+			file, err := os.CreateTemp(f.dir, "")
 			f.must(err)
 			chain := f.direct.Changes().Fetch(f.t.Context(), s, span, file)
 			ttls, err = chain.Rows(f.t.Context(), "", func(r changes.Row) error {
@@ -234,10 +269,13 @@ func (f *fixture) expectIn(store string) (ttls map[int64]int64, late []int64) {
 // A limitedStore has the rights of the role that only writes: it puts, lists, and reads lines and manifests.
 type limitedStore struct {
 	storage.Store
-	hangs atomic.Bool
+	hangs, isAway, mayRead atomic.Bool
 }
 
 func (s *limitedStore) wait(ctx context.Context) (err error) {
+	if s.isAway.Load() {
+		return storage.ErrUnreachable
+	}
 	for err == nil && s.hangs.Load() {
 		err = clock.Sleep(ctx, time.Second)
 	}
@@ -262,7 +300,7 @@ func (s *limitedStore) Get(ctx context.Context, key string, offset int64) (io.Re
 	if err := s.wait(ctx); err != nil {
 		return nil, err
 	}
-	if !strings.Contains(key, "/lines/") && !strings.HasSuffix(key, "/manifest.json") {
+	if !s.mayRead.Load() && !strings.Contains(key, "/lines/") && !strings.HasSuffix(key, "/manifest.json") {
 		return nil, storage.ErrDenied
 	}
 	return s.Store.Get(ctx, key, offset)

@@ -9,27 +9,28 @@ import (
 
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // extendLocks keeps what new changes need locked for as long as these. That takes requests once in a period of a lock.
-func (c *capture) extendLocks(ctx context.Context, done map[string]time.Time) {
-	c.mu.Lock()
-	stream := c.stream
-	c.mu.Unlock()
-	for _, store := range c.archive.Stores {
-		v, ok := store.Store.(*trust.View)
-		if !ok || stream == nil || v.Rule().For == 0 {
-			continue
-		}
+func (c *capture) extendLocks(ctx context.Context, store changes.Store) {
+	v, ok := store.Store.(*trust.View)
+	if !ok || v.Rule().For == 0 {
+		return
+	}
+	for done := (time.Time{}); clock.Sleep(ctx, min(time.Minute, v.Rule().For/4)) == nil; {
+		c.mu.Lock()
+		stream := c.stream
+		c.mu.Unlock()
 		start, _ := v.Rule().Period(time.Now())
-		if done[v.Name].Equal(start) {
+		if stream == nil || done.Equal(start) {
 			continue
 		}
 		keys, err := briefly(ctx, func(ctx context.Context) ([]string, error) { return c.neededFrom(ctx, v, stream, start) })
 		if err = errors.Join(err, v.Extend(ctx, time.Now(), keys...)); err == nil || errors.Is(err, storage.ErrDenied) {
-			done[v.Name] = start
+			done = start
 		}
 		if err != nil && ctx.Err() == nil {
 			c.Log.Warn("new changes may be locked for longer than the backup that they need", "store", v.Name, "error", err)

@@ -6,61 +6,121 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"sync"
 
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/flock"
 )
 
-// A note lets the next process continue a stream without the right to read it. Its lock gives a stream one writer.
+// A note lets the next process continue a stream while the stores are away, and without the right to read it. Its
+// lock gives a stream one writer.
 type note struct {
 	Stream     string // empty if a new one must begin
 	Secret     string // keeps the tags in the names of objects from revealing values
 	Start      int64  // the revision before the first one
 	StartTag   string
 	Recipients string
+	Last       int64 // the last revision that the disk or a store has taken; 0 in the note of an earlier version
+	LastTag    string
 
-	file *os.File // nil if it cannot be claimed
+	mu   sync.Mutex // for changes
+	file *os.File   // nil if it cannot be claimed
 }
 
+func noteFile(queue changes.Queue) string { return string(queue) + ".json" }
+
 // tagOf returns the tag for the digest of a revision.
-func (n *note) tagOf(digest string) string {
-	mac := hmac.New(sha256.New, []byte(n.Secret))
+func tagOf(secret, digest string) string {
+	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(digest))
 	return hex.EncodeToString(mac.Sum(nil)[:8])
 }
 
-// save writes the note. If it is lost, the next process only takes one more backup.
-func (n *note) save() {
-	if text, err := json.Marshal(n); err == nil && n.file.Truncate(0) == nil {
-		_, _ = n.file.WriteAt(text, 0)
+// begin records a new stream.
+func (n *note) begin(s *changes.Stream, secret string, start int64, tag string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.Stream, n.Secret = s.Name, secret
+	n.Start, n.StartTag = start, tag
+	n.Last, n.LastTag = start, tag
+	n.save()
+}
+
+// advance records that a segment outlasts this process.
+func (n *note) advance(g *segment) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if g.stream.Name == n.Stream && g.Last > n.Last {
+		n.Last, n.LastTag = g.Last, g.Tag
+		n.save()
 	}
 }
 
-// resume finds the end of the stream of the last process.
+// save overwrites the note with one call, which also works on a full disk. Readers ignore what follows the first value.
+// After a failure it empties the file, so that the next process takes a backup, and does not trust an old end.
+func (n *note) save() {
+	text, err := json.Marshal(n)
+	if err == nil {
+		_, err = n.file.WriteAt(text, 0)
+	}
+	if err != nil {
+		text = nil
+	}
+	_ = errors.Join(n.file.Truncate(int64(len(text))), n.file.Sync()) // nothing else can be tried
+}
+
+// resume takes over the queue and the stream of the last process.
 func (c *capture) resume(ctx context.Context) {
-	file, err := flock.File(c.NoteFile)
+	var file *os.File
+	err := disk.MkdirAll(filepath.Dir(noteFile(c.Queue)))
+	if err == nil {
+		file, err = flock.File(noteFile(c.Queue))
+	}
 	if err != nil {
 		c.Log.Warn("capture begins with a backup, also after the next restart", "error", err)
 	}
+	if !errors.Is(err, flock.ErrHeld) {
+		c.queue.sweep(ctx)
+		c.queue.load(ctx)
+	}
 	recipients := fmt.Sprint(c.archive.Recipients)
-	if json.NewDecoder(file).Decode(&c.note) != nil || c.note.Recipients != recipients ||
-		changes.ParseStream(c.note.Stream) == nil {
+	if json.NewDecoder(file).Decode(&c.note) != nil || c.note.Recipients != recipients {
 		c.note = note{Recipients: recipients}
 	}
-	if c.note.file = file; c.note.Stream == "" {
-		return
+	c.note.file = file
+	if stream := changes.ParseStream(c.note.Stream); stream != nil && c.findEnd(ctx, stream) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.follow(stream)
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTime/4)
-	defer cancel()
-	stored := c.archive.List(ctx, nil, c.note.Start)
-	switch end := stored.Named(c.note.Stream).End(); {
-	case stored.Err != nil: // a later end could not be compared with the cluster
-		c.note.Stream = ""
-	case end.Last > 0:
-		c.last, c.tag = end.Last, end.Tag
-	default:
-		c.last, c.tag = c.note.Start, c.note.StartTag
+}
+
+// findEnd sets the last revision of the note's stream, and reports whether it is known. A later one would not be
+// compared with the cluster. The queue and the stores are ahead of the note after a kill at the wrong moment.
+func (c *capture) findEnd(ctx context.Context, stream *changes.Stream) bool {
+	consider := func(revision int64, tag string) {
+		if revision > c.last {
+			c.last, c.tag = revision, tag
+		}
 	}
+	consider(c.note.Start, c.note.StartTag)
+	consider(c.note.Last, c.note.LastTag)
+	for _, g := range c.queue.segments {
+		if g.stream.Name == stream.Name {
+			consider(g.Last, g.Tag)
+		}
+	}
+	stored := c.queue.skipStored(ctx, c.archive, c.last)
+	end := stored.Named(stream.Name).End()
+	consider(end.Last, end.Tag)
+	if stored.Err != nil && c.note.Last == 0 {
+		return false
+	}
+	c.note.advance(&segment{stream: stream, Label: changes.Label{Span: changes.Span{Last: c.last}, Tag: c.tag}})
+	return true
 }

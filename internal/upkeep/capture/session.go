@@ -31,7 +31,8 @@ const (
 	askTime      = time.Second            // for these questions
 	leasesAtOnce = 16
 
-	maxUnanswered = 20_000 // further leases without a TTL get the shortest one
+	segmentSize   = 4 << 20 // at which a segment ends before its interval, because it grows in memory
+	maxUnanswered = 20_000  // further leases without a TTL get the shortest one
 )
 
 var errWentBack = errors.New("the cluster lacks revisions that were captured")
@@ -43,7 +44,8 @@ type session struct {
 	member cluster.MemberStatus
 	began  time.Time
 	own    *changes.Stream
-	isNew  bool // the stream begins with this session
+	secret string // of own; see note
+	isNew  bool   // the stream begins with this session
 
 	backlog     int64 // revisions up to this one are received late
 	unconfirmed int64 // the first revision that a compaction may have cut short, or 0
@@ -89,7 +91,10 @@ func (s *session) run(ctx context.Context) error {
 		s.huge = s.complete + 1
 		err = fmt.Errorf("the changes from revision %d on are too large for one answer: %w", s.huge, errBroken)
 	}
-	return cmp.Or(s.cut(context.WithoutCancel(ctx)), err)
+	if cutErr := s.cut(context.WithoutCancel(ctx)); cutErr != nil && !errors.Is(cutErr, errQueueFull) {
+		return cutErr
+	}
+	return err
 }
 
 func send[T any](ctx context.Context, to chan<- T, value T) bool {
@@ -107,9 +112,9 @@ func (s *session) findStart(ctx context.Context) (err error) {
 		return err
 	}
 	id := cluster.HexID(s.member.ClusterID)
-	if s.own = changes.ParseStream(s.note.Stream); s.own == nil {
+	if s.own, s.secret = s.stream, s.note.Secret; s.own == nil { // only sessions change these
 		s.own, s.isNew, s.last, s.tag = s.archive.NewStream(id, s.began), true, s.backlog, ""
-		s.note.Secret = rand.Text()
+		s.secret = rand.Text()
 	}
 	switch {
 	case s.own.ClusterID != id:
@@ -145,8 +150,7 @@ func (s *session) confirm(ctx context.Context, revision int64) error {
 // accept makes the watch the continuation of the stream.
 func (s *session) accept() {
 	if s.isNew {
-		s.note.Stream, s.note.Start, s.note.StartTag = s.own.Name, s.last, s.tag
-		s.note.save()
+		s.note.begin(s.own, s.secret, s.last, s.tag)
 	}
 	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name)
 	s.noteWatching(s.own)
@@ -193,7 +197,8 @@ func (s *session) receive(ctx context.Context, answers <-chan *pb.WatchResponse,
 		case <-tick.C:
 			isDue = true
 		}
-		if err == nil && isDue && s.current.Revision <= s.complete {
+		isLarge := s.open.Last > 0 && s.writer.Size() >= segmentSize
+		if err == nil && (isDue || isLarge) && s.current.Revision <= s.complete {
 			isDue, err = false, s.cut(ctx)
 		}
 	}
@@ -278,7 +283,7 @@ func (s *session) endRevision(ctx context.Context) error {
 		s.open.Last, s.open.Time, s.open.Late = s.complete, s.current.Time, s.current.Late
 		return nil
 	}
-	if tag := s.note.tagOf(s.digest); tag != s.tag {
+	if tag := tagOf(s.secret, s.digest); tag != s.tag {
 		if err := s.confirm(ctx, s.last); err != nil {
 			return err
 		}
@@ -322,7 +327,7 @@ func (s *session) settle(ctx context.Context) error {
 	return nil
 }
 
-// cut passes the complete revisions to the uploaders. If none takes them, the next session reads them again.
+// cut passes the complete revisions to the queue. If that is full then, the session ends.
 func (s *session) cut(ctx context.Context) error {
 	if s.open.Last == 0 {
 		return nil
@@ -332,17 +337,16 @@ func (s *session) cut(ctx context.Context) error {
 		return err
 	}
 	label := s.open
-	label.Tag, s.open = s.note.tagOf(s.digest), changes.Label{}
-	read, err := s.writer.End(s.own, label)
-	if err == nil {
-		for _, u := range s.uploaders {
-			if err = u.add(s.own, label, read()); err == nil {
-				s.last, s.tag = label.Last, label.Tag
-			}
-		}
+	label.Tag, s.open = tagOf(s.secret, s.digest), changes.Label{}
+	sealed, err := s.writer.End(s.own, label)
+	if err != nil {
+		return fmt.Errorf("seal the changes of %s: %w", label.Span, err)
 	}
-	if s.last < label.Last {
-		return fmt.Errorf("write changes to the spool: %w", err)
+	s.last, s.tag = label.Last, label.Tag
+	s.queue.add(s.own, label, sealed)
+	s.flush(ctx)
+	for _, d := range s.destinations {
+		signal(d.wake)
 	}
-	return nil
+	return s.queue.makeRoom(ctx)
 }

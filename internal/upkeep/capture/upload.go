@@ -1,146 +1,103 @@
 package capture
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
-	"os"
-	"sync"
+	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/flock"
 	"github.com/requorum/requorum/storage"
 )
 
-// A store that is away has at most maxBatches in the spool, and the bytes of as many full ones besides the newest. It
-// has a gap after them.
-const (
-	batchSize  = 8 << 20
-	maxBatches = 32
+// uploadTime returns how long a store may take for so many bytes: half a minute, and as long again for each MiB.
+func uploadTime(size int64) time.Duration { return 30 * time.Second * time.Duration(1+size>>20) }
 
-	uploadTime     = 30 * time.Second // for an object, and as long again for each uploadTimeSize bytes
-	uploadTimeSize = 1 << 20
-)
+// A batch is consecutive segments of one stream, which become one object.
+type batch []*segment
 
-// An uploader sends segments to one store. Those that wait for it become one object.
-type uploader struct {
-	store  changes.Store
-	create func(int64) (*os.File, error)
-	stored func(store, stream string, l changes.Label)
-	log    *slog.Logger
-	wake   chan struct{} // closed after the last segment
-
-	mu      sync.Mutex
-	waiting []*batch // the first one is being sent
-	err     error    // since the last success
+// nextBatch returns the oldest segments that a store lacks, or nothing.
+func (q *queue) nextBatch(store string) batch {
+	waiting, size := q.waitingFor(store), int64(0)
+	for i, g := range waiting {
+		if size += g.size; i == 0 {
+			continue
+		}
+		follows := g.stream.Name == waiting[i-1].stream.Name && g.First == waiting[i-1].Last+1
+		if !follows || size > batchSize {
+			return waiting[:i]
+		}
+	}
+	return waiting
 }
 
-// A batch is an object in the spool.
-type batch struct {
-	changes.Label
-	stream *changes.Stream
-	file   *os.File
-	size   int64
+func (b batch) label() changes.Label {
+	l := b[len(b)-1].Label
+	l.First = b[0].First
+	return l
 }
 
-// add takes a segment. It never waits for the store, and drops the last batch if too many wait: the newest changes
-// arrive, and show the gap.
-func (u *uploader) add(s *changes.Stream, l changes.Label, segment io.Reader) (err error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	defer signal(u.wake)
-	defer func() { u.err = cmp.Or(err, u.err) }()
-	b, n := &batch{Label: l, stream: s}, len(u.waiting)
-	switch {
-	case n > 1 && u.waiting[n-1].takes(s, l):
-		b = u.waiting[n-1]
-	case n == maxBatches, n > 1 && totalSize(u.waiting) >= maxBatches*batchSize:
-		_ = u.waiting[n-1].file.Close() // its contents are given up
-		u.waiting = u.waiting[:n-1]
-		fallthrough
-	default:
-		if b.file, err = u.create(0); err != nil {
+// send stores a batch.
+func (q *queue) send(ctx context.Context, store changes.Store, b batch) error {
+	var object bytes.Buffer
+	for _, g := range b {
+		if err := q.read(ctx, g, &object); err != nil {
 			return err
 		}
 	}
-	written, err := io.Copy(io.NewOffsetWriter(b.file, b.size), segment)
-	switch {
-	case err != nil && b.size == 0:
-		return errors.Join(err, b.file.Close())
-	case err != nil:
+	ctx, cancel := context.WithTimeout(ctx, uploadTime(int64(object.Len())))
+	defer cancel()
+	_, err := store.Put(ctx, b[0].stream.Key(b.label()), &object)
+	if err != nil && !errors.Is(err, storage.ErrExists) { // it exists if the answer to an earlier attempt was lost
 		return err
-	case b.size == 0:
-		u.waiting = append(u.waiting, b)
 	}
-	l.First = b.First
-	b.Label, b.size = l, b.size+written
+	q.noteTaken(ctx, store.Name, b)
 	return nil
 }
 
-// totalSize returns the bytes of batches. One segment can be much larger than batchSize.
-func totalSize(batches []*batch) (size int64) {
-	for _, b := range batches {
-		size += b.size
-	}
-	return size
-}
-
-func (b *batch) takes(s *changes.Stream, next changes.Label) bool {
-	return b.stream.Name == s.Name && next.First == b.Last+1 && b.size < batchSize
-}
-
-// run returns when wake is closed, and all batches are sent or ctx has ended.
-func (u *uploader) run(ctx context.Context) {
-	for range u.wake {
-		for b := u.first(); b != nil; b = u.first() {
-			err := u.send(ctx, b)
-			u.mu.Lock()
-			isLast := ctx.Err() != nil
-			if u.err = err; err == nil || isLast {
-				u.waiting = u.waiting[1:]
-				_ = b.file.Close() // its contents are no longer needed
+// upload sends the queue to one store. It returns when wake is closed and all is sent, or after ctx has ended.
+func (c *capture) upload(ctx context.Context, to *destination) {
+	var err error
+	for range to.wake {
+		for b := c.queue.nextBatch(to.Name); len(b) > 0; b = c.queue.nextBatch(to.Name) {
+			if err != nil { // attempts stay small, and use one key, until the store is back
+				b = b[:1]
 			}
-			u.mu.Unlock()
+			err = c.queue.send(ctx, to.Store, b)
+			c.noteUpload(to, b, err)
 			if err == nil {
-				u.stored(u.store.Name, b.stream.Name, b.Label)
-			} else if isLast {
-				u.log.Error("captured changes are not stored; the next start reads them again, if etcd still has them",
-					"store", u.store.Name, "first", b.First, "last", b.Last, "error", err)
-			} else {
-				_ = clock.Sleep(ctx, retryTime) // the next attempt ends with ctx
+				c.note.advance(b[len(b)-1])
+			} else if clock.Sleep(ctx, retryTime) != nil {
+				return
 			}
 		}
 	}
 }
 
-func (u *uploader) first() *batch {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if len(u.waiting) == 0 {
+// Deliver tries once to send a queue that no capture uses, as on a replica that no longer leads. It sends no request
+// if the queue is empty.
+func Deliver(ctx context.Context, archive *changes.Archive, dir changes.Queue, log *slog.Logger) error {
+	isUnused := false
+	flock.Sweep(filepath.Dir(noteFile(dir)), filepath.Base(noteFile(dir)), func(string) { isUnused = true })
+	q, err := newQueue(archive, dir, log)
+	if err != nil || !isUnused {
+		return err
+	}
+	if q.load(ctx); len(q.segments) == 0 {
 		return nil
 	}
-	return u.waiting[0]
-}
-
-func (u *uploader) send(ctx context.Context, b *batch) error {
-	ctx, cancel := context.WithTimeout(ctx, uploadTime*time.Duration(1+b.size/uploadTimeSize))
-	defer cancel()
-	_, err := u.store.Put(ctx, b.stream.Key(b.Label), io.NewSectionReader(b.file, 0, b.size))
-	if errors.Is(err, storage.ErrExists) { // the answer to an earlier attempt was lost
-		return nil
+	q.skipStored(ctx, archive, changes.Newest)
+	for _, store := range archive.Stores {
+		for b := q.nextBatch(store.Name); len(b) > 0; b = q.nextBatch(store.Name) {
+			if failure := q.send(ctx, store, b); failure != nil {
+				err = errors.Join(err, failure)
+				break
+			}
+		}
 	}
 	return err
-}
-
-func (u *uploader) obstacle() error {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.err == nil {
-		return nil
-	}
-	return fmt.Errorf("store %s: %w", u.store.Name, u.err)
 }

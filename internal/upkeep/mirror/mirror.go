@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -84,6 +85,12 @@ func Changes(ctx context.Context, repo *repository.Repository, store string, kee
 	}
 	if err != nil {
 		return 0, err
+	}
+	if cache.IsAllowed(ctx) { // the listing may show only which revisions there are, and not their objects
+		if missing, err := r.Copy(ctx, store, true); missing == 0 {
+			return 0, err
+		}
+		return Changes(cache.Forbid(ctx), repo, store, keep, dryRun)
 	}
 	return r.Copy(ctx, store, dryRun)
 }

@@ -30,7 +30,7 @@ metadata:
 {{- end }}
 {{- end }}
 
-{{- /* What all pods share. */}}
+{{- /* What all pods share. With keepsQueue in the context, the spool outlasts the pod where it can. */}}
 {{- define "requorum.pod" -}}
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
@@ -49,7 +49,13 @@ securityContext:
   seccompProfile: {type: RuntimeDefault}
 volumes:
   - {name: configuration, configMap: {name: {{ .Release.Name }}}}
+  {{- if and .keepsQueue .Values.spoolClaim }}
+  - {name: spool, persistentVolumeClaim: {claimName: {{ quote .Values.spoolClaim }}}}
+  {{- else if and .keepsQueue .Values.kubeadm }}
+  - {name: spool, hostPath: {path: /var/lib/requorum-{{ .Release.Namespace }}-{{ .Release.Name }}, type: DirectoryOrCreate}}
+  {{- else }}
   - {name: spool, emptyDir: {sizeLimit: {{ .Values.spoolSize }}}} # on the node's disk, not in memory
+  {{- end }}
   {{- range $dir, $name := include "requorum.secrets" .Values | fromYaml }}
   - {name: {{ $dir }}, secret: {secretName: {{ $name | quote }}, defaultMode: 0440}}
   {{- end }}

@@ -1,4 +1,5 @@
 {{- if not .Values.cronJob -}}
+{{- if and .Values.spoolClaim (gt (int .Values.replicas) 1) }}{{ fail "spoolClaim needs replicas: 1" }}{{ end -}}
 {{- $labels := include "requorum.labels" (list . "serve") -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -21,7 +22,7 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {{ $labels }}}
-      {{- include "requorum.pod" . | nindent 6 }}
+      {{- include "requorum.pod" (dict "Values" .Values "Release" .Release "keepsQueue" true) | nindent 6 }}
       containers:
         - name: serve
           args: [-c, /etc/requorum/requorum.yaml, serve, --log-format, json]
