@@ -127,7 +127,8 @@ func (dr *diskReader) describeGap(disks []lineage.Disk) string {
 }
 
 // lacksWritesOf reports whether the revision or the raft log of s shows that it lacks the last change of another
-// member. Each request has an id of its own, so two logs with one entry have the same history up to it.
+// member. Each request has an id of its own, so two logs with one entry have the same history up to it. If the host
+// does not answer, s may lack the change.
 func (dr *diskReader) lacksWritesOf(ctx context.Context, s, other lineage.Disk) bool {
 	switch last := other.Log; {
 	case other.Revision > s.MaxRevision(), last.Change > s.Log.Index:
@@ -136,6 +137,6 @@ func (dr *diskReader) lacksWritesOf(ctx context.Context, s, other lineage.Disk) 
 		return false
 	}
 	m := dr.member(s.Name)
-	state, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true, Entry: other.Log.Change}) // or unknown
-	return state.EntrySum != nil && *state.EntrySum != other.Log.ChangeSum
+	state, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Log: true, Entry: other.Log.Change})
+	return err != nil || state.EntrySum != nil && *state.EntrySum != other.Log.ChangeSum
 }
