@@ -57,7 +57,7 @@ func TestBeforeFindsDeletionOnDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run("restore", "dcs", "--yes", "--before", "/app/01").Exits(t, command.ExitRefused, "is not known",
-		"--at "+stored.ID+" if the mistake came after this backup")
+		"the mistake came after this backup", "--yes --at "+stored.ID+"\n")
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
