@@ -115,6 +115,8 @@ type Options struct {
 	OpenPaused bool
 	// AcceptUnverified names the scopes to restore although requorum cannot tell whether the restore is safe for them.
 	AcceptUnverified []string
+	// Gone are the values of --gone. They count for one call, because they give rows up.
+	Gone []string
 	// PatroniConfig contains the values of --patroni-config: the dynamic configuration of Patroni scopes, by scope.
 	PatroniConfig map[string][]byte
 	// PatroniNodes returns what the Patroni nodes on the machine with this name or address have on their disks. It is
@@ -208,6 +210,8 @@ type Restored struct {
 	LeftOut []string
 	// Fenced are the names and addresses of machines that stay powered off. Verify does not wait for them.
 	Fenced []string
+	// Gone has the names and addresses of each fenced machine whose agent is given up, with its data.
+	Gone [][]string
 	// KeysInDoubt means that the keys of [Seeder.Seed] may have changed after they were read.
 	KeysInDoubt bool
 	// Change writes to the restored cluster. It applies all changes, or none and returns false if a key no longer has

@@ -63,6 +63,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	choices, starters, last := outage.AdviseQuorum(restores...), outage.Starters(), latest(g.o.states)
 	isHeld := last != nil && r.roster.hasAgentsToHold(&last.Plan)
+	d.Outage.Promotes = outage.Promotes || isHeld && last.Plan.reverts()
 	const stopped = "quorum lost: etcd is stopped, and run %s %s: do not start it by hand"
 	switch refused := restore.Refusals(); {
 	case starters == "" && len(refused) > 0:
@@ -108,15 +109,25 @@ func (r *restoration) readOutage(ctx context.Context, history *storedHistory, o 
 		Leaderless: r.countLeaderless(o), Promotes: slices.ContainsFunc(r.Agents, mustBeHeld), Unread: map[string]string{}}
 	leader := r.findLeadingDisk(disks, o)
 	outage.Unfit, outage.Forked = r.findUnfit(ctx, history, o, disks, leader)
+	outage.Machines = r.fleet.describeMachines(ctx, o, disks)
+	outage.Unfinished = describeOpenRun(r.Cluster, latest(o.states))
 	for _, m := range r.targets() {
 		s, isReached := o.states[m.Name]
+		machine := outage.Machines[m.Name]
+		if slices.Contains(o.healthy, m.ClientURL) {
+			outage.Serving = append(outage.Serving, m.Name)
+		}
 		isRead := slices.ContainsFunc(disks, func(d lineage.Disk) bool { return d.Name == m.Name })
 		switch {
 		case s.Unseen:
 			outage.Unread[m.Name] = "this user may not read " + m.DataDir
+		case !isRead && machine.Blank && len(failures) == 0 && (s.Stopped() || machine.Crashing):
+			outage.Empty = append(outage.Empty, m.Name) // a failed start can have left a blank database
 		case !isReached, s.Exists && !isRead:
 			why := cmp.Or(o.errs[m.Name], errors.Join(failures...), errors.New("it has changed meanwhile"))
 			outage.Unread[m.Name], outage.Slow = why.Error(), outage.Slow || errors.Is(why, errSlowHost)
+		case machine.Damage != "":
+			outage.Unfit[m.Name] = cmp.Or(outage.Unfit[m.Name], "its database is damaged")
 		case !s.Stopped():
 		case !s.Exists:
 			outage.Empty = append(outage.Empty, m.Name)

@@ -21,7 +21,8 @@ type Host interface {
 	Inspect(ctx context.Context, req InspectRequest) (State, error)
 
 	// Apply does one action, durably. An action that was done is not repeated; one that was interrupted is completed.
-	// Every action except [ActLock] and [ActPrune] requires that the request's Owner has the lock.
+	// Every action except [ActLock] and [ActPrune] requires that the request's Owner has the lock. An [ActStart]
+	// without a run starts the member on its present data, unless a run has a claim on it.
 	Apply(ctx context.Context, req ApplyRequest) error
 
 	// Stage builds a complete data dir beside the member's present one from the database in db, and a WAL dir if it is

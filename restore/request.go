@@ -68,13 +68,18 @@ func (r *call) replaceCommand(member string, flags ...string) string {
 
 // resumeCommand returns the command that resumes an unfinished run.
 func (r *call) resumeCommand(plan Plan) string {
+	return plan.resumedBy(r.requestFor(decide.Restore)).String()
+}
+
+// resumedBy returns the command that resumes the plan, for the cluster of a request.
+func (p Plan) resumedBy(q decide.Request) advice.Command {
 	switch {
-	case plan.Kind == PlanRollback || plan.Abandoned:
-		return r.commandLine("rollback")
-	case plan.Kind == PlanReplace:
-		return r.replaceCommand(plan.Replace.Member)
+	case p.Kind == PlanRollback || p.Abandoned:
+		return q.Command("rollback")
+	case p.Kind == PlanReplace:
+		return q.Command("replace-member", p.Replace.Member)
 	}
-	return r.commandLine("restore")
+	return q.Command("restore")
 }
 
 // unfinishedError is the error of a command that cannot begin because of an unfinished run.

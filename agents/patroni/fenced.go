@@ -9,12 +9,25 @@ import (
 )
 
 // isFenced reports whether a node does not answer, and has the address or the name of a machine that stays off.
-func (r *release) isFenced(n contender) bool {
+func (r *release) isFenced(n contender) bool { return n.err != nil && r.isOn(n, r.done.Fenced) }
+
+// isOn reports whether a node has one of these names or addresses.
+func (r *release) isOn(n contender, machine []string) bool {
 	u, err := url.Parse(n.URL)
-	if n.err == nil || err != nil {
-		return false
+	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, r.base.Names[n.URL]))
+}
+
+// areGivenUp reports whether there are missing nodes, and --gone gives up each of them. It gives up no node that has
+// answered, and none of a machine that several of all nodes match.
+func (r *release) areGivenUp(all []contender, missing ...contender) bool {
+	isGivenUp := map[string]bool{}
+	for _, machine := range r.done.Gone {
+		there := slices.DeleteFunc(slices.Clone(all), func(n contender) bool { return !r.isOn(n, machine) })
+		if len(there) == 1 && there[0].err != nil && !r.mayCome(there[0]) {
+			isGivenUp[there[0].URL] = true
+		}
 	}
-	return slices.Contains(r.done.Fenced, u.Hostname()) || slices.Contains(r.done.Fenced, r.base.Names[n.URL])
+	return len(missing) > 0 && !slices.ContainsFunc(missing, func(n contender) bool { return !isGivenUp[n.URL] })
 }
 
 // offerGivingUp returns the choice to give up the awaited nodes if all are fenced, and otherwise nil. Only a person can

@@ -178,7 +178,7 @@ func (r *release) unfence(s *sample, h hold, primary contender, nodes []contende
 			case n.err != nil && (hasLed && !n.hasVanished() || h.Split != ""):
 			case n.err == nil && n.evidence >= primaryData: // a start would make it a second primary
 				return nil, adviseChoice(primary, []contender{n}) + " " + s.scope.word()
-			case !r.givesUp || r.mayCome(n):
+			case !r.givesUp && !r.areGivenUp(nodes, n) || r.mayCome(n):
 				if !r.givesUp {
 					r.awaited = slices.DeleteFunc(slices.Clone(nodes), func(o contender) bool {
 						return o.tells() && !o.hasVanished()
@@ -255,10 +255,11 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		c.missing = slices.DeleteFunc(c.missing, func(n contender) bool { return n.isDown() && !n.isGone() })
 	}
 	h.GivenUp = c.risk()
+	givesUp := r.givesUp || r.areGivenUp(nodes, c.missing...)
 	switch {
 	case h.GivenUp == "" && c.proven,
 		c.best != nil && waited >= r.wait &&
-			(h.GivenUp == "" || r.givesUp && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
+			(h.GivenUp == "" || givesUp && !c.barred && !slices.ContainsFunc(c.missing, r.mayCome)):
 		h.Seen, h.Released = r.findSeen(nodes, *c.best), c.best.Name
 		return s.scope.admit(h, c.best.Name, c.best.Position), "waits for Patroni to promote " + c.best.label +
 			" (if that lasts, see its log there)"
@@ -266,7 +267,7 @@ func (r *release) admit(s *sample, h hold, nodes []contender) ([]agents.Change, 
 		return nil, "waits a moment for nodes that have not registered"
 	}
 	waits := r.adviseMissing(s, h, c)
-	if flagReleases := c.best != nil && !c.barred && !r.givesUp; flagReleases || !s.isAnswered() {
+	if flagReleases := c.best != nil && !c.barred && !givesUp; flagReleases || !s.isAnswered() {
 		r.awaited = c.missing
 	}
 	// The pause stays for a moment, because it shows more of the nodes' past than they do after a start.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -80,9 +81,11 @@ func (a *app) check(ctx context.Context, args []string, wait time.Duration) erro
 
 // checkTarget returns the cluster for package check.
 func (t *target) checkTarget() check.Target {
+	isKubernetes := func(a config.Agent) bool { return a.Kubernetes != nil }
 	c := check.Target{Name: t.cluster.Name, Thresholds: t.cluster.HealthThresholds(),
 		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
-		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture)}
+		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture),
+		Create: t.spool().Create, Kubernetes: slices.ContainsFunc(t.cluster.Agents, isKubernetes)}
 	if t.configFile != "" {
 		c.Command = t.command()
 	}
@@ -117,6 +120,9 @@ func (a *app) showCheck(c *check.Result) {
 		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
 			showAdvice(out, "  try", p)
 		}
+	}
+	if c.Unseen != "" {
+		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
 	for _, m := range c.Members {
 		role := ""

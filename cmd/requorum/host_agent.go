@@ -55,7 +55,7 @@ func newHostAgentCommand(a *app) *cobra.Command {
 				return agentError(ssh.Keep(hostContext(cmd.Context()), os.Stdin, os.Stdout, version))
 			},
 		},
-		newDescribeCommand(a, "servers", "Describe the etcd servers on this machine, for init", local.Servers),
+		newDescribeCommand(a, "servers", "Describe the etcd servers on this machine, for init", local.Installed),
 		newDescribeNodesCommand(a))
 	return cmd
 }

@@ -25,6 +25,7 @@ type initFlags struct {
 	sourceFlags
 	encrypt, unencrypted bool
 	pods                 *config.StatefulSet
+	dataDir              string
 }
 
 func newInitCommand(a *app) *cobra.Command {
@@ -61,6 +62,7 @@ It overwrites no file, and changes nothing in etcd. The cluster is called etcd u
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
 	flags.BoolVar(&f.encrypt, "encrypt", false, "create a key, requorum.key, and encrypt backups with it")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
+	addDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
 	return cmd
 }
@@ -94,7 +96,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	}
 	asked := f.configFlags(name)
 	asked.StatefulSet = f.pods
-	found, err := a.inspectCluster(ctx, asked)
+	found, err := a.inspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
 	if err != nil {
 		return err
 	}
@@ -161,9 +163,12 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 }
 
 // inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
-func (a *app) inspectCluster(ctx context.Context, f config.Flags) (*setup.Cluster, error) {
+func (a *app) inspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
 	found, err := setup.Inspect(ctx, f, setup.Options{
-		User: username(),
+		User: username(), Search: search,
+		Announce: func(hosts []string) {
+			a.printNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
+		},
 		Dial: func(cfg *config.Config) (*cluster.Client, error) {
 			t, err := a.targetIn(cfg, f.Cluster)
 			if err != nil {
@@ -198,6 +203,13 @@ func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) er
 		if err := service.CreateStores(d.Stores); err != nil {
 			return err
 		}
+	}
+	if d.IsDead() {
+		a.printNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", a.commandPrefix(), d.Cluster)
+		if a.json() {
+			return a.printResult(result, codeError{exitPartly})
+		}
+		return codeError{exitPartly}
 	}
 	if err := a.checkNewConfig(ctx); err != nil {
 		a.printNote("correct %s, then: %sconfig check && %[2]sbackup %s", a.configFile, a.commandPrefix(), d.Cluster)

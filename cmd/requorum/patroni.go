@@ -61,7 +61,7 @@ func (f *scopeFlags) validate() error {
 func (t *target) restoredAgents(f *restoreFlags) (o agents.Options, err error) {
 	o = agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased), KeepLeased: f.keepLeased, DropLeased: f.dropLeased,
 		PatroniSync: f.patroniSync, OpenPaused: f.openPaused, AcceptUnverified: f.acceptUnverified,
-		Elsewhere: f.elsewhere != nil}
+		Gone: f.gone, Elsewhere: f.elsewhere != nil}
 	o.PatroniNodes = t.patroniNodes()
 	o.PatroniConfig, err = f.readEmpty(f)
 	return o, err

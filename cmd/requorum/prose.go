@@ -10,7 +10,7 @@ import (
 
 // advised matches the beginning of a command in a message, if the command reads a configuration and names none.
 var advised = regexp.MustCompile("(^|[ \"`(])requorum (backup|check|config check|copy|diff|drills?|expire|export|get|" +
-	`import|keep|lines|list|log|replace-member|restore|rollback|runs|serve|show|verify)\b`)
+	`import|keep|lines|list|log|repair|replace-member|restore|rollback|runs|serve|show|verify)\b`)
 
 // finishText prepares a message for a person: its commands get the -c of this call, and its lines fit the screen.
 func (a *app) finishText(text string) string {

@@ -55,6 +55,7 @@ command that continues. --yes does not override that. After an interruption, the
 		"build a cluster of its own with this `NAME`, on other members, from the backups of CLUSTER "+
 			"or, with --from survivor:MEMBER, from the disk of one of its members")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "install data of another cluster")
+	addGone(flags, &f.gone)
 	f.emptyFlags.add(cmd)
 	f.add(cmd)
 	return cmd
@@ -81,6 +82,9 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 		return nil, nil, err
 	}
 	if err := t.spool().Ready(0); err != nil {
+		return nil, nil, err
+	}
+	if err := t.applyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
 	t.narrate()

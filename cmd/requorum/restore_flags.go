@@ -20,7 +20,7 @@ type restoreFlags struct {
 	resume            bool
 	takeOver          string
 	without           []string
-	fenced            []string
+	fenced, gone      []string
 	replaceHealthy    string
 	otherCluster      bool
 	controlPlane      kubeadm.Answers

@@ -135,7 +135,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			newExportCommand(a), newImportCommand(a)}},
 		{"keys", "Keys:", []*cobra.Command{newGetCommand(a), newLogCommand(a), newDiffCommand(a),
 			newOpenCommand(a), newRestoreKeysCommand(a), newKubeCommand(a)}},
-		{"restore", "Restore:", []*cobra.Command{newRestoreCommand(a), newRollbackCommand(a),
+		{"restore", "Restore:", []*cobra.Command{newRepairCommand(a), newRestoreCommand(a), newRollbackCommand(a),
 			newReplaceMemberCommand(a), newDefragCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
 		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
 			newNotifyCommand(a), newDrillCommand(a), newDrillsCommand(a), newSchedulesCommand(a)}},

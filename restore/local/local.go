@@ -96,6 +96,9 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 }
 
 func (h *Host) apply(ctx context.Context, p *memberDirs, req restore.ApplyRequest) error {
+	if req.Run == "" && req.Action == restore.ActStart {
+		return h.startOutsideRun(ctx, p)
+	}
 	if req.Run == "" {
 		return fmt.Errorf("%s: action %s without a run", req.Member.Name, req.Action)
 	}

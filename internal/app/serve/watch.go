@@ -320,7 +320,7 @@ func (w *watcher) isRestored(ctx context.Context, clusterID string) bool {
 // detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.
 func detailsValidFor(found []health.Finding) time.Duration {
 	if hasProblem(found, health.Certificate) || hasProblem(found, health.Clock) ||
-		hasProblem(found, health.Diverged) {
+		hasProblem(found, health.Diverged) || hasProblem(found, health.SlowDisk) {
 		return detailsAgainInterval
 	}
 	return detailsInterval

@@ -5,6 +5,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -30,6 +32,8 @@ type Cluster struct {
 	kubernetes string
 	// unusable is why a configuration cannot have the members as they run.
 	unusable error
+	isDead   bool
+	unread   error // why the agents in the data of a dead cluster are unknown
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -101,6 +105,9 @@ func (c *Cluster) String() string {
 	if c.unusable != nil {
 		text += "\nwarning: backups work, but a restore cannot rebuild the members as they run: " + oneLine(c.unusable)
 	}
+	if c.unread != nil {
+		text += "\nwarning: it is unknown whether Patroni or Kubernetes use this etcd: " + oneLine(c.unread)
+	}
 	if c.kubernetes != "" {
 		text += "\nfound Kubernetes below " + safetext.Line(c.kubernetes)
 	}
@@ -115,6 +122,9 @@ type Options struct {
 	Dial  func(*config.Config) (*cluster.Client, error) // to the only cluster of a configuration
 	Hosts func(*config.Config) (*ssh.Hosts, error)
 	User  string // tried before root on other machines
+	// Announce, if set, gets the members on other machines with their addresses, before the first login.
+	Announce func(hosts []string)
+	Search
 }
 
 // A ChoiceError means that the user must name the cluster, because there is not exactly one on this machine.
@@ -123,7 +133,7 @@ type ChoiceError string
 func (e ChoiceError) Error() string { return string(e) }
 
 // Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
-// members. Then it inspects the machines of the other members.
+// members. Then it inspects the machines of the other members. If no etcd serves here, its data names them.
 func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	servers, err := local.Servers(ctx)
 	if err != nil {
@@ -131,11 +141,13 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	}
 	named := len(f.Endpoints) > 0
 	if !named {
-		if len(servers) == 0 {
-			return nil, ChoiceError("no etcd runs on this machine: run init on one of its members, as root or as etcd's " +
-				"user, or give --endpoints")
+		first := slices.IndexFunc(servers, func(s local.Server) bool {
+			return o.DataDir == "" || disk.IsSameFile(s.Flags.DataDir, o.DataDir)
+		})
+		if first < 0 {
+			return inspectDead(ctx, f, o)
 		}
-		f.Endpoints = clientURLs(servers[0])
+		f.Endpoints = clientURLs(servers[first])
 	}
 	var found *Cluster
 	var cfg *config.Config
@@ -150,6 +162,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 		if err = found.ask(ctx, cfg, servers, o); err == nil {
 			break
 		}
+	}
+	if !named && (errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)) {
+		return inspectDead(ctx, f, o)
 	}
 	if err != nil {
 		return nil, err
@@ -169,18 +184,35 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 		}
 		return at >= 0
 	})
-	if !named && len(others) > 0 {
+	if !named && o.DataDir == "" && len(others) > 0 {
 		return nil, ChoiceError(fmt.Sprintf(
 			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
 			safetext.Command(f.Endpoints[0]), safetext.Command(clientURLs(others[0])[0])))
 	}
+	return found, found.inspectOthers(ctx, cfg, o)
+}
+
+// inspectOthers finds out how the members on other machines run.
+func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Options) error {
 	hosts, err := o.Hosts(cfg)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = inspectHosts(ctx, hosts, o.User, found.members)
-	found.checkMembers()
-	return found, err
+	var others []string
+	for _, m := range c.members {
+		if host := SSHHost("", m.PeerURLs); m.flags == nil && host != "" {
+			others = append(others, m.Name+" ("+strings.TrimPrefix(host, "ssh://")+")")
+		}
+	}
+	if len(others) > 0 && o.Announce != nil {
+		o.Announce(others)
+	}
+	err = inspectHosts(ctx, hosts, o.User, c.members)
+	if o.AssumesLayout {
+		c.assumeLayout()
+	}
+	c.checkMembers()
+	return err
 }
 
 func clientURLs(s local.Server) []string {
@@ -270,6 +302,6 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 	if err != nil {
 		return err
 	}
-	c.scopes, err = findScopes(ctx, keys)
+	c.scopes, err = findScopes(ctx, cluster.KeyList(keys))
 	return err
 }

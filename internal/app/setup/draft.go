@@ -17,8 +17,9 @@ import (
 // A Draft is a configuration that init writes.
 type Draft struct {
 	config.Flags
-	Host  string // the name of this machine
-	found *Cluster
+	Host        string // the name of this machine
+	found       *Cluster
+	isForRepair bool // no service will use it
 
 	SigningKey string // the file, or ""
 	Signer     config.Signer
@@ -38,7 +39,11 @@ func (d Draft) Complete() bool { return d.found.complete() }
 func (d Draft) Text() string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
+	if d.isForRepair {
+		line("# Written by requorum repair on %s. The next repair without -c replaces it.", d.Host)
+	} else {
+		line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
+	}
 	line("clusters:\n  %s:", setting.Scalar(d.Cluster))
 	switch {
 	case !d.Complete():
@@ -71,11 +76,13 @@ func (d Draft) Text() string {
 	if d.SigningKey != "" {
 		line("    signing_key_file: %s\n    signers: [%q]", d.SigningKey, d.Signer)
 	}
-	line("    schedules: # in UTC, for requorum serve")
-	line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
-		"this machine")
-	line("    capture: 5s # requorum serve stores every change within this time")
-	line("    retention: {hourly: 48, daily: 14, weekly: 8}")
+	if !d.isForRepair {
+		line("    schedules: # in UTC, for requorum serve")
+		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
+			"this machine")
+		line("    capture: 5s # requorum serve stores every change within this time")
+		line("    retention: {hourly: 48, daily: 14, weekly: 8}")
+	}
 	d.writeMembers(line)
 	d.writeKubernetes(line)
 	d.writeAgents(line)

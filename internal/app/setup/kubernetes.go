@@ -17,6 +17,16 @@ import (
 
 // findKubernetes returns the prefix below which API servers store their objects, or "".
 func findKubernetes(ctx context.Context, client *cluster.Client, servers []local.Server) (string, error) {
+	for _, prefix := range kubernetesPrefixes(servers) {
+		if kv, err := client.GetKey(ctx, prefix+kubeadm.Marker); kv != nil || err != nil {
+			return prefix, err
+		}
+	}
+	return "", nil
+}
+
+// kubernetesPrefixes returns where API servers may store their objects, the most likely prefix first.
+func kubernetesPrefixes(servers []local.Server) (all []string) {
 	prefixes := kube.KnownPrefixes()
 	for _, s := range servers {
 		if s.APIServer != nil {
@@ -24,12 +34,9 @@ func findKubernetes(ctx context.Context, client *cluster.Client, servers []local
 		}
 	}
 	for _, prefix := range prefixes {
-		prefix = path.Join("/", prefix) + "/"
-		if kv, err := client.GetKey(ctx, prefix+kubeadm.Marker); kv != nil || err != nil {
-			return prefix, err
-		}
+		all = append(all, path.Join("/", prefix)+"/")
 	}
-	return "", nil
+	return all
 }
 
 // files returns the files that the machines of a control plane share.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/patroni"
-	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
@@ -40,7 +40,7 @@ func (s foundScope) entry() string {
 const defaultNamespace = "/service"
 
 // findScopes returns the scopes and Citus groups in which nodes have registered.
-func findScopes(ctx context.Context, keys cluster.KeyList) (scopes []foundScope, err error) {
+func findScopes(ctx context.Context, keys agents.Reader) (scopes []foundScope, err error) {
 	observed, err := patroni.NewUnconfigured().Observe(ctx, keys)
 	if err != nil {
 		return nil, err

@@ -128,5 +128,5 @@ func (c *Client) AuthRevision(ctx context.Context, endpoint string) uint64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.options.DialTimeout)
 	defer cancel()
-	return uint64(max(0, e.gauges(ctx)["etcd_debugging_auth_revision"]))
+	return uint64(max(0, e.metrics(ctx)["etcd_debugging_auth_revision"]))
 }

@@ -9,10 +9,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Peek is the clock and the certificate of the server at one endpoint.
+// Peek is the clock, the certificates and the disk latency of the server at one endpoint.
 type Peek struct {
 	Endpoint string
 
@@ -26,6 +29,10 @@ type Peek struct {
 	// Certificate is the first expiry date in the certificate chain of the server. It is zero without TLS, or if the
 	// server sent no certificate.
 	Certificate time.Time
+	// PeerCertificate is the same for the peer port, if this machine can reach it.
+	PeerCertificate time.Time
+
+	Fsync time.Duration // the present mean for the raft log; 0 unless the member has had slow ones
 
 	Err error // why the clock is unknown, for example because the port serves only gRPC
 }
@@ -35,9 +42,11 @@ type Peek struct {
 func (c *Client) Peek(ctx context.Context) []Peek {
 	out := make([]Peek, len(c.endpoints))
 	c.eachEndpoint(func(i int, e *endpoint) {
-		ctx, cancel := context.WithTimeout(ctx, c.options.DialTimeout)
+		limited, cancel := context.WithTimeout(ctx, c.options.DialTimeout)
 		defer cancel()
-		out[i] = e.peek(ctx)
+		if out[i] = e.peek(limited); out[i].Err == nil {
+			out[i].PeerCertificate, out[i].Fsync = c.peekPeer(ctx, e), e.measureFsync(ctx)
+		}
 	})
 	return out
 }
@@ -153,4 +162,43 @@ func (c *Client) clientChain() ([]*x509.Certificate, error) {
 		return nil, fmt.Errorf("client certificate: %w", err)
 	}
 	return chain, nil
+}
+
+// peerPatience limits the wait for a peer port, which a firewall often hides from clients.
+const peerPatience = time.Second
+
+// peekPeer returns when the certificate at the peer port of an endpoint's machine expires, or the zero time.
+func (c *Client) peekPeer(ctx context.Context, e *endpoint) time.Time {
+	ctx, cancel := context.WithTimeout(ctx, peerPatience)
+	defer cancel()
+	var list *pb.MemberListResponse
+	err := c.authenticate(ctx, e)
+	if err == nil {
+		list, err = pb.NewClusterClient(e.conn).MemberList(ctx, &pb.MemberListRequest{})
+	}
+	if err != nil {
+		return time.Time{}
+	}
+	host, _, _ := net.SplitHostPort(e.host) // parseEndpoint has joined them
+	for _, m := range list.Members {
+		for _, raw := range m.PeerURLs {
+			if u, err := url.Parse(raw); err == nil && u.Scheme == "https" && m.ID == list.GetHeader().GetMemberId() {
+				return readExpiry(ctx, net.JoinHostPort(host, u.Port()))
+			}
+		}
+	}
+	return time.Time{}
+}
+
+// readExpiry returns when the certificate of a server expires, whether it is trusted or not. It sends no request.
+func readExpiry(ctx context.Context, address string) time.Time {
+	trustsNone := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()} // so the error has the chain
+	conn, err := (&tls.Dialer{Config: trustsNone}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return firstExpiry(rejected.UnverifiedCertificates)
+	}
+	return time.Time{}
 }

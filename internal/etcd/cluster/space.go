@@ -28,17 +28,17 @@ func (c *Client) Spaces(ctx context.Context, configured int64) []Space {
 		if s.Quota == 0 {
 			ctx, cancel := context.WithTimeout(ctx, c.options.DialTimeout)
 			defer cancel()
-			gauges := e.gauges(ctx)
-			s.Size = cmp.Or(s.Size, gauges["etcd_mvcc_db_total_size_in_bytes"])
-			s.Quota = cmp.Or(gauges["etcd_server_quota_backend_bytes"], configured)
+			metrics := e.metrics(ctx)
+			s.Size = cmp.Or(s.Size, int64(metrics["etcd_mvcc_db_total_size_in_bytes"]))
+			s.Quota = cmp.Or(int64(metrics["etcd_server_quota_backend_bytes"]), configured)
 		}
 		all[i] = s
 	})
 	return slices.DeleteFunc(all, func(s Space) bool { return s.Size <= 0 || s.Quota <= 0 })
 }
 
-// gauges returns the metrics without labels at the client URL, as far as they can be read.
-func (e *endpoint) gauges(ctx context.Context) map[string]int64 {
+// metrics returns those of etcd at the client URL, as far as they can be read.
+func (e *endpoint) metrics(ctx context.Context) map[string]float64 {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: e.tls.Clone(),
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return e.dial(ctx, addr) }}
 	scheme := "http"
@@ -54,11 +54,11 @@ func (e *endpoint) gauges(ctx context.Context) map[string]int64 {
 		return nil
 	}
 	defer answer.Body.Close()
-	found := map[string]int64{}
+	found := map[string]float64{}
 	for lines := bufio.NewScanner(io.LimitReader(answer.Body, 16<<20)); lines.Scan(); {
 		name, text, _ := strings.Cut(lines.Text(), " ")
-		if value, err := strconv.ParseFloat(text, 64); err == nil && !strings.Contains(name, "{") {
-			found[name] = int64(value)
+		if value, err := strconv.ParseFloat(text, 64); err == nil && strings.HasPrefix(name, "etcd_") {
+			found[name] = value
 		}
 	}
 	return found

@@ -72,12 +72,17 @@ func (f Facts) putKeysBack(r Request, ref, prefix string) []advice.Choice {
 	if !f.Cluster.Serves() || f.Cluster.WentBack != nil || f.Cluster.Kubernetes || isElsewhere {
 		return nil
 	}
+	return []advice.Choice{r.PutBack(ref, prefix)}
+}
+
+// PutBack returns the choice to write the keys below a prefix from a state into the cluster that serves.
+func (r Request) PutBack(ref, prefix string) advice.Choice {
 	keys := advice.Switch("--all-keys")
 	if prefix != "" {
 		keys = advice.Flag{Name: "--prefix", Value: prefix}
 	}
-	return []advice.Choice{{Command: r.Command("restore-keys").With(keys, advice.At(ref)),
-		Keeps: "the deleted keys and all later writes, while etcd serves", Loses: "nothing"}}
+	return advice.Choice{Command: r.Command("restore-keys").With(keys, advice.At(ref)),
+		Keeps: "the deleted keys and all later writes, while etcd serves", Loses: "nothing"}
 }
 
 // findDeletion finds a source that lacks the keys of an open mass deletion, or that a restore has chosen although it

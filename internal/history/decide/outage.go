@@ -26,6 +26,10 @@ type Outage struct {
 	Unread map[string]string // why the disk is unknown
 	Slow   bool              // a disk is unread only because its host needs more time
 	Forked bool              // a disk or a store has writes that the next leader would lack
+
+	Machines   map[string]Machine // of the members whose hosts were reached
+	Serving    []string           // the members that serve
+	Unfinished *OpenRun
 }
 
 // Check returns the choice to look at the cluster again.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -56,6 +58,14 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
 				"if it has the right data: requorum backup "+c.Cluster))
 		}
+	}
+	isMixed := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
+	continuesLine := h.Backup.ID != "" && !h.New && h.WentBack == "" && !isMixed && len(s.Holds) == 0
+	if continuesLine && t.Create != nil {
+		finder := &state.Finder{Backups: repo, Lines: lines, Snaps: s.Snapshots, Now: time.Now(), Create: t.Create,
+			Progress: progress.Discard{}}
+		defer finder.Close()
+		t.findDeletion(ctx, repo, finder, h.Line.Line, c)
 	}
 	restores, err := repo.Restores(ctx)
 	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snapshots), err

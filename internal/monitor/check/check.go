@@ -3,6 +3,7 @@ package check
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -31,6 +32,11 @@ type Target struct {
 	Repository func(context.Context) (*repository.Repository, error)
 	Restorer   func(context.Context) (*restore.Restorer, error) // nil without configured members
 	Agents     func() ([]agents.Configured, error)              // nil without configured agents
+	// Create returns an empty file without a name, for captured changes. If it is nil, no deletion is searched for.
+	Create func(size int64) (*os.File, error)
+
+	Kubernetes bool // the keys belong to an API server
+	ReadsHosts bool // also while no member is stopped
 }
 
 // Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
@@ -38,8 +44,10 @@ type Target struct {
 func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: []Entry{}}
+	c.Facts.Cluster = t.Name
 	serving := t.checkMembers(ctx, c)
 	t.checkBackups(ctx, c)
+	c.addCauses()
 	switch {
 	case wait <= 0 || t.Agents == nil:
 	case serving:

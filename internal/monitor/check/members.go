@@ -44,7 +44,8 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	switch {
 	case o.Serving() == health.ServingYes:
 		isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
-		if t.Restorer != nil && slices.ContainsFunc(o.Members, isStopped) { // its disk decides whether it may start
+		needsDisks := t.ReadsHosts || slices.ContainsFunc(o.Members, isStopped) // its disk decides whether it may start
+		if t.Restorer != nil && needsDisks {
 			diagnosis, unread = t.diagnose(ctx)
 		}
 	case t.Restorer != nil:
@@ -64,6 +65,9 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 			Version: m.Version, Revision: m.Revision, DBBytes: m.DBBytes, Error: m.Error})
 	}
 	c.Serving, c.statuses = o.Serving(), o.Statuses
+	c.Facts = o.Facts(t.Name)
+	c.Facts.Kubernetes = t.Kubernetes
+	t.addDisks(&c.Facts, diagnosis, unread)
 	problems := health.Judge(c.Cluster, o, t.Thresholds)
 	if diagnosis == nil {
 		adviseUnread(c.Cluster, problems, unread)

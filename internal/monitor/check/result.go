@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -24,6 +25,10 @@ type Result struct {
 	LastBackup *Backup          `json:"last_backup"`
 	Capture    *Capture         `json:"capture,omitempty"`
 	Problems   []Entry          `json:"problems"`
+	// Unseen is why it is unknown whether keys were deleted, or "".
+	Unseen string `json:"unseen,omitempty"`
+	// Facts are all that was gathered for the diagnosis.
+	Facts diagnosis.Facts `json:"-"`
 
 	// Unread reports that not every store could be listed, and that the others have no backup.
 	Unread bool `json:"-"`

@@ -36,6 +36,8 @@ const (
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
+	SlowDisk      = "slow_disk"       // fsyncs of a member's raft log
+	Deletion      = "deletion"        // many keys were deleted, and no one has acknowledged that
 	Clock         = "clock_skew"      // of a member, against this machine
 	Certificate   = "certificate"     // of a member or our own, near its end
 	Leaders       = "leader_changes"  // too many within an hour
@@ -54,7 +56,7 @@ const (
 // Names are the names of all problems.
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
-	Leaders, Rebuilt, Diverged, WentBack, Tampered,
+	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, Deletion,
 	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
 }
 

@@ -27,6 +27,7 @@ func judge(name string, o Observation, t Thresholds, raised func(name, subject s
 	j.alarms()
 	j.difference()
 	j.database()
+	j.causes()
 	for _, m := range o.Members {
 		j.member(m)
 	}
@@ -149,6 +150,9 @@ func (j *judgement) member(m Member) {
 		}
 	}
 	j.certificate("the certificate of "+m.Name, m.Endpoint, m.Certificate)
+	if !m.peerCertificate.Equal(m.Certificate) { // one file often serves both ports
+		j.certificate("the peer certificate of "+m.Name, "peer of "+m.Endpoint, m.peerCertificate)
+	}
 }
 
 func (j *judgement) certificate(whose, subject string, ends time.Time) {

@@ -39,7 +39,10 @@ type Member struct {
 	SkewSeconds *float64  `json:"clock_skew_seconds,omitempty"` // see cluster.Peek; nil: unknown
 	Certificate time.Time `json:"certificate_expires,omitzero"`
 
-	err error // why it is not healthy
+	err             error // why it is not healthy
+	clusterID       string
+	peerCertificate time.Time
+	fsync           time.Duration
 }
 
 // An Alarm that is raised in the cluster.
@@ -69,7 +72,8 @@ type Observation struct {
 	Statuses   []cluster.MemberStatus `json:"-"` // one for each endpoint, in their order
 	Difference cluster.Difference     `json:"-"` // between the members; the caller of Observe compares them
 
-	proxied bool // the endpoints hide the members
+	proxied bool             // the endpoints hide the members
+	listed  []cluster.Member // the member list, if it was read
 }
 
 // Serving is the result of the question whether a cluster has a quorum, so that it serves its clients.
@@ -213,6 +217,7 @@ func gather(statuses []cluster.MemberStatus, health []cluster.MemberHealth, list
 			o.addStatus(s)
 		}
 	}
+	o.listed = list
 	o.count(list)
 	o.Leader = o.label(o.LeaderID)
 	for _, s := range statuses {
@@ -230,7 +235,7 @@ func newMember(s cluster.MemberStatus, health cluster.MemberHealth, list []clust
 		Proves: proves(s, health),
 	}
 	if m.Answered {
-		m.ID = cluster.HexID(s.MemberID)
+		m.ID, m.clusterID = cluster.HexID(s.MemberID), cluster.HexID(s.ClusterID)
 	} else if i := slices.IndexFunc(list, func(l cluster.Member) bool {
 		return slices.Contains(l.ClientURLs, s.Endpoint)
 	}); i >= 0 {
@@ -246,7 +251,7 @@ func newMember(s cluster.MemberStatus, health cluster.MemberHealth, list []clust
 }
 
 func (m *Member) addDetails(p cluster.Peek) {
-	m.Certificate = p.Certificate
+	m.Certificate, m.peerCertificate, m.fsync = p.Certificate, p.PeerCertificate, p.Fsync
 	if p.SkewKnown {
 		seconds := p.Skew.Seconds()
 		m.SkewSeconds = &seconds

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// repaired is the JSON contract of repair.
+type repaired struct {
+	Cluster  string            `json:"cluster"`
+	OK       bool              `json:"ok"` // etcd is healthy now
+	Steps    []repairStep      `json:"steps"`
+	Causes   []diagnosis.Cause `json:"causes"`   // that are left
+	Problems []check.Entry     `json:"problems"` // of the last check
+	Unseen   []string          `json:"unseen"`
+	Seconds  float64           `json:"seconds"`
+}
+
+// A repairStep is a remedy that was applied, or planned.
+type repairStep struct {
+	Cause   diagnosis.Cause `json:"cause"`
+	Command string          `json:"command,omitempty"` // empty for a start
+	Code    int             `json:"code"`
+	Result  json.RawMessage `json:"result,omitempty"` // what the command prints with -o json
+}
+
+// text returns where the lines for people go.
+func (r *repairRun) text() io.Writer {
+	if r.json() {
+		return r.prose(r.err)
+	}
+	return r.prose(r.out)
+}
+
+func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
+
+func (r *repairRun) showCause(c diagnosis.Cause) {
+	if !slices.Contains(r.shown, c.What) {
+		r.shown = append(r.shown, c.What)
+		r.say("Cause:  %s.", c.What)
+	}
+}
+
+func (r *repairRun) showRemedy(c diagnosis.Cause) {
+	r.showCause(c)
+	effect := strings.TrimSuffix(c.Remedy.OnlyIf("").Intro(), ":")
+	switch c.Kind {
+	case diagnosis.Stopped:
+		r.say("Repair: %s.", effect)
+	case diagnosis.Unreachable:
+		r.say("Repair: continue without %s; %s.", strings.Join(c.Members, " and "), effect)
+	default:
+		r.say("Repair: %s.", strings.TrimSuffix(c.Remedy.Command.Verb+"; "+effect, "; "))
+	}
+}
+
+// etcdProblems are the problems of check with which etcd is not healthy, also if no cause is known.
+var etcdProblems = []string{health.Access, health.Mixed, health.Corrupt, health.Diverged, health.WentBack}
+
+// finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
+func (r *repairRun) finish(result repair.Result, failed error) error {
+	report := repaired{Cluster: r.cluster.Name, Steps: append([]repairStep{}, r.steps...), Causes: []diagnosis.Cause{},
+		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.Facts.Unseen...),
+		Seconds: now().Sub(r.began).Seconds()}
+	for _, c := range result.Left {
+		report.Causes = append(report.Causes, r.spellCause(c))
+	}
+	isUnhealthy := slices.ContainsFunc(report.Problems, func(p check.Entry) bool {
+		return slices.Contains(etcdProblems, p.Name)
+	})
+	report.OK = len(result.Left) == 0 && !isUnhealthy
+	if failed == nil { // else the command has printed how to continue
+		r.showLeft(report)
+		outcome, code := r.judge(result, report)
+		if r.say("%s %s.", r.cluster.Name, outcome); code != exitOK {
+			failed = codeError{code}
+		}
+	}
+	if r.json() {
+		return r.printResult(report, failed)
+	}
+	return failed
+}
+
+// spellCause returns a cause whose commands work as they are printed.
+func (r *repairRun) spellCause(c diagnosis.Cause) diagnosis.Cause {
+	choices := c.Choices()
+	for i := range choices {
+		choices[i].Command.Line = r.spell(choices[i].Command)
+	}
+	if c.Otherwise = choices; c.Remedy != nil {
+		c.Remedy, c.Otherwise = &choices[0], choices[1:]
+	}
+	return c
+}
+
+func (r *repairRun) showLeft(report repaired) {
+	for _, unseen := range report.Unseen {
+		r.say("Not seen: %s", safetext.Line(unseen))
+	}
+	for i, c := range report.Causes {
+		r.showCause(c)
+		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
+			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List("  try"))
+		}
+	}
+	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
+	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
+		for _, p := range report.Problems {
+			if r.discovered == nil || p.Name != health.RPO {
+				r.say("%s: %s", p.Severity, safetext.Line(p.What))
+			}
+		}
+	}
+	if r.discovered != nil {
+		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.cluster.Name))
+	}
+}
+
+// judge returns the end of the last line, and the exit code.
+func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
+	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == exitPartly })
+	switch {
+	case report.OK && len(r.steps) == 0:
+		return "needs no repair: etcd is healthy", exitOK
+	case report.OK && !isPartly:
+		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), exitOK
+	case r.plan && len(result.Applied) > 0:
+		return "was not changed", exitOK
+	case result.Unanswered:
+		return "is not repaired: only you know which of these commands is right", exitRefused
+	case len(r.steps) > 0 && r.checked.Facts.Serves:
+		return "serves, but is only partly repaired", exitPartly
+	case len(r.steps) > 0:
+		return "is not repaired", exitError
+	}
+	return "is not repaired, and nothing was changed", exitError
+}

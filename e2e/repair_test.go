@@ -1,0 +1,45 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+)
+
+// repair starts a stopped member. It finds a deletion that is not stored yet, and --yes does not decide about it.
+func TestRepairWithoutTerminal(t *testing.T) {
+	t.Parallel()
+	need.Time(t)
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.fill(300, 20)
+	s.backup()
+	want := s.rows()
+	s.run("repair").Exits(t, command.ExitOK, "needs no repair")
+
+	s.Kill(t)
+	s.run("repair", "--plan").Exits(t, command.ExitOK, "starts etcd")
+	s.run("repair").Exits(t, command.ExitUsage, "--yes")
+	s.run("repair", "--yes", "--gone", s.Members[0].Name).Exits(t, command.ExitRefused, "is not gone")
+	if s.Members[0].Running() {
+		t.Fatal("etcd was started without a confirmation")
+	}
+	s.run("repair", "--yes").Exits(t, command.ExitOK, "dcs is repaired")
+	etcdtest.MustEqual(t, want, s.rows())
+
+	if _, err := s.Client(t).Delete(t.Context(), "/data/", clientv3.WithPrefix()); err != nil {
+		t.Fatal(err)
+	}
+	var report struct{ Causes []diagnosis.Cause }
+	r := s.run("repair", "--yes", "-o", "json").Exits(t, command.ExitRefused)
+	if r.Decode(t, &report); len(report.Causes) != 1 || report.Causes[0].Kind != diagnosis.Deletion || len(s.rows()) > 0 {
+		t.Fatalf("the deletion must be named, and stay: %s", r)
+	}
+	s.run(strings.Fields(report.Causes[0].Otherwise[0].Command.Line)[1:]...).Exits(t, command.ExitOK, "acknowledged")
+	s.run("repair").Exits(t, command.ExitOK, "needs no repair")
+}

@@ -1,0 +1,201 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents/patroni"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
+)
+
+// A Search is what a person adds to find a cluster that does not serve.
+type Search struct {
+	DataDir  string // of the member on this machine; "" if its service names it
+	Snapshot string // a file of etcdctl, or ""
+	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here. A
+	// restore compares them with each host that it reaches.
+	AssumesLayout bool
+}
+
+// errNoServer means that this machine shows no etcd.
+const errNoServer = ChoiceError("no etcd runs on this machine: run this on one of its members, as root or as etcd's " +
+	"user; if no unit or manifest starts it, give --data-dir; init also takes --endpoints")
+
+// IsDead reports whether the cluster was found by its data, because it does not serve on this machine.
+func (d Draft) IsDead() bool { return d.found.isDead }
+
+// KnowsAgents reports whether the keys could be searched for Patroni and Kubernetes.
+func (c *Cluster) KnowsAgents() bool { return c.unread == nil }
+
+// inspectDead finds the etcd that is installed on this machine, and the other members in its data.
+func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
+	servers, err := local.Installed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	own, err := chooseServer(servers, absolute(o.DataDir))
+	if err != nil {
+		return nil, err
+	}
+	files := []string{filepath.Join(own.Flags.DataDir, "member", "snap", "db")}
+	if o.Snapshot != "" {
+		files = append(files, o.Snapshot)
+	}
+	c := &Cluster{isDead: true}
+	if err := c.readMembers(files); err != nil {
+		return nil, ChoiceError(fmt.Sprintf("etcd does not serve on this machine, and its data does not name the "+
+			"members (%s): run this on another member, or give a snapshot: requorum repair --from file:PATH", oneLine(err)))
+	}
+	_, id, _ := dbfile.ReadLogIDs(cmp.Or(own.Flags.WALDir, filepath.Join(own.Flags.DataDir, "member", "wal"))) // or 0
+	here := slices.IndexFunc(c.members, func(m foundMember) bool { return m.ID == id || m.isRunBy(own) })
+	if here < 0 {
+		return nil, ChoiceError("the data does not list the etcd of this machine: run this on another member")
+	}
+	for i, m := range c.members {
+		if at := slices.IndexFunc(servers, m.isRunBy); at >= 0 {
+			c.members[i].runBy(servers[at])
+		}
+	}
+	c.members[here].runBy(own)
+	c.readAgents(ctx, files, servers)
+
+	if f.Endpoints = c.members[here].ClientURLs; len(f.Endpoints) == 0 {
+		f.Endpoints = clientURLs(own)
+	}
+	f.Stores = []string{"file:///"} // it is not opened
+	ways := connectionOptions(f, servers)
+	c.reached = ways[max(0, slices.IndexFunc(ways, hasClientCertificate))]
+	cfg, err := config.FromFlags(c.reached)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.inspectOthers(ctx, cfg, o)
+}
+
+// chooseServer returns the only server, or the one with a data dir. Without a match, only the data dir is known.
+func chooseServer(servers []local.Server, dataDir string) (local.Server, error) {
+	var dirs []string
+	for _, s := range servers {
+		if dirs = append(dirs, s.Flags.DataDir); dataDir != "" && disk.IsSameFile(s.Flags.DataDir, dataDir) {
+			return s, nil
+		}
+	}
+	switch {
+	case dataDir != "" && len(servers) == 1 && dirs[0] == "": // a script or a variable hides it
+		servers[0].Flags.DataDir = dataDir
+	case dataDir != "":
+		return local.Server{Flags: &restore.Flags{DataDir: dataDir}}, nil
+	case len(servers) > 1:
+		return local.Server{}, ChoiceError("several etcd servers are installed on this machine: name one with " +
+			"--data-dir " + strings.Join(dirs, " or --data-dir "))
+	case len(servers) == 0 || dirs[0] == "":
+		return local.Server{}, errNoServer
+	}
+	return servers[0], nil
+}
+
+// readMembers reads the voting members from the first database that lists any.
+func (c *Cluster) readMembers(files []string) (failed error) {
+	for _, file := range files {
+		listed, err := dbfile.ReadMembers(file)
+		for _, m := range listed {
+			if err == nil && !m.Learner {
+				c.members = append(c.members, foundMember{
+					Member: cluster.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}})
+			}
+		}
+		if len(c.members) > 0 {
+			slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+			return nil
+		}
+		failed = errors.Join(failed, cmp.Or(err, errors.New(file+" is empty")))
+	}
+	return failed
+}
+
+// readAgents finds Patroni and Kubernetes in the first database that is whole.
+func (c *Cluster) readAgents(ctx context.Context, files []string, servers []local.Server) {
+	selected := dbfile.Select(patroni.Selected())
+	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)
+	for _, file := range files {
+		var report dbfile.Report
+		if report, c.unread = checkFile(ctx, file, selected); c.unread != nil {
+			continue
+		}
+		c.scopes, c.unread = findScopes(ctx, report.Index)
+		for _, prefix := range kubernetesPrefixes(servers) {
+			for range report.Index.Keys(prefix + kubeadm.Marker) {
+				c.kubernetes = cmp.Or(c.kubernetes, prefix)
+			}
+		}
+		return
+	}
+}
+
+func checkFile(ctx context.Context, path string, selected dbfile.Select) (dbfile.Report, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return dbfile.Report{}, err
+	}
+	defer f.Close()
+	return dbfile.CheckInChild(ctx, f, dbfile.CheckOptions{Select: selected, Unhashed: true})
+}
+
+// hasClientCertificate reports whether the certificate of the flags is meant for clients, too.
+func hasClientCertificate(f config.Flags) bool {
+	pair, err := tls.LoadX509KeyPair(string(f.TLS.Cert), string(f.TLS.Key))
+	return err == nil && slices.Contains(pair.Leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+}
+
+// assumeLayout applies [Search.AssumesLayout]. Commands are not copied, because they name one member.
+func (c *Cluster) assumeLayout() {
+	i := slices.IndexFunc(c.members, func(m foundMember) bool { return m.complete() && m.service.Start == "" })
+	if i < 0 {
+		return
+	}
+	model := c.members[i]
+	for i, m := range c.members {
+		if m.flags == nil && m.host != "" {
+			c.members[i].flags = &restore.Flags{DataDir: model.flags.DataDir, WALDir: model.flags.WALDir}
+			c.members[i].service = model.service
+		}
+	}
+}
+
+// WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
+// file. The error is a [ChoiceError] if a person must complete the file.
+func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
+	dir := filepath.Join(filepath.Dir(f.SpoolDir), "repair")
+	store, file := filepath.Join(dir, "backups"), filepath.Join(dir, f.Cluster+".yaml")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
+		return "", err
+	}
+	f.Stores = []string{(&url.URL{Scheme: "file", Path: store}).String()}
+	d := c.Draft(f, host)
+	d.isForRepair = true
+	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	if err := disk.WriteNew(file, []byte(d.Text())); err != nil || d.Complete() {
+		return file, err
+	}
+	return "", ChoiceError("it is unknown how every member is started: complete members in " + file + ", then: " +
+		safetext.Command("requorum", "-c", file, "repair", f.Cluster))
+}

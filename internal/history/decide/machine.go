@@ -1,0 +1,27 @@
+package decide
+
+import "github.com/requorum/requorum/internal/text/advice"
+
+// A Machine is what a login on the host of a member has shown, besides its data.
+type Machine struct {
+	Name    string // its own
+	DataDir string
+	Free    *int64   // bytes on the file system of the data dir or of the raft log, whichever has fewer; nil if unknown
+	Kept    []string // the runs whose old data dirs are there
+
+	// Settings and Certificates are the checks of a restore that have failed.
+	Settings, Certificates []string
+
+	Running  bool   // or its service keeps starting it
+	Crashing bool   // its etcd ends each time that it is started
+	Blank    bool   // its data dir has no write
+	Damage   string // of its database, or ""
+	Status   string // of its service; after crashes, with the last lines of etcd's log
+	WasAt    string // the peer URL that its own data has for it, if the configured one leads elsewhere
+}
+
+// An OpenRun is a run that the hosts remember as unfinished.
+type OpenRun struct {
+	ID     string
+	Resume advice.Command
+}

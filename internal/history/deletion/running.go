@@ -1,0 +1,25 @@
+package deletion
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/history/decide"
+)
+
+// CompareRunning compares the end of the history with the number of keys that the running cluster has, leased ones
+// included. open is the result of [History.Open], unless the keys are back. missing is 0 unless the cluster lacks so
+// many further keys that its next backup will show a mass deletion.
+func (h *History) CompareRunning(keys int64) (open *decide.Deletion, missing int64) {
+	if len(h.backups) == 0 {
+		return nil, 0
+	}
+	d := h.detector
+	if isMass(d.keys-keys, d.keys) && d.acknowledged <= d.revision {
+		missing = d.keys - keys
+	}
+	now := *h
+	now.detector.falls = slices.Clone(d.falls)
+	now.detector.keys = max(d.keys, keys-h.backups[len(h.backups)-1].Manifest.LeasedKeys)
+	now.detector.closeUndone()
+	return now.Open(), missing
+}

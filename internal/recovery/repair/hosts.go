@@ -1,0 +1,85 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/requorum/requorum/restore"
+)
+
+// Start starts the named members at the same time, because each may wait for a quorum.
+func Start(ctx context.Context, members []restore.Placed, names []string) error {
+	errs := make([]error, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		if slices.Contains(names, m.Name) {
+			wg.Go(func() { errs[i] = m.On.Apply(ctx, restore.ApplyRequest{Action: restore.ActStart, Member: m.Member}) })
+		}
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// FindAnswers returns what answers until the end of ctx on machines that are said to be gone, by their members. A
+// closed port is an answer, unless the address also leads to a member that stays, as with forwarded ports.
+func FindAnswers(ctx context.Context, members []restore.Placed, gone []string) map[string]string {
+	shared := map[string]bool{}
+	for _, m := range members {
+		for _, u := range urlsOf(m.Member) {
+			shared[u.Hostname()] = shared[u.Hostname()] || !slices.Contains(gone, m.Name)
+		}
+	}
+	answers := map[string]string{}
+	var mu sync.Mutex
+	add := func(name, answer string) {
+		mu.Lock()
+		defer mu.Unlock()
+		answers[name] = max(answers[name], answer) // the same one in every call
+	}
+	var wg sync.WaitGroup
+	for _, m := range members {
+		if !slices.Contains(gone, m.Name) {
+			continue
+		}
+		wg.Go(func() {
+			if _, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member}); err == nil {
+				add(m.Name, "requorum reaches its host")
+			}
+		})
+		for _, u := range urlsOf(m.Member) {
+			wg.Go(func() {
+				conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
+				if err == nil {
+					_ = conn.Close()
+					add(m.Name, "a program listens at "+u.Host)
+				} else if errors.Is(err, syscall.ECONNREFUSED) && !shared[u.Hostname()] {
+					add(m.Name, "a machine rejects connections to "+u.Host)
+				}
+			})
+		}
+	}
+	wg.Wait()
+	return answers
+}
+
+// urlsOf returns the URLs of a member's etcd, and that of its host if it is reached by SSH.
+func urlsOf(m restore.Member) (urls []*url.URL) {
+	for _, raw := range []string{m.ClientURL, m.PeerURL, m.Host} {
+		u, err := url.Parse(raw)
+		if err != nil {
+			continue
+		}
+		if u.Scheme == "ssh" && u.Port() == "" {
+			u.Host = net.JoinHostPort(u.Hostname(), "22")
+		}
+		if u.Port() != "" {
+			urls = append(urls, u)
+		}
+	}
+	return urls
+}

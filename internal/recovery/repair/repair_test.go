@@ -1,0 +1,52 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+)
+
+func TestRun(t *testing.T) {
+	serving := []diagnosis.Member{{Name: "m1", Healthy: true}}
+	full := diagnosis.Facts{Serves: true, Members: serving, NoSpace: true}
+	deleted := diagnosis.Facts{Serves: true, Members: serving, Deletion: &decide.Deletion{}}
+	silent := diagnosis.Facts{Members: []diagnosis.Member{{Name: "m1"}, {Name: "m2", Silent: true}},
+		Disks: &decide.Outage{Voters: 2, Fit: []string{"m1"}, Unread: map[string]string{"m2": "timeout"},
+			Machines: map[string]decide.Machine{"m1": {}}}}
+	for name, c := range map[string]struct {
+		facts           diagnosis.Facts
+		agrees, answers bool // the person, and a machine that is said to be gone
+		want            string
+	}{
+		"a remedy that does not help is not repeated": {facts: full, want: "defrag[]"},
+		"no keys are written without an answer":       {facts: deleted},
+		"keys are written after it":                   {facts: deleted, agrees: true, want: "restore-keys[]"},
+		"no machine is given up without an answer":    {facts: silent},
+		"a machine is given up after it":              {facts: silent, agrees: true, want: "restore[m2]"},
+		"a machine that answers is not given up":      {facts: silent, agrees: true, answers: true},
+	} {
+		applied := ""
+		result, err := Repair{
+			Gather: func(context.Context) (diagnosis.Facts, error) { return c.facts, nil },
+			Show:   func(diagnosis.Cause) {},
+			Ask:    func(context.Context, string) (bool, error) { return c.agrees, nil },
+			CheckGone: func(_ context.Context, gone []string) error {
+				if c.answers && len(gone) > 0 {
+					return errors.New("it answers")
+				}
+				return nil
+			},
+			Apply: func(_ context.Context, cause diagnosis.Cause, gone []string) error {
+				applied += fmt.Sprint(cause.Remedy.Command.Verb, gone)
+				return nil
+			},
+		}.Run(t.Context())
+		if applied != c.want || (err != nil) != c.answers || len(result.Left) != 1 {
+			t.Errorf("%s: applied %q, want %q; %+v, %v", name, applied, c.want, result, err)
+		}
+	}
+}

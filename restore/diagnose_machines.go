@@ -1,0 +1,79 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+)
+
+// describeMachines returns what the hosts have shown, by the names of their members.
+func (fl *fleet) describeMachines(ctx context.Context, o *observation, disks []lineage.Disk) map[string]decide.Machine {
+	damage := fl.findDamage(ctx, disks)
+	machines := map[string]decide.Machine{}
+	for name, s := range o.states {
+		m := decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
+			Crashing: o.keepsCrashing(name), Damage: damage[name], WasAt: fl.findOldAddress(ctx, name, s)}
+		m.Blank = !s.Unseen && s.LastWrite.IsZero()
+		if i := slices.IndexFunc(disks, func(d lineage.Disk) bool { return d.Name == name }); i >= 0 {
+			m.Blank = disks[i].IsWhole() && disks[i].IsBlank()
+		}
+		if s.Device != "" {
+			m.Free = &s.FreeBytes
+		}
+		if wal := fl.member(name).WALDir; wal != "" && s.WALFree > 0 && s.WALFree < s.FreeBytes {
+			m.DataDir, m.Free = wal, &s.WALFree
+		}
+		for _, p := range s.Problems {
+			switch {
+			case p.Warn:
+			case p.Check == "tls files":
+				m.Certificates = append(m.Certificates, p.Detail)
+			case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):
+				m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
+			case p.Check == "flags", p.Check == "owner":
+				m.Settings = append(m.Settings, p.Detail)
+			}
+		}
+		machines[name] = m
+	}
+	return machines
+}
+
+// findDamage returns what is wrong with databases, by member. It has every page checked where etcd is stopped.
+func (fl *fleet) findDamage(ctx context.Context, disks []lineage.Disk) map[string]string {
+	damage := map[string]string{}
+	var unchecked []Placed
+	for _, d := range disks {
+		if damage[d.Name] = d.Log.DBDamage; d.Server == nil && !d.IsDamaged() && d.Log.DBHash == "" {
+			unchecked = append(unchecked, fl.member(d.Name))
+		}
+	}
+	states, _, _ := inspectMembers(ctx, unchecked, InspectRequest{Log: true, Hash: true}) // no answer is unknown
+	for name, s := range states {
+		if s.Log != nil {
+			damage[name] = s.Log.DBDamage
+		}
+	}
+	return damage
+}
+
+// findOldAddress returns [decide.Machine].WasAt.
+func (fl *fleet) findOldAddress(ctx context.Context, name string, s State) string {
+	for _, listed := range s.Listed {
+		if listed.Name == name && fl.configuredAs(ctx, listed) == nil {
+			return strings.Join(listed.PeerURLs, ",")
+		}
+	}
+	return ""
+}
+
+// describeOpenRun returns a run with the command that finishes it, or nil unless it is unfinished.
+func describeOpenRun(cluster string, last *HostRun) *decide.OpenRun {
+	if last == nil || last.Ended {
+		return nil
+	}
+	return &decide.OpenRun{ID: last.Plan.Run, Resume: last.Plan.resumedBy(decide.Request{Cluster: cluster})}
+}
