@@ -114,7 +114,9 @@ func (c *chaos) save() {
 // round kills one command, recovers from it as a user would, and returns what it did.
 func (c *chaos) round() string {
 	c.write()
-	switch c.random.IntN(15) {
+	switch c.random.IntN(16) {
+	case 15:
+		return c.killRepair()
 	case 14:
 		return c.killDefrag()
 	case 12, 13:
@@ -199,6 +201,21 @@ func (c *chaos) killReplacement() string {
 	}
 	c.expect(want)
 	return "replace-member, repeated"
+}
+
+// killRepair cuts the power, loses the disks of any number of members, kills the repair, and repeats it.
+func (c *chaos) killRepair() string {
+	c.save()
+	want := c.rows()
+	c.Kill(c.t)
+	lost := c.random.IntN(len(c.Members) + 1)
+	for _, m := range c.Members[:lost] {
+		m.Wipe(c.t)
+	}
+	c.interrupt("repair", "dcs", "--yes")
+	c.watch(c.site, "repair", "dcs", "--yes").Exits(c.t, command.ExitOK)
+	c.expect(want)
+	return fmt.Sprintf("repair without %d of %d disks, repeated", lost, len(c.Members))
 }
 
 // killRestore kills a restore once or twice, and repeats it or rolls it back. newest are the rows before it, and lost

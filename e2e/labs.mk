@@ -33,7 +33,7 @@ LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
 
-.PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories kubernetes manifests
+.PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories incidents kubernetes manifests
 .PHONY: lab lab-danger lab-kubernetes lab-stores lab-release
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
@@ -108,6 +108,9 @@ chaos: servers ## kill backups, capture, restores and rollbacks at random moment
 stories: servers ## a confused operator in a changing world, and six invariants (SEEDS=1-300; WITH=COMMIT; SHRINK=no)
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
+
+incidents: packages servers ## the 16 ordinary outages on systemd hosts, each with `requorum repair` (root; RUN=regexp)
+	REQUORUM_INCIDENTS=1 $(GO) test -v -count 1 -timeout 60m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
 
 lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
 	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }

@@ -19,12 +19,15 @@ const (
 // The first hour works with the program, the unit and the script of the package. TestReleaseFirstHour uses the package.
 func TestFirstHour(t *testing.T) {
 	t.Parallel()
-	runFirstHour(t, func(t *testing.T, h *debian) string {
-		must(t, "install", requorum, h.disk("root", "/usr/bin/requorum"))
-		must(t, "cp", "../../deploy/systemd/requorum.service", h.disk("root", "/usr/lib/systemd/system"))
-		must(t, "cp", "../../deploy/debian/postinst", h.disk("root", "/root"))
-		return h.exec(t, "sh", "-c", "mkdir /etc/requorum && sh /root/postinst configure")
-	})
+	runFirstHour(t, installPackageFiles)
+}
+
+// installPackageFiles installs what the package has, and returns the output of its script.
+func installPackageFiles(t *testing.T, h *debian) string {
+	must(t, "install", requorum, h.disk("root", "/usr/bin/requorum"))
+	must(t, "cp", "../../deploy/systemd/requorum.service", h.disk("root", "/usr/lib/systemd/system"))
+	must(t, "cp", "../../deploy/debian/postinst", h.disk("root", "/root"))
+	return h.exec(t, "sh", "-c", "mkdir /etc/requorum && sh /root/postinst configure")
 }
 
 // runFirstHour checks that on a fresh Debian, install and one command lead to a proven backup and to a configuration

@@ -1,10 +1,14 @@
 package patroni
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -31,5 +35,32 @@ func TestPrimaryOnFencedMachine(t *testing.T) {
 		t.Fatalf("c must wait for the flag, and the first command must have it:\n%s", r)
 	}
 	l.requorum(append(next.Args, "--yes")...).Exits(t, command.ExitPartly)
+	l.until("c to lead", l.node("c").leads)
+}
+
+// With --gone, one command is enough for the same disaster.
+func TestRepairWithPrimaryGone(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	l := newLab(t, labOptions{})
+	l.writer.more(20)
+	l.backup()
+	l.lose()
+	var edits []string
+	for i, name := range []string{"a", "b"} {
+		l.node(name).kill()
+		l.etcd.Members[i].Name = name // all machines of a lab have one address
+		edits = append(edits, name+", host: local", fmt.Sprintf("%s, host: 'ssh://127.0.0.1:%d'", name, etcdtest.FreePort(t)))
+	}
+	l.configure()
+	file := filepath.Join(l.dir, "requorum.yaml")
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = os.WriteFile(file, []byte(strings.NewReplacer(edits...).Replace(string(text))), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.requorum("repair", "--yes", "--gone", "a", "--gone", "b").Exits(t, command.ExitPartly, "the rows of PostgreSQL")
 	l.until("c to lead", l.node("c").leads)
 }

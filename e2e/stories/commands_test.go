@@ -22,6 +22,9 @@ var commands = []action{
 	{"replace-member", func(s *site) int {
 		return when(len(s.Members) > 1, 1) + when(s.serves() && len(s.majority()) < len(s.Members), 25)
 	}, (*site).replaceMember},
+	{"repair", func(s *site) int { return 1 + when(len(s.majority()) < len(s.Members), 10) }, func(s *site) {
+		s.operate("repair", "dcs", "--yes")
+	}},
 	{"runs prune", func(s *site) int { return when(s.hasOldDirs(), 12) }, func(s *site) {
 		s.operate(slices.Concat(words("runs prune dcs"), s.maybe(25, "--unproven"), s.maybe(10, "--discard-writes"))...)
 	}},

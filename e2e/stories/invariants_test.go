@@ -33,6 +33,9 @@ var judges = []struct {
 	{"restore", (*site).checkFirstOffer},
 	{"restore-keys", (*site).checkRestoredKeys},
 	{"restore-keys", (*site).checkOwnData},
+	{"repair", (*site).checkReplacement},
+	{"repair", (*site).checkOwnData},
+	{"repair", (*site).checkRepaired},
 	{"rollback", (*site).checkRollback},
 	{"replace-member", (*site).checkReplacedMember},
 	{"backup", (*site).checkBackup},
@@ -218,6 +221,13 @@ func (s *site) checkReplacement(c *call, _ view) {
 		s.violate(3, "restore replaces a serving cluster", "")
 	case c.resumed.serves && (c.pause == "question" || !maps.Equal(served.last().state, c.before.history.last().state)):
 		s.violate(3, "restore replaces a cluster that began to serve after the plan", "")
+	}
+}
+
+// checkRepaired checks that every member serves after a repair that has reported success.
+func (s *site) checkRepaired(c *call, _ view) {
+	if c.Code == command.ExitOK && !c.disturbed && len(s.majority()) < len(s.Members) {
+		s.violate(4, "repair succeeds, and a member does not serve", "")
 	}
 }
 

@@ -72,7 +72,7 @@ func (c *call) done() bool { return c.Code == command.ExitOK || c.Code == comman
 
 // changesMembers reports whether the command stops and starts etcd.
 func (c *call) changesMembers() bool {
-	return slices.Contains(words("restore rollback replace-member"), c.name())
+	return slices.Contains(words("restore rollback replace-member repair"), c.name())
 }
 
 // operate runs a command as a confused operator in a changing world does: the command may be interrupted, disturbed by
@@ -89,6 +89,8 @@ func (s *site) operate(args ...string) *call {
 		c = s.interrupt(c)
 	case n < 25+when(c.changesMembers(), 10):
 		switch c.pause = moment; {
+		case c.name() == "repair": // it can have several questions
+			c.pause = pick(s.random, "inhibit", "stop", "start")
 		case c.changesMembers():
 			c.pause = pick(s.random, "question", "question", "inhibit", "stop", "start")
 		case c.name() == "restore-keys":
@@ -156,7 +158,7 @@ func (s *site) start(c *call) *call {
 	case c.pause == "question":
 		args = filter(args, func(arg string) bool { return arg != "--yes" })
 		var path string
-		c.terminal, path = s.openTerminal()
+		c.terminal, path = command.OpenTerminal(s.t)
 		options.Through = []string{"sh", "-c", `exec "$@" <"$0"`, path}
 	case c.pause != "" && !c.isTimed():
 		s.must(os.WriteFile(filepath.Join(s.dir, "barrier-"+c.pause), nil, 0o600))
@@ -239,15 +241,4 @@ func (s *story) waitForServiceCommands() {
 	}
 	s.must(os.RemoveAll(s.dir + "/pids"))
 	s.must(os.RemoveAll(s.dir + "/barrier-reached"))
-}
-
-// openTerminal returns the keyboard of a new terminal, and the path of the device that a program reads.
-func (s *story) openTerminal() (keyboard *os.File, path string) {
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	s.must(err)
-	s.t.Cleanup(func() { keyboard.Close() })
-	s.must(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
-	n, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	s.must(err)
-	return keyboard, fmt.Sprint("/dev/pts/", n)
 }

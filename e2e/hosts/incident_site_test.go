@@ -1,0 +1,172 @@
+package hosts
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// A scene is the site of one incident. The person who is paged logs in on the first host.
+type scene struct {
+	*site
+	t      *testing.T
+	all    []*debian
+	etcd   *clientv3.Client
+	ledger []string // the keys whose writes were acknowledged
+}
+
+// s3Login is that of the site's own S3 server.
+var s3Login = []string{"AWS_ACCESS_KEY_ID=incidents", "AWS_SECRET_ACCESS_KEY=incidents-secret",
+	"AWS_EC2_METADATA_DISABLED=true"}
+
+func newScene(t *testing.T, i incident) *scene {
+	s := &scene{t: t}
+	s.site, s.all = newDebians(t, cmp.Or(i.members, 3))
+	if i.prepare != nil {
+		i.prepare(s)
+	}
+	for _, h := range s.all {
+		h.installUnit(t, s.all)
+	}
+	s.etcd = s.client(t, s.hosts...)
+	s.serves(t, s.etcd)
+	s.record("/app/early/")
+
+	key, err := os.ReadFile(filepath.Join(s.dir, "id_ed25519"))
+	s.must(err)
+	s.all[0].file(t, "/root/.ssh/id_ed25519", string(key), 0o600)
+	s.trustHosts()
+	installPackageFiles(t, s.all[0])
+	if !i.unconfigured {
+		s.setUpBackups()
+	}
+	s.record("/app/late/")
+	return s
+}
+
+func (s *scene) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *scene) trustHosts() {
+	known := ""
+	for _, h := range s.all {
+		known += h.knownHost()
+	}
+	s.all[0].file(s.t, "/root/.ssh/known_hosts", known, 0o600)
+}
+
+// setUpBackups starts an S3 server at the desk, runs init, and starts serve.
+func (s *scene) setUpBackups() {
+	const address = deskAddr + ":9000"
+	t, h, data := s.t, s.all[0], filepath.Join(s.dir, "s3")
+	s.must(os.MkdirAll(filepath.Join(data, "backups"), 0o700))
+	etcdtest.NewProgram(t, data+".log").Start(t, "ip", "netns", "exec", s.desk,
+		etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "-q", "--port", address,
+		"--access", "incidents", "--secret", "incidents-secret", "posix", data)
+	until(t, "the S3 server", func() bool {
+		conn, err := s.dial(t.Context(), address)
+		return err == nil && conn.Close() == nil
+	})
+	s.requorum("init", "dcs", "--encrypt", "--store",
+		"s3://backups?region=us-east-1&path_style=true&endpoint=http://"+address).Exits(t, command.ExitOK)
+	h.file(t, "/etc/systemd/system/requorum.service.d/s3.conf",
+		"[Service]\nEnvironment="+strings.Join(s3Login, " ")+"\n", 0o644)
+	s.shell("sed -i 's/capture: 5s/capture: 1s/' "+packagedConfig+" && systemctl enable --now requorum", h)
+}
+
+// record writes keys, and adds them to the ledger.
+func (s *scene) record(prefix string) {
+	w := s.write(s.t, s.etcd, prefix)
+	w.atLeast(s.t, 200)
+	s.ledger = append(s.ledger, w.end()...)
+}
+
+// awaitCapture waits until serve has stored all writes so far.
+func (s *scene) awaitCapture() {
+	now := time.Now()
+	until(s.t, "serve to store the last write", func() bool {
+		var checked struct {
+			Capture struct {
+				Until time.Time `json:"stored_until"`
+			}
+		}
+		s.requorum("check", "-o", "json").Decode(s.t, &checked)
+		return checked.Capture.Until.After(now)
+	})
+}
+
+// countLost returns the most keys of the ledger that a member lacks whose machine runs.
+func (s *scene) countLost() (most int) {
+	for _, h := range s.all {
+		if !h.program.Running() {
+			continue
+		}
+		has := map[string]bool{}
+		for _, row := range s.rows(s.t, h.host) {
+			has[row.Key] = true
+		}
+		most = max(most, len(slices.DeleteFunc(slices.Clone(s.ledger), func(key string) bool { return has[key] })))
+	}
+	return most
+}
+
+func (s *scene) shell(script string, hosts ...*debian) {
+	s.t.Helper()
+	for _, h := range hosts {
+		h.exec(s.t, "sh", "-ec", script)
+	}
+}
+
+// override gives the etcd of a host other settings, from its next start on.
+func (s *scene) override(h *debian, settings ...string) {
+	h.file(s.t, "/etc/default/etcd-more", strings.Join(settings, "\n")+"\n", 0o644)
+	h.file(s.t, "/etc/systemd/system/etcd.service.d/more.conf",
+		"[Service]\nEnvironmentFile=/etc/default/etcd-more\n", 0o644)
+	h.exec(s.t, "systemctl", "daemon-reload")
+}
+
+// awaitCrashes waits until systemd has started the etcd of a host again several times.
+func (s *scene) awaitCrashes(h *debian) {
+	until(s.t, "etcd to crash on "+h.name, func() bool {
+		restarts, _ := strconv.Atoi(h.unit(s.t, "etcd", "NRestarts"))
+		return restarts >= 3
+	})
+}
+
+var question = regexp.MustCompile(`Type (\w+) to continue: |\[(yes)/no\] `)
+
+// requorum runs a command on a terminal of the first host, and agrees to all its questions.
+func (s *scene) requorum(args ...string) command.Result {
+	keyboard, terminal := command.OpenTerminal(s.t)
+	login := []string{"sh", "-c", `exec "$@" <"$0"`, terminal, "nsenter", "--all", "-t", s.all[0].init(s.t), "--",
+		"env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin"}
+	c := command.Start(s.t, command.Options{Through: append(login, s3Login...)},
+		append([]string{"/usr/bin/requorum"}, args...)...)
+	for answered := 0; ; { // until the command ends, or its time is over
+		select {
+		case <-c.Ended():
+			return c.Wait(s.t)
+		case <-time.After(50 * time.Millisecond):
+		}
+		for _, asked := range question.FindAllStringSubmatch(c.Stderr.String(), -1)[answered:] {
+			fmt.Fprintln(keyboard, asked[1]+asked[2])
+			answered++
+		}
+	}
+}

@@ -1,0 +1,304 @@
+package hosts
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// An incident is one of the ordinary outages of etcd.
+type incident struct {
+	name         string
+	members      int  // 0 means three
+	unconfigured bool // requorum was never set up
+	isShort      bool // so it also runs without `make incidents`
+
+	prepare func(*scene) // before etcd's first start; can be nil
+	happen  func(*scene)
+
+	cause string // a part of what repair must print
+	check string // the same for check, or ""
+	code  int    // of repair
+}
+
+const (
+	stopEtcd    = "systemctl stop --no-block etcd; systemctl kill -s KILL etcd || true; systemctl stop etcd"
+	wipeEtcd    = stopEtcd + "; rm -r " + debianData + "/member"
+	restartEtcd = "systemctl restart --no-block etcd"
+)
+
+var incidents = []incident{
+	{name: "member lost", happen: (*scene).loseMember, cause: "h2 has lost its data", check: "replace-member dcs h2"},
+	{name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed"},
+	{name: "own cluster", happen: (*scene).reinstallAlone, cause: "h2 runs as a cluster of its own",
+		check: "replace-member dcs h2"},
+	{name: "bad page", members: 1, happen: (*scene).damagePage, cause: "its database is damaged", check: "damaged"},
+	{name: "bad page and never set up", members: 1, unconfigured: true, happen: (*scene).damagePage,
+		cause: "its database is damaged"},
+	{name: "one disk left and never set up", unconfigured: true, isShort: true, happen: (*scene).leaveOneDisk,
+		cause: "the quorum is lost"},
+	{name: "all data lost", happen: (*scene).loseAll, cause: "h1 has lost its data", check: "restore dcs"},
+	{name: "started empty", happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
+	{name: "two machines gone", happen: (*scene).destroyTwo, cause: "nothing answers on h2 and h3",
+		code: command.ExitPartly},
+	{name: "no space", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota, cause: "NOSPACE", check: "NOSPACE"},
+	{name: "keys deleted", members: 1, isShort: true, happen: (*scene).deleteKeys, cause: `deleted below "/app/`,
+		check: "restore-keys dcs"},
+	{name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed"},
+	{name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
+		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError},
+	{name: "disk full", members: 1, prepare: (*scene).shrinkDisk, happen: (*scene).fillDisk,
+		cause: "the file system of " + debianData, code: command.ExitError},
+	{name: "unknown flag", members: 1, isShort: true, happen: (*scene).addOldFlag, cause: "does not know --enable-v2",
+		check: "does not know --enable-v2", code: command.ExitError},
+	{name: "slow disk", members: 1, happen: (*scene).slowDisk, cause: "the disk of h1 is slow",
+		check: "the disk of h1 is slow", code: command.ExitError},
+}
+
+// TestIncidents types `requorum repair` once in each outage, and compares every member with the ledger. Where only a
+// person can help, no run may begin.
+func TestIncidents(t *testing.T) {
+	t.Parallel()
+	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes |\n" +
+		strings.Repeat("| --- ", 6) + "|\n"
+	for n, i := range incidents {
+		if i.isShort || os.Getenv("REQUORUM_INCIDENTS") != "" {
+			name := fmt.Sprintf("%02d %s", n+1, i.name)
+			t.Run(name, func(t *testing.T) { table += "| " + name + " | " + i.play(t) + " |\n" })
+		}
+	}
+	t.Log("\n" + table)
+}
+
+var remedy = regexp.MustCompile(`(?m)^Repair: ([\w-]+);`)
+
+// play returns the cells of the incident in the table.
+func (i incident) play(t *testing.T) string {
+	s := newScene(t, i)
+	i.happen(s)
+	if i.check != "" {
+		if r := s.requorum("check"); r.Code == command.ExitOK || !says(r, i.check) {
+			t.Errorf("check must report %q: %s", i.check, r)
+		}
+	}
+	begun := time.Now()
+	r := s.requorum("repair")
+	took := time.Since(begun)
+	t.Log(r)
+	if r.Exits(t, i.code); !says(r, i.cause) || i.unconfigured && !says(r, "requorum init") {
+		t.Errorf("repair must name %q, and init if there is no configuration", i.cause)
+	}
+	var commands []string
+	for _, found := range remedy.FindAllStringSubmatch(r.Stdout, -1) {
+		commands = append(commands, found[1])
+	}
+	lost := "not counted"
+	if i.code == command.ExitError {
+		s.shell("test ! -e "+debianData+".requorum", s.all...)
+	} else if lost = fmt.Sprintf("%d of %d", s.countLost(), len(s.ledger)); !strings.HasPrefix(lost, "0 ") {
+		t.Errorf("%s acknowledged writes are lost", lost)
+	}
+	return fmt.Sprintf("%t | %s | %d | %.0f | %s", says(r, i.cause), cmp.Or(strings.Join(commands, ", "), "none"), r.Code,
+		took.Seconds(), lost)
+}
+
+// says reports whether a command has printed a text, wherever its lines were broken.
+func says(r command.Result, text string) bool {
+	return strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), text)
+}
+
+func (s *scene) loseMember() {
+	s.shell(wipeEtcd+"; "+restartEtcd, s.all[1])
+	s.awaitCrashes(s.all[1])
+}
+
+func (s *scene) removeMember() {
+	status, err := s.etcd.Status(s.t.Context(), s.all[1].clientURL())
+	s.must(err)
+	first := s.client(s.t, s.hosts[0])
+	until(s.t, "etcd to allow the removal", func() bool {
+		_, err := first.MemberRemove(s.t.Context(), status.Header.MemberId)
+		return err == nil
+	})
+	s.awaitCrashes(s.all[1])
+}
+
+func (s *scene) reinstallAlone() {
+	h := s.all[1]
+	s.override(h, "ETCD_INITIAL_CLUSTER="+h.name+"="+h.peerURL())
+	s.shell(wipeEtcd+"; systemctl start etcd", h)
+	s.serves(s.t, s.etcd)
+}
+
+// damagePage overwrites the pages of one key. Only the raft log has the last writes.
+func (s *scene) damagePage() {
+	h := s.all[0]
+	s.shell("systemctl stop requorum", h)
+	s.record("/app/last/")
+	s.shell("systemctl stop etcd", h)
+	path := h.disk("root", debianData, "member/snap/db")
+	db, err := os.ReadFile(path)
+	s.must(err)
+	for page := range slices.Chunk(db, os.Getpagesize()) {
+		if bytes.Contains(page, []byte(s.ledger[100])) {
+			copy(page, make([]byte, len(page)))
+		}
+	}
+	s.must(os.WriteFile(path, db, 0o600))
+	s.shell(restartEtcd, h)
+	s.awaitCrashes(h)
+}
+
+func (s *scene) leaveOneDisk() {
+	s.serves(s.t, s.etcd) // so each member has every write
+	s.shell(stopEtcd, s.all[0])
+	s.shell(wipeEtcd, s.all[1:]...)
+}
+
+func (s *scene) loseAll() {
+	s.awaitCapture()
+	s.shell(wipeEtcd, s.all...)
+}
+
+func (s *scene) startEmpty() {
+	s.loseAll()
+	s.shell(restartEtcd, s.all...)
+	s.serves(s.t, s.etcd)
+}
+
+func (s *scene) destroyTwo() {
+	s.requorum("repair", "--gone", "h2").Exits(s.t, command.ExitRefused, "h2 is not gone")
+	s.all[1].cut(s.t)
+	s.all[2].cut(s.t)
+}
+
+func (s *scene) lowerQuota() {
+	for _, h := range s.all {
+		s.override(h, "ETCD_QUOTA_BACKEND_BYTES=8000000")
+	}
+}
+
+func (s *scene) reachQuota() {
+	until(s.t, "the alarm", func() bool {
+		_, err := s.etcd.Put(s.t.Context(), "/large", strings.Repeat("x", 500_000))
+		return errors.Is(err, rpctypes.ErrNoSpace)
+	})
+}
+
+func (s *scene) deleteKeys() {
+	_, err := s.etcd.Delete(s.t.Context(), "/app/", clientv3.WithPrefix())
+	s.must(err)
+	s.awaitCapture()
+}
+
+// changeAddresses moves every host, and corrects the settings of etcd and the configuration.
+func (s *scene) changeAddresses() {
+	s.shell(stopEtcd, s.all...)
+	for n, h := range s.all {
+		old := h.addr
+		h.addr = network + strconv.Itoa(n+51)
+		ip(s.t, "-n", h.ns, "address", "delete", old+"/24", "dev", "eth0")
+		ip(s.t, "-n", h.ns, "address", "add", h.addr+"/24", "dev", "eth0")
+		edit := "sed -i s/" + old + "/" + h.addr + "/g "
+		s.shell(edit+"/etc/default/etcd", s.all...)
+		s.shell(edit+packagedConfig, s.all[0])
+	}
+	s.trustHosts()
+	s.shell(restartEtcd, s.all...)
+}
+
+const peerCertificate = "/etc/etcd/peer.pem"
+
+func (s *scene) securePeers() {
+	s.issuePeers(time.Now().Add(24 * time.Hour))
+	var initial []string
+	for _, h := range s.all {
+		initial = append(initial, h.name+"=https://"+h.addr+":2380")
+	}
+	for _, h := range s.all {
+		url := "https://" + h.addr + ":2380"
+		s.override(h, "ETCD_LISTEN_PEER_URLS="+url, "ETCD_INITIAL_ADVERTISE_PEER_URLS="+url,
+			"ETCD_INITIAL_CLUSTER="+strings.Join(initial, ","), "ETCD_PEER_CERT_FILE="+peerCertificate,
+			"ETCD_PEER_KEY_FILE=/etc/etcd/peer.key", "ETCD_PEER_TRUSTED_CA_FILE="+peerCertificate)
+	}
+}
+
+// issuePeers gives all hosts one certificate, which signs itself.
+func (s *scene) issuePeers(expires time.Time) {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	s.must(err)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "peer"}, NotBefore: expires.AddDate(-1, 0, 0),
+		NotAfter: expires}
+	for _, h := range s.all {
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(h.addr))
+	}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	s.must(err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	s.must(err)
+	for _, h := range s.all {
+		h.file(s.t, peerCertificate, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})), 0o644)
+		h.file(s.t, "/etc/etcd/peer.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), 0o644)
+	}
+}
+
+func (s *scene) expirePeers() {
+	if r := s.requorum("check"); !says(r, "the peer certificate of h2 expires") {
+		s.t.Errorf("check does not warn a day before: %s", r)
+	}
+	s.issuePeers(time.Now().Add(-time.Hour))
+	s.shell(stopEtcd+"; "+restartEtcd, s.all...)
+}
+
+func (s *scene) shrinkDisk() {
+	s.shell("mkdir "+debianData+"; mount -t tmpfs -o size=200m none "+debianData, s.all...)
+}
+
+func (s *scene) fillDisk() {
+	s.shell("head -c 200M /dev/zero >"+debianData+"/debug.log || true", s.all...)
+}
+
+func (s *scene) addOldFlag() {
+	s.override(s.all[0], "DAEMON_ARGS=--enable-v2=true")
+	s.shell(restartEtcd, s.all[0])
+	s.awaitCrashes(s.all[0])
+}
+
+// slowDisk delays each fsync of etcd by two seconds, while clients write.
+func (s *scene) slowDisk() {
+	need.Programs(s.t, "strace")
+	for pid := range strings.FieldsSeq(must(s.t, "ip", "netns", "pids", s.all[0].ns)) {
+		if name, _ := os.ReadFile("/proc/" + pid + "/comm"); string(name) == "etcd\n" {
+			etcdtest.NewProgram(s.t, filepath.Join(s.dir, "strace.log")).Start(s.t, "strace", "-f", "-p", pid,
+				"-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=2s")
+		}
+	}
+	s.write(s.t, s.etcd, "/slow/")
+	until(s.t, "several slow fsyncs", func() bool {
+		log, _ := os.ReadFile(filepath.Join(s.dir, "strace.log"))
+		return bytes.Count(log, []byte("DELAYED")) >= 10
+	})
+}
