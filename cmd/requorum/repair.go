@@ -92,9 +92,14 @@ func (r *repairRun) run(ctx context.Context, a *app) (err error) {
 	return r.finish(result, err)
 }
 
-func (r *repairRun) gather(ctx context.Context) (_ diagnosis.Facts, err error) {
+func (r *repairRun) gather(ctx context.Context, gone []string) (_ diagnosis.Facts, err error) {
 	target := r.checkTarget()
 	target.ReadsHosts = true
+	if r.restorable() {
+		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) {
+			return r.restorer(ctx, restoreFlags{without: gone, fenced: gone})
+		}
+	}
 	r.checked, err = check.Run(ctx, target, 0)
 	if disks := r.checked.Facts.Disks; disks != nil && r.discovered != nil && !r.discovered.KnowsAgents() {
 		disks.Promotes = true // a restore finds them in its source
@@ -156,7 +161,7 @@ func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
 // start starts the members of a cause. After a question, it first makes sure that the disks still allow that.
 func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, gone []string) error {
 	if !r.yes || len(gone) > 0 {
-		facts, err := r.gather(ctx)
+		facts, err := r.gather(ctx, gone)
 		facts.Gone = gone
 		isSame := func(now diagnosis.Cause) bool { return now.Kind == c.Kind && slices.Equal(now.Members, c.Members) }
 		if err != nil || !slices.ContainsFunc(diagnosis.Find(facts), isSame) {

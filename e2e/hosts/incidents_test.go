@@ -107,9 +107,8 @@ func (i incident) play(t *testing.T) string {
 	begun := time.Now()
 	r := s.requorum("repair")
 	took := time.Since(begun)
-	t.Log(r)
 	if r.Exits(t, i.code); !says(r, i.cause) || i.unconfigured && !says(r, "requorum init") {
-		t.Errorf("repair must name %q, and init if there is no configuration", i.cause)
+		t.Errorf("repair must name %q, and init if there is no configuration: %s", i.cause, r)
 	}
 	var commands []string
 	for _, found := range remedy.FindAllStringSubmatch(r.Stdout, -1) {
@@ -176,6 +175,8 @@ func (s *scene) leaveOneDisk() {
 	s.serves(s.t, s.etcd) // so each member has every write
 	s.shell(stopEtcd, s.all[0])
 	s.shell(wipeEtcd, s.all[1:]...)
+	s.requorum("-c", "/srv/dead.yaml", "init", "--store", "/srv/backups", "--unencrypted").
+		Exits(s.t, command.ExitPartly, "3 members", "repair etcd")
 }
 
 func (s *scene) loseAll() {

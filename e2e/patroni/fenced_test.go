@@ -2,8 +2,6 @@ package patroni
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -46,21 +44,13 @@ func TestRepairWithPrimaryGone(t *testing.T) {
 	l.writer.more(20)
 	l.backup()
 	l.lose()
-	var edits []string
+	l.hosts = map[string]string{}
 	for i, name := range []string{"a", "b"} {
 		l.node(name).kill()
 		l.etcd.Members[i].Name = name // all machines of a lab have one address
-		edits = append(edits, name+", host: local", fmt.Sprintf("%s, host: 'ssh://127.0.0.1:%d'", name, etcdtest.FreePort(t)))
+		l.hosts[name] = fmt.Sprint("ssh://127.0.0.1:", etcdtest.FreePort(t))
 	}
 	l.configure()
-	file := filepath.Join(l.dir, "requorum.yaml")
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = os.WriteFile(file, []byte(strings.NewReplacer(edits...).Replace(string(text))), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 	l.requorum("repair", "--yes", "--gone", "a", "--gone", "b").Exits(t, command.ExitPartly, "the rows of PostgreSQL")
 	l.until("c to lead", l.node("c").leads)
 }

@@ -61,6 +61,8 @@ func inLab(t *testing.T) {
 
 // A lab is etcd, Patroni, a writer, and requorum's configuration.
 type lab struct {
+	hosts map[string]string // of single members, by name
+
 	t         *testing.T
 	dir       string
 	namespace string

@@ -47,7 +47,7 @@ func (l *lab) configure() {
 	for _, m := range l.etcd.Members {
 		c := l.withBarriers(m.Commands(l.t))
 		line("      - {name: %s, host: %s, peer_url: %q, client_url: %q, data_dir: %s,", m.Name,
-			cmp.Or(l.sshURL, restore.HostLocal), m.PeerURL, m.ClientURL, m.DataDir)
+			cmp.Or(l.hosts[m.Name], l.sshURL, restore.HostLocal), m.PeerURL, m.ClientURL, m.DataDir)
 		line("         service: {start: %s, stop: %s, status: %s, inhibit: %s, allow: %s}}",
 			c.Start, c.Stop, c.Status, c.Inhibit, c.Allow)
 	}

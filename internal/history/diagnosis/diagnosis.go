@@ -105,7 +105,7 @@ func Find(f Facts) []Cause {
 	case !f.Serves:
 		return append(obstacles, f.findQuorumLoss(obstacles)...)
 	case f.WentBack != nil: // a member that is started or replaced would join the wrong history
-		return append(obstacles, f.WentBack.cause(WentBack, "the cluster was not reset on purpose"))
+		return append(obstacles, f.WentBack.cause(WentBack, "the cluster went back by accident"))
 	case f.Diverged != nil:
 		return append(obstacles, f.Diverged.cause(Diverged, "the data of the majority is right"))
 	}

@@ -70,7 +70,7 @@ func (f Facts) describeMove(moved []string) Cause {
 	}
 	return Cause{Kind: Moved, Members: moved, What: "the addresses have changed: the disks are those of " + list(before),
 		Remedy: new(f.run("restore").With(advice.Each("--fenced", moved...)...).
-			OnlyIf("these disks are no copies of members that still run at the old addresses").
+			OnlyIf("these members have moved, and were not copied").
 			Noting("rebuilds the cluster at the new addresses")),
 		Otherwise: f.byHand("correct the addresses in the configuration")}
 }

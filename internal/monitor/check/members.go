@@ -24,6 +24,8 @@ const (
 	electionPatience = 5 * time.Second
 	// HostPatience limits the wait for the members' own hosts, which may be unreachable.
 	HostPatience = 40 * time.Second
+	// repairPatience replaces it with [Target].ReadsHosts. It leaves time for an election after a host has used its part.
+	repairPatience = 3 * time.Minute
 )
 
 // checkMembers asks every member, and reports whether any is healthy.
@@ -165,14 +167,18 @@ func (t Target) observeListed(ctx context.Context, client *cluster.Client,
 // errNoMembers is why no disk can be read if only endpoints are configured.
 var errNoMembers = errors.New("the configuration has no members")
 
-// diagnose asks the hosts of the members whether the cluster serves, and reads their disks, within HostPatience.
+// diagnose asks the hosts of the members whether the cluster serves, and reads their disks, in a limited time.
 func (t Target) diagnose(ctx context.Context) (*restore.Diagnosis, error) {
 	r, err := t.Restorer(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, HostPatience,
-		fmt.Errorf("hosts and stores have not answered within %s", HostPatience))
+	patience := HostPatience
+	if t.ReadsHosts {
+		patience = repairPatience
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, patience,
+		fmt.Errorf("hosts and stores have not answered within %s", patience))
 	defer cancel()
 	d, err := r.Diagnose(ctx)
 	if err != nil {

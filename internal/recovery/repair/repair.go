@@ -15,8 +15,8 @@ type Repair struct {
 	Gone []string // see [diagnosis.Facts]
 	Plan bool     // Apply changes nothing, so the repair ends after its first call
 
-	// Gather returns the present facts.
-	Gather func(context.Context) (diagnosis.Facts, error)
+	// Gather returns the present facts, without a login on the machines that are gone.
+	Gather func(ctx context.Context, gone []string) (diagnosis.Facts, error)
 	// Show shows a cause with its remedy.
 	Show func(diagnosis.Cause)
 	// Ask reports whether a person has confirmed a condition. It returns false if no one can be asked.
@@ -84,7 +84,7 @@ func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Re
 func (r Repair) gatherSettled(ctx context.Context) (diagnosis.Facts, error) {
 	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
 	for look := 1; ; look++ {
-		facts, err := r.Gather(ctx)
+		facts, err := r.Gather(ctx, r.Gone)
 		facts.Gone = r.Gone
 		if err != nil || look == looks || facts.Disks == nil || !slices.ContainsFunc(diagnosis.Find(facts), isUnknown) {
 			return facts, err

@@ -31,7 +31,7 @@ func TestRun(t *testing.T) {
 	} {
 		applied := ""
 		result, err := Repair{
-			Gather: func(context.Context) (diagnosis.Facts, error) { return c.facts, nil },
+			Gather: func(context.Context, []string) (diagnosis.Facts, error) { return c.facts, nil },
 			Show:   func(diagnosis.Cause) {},
 			Ask:    func(context.Context, string) (bool, error) { return c.agrees, nil },
 			CheckGone: func(_ context.Context, gone []string) error {
