@@ -83,7 +83,8 @@ func (fl *fleet) checkUnconfigured(ctx context.Context, o *observation) (checks 
 		return nil
 	}
 	for _, m := range o.last.members {
-		if fl.configuredAs(ctx, m) == nil {
+		hasMoved := fl.findOldAddress(ctx, m.Name, o.states[m.Name]) == strings.Join(m.PeerURLs, ",") // with its disk
+		if fl.configuredAs(ctx, m) == nil && !hasMoved {
 			checks = append(checks, Check{Name: "service", Member: m.Name, Status: CheckWarning, Detail: o.last.from +
 				" lists this member at an address that is not configured: its disk is not read, and it is not rebuilt there"})
 		}
