@@ -159,6 +159,8 @@ func TestDeletionInTheRunningCluster(t *testing.T) {
 	r := s.run("restore", "dcs", "--plan").Exits(t, command.ExitRefused, "40 of 100 keys were deleted")
 	s.run(append(offered(t, r)[0], "--dry-run")...).Exits(t, command.ExitOK, "would write 40 keys")
 	s.backup()
+	s.run("check", "dcs").Exits(t, command.ExitError, "40 of 100 keys were deleted", "acknowledge dcs deletion@102")
+	s.run("runs", "acknowledge", "dcs", "deletion@102").Exits(t, command.ExitOK)
 	s.healthy()
 	s.program = command.AtCommit(t, command.ThirdRelease)
 	s.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
