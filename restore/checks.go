@@ -22,9 +22,11 @@ func (fl *fleet) checkHosts(o *observation) (checks []Check) {
 	for _, m := range fl.targets() {
 		s, ok := o.states[m.Name]
 		if !ok {
-			checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckFailed,
-				Detail: fmt.Sprintf("%v; repair that, or leave the member out with --without %s",
-					o.errs[m.Name], safetext.Command(m.Name))})
+			detail := fmt.Sprintf("%v; repair that", o.errs[m.Name])
+			if len(o.states) > 0 { // else nothing would be rebuilt
+				detail += ", or leave the member out with " + safetext.Command("--without", m.Name)
+			}
+			checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckFailed, Detail: detail})
 			continue
 		}
 		checks = append(checks, Check{Name: "host", Member: m.Name, Status: CheckOK, Detail: describeUse(s)})

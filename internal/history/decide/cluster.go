@@ -138,8 +138,13 @@ func (f Facts) describeHealthy(r Request) Finding {
 		}
 	}
 	if len(c.Idle) > 0 && len(c.Hidden) == 0 && len(c.Unnamed) == 0 {
-		found.instead = append(found.instead, advice.Choice{Command: r.Command("replace-member", c.Idle[0]),
-			If: "only " + c.Idle[0] + " has lost its data", Keeps: "all data, while the other members serve"})
+		lost := c.Idle[0]
+		replace := advice.Choice{Command: r.Command("replace-member", lost), If: "only " + lost + " has lost its data",
+			Keeps: "all data, while the other members serve"}
+		if slices.Contains(c.Unreachable.Names(), lost) {
+			replace.First = "bring back the machine of " + lost + ", or install a new one"
+		}
+		found.instead = append(found.instead, replace)
 	}
 	return found
 }

@@ -173,8 +173,8 @@ func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c Cluster,
 	}
 }
 
-// acknowledged reports whether a restore or a suspicious backup that is reported has been acknowledged since the last
-// listing.
+// acknowledged reports whether a restore or a suspicious backup that is reported has been acknowledged or repaired
+// since the last listing.
 func (u *unit) acknowledged(ctx context.Context, c Cluster) bool {
 	open := u.doubted()
 	if stored := u.current().Stored; stored != nil && c.Unproven != nil {
@@ -186,7 +186,8 @@ func (u *unit) acknowledged(ctx context.Context, c Cluster) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
-	return slices.ContainsFunc(open, func(r catalog.Run) bool { return c.Repository.Acknowledged(ctx, r) })
+	return len(findRepaired(ctx, c, u.doubted())) > 0 ||
+		slices.ContainsFunc(open, func(r catalog.Run) bool { return c.Repository.Acknowledged(ctx, r) })
 }
 
 // listStores lists the stores once, and reports whether all of them answered. It ignores the result if stop was closed

@@ -459,6 +459,29 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 	})
 }
 
+// The report of a suspicious backup advises a restore, so it ends with that restore.
+func TestRestoreEndsSuspicion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		repo := memoryRepository(t, "dcs")
+		work := recorded(repo, "backup", func(context.Context) (Report, error) {
+			return Report{Backup: "b1", Alerts: []string{"the cluster was started empty"}}, nil
+		})
+		_, j, stop := serve(t, Options{}, Cluster{Name: "dcs", Repository: repo,
+			Jobs: map[Kind]Job{Snapshot: {Schedule: every(t, "0 * * * *"), Record: "backup", Work: work}}})
+		defer stop()
+		time.Sleep(3 * time.Minute)
+		restore := catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.RestoreRecords, Outcome: "ok",
+			Cluster: "dcs", Started: time.Now(), Ended: time.Now(), Seen: &catalog.Seen{}}
+		if err := repo.Record(t.Context(), restore); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		if want := SuspiciousBackup + ", " + SuspiciousBackup + " over"; j.told() != want {
+			t.Errorf("it has reported %q, want %q", j.told(), want)
+		}
+	})
+}
+
 // Someone who acknowledges a suspicious backup ends the report within minutes, also after a new start, and until
 // another backup shows the same.
 func TestSuspiciousBackupIsAcknowledged(t *testing.T) {

@@ -46,7 +46,7 @@ func (s *Service) recordDoubts(ctx context.Context, log *slog.Logger, c Cluster,
 }
 
 // recall reports the suspicious backups that any replica found within the last day, unless a person has acknowledged
-// them. It returns false if some records could not be read.
+// them or has restored the cluster since. It returns false if some records could not be read.
 func (u *unit) recall(ctx context.Context, c Cluster, term int) bool {
 	leave, err := u.s.small.Enter(ctx, "records")
 	if err != nil {
@@ -62,8 +62,9 @@ func (u *unit) recall(ctx context.Context, c Cluster, term int) bool {
 	}
 	found := map[string]doubt{}
 	var settled []string
+	repaired := findRepaired(read, c, records)
 	for _, r := range records {
-		if r.Acknowledged != nil {
+		if r.Acknowledged != nil || repaired[r.ID] {
 			settled = append(settled, r.ID)
 			continue
 		}
@@ -82,6 +83,24 @@ func (u *unit) recall(ctx context.Context, c Cluster, term int) bool {
 	}
 	u.duringTerm(term, func() { u.suspect(now, found, settled) })
 	return err == nil
+}
+
+// findRepaired returns the ids of the records that are older than a finished restore. Their advice would undo it.
+func findRepaired(ctx context.Context, c Cluster, records []catalog.Run) map[string]bool {
+	if len(records) == 0 {
+		return nil
+	}
+	restores, _ := c.Repository.Restores(ctx) // without its record, a restore ends no report
+	repaired := map[string]bool{}
+	for _, restore := range restores {
+		isFinished := restore.Kind == catalog.RestoreRecords && restore.Seen != nil && restore.Outcome != "stopped"
+		for _, r := range records {
+			if isFinished && r.Started.Before(restore.Ended) {
+				repaired[r.ID] = true
+			}
+		}
+	}
+	return repaired
 }
 
 // suspect reports what was found, and what was found before unless it is a day old or settled: the ids of records
