@@ -58,6 +58,26 @@ func (p *Plan) diskRevision() (revision int64) {
 	return revision
 }
 
+// withoutIdleClusters returns the disks without those of other clusters that are as the plan saw them, and the highest
+// revision that the plan saw on the rest. After some members have started empty, only one of two clusters takes writes.
+func (p *Plan) withoutIdleClusters(disks []lineage.Disk) (active []lineage.Disk, planned int64) {
+	isActive := map[string]bool{}
+	for _, d := range disks {
+		seen := p.Disks[d.Name]
+		isSame := d.Log.ClusterID == seen.ClusterID && d.Log.Change == seen.Change && d.Log.ChangeSum == seen.ChangeSum
+		isActive[d.Log.ClusterID] = isActive[d.Log.ClusterID] || !isSame || !d.IsWhole()
+	}
+	for _, seen := range p.Disks {
+		if isActive[seen.ClusterID] {
+			planned = max(planned, seen.DBRevision)
+		}
+	}
+	if planned == 0 { // the plan has not seen the cluster that took the writes
+		return disks, p.diskRevision()
+	}
+	return slices.DeleteFunc(slices.Clone(disks), func(d lineage.Disk) bool { return !isActive[d.Log.ClusterID] }), planned
+}
+
 // watchedCluster returns the cluster whose later writes a plan would lose, and the run whose dirs are read there.
 func (dr *diskReader) watchedCluster(plan *Plan) (*diskReader, string, error) {
 	if plan.Source.Kind == "survivor" && !plan.Source.Past {
@@ -217,7 +237,7 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 // refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
 // its value from the agents.
 func (x recheck) refuseOutdatedKeys(ctx context.Context, disks []lineage.Disk) error {
-	planned := x.plan.diskRevision()
+	disks, planned := x.plan.withoutIdleClusters(disks)
 	if len(x.plan.Source.Keys) == 0 || planned == 0 {
 		return nil
 	}

@@ -103,3 +103,18 @@ func TestEmptyMemberClosesNoGap(t *testing.T) {
 		t.Errorf("the basis of the RPO is %q", basis)
 	}
 }
+
+// Two members have started empty, and serve. Their disks show all that has changed since the plan.
+func TestIdleClusterHidesNoChange(t *testing.T) {
+	old, empty := RaftLog{ClusterID: "1", Change: 900, DBRevision: 800}, RaftLog{ClusterID: "2", Change: 9, DBRevision: 5}
+	p := Plan{Disks: map[string]RaftLog{"m1": old, "m2": empty, "m3": empty}}
+	written := lineage.Log{ClusterID: "2", Change: 12}
+	disks := []lineage.Disk{{Name: "m1", Log: lineage.Log(old)}, {Name: "m2", Log: written}, {Name: "m3", Log: written}}
+	if active, planned := p.withoutIdleClusters(disks); planned != 5 || lineage.DescribeGap(active, 3) != "" {
+		t.Errorf("changes are searched after revision %d on %+v", planned, active)
+	}
+	disks[0].Log.Change++
+	if active, _ := p.withoutIdleClusters(disks); lineage.DescribeGap(active, 3) == "" {
+		t.Error("both clusters have changed, and no doubt is left")
+	}
+}

@@ -83,11 +83,10 @@ func findServing(f Facts, r Request) []Finding {
 // describeWentBack offers the fullest copy from before the cluster went back.
 func (f Facts) describeWentBack(r Request) Finding {
 	back := f.Cluster.WentBack
-	const since = "what was written since the cluster went back"
 	found := Finding{
 		What:    fmt.Sprintf("cluster %s serves, but %s", r.Cluster, back.What),
-		Risk:    since + " is lost",
-		answers: allow(replaceHealthy(r.Cluster), "", since),
+		Risk:    "what was written since it went back is lost",
+		answers: allow(replaceHealthy(r.Cluster), "", "what only the running cluster has"),
 		otherwise: []advice.Choice{{Command: r.Command("lines accept", back.Line), If: "the cluster was reset on purpose",
 			Keeps: "what runs now", Loses: "what only the backups have"}},
 	}
