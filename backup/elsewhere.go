@@ -105,24 +105,17 @@ func (r *backupRun) leaveLine(ctx context.Context, s *clusterState, m cluster.Me
 	h := identity.Contradicted(lines, s.line, last, *r.seen)
 	s.line, s.line.Cluster, s.newLine = h.Line, r.Repository.Cluster(), true
 	r.alert("a new history has begun without a restore: " + h.Line.Reason)
-	r.doubtLine(ctx, s, m, last)
+	r.doubtLine(s, m)
 	return errNewLine
 }
 
 // doubtLine makes a new line unconfirmed if m, whose database contradicts the last backup, began empty.
-func (r *backupRun) doubtLine(ctx context.Context, s *clusterState, m cluster.MemberStatus, last catalog.Manifest) {
+func (r *backupRun) doubtLine(s *clusterState, m cluster.MemberStatus) {
 	if s.line.Empty || !identity.BeganEmpty(m) {
 		return
 	}
 	s.line.Empty = true
-	lines, _ := r.Repository.Lines(ctx)
-	snaps, _ := r.Repository.Snapshots(ctx)
-	lines = append(lines, s.line)
-	latest, _, err := catalog.Find(lines, snaps, "latest", r.Now()) // last can belong to an unconfirmed line itself
-	if err != nil {
-		latest = last.Snapshot()
-	}
-	r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line, Backup: latest}.Advice(r.Cluster))
+	r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line}.Advice(r.Cluster))
 }
 
 // isElsewhere reports whether a line may be another cluster's.

@@ -165,3 +165,16 @@ func TestDeletionInTheRunningCluster(t *testing.T) {
 	s.program = command.AtCommit(t, command.ThirdRelease)
 	s.run("verify", "dcs", "--all").Exits(t, command.ExitOK)
 }
+
+// Only the running cluster shows the deletion. A refusal fetches no database, and still notices it.
+func TestRefusalNoticesMissingKeys(t *testing.T) {
+	t.Parallel()
+	s := newOneMemberSite(t)
+	s.put(1, 40)
+	s.backup()
+	etcdtest.Delete(t, s.Client(t), "/app/", clientv3.WithPrefix())
+	r := s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "40 keys fewer")
+	if first := offered(t, r)[0]; !slices.Contains(first, "repair") {
+		t.Errorf("the first command is %q", first)
+	}
+}

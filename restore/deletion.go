@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/requorum/requorum/internal/history/deletion"
 	"github.com/requorum/requorum/internal/history/state"
@@ -23,6 +24,25 @@ func (ga *gatherer) addDeletion(ctx context.Context, g *groundwork) {
 	finder := ga.archive.newFinder(g.history, "")
 	found, err := deletion.Find(ctx, finder, repo, current.Line, cmp.Or(g.src.latest, g.src).from)
 	g.deletions, g.deletionErr, g.facts.Deletion = found, err, found.Open()
+	g.facts.Acknowledged = found.Acknowledged()
+	if g.o.servedRevision() == 0 || ga.Elsewhere != nil || g.facts.Cluster.WentBack != nil {
+		return
+	}
+	if keys, err := ga.fleet.countKeys(ctx, g.o.healthy[0]); err == nil { // else only the comparison can find out
+		g.facts.Deletion, g.facts.Cluster.Missing = found.CompareRunning(keys)
+	}
+}
+
+// countKeys counts the keys of a member that serves.
+func (fl *fleet) countKeys(ctx context.Context, endpoint string) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	c, err := fl.Connect([]string{endpoint})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return c.CountKeys(ctx, endpoint)
 }
 
 // continueDeletion follows the keys from the end of the stores to the newest known state.

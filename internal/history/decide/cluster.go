@@ -14,6 +14,7 @@ import (
 type Cluster struct {
 	Serving  []string // the client URLs of the members that serve with a quorum
 	Revision int64    // that they serve; 0 if unknown
+	Missing  int64    // how many keys fewer than its stored state it has, if that is a mass deletion
 	Idle     []string // the members of the run that do not serve
 	// Strangers means that no etcd which serves runs on a configured data dir.
 	Strangers bool
@@ -118,13 +119,17 @@ func (f Facts) describeHealthy(r Request) Finding {
 	}
 	switch {
 	case s == nil:
+	case c.Missing > 0 && f.Comparison == nil && r.WantsNewest():
+		found.What += fmt.Sprintf("; but it has %d keys fewer than its stored state", c.Missing)
+		found.instead = []advice.Choice{{Command: r.Command("repair"), Keeps: "all writes, while etcd serves",
+			Note: "finds the deletion, and offers to put the keys back"}}
 	case f.Deletion != nil && r.WantsNewest():
 		found.What += "; but " + f.Deletion.String()
-		found.instead = f.putKeysBack(r, f.Deletion.Ref, f.Deletion.Prefix)
+		found.instead = f.whileServing(r, f.Deletion.Undo(r))
 		found.states = []candidate{f.ofSource()}
 		found.otherwise = []advice.Choice{f.Deletion.Acknowledge(r)}
 	case !r.WantsNewest() && !r.gives(fromCopy) && s.Foreign == "" && s.Revision < c.Revision:
-		for _, choice := range f.putKeysBack(r, s.Ref, "") {
+		for _, choice := range f.whileServing(r, r.putBack(s.Ref, "")) {
 			choice.If = "you only want deleted keys back"
 			found.instead = append(found.instead, choice)
 		}

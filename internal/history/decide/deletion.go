@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/requorum/requorum/internal/text/advice"
@@ -28,6 +29,18 @@ func (d Deletion) Acknowledge(r Request) advice.Choice {
 	return advice.Choice{Command: command, If: "the deletion was intended"}
 }
 
+// Undo returns the choice to write the deleted keys into the cluster that serves.
+func (d Deletion) Undo(r Request) advice.Choice {
+	choice := r.putBack(d.Ref, d.Prefix)
+	if d.Last > d.Before+1 { // there can be writes in between, which may be compacted
+		return choice.Losing(fmt.Sprintf("whatever was written after revision %d and deleted by %d", d.Before, d.Last))
+	}
+	return choice.Losing("nothing")
+}
+
+// isStored reports whether the state before the deletion can still be read after a restore.
+func (d Deletion) isStored() bool { return d.Ref != fmt.Sprint(d.Before) }
+
 func (d Deletion) String() string {
 	text := fmt.Sprintf("%d of %d keys were deleted", d.Deleted, d.Of)
 	if d.Prefix != "" {
@@ -48,14 +61,17 @@ func (f Facts) ofStateBeforeDeletion() candidate {
 
 // withStateBeforeDeletion adds the last state before an open mass deletion, and marks the later ones. In one history,
 // it replaces the earlier ones, unless it lacks most of their keys because of another deletion.
-func (f Facts) withStateBeforeDeletion(named []candidate, isForked bool) []candidate {
+func (f Facts) withStateBeforeDeletion(r Request, named []candidate, isForked bool) []candidate {
 	if f.Deletion == nil {
-		return named
+		return f.withoutAcknowledged(named)
 	}
 	var states []candidate
 	before := f.ofStateBeforeDeletion()
 	for _, c := range named {
 		c.isShrunk = c.isShrunk || c.revision > f.Deletion.Before
+		if c.revision > f.Deletion.Last && f.Deletion.isStored() && !f.Cluster.Serves() && f.canPutBack(r) {
+			c.undo = new(f.Deletion.Undo(r).Command)
+		}
 		switch isEarlier := !isForked && c.revision > 0 && c.revision <= f.Deletion.Before; {
 		case !isEarlier:
 			states = append(states, c)
@@ -66,23 +82,40 @@ func (f Facts) withStateBeforeDeletion(named []candidate, isForked bool) []candi
 	return append(states, before)
 }
 
-// putKeysBack returns the choice to write deleted keys into the cluster that serves, if restore-keys can do that.
-func (f Facts) putKeysBack(r Request, ref, prefix string) []advice.Choice {
-	isElsewhere := r.Target != nil
-	if !f.Cluster.Serves() || f.Cluster.WentBack != nil || f.Cluster.Kubernetes || isElsewhere {
-		return nil
+// withoutAcknowledged returns the states, of which none counts as shrunk if a person has acknowledged a deletion after
+// all the fuller ones.
+func (f Facts) withoutAcknowledged(states []candidate) []candidate {
+	if slices.ContainsFunc(states, func(c candidate) bool { return !c.isShrunk && c.revision >= f.Acknowledged }) {
+		return states
 	}
-	return []advice.Choice{r.PutBack(ref, prefix)}
+	for i, c := range states {
+		states[i].isShrunk = c.isShrunk && c.revision < f.Acknowledged
+	}
+	return states
 }
 
-// PutBack returns the choice to write the keys below a prefix from a state into the cluster that serves.
-func (r Request) PutBack(ref, prefix string) advice.Choice {
+// canPutBack reports whether restore-keys is a remedy for this cluster.
+func (f Facts) canPutBack(r Request) bool {
+	isElsewhere := r.Target != nil
+	return f.Cluster.WentBack == nil && !f.Cluster.Kubernetes && !isElsewhere
+}
+
+// whileServing returns a choice of restore-keys, if that command can write into the cluster.
+func (f Facts) whileServing(r Request, putBack advice.Choice) []advice.Choice {
+	if !f.Cluster.Serves() || !f.canPutBack(r) {
+		return nil
+	}
+	return []advice.Choice{putBack}
+}
+
+// putBack returns the choice to write the keys below a prefix from a state into the cluster that serves.
+func (r Request) putBack(ref, prefix string) advice.Choice {
 	keys := advice.Switch("--all-keys")
 	if prefix != "" {
 		keys = advice.Flag{Name: "--prefix", Value: prefix}
 	}
 	return advice.Choice{Command: r.Command("restore-keys").With(keys, advice.At(ref)),
-		Keeps: "the deleted keys and all later writes, while etcd serves", Loses: "nothing"}
+		Keeps: "the deleted keys and all later writes, while etcd serves"}
 }
 
 // findDeletion finds a source that lacks the keys of an open mass deletion, or that a restore has chosen although it
@@ -92,7 +125,7 @@ func findDeletion(f Facts, r Request) []Finding {
 	if d == nil || f.Source == nil {
 		return nil
 	}
-	found := Finding{What: d.String(), instead: f.putKeysBack(r, d.Ref, d.Prefix),
+	found := Finding{What: d.String(), instead: f.whileServing(r, d.Undo(r)),
 		answers: []advice.Choice{f.ofStateBeforeDeletion().choice()}, otherwise: []advice.Choice{d.Acknowledge(r)}}
 	switch isChosen := r.Action == Restore && r.WantsNewest() && f.sourceIs(FromStore); {
 	case f.Source.Revision > d.Before && f.Cluster.Serves() && f.Source.Revision == f.Cluster.Revision:

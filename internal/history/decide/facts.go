@@ -19,6 +19,8 @@ type Facts struct {
 	// DisksCompete means that nothing serves and nothing was named, so that a disk can be chosen.
 	DisksCompete bool
 	Deletion     *Deletion
+	// Acknowledged is the revision up to which a person has called deletions intended, or 0.
+	Acknowledged int64
 
 	Source     *Source     // what the command would install
 	Comparison *Comparison // once its database is open

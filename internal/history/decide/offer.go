@@ -37,6 +37,9 @@ type candidate struct {
 	isUnfit  bool // it is empty or damaged, so it is offered only if nothing else is
 
 	isForeign, isUnsigned bool
+
+	// undo brings the deleted keys back after this state is restored. It is nil unless the state has later writes.
+	undo *advice.Command
 }
 
 func (f Facts) ofBackup(b lineage.Backup) candidate {
@@ -159,7 +162,7 @@ func (f Facts) orderStates(r Request, named []candidate, isForked bool) (states 
 		named = append(named, f.ofBackup(*own))
 	}
 	if r.WantsNewest() {
-		named = f.withStateBeforeDeletion(named, isForked)
+		named = f.withStateBeforeDeletion(r, named, isForked)
 	}
 	for _, c := range named {
 		if i := slices.IndexFunc(states, func(s candidate) bool { return s.flag == c.flag }); i >= 0 {
@@ -208,7 +211,10 @@ func (c candidate) choice() advice.Choice {
 		choice.Loses = fmt.Sprint("what was written after revision ", c.revision)
 	}
 	var conditions []string
-	if c.isShrunk {
+	if c.undo != nil {
+		conditions = append(conditions, "the keys were deleted on purpose, or the clients can start without them")
+		choice.Loses = "nothing, if you then put the deleted keys back: " + c.undo.String()
+	} else if c.isShrunk {
 		conditions, choice.Loses = append(conditions, "the keys were deleted on purpose"), "the deleted keys"
 	}
 	if c.isForeign {

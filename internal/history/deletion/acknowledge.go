@@ -41,3 +41,6 @@ func readAcknowledged(ctx context.Context, records Records, line string, since t
 	}
 	return revision
 }
+
+// Acknowledged returns the revision up to which a person has acknowledged deletions, or 0.
+func (h *History) Acknowledged() int64 { return h.detector.acknowledged }

@@ -34,6 +34,6 @@ func (f Facts) findDeletion() []Cause {
 			f.run("kube log").OnlyIf(mistake).Noting("shows the deleted objects, for kube undelete"))
 		return []Cause{c}
 	}
-	c.Remedy = new(decide.Request{Cluster: f.Cluster}.PutBack(d.Ref, d.Prefix).OnlyIf(mistake))
+	c.Remedy = new(d.Undo(decide.Request{Cluster: f.Cluster}).OnlyIf(mistake))
 	return []Cause{c}
 }

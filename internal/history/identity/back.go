@@ -36,10 +36,16 @@ type Continuity struct {
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
 func (h Continuity) Advice(name string) string {
-	return advice.Of(h.OfferRestore(name), h.OfferAccept(name)).Sentence()
+	return advice.Of(OfferComparison(name), h.OfferAccept(name)).Sentence()
 }
 
-// OfferRestore returns the choice to undo that the cluster with this name went back.
+// OfferComparison returns the choice for a cluster that went back, if a member that does not serve may have more than
+// the stores.
+func OfferComparison(name string) advice.Choice {
+	return advice.Run("restore", name).Noting("compares the disks with the backup, and names the best source")
+}
+
+// OfferRestore returns the choice to undo that the cluster with this name went back, if all its members serve.
 func (h Continuity) OfferRestore(name string) advice.Choice {
 	return advice.Run("restore", name).
 		With(advice.At(changes.RefUpTo(h.Backup, h.Reached)), advice.Flag{Name: "--replace-healthy", Value: name}).

@@ -40,7 +40,7 @@ func (j *judgement) difference() {
 // the newest data, which only a restore compares.
 func AfterGoingBack(name string, problems []Finding, h identity.Continuity) []Finding {
 	back, restore := NewFinding(problem.Critical, WentBack, h.WentBack, ""), h.OfferRestore(name)
-	compare := advice.Run("restore", name).Noting("compares the disks with the backup, and names the best source")
+	compare := identity.OfferComparison(name)
 	var look []advice.Choice
 	problems = slices.Clone(problems)
 	for i, p := range problems {
