@@ -303,3 +303,19 @@ func (s *scene) slowDisk() {
 		return bytes.Count(log, []byte("DELAYED")) >= 10
 	})
 }
+
+// Without a configuration and without a data dir, a snapshot of etcdctl names the members and has the keys.
+func TestRepairFromSnapshot(t *testing.T) {
+	etcdtest.OnlyThorough(t)
+	t.Parallel()
+	s := newScene(t, incident{members: 1, unconfigured: true})
+	s.shell("/usr/local/bin/etcdctl --endpoints "+s.all[0].clientURL()+" snapshot save /srv/saved.db; "+stopEtcd, s.all...)
+	s.requorum("repair", "--data-dir", debianData).Exits(t, command.ExitOK, "etcd is started on h1")
+	s.shell(wipeEtcd, s.all...)
+	s.requorum("repair").Exits(t, command.ExitUsage, "--from file:PATH")
+	s.requorum("repair", "--from", "file:/srv/saved.db", "--plan").Exits(t, command.ExitOK, "was not changed")
+	s.requorum("repair", "--from", "file:/srv/saved.db").Exits(t, command.ExitOK)
+	if lost := s.countLost(); lost > 0 {
+		t.Errorf("%d writes are lost", lost)
+	}
+}

@@ -1,0 +1,41 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcdtest"
+)
+
+// The data of a dead member names the members, and the scopes that a repair must hold.
+func TestDeadDataNamesMembersAndScopes(t *testing.T) {
+	etcd := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
+	client := etcd.Client(t)
+	lease, err := client.Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.Put(t, client, "/db/main/initialize", "7000000000000000000")
+	etcdtest.Put(t, client, "/db/main/config", `{"ttl":30,"loop_wait":10}`)
+	etcdtest.Put(t, client, "/db/main/members/a", `{"conn_url":"postgres://127.0.0.1:1/postgres",`+
+		`"api_url":"http://127.0.0.1:2/patroni","state":"running","role":"master"}`, clientv3.WithLease(lease.ID))
+	etcd.Members[0].Stop(t)
+
+	var c Cluster
+	files := []string{filepath.Join(t.TempDir(), "missing"), filepath.Join(etcd.Members[0].DataDir, "member/snap/db")}
+	if err := c.readMembers(files); err != nil || len(c.members) != 1 {
+		t.Fatalf("members %+v: %v", c.members, err)
+	}
+	if c.readAgents(t.Context(), files, nil); !c.KnowsAgents() || len(c.scopes) != 1 || c.scopes[0].namespace != "/db" {
+		t.Errorf("scopes %+v: %v", c.scopes, c.unread)
+	}
+}
+
+func TestMain(m *testing.M) {
+	dbfile.RunChild()
+	os.Exit(m.Run())
+}
