@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
@@ -67,4 +68,20 @@ func (c comparison) findLaterChanges(revision int64) string {
 		return fmt.Sprintf("what was captured up to revision %d of %s", end.Last, stamp(end.Time))
 	}
 	return ""
+}
+
+// withReadableChanges returns a backup with its captured changes, as far as a restore can read them. The listing alone
+// does not show a damaged object.
+func (ar *archive) withReadableChanges(ctx context.Context, h *storedHistory, b lineage.Backup,
+	listed catalog.Snapshot) lineage.Backup {
+	f := ar.newFinder(h, "")
+	defer f.Close()
+	reach := f.Captured(ctx, b.Revision).Reach(listed)
+	if reach.Revision > b.Revision {
+		// A refusal comes with the last good revision.
+		if p, _ := f.Resolve(ctx, state.Request{At: changes.RefAt(b.ID, reach.Revision), Replaces: true}); p.Source != nil {
+			reach.Revision = p.Revision
+		}
+	}
+	return withChanges(b, reach)
 }

@@ -70,7 +70,7 @@ func (ga *gatherer) addWentBack(ctx context.Context, o *observation, f *decide.F
 	}
 	reach := catalog.Moment{Revision: h.Reached}
 	if latest := f.Stores.Latest; latest != nil && latest.ID == backup.ID {
-		reach.Time = latest.CapturedAt
+		reach = catalog.Moment{Revision: latest.Reach(), Time: latest.CapturedAt} // these changes were read
 	}
 	f.Cluster.WentBack = &decide.WentBack{What: h.WentBack, Line: h.Line.Line, Backup: withChanges(backup, reach)}
 	f.Disks = ga.disks.stopped(ctx, o)
@@ -101,7 +101,7 @@ func (ga *gatherer) describeAlternative(ctx context.Context, g *groundwork, s ca
 		b = ga.archive.backupOf(m)
 		b.Foreign = ga.describeForeign(ctx, g, identity.Stored(m), s.Line) != ""
 	}
-	return withChanges(b, g.history.captured.Reach(s))
+	return ga.archive.withReadableChanges(ctx, g.history, b, s)
 }
 
 // addLatest adds the latest stored state, and those of snaps that can be better.

@@ -44,8 +44,7 @@ func (ga *gatherer) describeForeign(ctx context.Context, g *groundwork, c identi
 		return ""
 	}
 	if m := ga.newestOwnManifest(ctx, g.history, g.o, time.Time{}); m != nil {
-		captured := ga.archive.newFinder(g.history, "").Captured(ctx, m.Revision)
-		g.facts.Stores.Own = new(withChanges(ga.archive.backupOf(*m), captured.Reach(m.Snapshot())))
+		g.facts.Stores.Own = new(ga.archive.withReadableChanges(ctx, g.history, ga.archive.backupOf(*m), m.Snapshot()))
 	}
 	return found.What
 }

@@ -130,6 +130,7 @@ func render(f Facts, r Request) string {
 			line("   if", c.If)
 			line("   keeps", c.Keeps)
 			line("   loses", c.Loses)
+			line("   and", c.Note)
 		}
 	}
 	return b.String() + "\n"

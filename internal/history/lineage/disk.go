@@ -109,7 +109,8 @@ func (d Disk) EndedWith(o Disk) bool {
 // have no revision. At the last captured revision, the disk has the later users and leases.
 func (d Disk) MayExceed(b Backup) bool {
 	l := d.Log
-	isApplied := l.ClusterID == b.ClusterID && l.Term <= b.RaftTerm && l.Index < b.RaftIndex && d.Revision <= b.Revision
+	last := max(l.Index, l.DBIndex) // a damaged log can end before its database
+	isApplied := l.ClusterID == b.ClusterID && l.Term <= b.RaftTerm && last < b.RaftIndex && d.Revision <= b.Revision
 	if isApplied || d.MaxRevision() < b.Reach() {
 		return false
 	}

@@ -45,3 +45,11 @@ func TestGapWithoutAnyLog(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// The database has users that the backup lacks, although its damaged log ends earlier.
+func TestDatabaseBeyondItsLog(t *testing.T) {
+	d := Disk{Revision: 5, Log: Log{Index: 3, DBIndex: 12, DBAuth: "more users", Damage: "a bad record"}}
+	if !d.MayExceed(Backup{Revision: 5, RaftIndex: 9}) {
+		t.Error("the backup counts as containing the disk")
+	}
+}
