@@ -188,6 +188,8 @@ func TestProofOfRPO(t *testing.T) {
 			return err == nil && int64(at) >= want
 		})
 	}
+	backedUp := time.Now().Unix()
+	until(t, "a later second than the backup's", func() bool { return time.Now().Unix() > backedUp })
 	_, files := proofPut(s, "/a", "second")
 	idle()
 	check(0, "stored_until")

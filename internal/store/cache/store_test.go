@@ -62,7 +62,10 @@ func TestListings(t *testing.T) {
 		expect := func(ctx context.Context, folder string, want int) {
 			t.Helper()
 			got := 0
-			for range s.List(ctx, folder, "") {
+			for _, err := range s.List(ctx, folder, "") {
+				if err != nil {
+					t.Fatal(err)
+				}
 				got++
 			}
 			if got != want {
@@ -75,7 +78,10 @@ func TestListings(t *testing.T) {
 			expect(shared, folder, want)
 			expect(Allow(t.Context()), folder, 1)
 		}
-		for range s.List(t.Context(), "dcs/runs/", "") { // a change overtakes this listing
+		for _, err := range s.List(t.Context(), "dcs/runs/", "") { // a change overtakes this listing
+			if err != nil {
+				t.Fatal(err)
+			}
 			put(t, s, "dcs/runs/b", "")
 		}
 		expect(shared, "dcs/runs/", 2)
