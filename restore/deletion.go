@@ -30,6 +30,7 @@ func (ga *gatherer) addDeletion(ctx context.Context, g *groundwork) {
 	}
 	if keys, err := ga.fleet.countKeys(ctx, g.o.healthy[0]); err == nil { // else only the comparison can find out
 		g.facts.Deletion, g.facts.Cluster.Missing = found.CompareRunning(keys)
+		g.facts.Cluster.Keys = keys
 	}
 }
 

@@ -175,6 +175,8 @@ func (r *restoration) findUnfit(ctx context.Context, history *storedHistory, o *
 		case leader == nil:
 		case !s.SharesHistory(*leader):
 			unfit[s.Name] = "its data has another cluster id than that of " + leader.Name
+		case s.HasForgotten(*leader):
+			unfit[s.Name] = "it was started empty, and has forgotten what it had acknowledged"
 		case r.disks.lacksWritesOf(ctx, *leader, s):
 			unfit[s.Name], forked = "its disk has writes that "+leader.Name+" lacks, perhaps unacknowledged ones", true
 		case leader.Revision > s.MaxRevision(), min(leader.Log.Change, leader.Log.Commit) > s.Log.Index:

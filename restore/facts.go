@@ -157,7 +157,8 @@ func (ga *gatherer) addSource(ctx context.Context, g *groundwork) {
 	src := g.src
 	g.facts.Source = &decide.Source{
 		Kind: decide.SourceKind(src.Kind), ID: src.ID, Revision: src.Revision, Past: src.Past, Text: src.from.String(),
-		Ref: state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}.Ref(),
+		Ref:   state.Point{Source: src.from, Revision: src.Revision, Past: src.Past}.Ref(),
+		Aside: ga.Sandbox || ga.Elsewhere != nil,
 	}
 	if src.Kind == state.KindStore {
 		g.facts.Source.Backup = ga.describeStored(g.history, src)

@@ -153,7 +153,7 @@ func findUnseenStores(f Facts, _ Request) []Finding {
 
 // installsWholeBackup reports whether the end of a backup is about to replace the data of its own cluster.
 func (f Facts) installsWholeBackup() bool {
-	return f.Comparison != nil && f.sourceIs(FromStore) && !f.Source.Past
+	return f.sourceIs(FromStore) && !f.Source.Past && !f.Source.Aside
 }
 
 // findGivenUpLine finds a backup from before a history that a person has accepted.

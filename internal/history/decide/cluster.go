@@ -14,6 +14,7 @@ import (
 type Cluster struct {
 	Serving  []string // the client URLs of the members that serve with a quorum
 	Revision int64    // that they serve; 0 if unknown
+	Keys     int64    // that they have; 0 if unknown
 	Missing  int64    // how many keys fewer than its stored state it has, if that is a mass deletion
 	Idle     []string // the members of the run that do not serve
 	// Strangers means that no etcd which serves runs on a configured data dir.
@@ -128,6 +129,9 @@ func (f Facts) describeHealthy(r Request) Finding {
 		found.instead = f.whileServing(r, f.Deletion.Undo(r))
 		found.states = []candidate{f.ofSource()}
 		found.otherwise = []advice.Choice{f.Deletion.Acknowledge(r)}
+	case r.WantsNewest() && f.sourceIs(FromStore) && s.Backup.Captured == 0 && s.Backup.Keys*2 < c.Keys:
+		found.What += fmt.Sprintf("; it has %d keys, and %s only %d", c.Keys, s.Text, s.Backup.Keys)
+		found.states = []candidate{f.ofSource()} // findFewKeys would ask for it next
 	case !r.WantsNewest() && !r.gives(fromCopy) && s.Foreign == "" && s.Revision < c.Revision:
 		for _, choice := range f.whileServing(r, r.putBack(s.Ref, "")) {
 			choice.If = "you only want deleted keys back"

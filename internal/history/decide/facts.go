@@ -85,6 +85,7 @@ type Source struct {
 	Revision int64
 	Ref      string          // the value of --at for this state
 	Text     string          // for a person
+	Aside    bool            // it becomes a copy or a drill, and replaces nothing
 	Past     bool            // it is earlier than the end of its backup or disk
 	Backup   *lineage.Backup // with FromStore
 	Foreign  string          // what shows that it is another cluster's, or ""

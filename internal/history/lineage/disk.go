@@ -71,6 +71,10 @@ func (d Disk) IsBlank() bool { return d.Revision <= 1 && d.Log.Change == 0 }
 // IsProvenBlank reports whether all of the disk was read, and has no write. Every other copy contains it.
 func (d Disk) IsProvenBlank() bool { return d.IsBlank() && d.Revision == 1 && d.IsWhole() }
 
+// HasForgotten reports whether the disk has no entry from any leader, although another disk of its cluster has writes.
+// The first leader has term 2.
+func (d Disk) HasForgotten(o Disk) bool { return d.IsBlank() && d.Log.Term < 2 && !o.IsBlank() }
+
 // SharesHistory reports whether two disks can be of one cluster. Only a readable log has the cluster id.
 func (d Disk) SharesHistory(o Disk) bool {
 	return d.Log.ClusterID == o.Log.ClusterID || d.Log.ClusterID == "" || o.Log.ClusterID == ""

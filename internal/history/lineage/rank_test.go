@@ -53,3 +53,12 @@ func TestDatabaseBeyondItsLog(t *testing.T) {
 		t.Error("the backup counts as containing the disk")
 	}
 }
+
+// A member that was wiped and started has a data dir again. One that has only missed all writes can be started.
+func TestHasForgotten(t *testing.T) {
+	for term, want := range map[uint64]bool{0: true, 1: true, 2: false} {
+		if got := (Disk{Revision: 1, Log: Log{Term: term}}).HasForgotten(Disk{Revision: 9}); got != want {
+			t.Errorf("with a log of term %d: %t", term, got)
+		}
+	}
+}
