@@ -199,8 +199,8 @@ func TestPortTakenAtStart(t *testing.T) {
 }
 
 // A port that is taken from the beginning is found by the checks, before anything is changed.
+// It runs alone, because this process takes the port, and looks like an etcd while other tests open data dirs.
 func TestPortTakenBefore(t *testing.T) {
-	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
 	b.fill(20)
 	b.backup()

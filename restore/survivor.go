@@ -149,7 +149,8 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 	var others []advice.Choice
 	for _, other := range all {
 		if other.Name != s.Name && kind == "survivor" && !other.IsDamaged() && !other.IsProvenBlank() {
-			others = append(others, advice.Repeat(decide.SurvivorFlag(other.Name)))
+			others = append(others, advice.Repeat(decide.SurvivorFlag(other.Name)).
+				Keeping("all that is on the disk of "+other.Name).Losing("what only "+s.Name+" has"))
 		}
 		src.serverVersion = cmp.Or(src.serverVersion, other.Log.Version)
 		c := dr.candidateOf(other, kind)
@@ -167,7 +168,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		}
 		src.Candidates = append(src.Candidates, c)
 	}
-	others = append(others, advice.Repeat(advice.From("store")))
+	others = append(others, advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing("every later write"))
 	src.Gap = dr.describeGap(all)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
@@ -180,7 +181,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 			}
 		}
 		if err != nil && kind == "survivor" {
-			offer := advice.Of(slices.Concat(others, further)...)
+			offer := advice.Of(slices.Concat(further, others)...)
 			return &advice.Error{Err: fmt.Errorf("%w; for another source give %s", err, offer), Offer: offer}
 		}
 		if err != nil {

@@ -76,10 +76,18 @@ func (s *site) follow(c *call, o command.Offer) *call {
 	mustWork := c.name() == "restore" && c.Code == command.ExitRefused && !c.disturbed &&
 		len(first) > 0 && slices.Equal(first[0].Args, o.Args)
 	next := s.run(o.Args...)
-	if mustWork && !next.done() && next.Code != -1 {
+	if mustWork && !next.done() && !isAskedAboutContents(c, next) && next.Code != -1 {
 		s.violate(6, fmt.Sprint("the first offered command ends with exit ", next.Code), "")
 	}
 	return next
+}
+
+// isAskedAboutContents reports whether a restore of a cluster that serves is refused again, because most keys would be
+// lost. The first refusal has fetched no database, and a manifest counts the keys of its own revision only.
+func isAskedAboutContents(first, next *call) bool {
+	isOtherRevision := first.has("--before") || strings.Contains(first.Stderr, "with its captured changes")
+	return isOtherRevision && strings.Contains(first.Stderr, " is healthy: ") && next.Code == command.ExitRefused &&
+		strings.Contains(next.Stderr, ", and the running cluster has ")
 }
 
 // checkFirstOffer checks the other half of invariant 6. A person who names a state does not want the newest one.

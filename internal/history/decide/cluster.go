@@ -164,7 +164,11 @@ func giveUp(gone Voters, flags ...advice.Flag) []advice.Choice {
 	if len(gone) > 1 {
 		condition = names + " are powered off and stay off"
 	}
-	return allowIf(condition, "what only "+names+" had", append(flags, advice.Each("--fenced", gone.Names()...)...)...)
+	choices := allowIf(condition, "what only "+names+" had", append(flags, advice.Each("--fenced", gone.Names()...)...)...)
+	if running := gone.only(Voter.answers); len(running) > 0 {
+		choices[0].First = "find out why etcd still answers on " + strings.Join(running.Names(), " and ")
+	}
+	return choices
 }
 
 // findUnreachableHosts finds members that cannot be rebuilt. A machine whose etcd answers is not offered as gone.

@@ -108,6 +108,11 @@ func (f Finding) flags() string {
 	if len(own) == 0 {
 		return f.Answer.String()
 	}
+	for i, c := range own {
+		if len(c.Command.Flags) > 0 { // programs append them to their command
+			own[i].First = ""
+		}
+	}
 	return advice.Of(own...).String()
 }
 

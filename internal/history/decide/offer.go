@@ -213,7 +213,9 @@ func (c candidate) choice() advice.Choice {
 	var conditions []string
 	if c.undo != nil {
 		conditions = append(conditions, "the keys were deleted on purpose, or the clients can start without them")
-		choice.Loses = "nothing, if you then put the deleted keys back: " + c.undo.String()
+		flags := advice.Command{Flags: c.undo.Flags}
+		choice.Loses += fmt.Sprintf("; and the deleted keys, unless you put them back afterwards with %s %s", c.undo.Verb,
+			flags)
 	} else if c.isShrunk {
 		conditions, choice.Loses = append(conditions, "the keys were deleted on purpose"), "the deleted keys"
 	}
