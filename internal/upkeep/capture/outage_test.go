@@ -94,6 +94,32 @@ func TestOutages(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			f.expectRestorable(9)
 		},
+		"a stream continues after a compaction at its last revision": func(f *fixture) {
+			f.restart(func() { f.setAway(true); f.compacted = f.revision() })
+			f.seal(3)
+			f.loseCluster()
+			f.setAway(false)
+			time.Sleep(5 * time.Second)
+			f.expectRestorable(9)
+		},
+		"a stream ends if a compaction has removed its last revision": func(f *fixture) {
+			f.locked(func() { f.commit(deletion("a")) })
+			f.expect(1)
+			f.restart(func() { f.compacted = f.revision() })
+			f.expect(2)
+		},
+		"a stream ends at a compacted revision of another history": func(f *fixture) {
+			f.restart(func() {
+				f.history = f.history[:6:6]
+				f.commit(put("other", 0))
+				f.compacted = f.revision()
+			})
+			time.Sleep(5 * time.Second)
+			f.seal(1)
+			if n := len(f.streams("main")); n != 2 {
+				f.t.Errorf("%d streams, want 2", n)
+			}
+		},
 		"a cluster that went back is noticed while the stores are away": func(f *fixture) {
 			f.restart(func() { f.setAway(true); f.history = f.history[:6:6] })
 			time.Sleep(5 * time.Second)

@@ -31,6 +31,8 @@ const (
 	askTime      = time.Second            // for these questions
 	leasesAtOnce = 16
 
+	compactedProbes = 4 // after which a compacted revision that has not arrived counts as gone
+
 	segmentSize   = 4 << 20 // at which a segment ends before its interval, because it grows in memory
 	maxUnanswered = 20_000  // further leases without a TTL get the shortest one
 )
@@ -49,6 +51,7 @@ type session struct {
 
 	backlog     int64 // revisions up to this one are received late
 	unconfirmed int64 // the first revision that a compaction may have cut short, or 0
+	compacted   error // ends the stream unless its last revision still arrives; nil without a compaction
 	previous    probe
 	silent      int
 
@@ -129,6 +132,8 @@ func (s *session) findStart(ctx context.Context) (err error) {
 		s.complete, s.unconfirmed = s.last, s.last+1
 		s.accept()
 		return nil
+	case errors.Is(err, errBroken) && s.tag != "": // a compaction at this very revision can leave all of its rows
+		s.compacted, err = err, nil
 	case err == nil && !s.isNew && s.tag == "":
 		return fmt.Errorf("revision %d cannot be compared: %w", s.last, errBroken)
 	}
@@ -216,6 +221,8 @@ func (s *session) compare(p probe) error {
 		s.silent = 0
 	case s.backlog-s.complete > maxBehind+1:
 		return errFarBehind
+	case s.compacted != nil && s.complete < s.last && s.silent > compactedProbes:
+		return s.compacted
 	case s.silent > silentProbes:
 		return fmt.Errorf("%s does not send revision %d", s.member.Label(), s.complete+1)
 	}
