@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -45,7 +46,7 @@ func (s Spool) Create(size int64) (f *os.File, err error) {
 	// users can read Dir, such as /var/tmp.
 	dir, err := os.MkdirTemp(s.Dir, "spool-")
 	if err != nil {
-		return nil, fmt.Errorf("%w %s: %w (choose another with spool_dir)", ErrSpool, s.Dir, err)
+		return nil, s.explainUnwritable(err)
 	}
 	name := filepath.Join(dir, "db")
 	f, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -65,7 +66,7 @@ func (s Spool) Ready(size int64) error {
 		return fmt.Errorf("%w: none is configured (spool_dir)", ErrSpool)
 	}
 	if err := disk.MkdirAll(s.Dir); err != nil {
-		return fmt.Errorf("%w %s: %w (choose another with spool_dir)", ErrSpool, s.Dir, err)
+		return s.explainUnwritable(err)
 	}
 	var fs unix.Statfs_t
 	if err := unix.Statfs(s.Dir, &fs); err != nil {
@@ -73,16 +74,21 @@ func (s Spool) Ready(size int64) error {
 	}
 	if !s.AllowMemory && disk.IsInMemory(s.Dir) {
 		return fmt.Errorf("%w %s is in memory (tmpfs), and a database there takes memory from etcd: "+
-			"set spool_dir to a directory on disk, or allow it with allow_tmpfs_spool", ErrSpool, s.Dir)
+			"set spool_dir to a directory on disk, or allow it with allow_tmpfs_spool%s", ErrSpool, s.Dir,
+			changes.MoveAdvice(s.Dir))
 	}
 	free := int64(fs.Bavail) * int64(fs.Bsize)
 	size = min(size, math.MaxInt64/2) // an impossible size must not overflow
 	if need := size + size/spareShare + spareBytes; free < need {
 		return fmt.Errorf("%w %s has %s free, but this database needs %s, including a reserve: "+
-			"free some space, or set spool_dir to another disk", ErrSpool, s.Dir, catalog.Size(free),
-			catalog.Size(need))
+			"free some space, or set spool_dir to another disk%s", ErrSpool, s.Dir, catalog.Size(free),
+			catalog.Size(need), changes.MoveAdvice(s.Dir))
 	}
 	return nil
+}
+
+func (s Spool) explainUnwritable(err error) error {
+	return fmt.Errorf("%w %s: %w (choose another with spool_dir)%s", ErrSpool, s.Dir, err, changes.MoveAdvice(s.Dir))
 }
 
 // spoolWriter writes to a file in the spool, and explains a full disk.
@@ -95,8 +101,8 @@ func (w *spoolWriter) Write(p []byte) (int, error) {
 	n, err := w.file.WriteAt(p, w.size)
 	w.size += int64(n)
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		err = fmt.Errorf("%w: the disk is full after %s: free some space, or set spool_dir to another disk: %w",
-			ErrSpool, catalog.Size(w.size), err)
+		err = fmt.Errorf("%w: the disk is full after %s: free some space, or move spool_dir with all its "+
+			"files to another disk: %w", ErrSpool, catalog.Size(w.size), err)
 	}
 	return n, err
 }

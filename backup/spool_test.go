@@ -197,3 +197,17 @@ func TestUnusedEndsOfPagesTakeNoSpace(t *testing.T) {
 		t.Errorf("the file has %d bytes, %v", size, err)
 	}
 }
+
+func TestFullSpoolNamesItsQueue(t *testing.T) {
+	s := Spool{Dir: t.TempDir(), AllowMemory: true}
+	advice := "copy " + s.Dir + "/capture-*"
+	if err := s.Ready(1 << 60); err == nil || strings.Contains(err.Error(), advice) {
+		t.Errorf("without a queue: %v", err)
+	}
+	if err := os.Mkdir(s.Dir+"/capture-dcs", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Ready(1 << 60); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("with a queue: %v", err)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -236,7 +237,8 @@ func (pr *preparer) openInSpool(ctx context.Context, run string, src *databaseSo
 	if free, err := disk.Free(pr.SpoolDir); err == nil && src.from.Size > 0 && free < 2*src.from.Size+(64<<20) {
 		// One is started on, to predict.
 		return fail(fmt.Errorf("spool_dir %s has %s free, twice the database (%s) passes through it: free some, "+
-			"or choose another spool_dir", pr.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size)))
+			"or choose another spool_dir%s", pr.SpoolDir, catalog.Size(free), catalog.Size(src.from.Size),
+			changes.MoveAdvice(pr.SpoolDir)))
 	}
 	selected := pr.roster.selection()
 	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/storage/file"
 )
@@ -14,9 +15,22 @@ type Queue string
 // queueName is the name of a queue among the stores. No configuration can use it.
 const queueName = "(the queue in spool_dir)"
 
+const queuePrefix = "capture-" // of its directory
+
 // QueueIn returns the queue of a cluster in a spool directory.
 func QueueIn(spoolDir, cluster string) Queue {
-	return Queue(filepath.Join(spoolDir, "capture-"+cluster))
+	return Queue(filepath.Join(spoolDir, queuePrefix+cluster))
+}
+
+// MoveAdvice ends each message that suggests another spool directory. It is empty if this one is known to have no queue.
+func MoveAdvice(spoolDir string) string {
+	entries, err := os.ReadDir(spoolDir)
+	isQueue := func(e os.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), queuePrefix) }
+	if !slices.ContainsFunc(entries, isQueue) && !os.IsPermission(err) {
+		return ""
+	}
+	return "; before you use another spool_dir, copy " + string(QueueIn(spoolDir, "*")) +
+		" into it with cp -a, or a restore lacks the captured changes that no store has yet"
 }
 
 // Open returns the queue as a store. It touches nothing.
