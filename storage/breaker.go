@@ -8,6 +8,8 @@ import (
 	"iter"
 	"sync"
 	"time"
+
+	"github.com/requorum/requorum/internal/store/urgent"
 )
 
 // Spare returns s with a circuit breaker: after a call that could not reach the store, or found it busy until the end,
@@ -66,6 +68,11 @@ func (b *breaker) call(f func() error) error {
 	if failure != nil && b.now().Before(until) {
 		return &breakerError{failure}
 	}
+	return b.ask(f)
+}
+
+// ask calls f, and records whether it has reached the store.
+func (b *breaker) ask(f func() error) error {
 	begun := b.now()
 	err := f()
 	b.update(err, begun)
@@ -87,7 +94,11 @@ func (b *breaker) update(err error, begun time.Time) {
 }
 
 func (b *breaker) Put(ctx context.Context, key string, r io.Reader) (o Object, err error) {
-	err = b.call(func() (err error) {
+	call := b.call
+	if urgent.Is(ctx) {
+		call = b.ask
+	}
+	err = call(func() (err error) {
 		o, err = b.Store.Put(withOtherStores(ctx), key, r)
 		return err
 	})

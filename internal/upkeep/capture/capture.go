@@ -97,9 +97,10 @@ func run(ctx context.Context, o Options, q *queue) {
 	var all sync.WaitGroup
 	uploading, stopUploads := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopUploads()
+	isEnding := func() bool { return ctx.Err() != nil }
 	for _, d := range c.destinations {
 		signal(d.wake)
-		all.Go(func() { c.upload(uploading, d) })
+		all.Go(func() { c.upload(uploading, d, isEnding) })
 		all.Go(func() { c.extendLocks(ctx, d.Store) })
 	}
 	all.Go(func() { c.guard(ctx) })

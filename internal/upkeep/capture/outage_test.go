@@ -14,7 +14,9 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 func (f *fixture) setAway(isAway bool) {
@@ -85,6 +87,18 @@ func TestOutages(t *testing.T) {
 			if f.expectRestorable(9); len(f.queued()) > 0 {
 				f.t.Errorf("the queue still has %q", f.queued())
 			}
+		},
+		"the last upload asks a store that has just failed": func(f *fixture) {
+			spared, err := repository.New(repository.Options{Cluster: "dcs", Stores: []repository.Named{
+				{Name: "main", Store: storage.Spare(f.stores[0], time.Minute, nil)},
+				{Name: "offsite", Store: f.stores[1]},
+			}})
+			f.must(err)
+			f.restart(func() { f.limited = spared; f.setAway(true) })
+			f.seal(3)
+			f.setAway(false)
+			f.stop()
+			f.expectRestorable(9)
 		},
 		"a stream continues while the stores are away": func(f *fixture) {
 			f.restart(func() { f.setAway(true) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/urgent"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/flock"
 	"github.com/requorum/requorum/storage"
@@ -60,14 +61,19 @@ func (q *queue) send(ctx context.Context, store changes.Store, b batch) error {
 }
 
 // upload sends the queue to one store. It returns when wake is closed and all is sent, or after ctx has ended.
-func (c *capture) upload(ctx context.Context, to *destination) {
+// Once isEnding is true, it also asks a store that has just failed.
+func (c *capture) upload(ctx context.Context, to *destination, isEnding func() bool) {
 	var err error
 	for range to.wake {
 		for b := c.queue.nextBatch(to.Name); len(b) > 0; b = c.queue.nextBatch(to.Name) {
 			if err != nil { // attempts stay small, and use one key, until the store is back
 				b = b[:1]
 			}
-			err = c.queue.send(ctx, to.Store, b)
+			sending := ctx
+			if isEnding() {
+				sending = urgent.Mark(ctx)
+			}
+			err = c.queue.send(sending, to.Store, b)
 			c.noteUpload(to, b, err)
 			if err == nil {
 				c.note.advance(b[len(b)-1])
