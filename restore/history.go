@@ -66,13 +66,16 @@ func (ar *archive) loadRepository(ctx context.Context, repo Repository) (*stored
 	return h, nil
 }
 
-func (h *storedHistory) describe(store string) string {
+func (h *storedHistory) describe(ctx context.Context, store string, queue changes.Queue) string {
 	s := catalog.Count(len(h.snaps), "backup") + " in " + catalog.Count(len(h.lines), "line")
 	if store != "" {
 		s += " of store " + store
 	}
 	if h.err != nil {
-		s += "; not every store answered: " + h.err.Error()
+		s += "; not every store answered, so there may be more: bring the store back, and repeat this command"
+	}
+	if h.err != nil && queue.HasChanges(ctx) {
+		s += "\n  keep spool_dir: its queue has captured changes, which a restore adds to their backup from a store"
 	}
 	return s
 }

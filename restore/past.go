@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -60,7 +61,7 @@ func (sf *sourceFinder) resolve(ctx context.Context, history *storedHistory, o *
 	}
 	p, err := f.Resolve(ctx, request)
 	if errors.Is(err, ErrNothingToRestore) && only == nil {
-		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(store))
+		err = fmt.Errorf("%w\n  looked at: %s", err, history.describe(ctx, store, changes.Of(f.Backups).Queue))
 	}
 	if err != nil && (sf.At != "" || p.Source == nil || !errors.As(err, new(agents.Refusal))) {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -108,7 +109,11 @@ func (a *app) showCheck(c *check.Result) {
 		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
 	}
 	if c.Capture != nil {
-		last += fmt.Sprintf(", all stored %s ago", catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
+		what := "all stored"
+		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
+			what = "best store complete"
+		}
+		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
 	safetext.Linef(a.out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,7 +23,7 @@ func QueueIn(spoolDir, cluster string) Queue {
 	return Queue(filepath.Join(spoolDir, queuePrefix+cluster))
 }
 
-// MoveAdvice ends each message that suggests another spool directory. It is empty if this one is known to have no queue.
+// MoveAdvice ends each message that suggests another spool directory. It is empty without a queue.
 func MoveAdvice(spoolDir string) string {
 	entries, err := os.ReadDir(spoolDir)
 	isQueue := func(e os.DirEntry) bool { return e.IsDir() && strings.HasPrefix(e.Name(), queuePrefix) }
@@ -37,6 +38,12 @@ func MoveAdvice(spoolDir string) string {
 func (q Queue) Open() (Store, error) {
 	files, err := file.New(file.Options{Dir: string(q)})
 	return Store{Name: queueName, Store: files}, err
+}
+
+// HasChanges reports whether segments are known to wait in the queue.
+func (q Queue) HasChanges(ctx context.Context) bool {
+	listed := (&Archive{Queue: q}).WithQueue().List(ctx, nil, 0)
+	return slices.ContainsFunc(listed.Streams, func(s *Stream) bool { return len(s.Objects) > 0 })
 }
 
 // IsCaptured reports whether capture is configured for the cluster.

@@ -96,9 +96,14 @@ func TestOutages(t *testing.T) {
 			f.must(err)
 			f.restart(func() { f.limited = spared; f.setAway(true) })
 			f.seal(3)
+			if !f.queueDir().HasChanges(f.t.Context()) {
+				f.t.Error("no changes wait in the queue")
+			}
 			f.setAway(false)
 			f.stop()
-			f.expectRestorable(9)
+			if f.expectRestorable(9); f.queueDir().HasChanges(f.t.Context()) {
+				f.t.Error("changes still wait in the queue")
+			}
 		},
 		"a stream continues while the stores are away": func(f *fixture) {
 			f.restart(func() { f.setAway(true) })
