@@ -167,3 +167,15 @@ func TestCopyMovesTheEvidence(t *testing.T) {
 		t.Errorf("something is copied twice:\n%s", again)
 	}
 }
+
+// The new store is not complete while changes wait in the queue.
+func TestCopyNamesTheQueue(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	s.objectWith(s.put(11, 12))
+	serve.Kill(t)
+	tool(t, "sh", "-c", `rm -rf "$1"; mkdir "$1"; mv "$0"/dcs/changes "$1"`, s.storeDir(), s.spool+"/capture-dcs")
+	s.second = "{file: offsite}"
+	s.configure()
+	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "captured changes wait in")
+}

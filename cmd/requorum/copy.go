@@ -74,6 +74,9 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	} else if objects > 0 {
 		t.printNote("copied %s with captured changes", catalog.Count(objects, "object"))
 	}
+	if queue := repo.Changes().Queue; queue.HasChanges(ctx) {
+		t.printNote("warning: captured changes wait in %s, and are not copied: serve sends them to every store", queue)
+	}
 	records, evidenceErr := mirror.Evidence(ctx, repo, to, dryRun)
 	if err = cmp.Or(err, evidenceErr); records > 0 && dryRun {
 		t.printNote("would copy %s of runs, drills and verifications", catalog.Count(records, "record"))

@@ -52,7 +52,11 @@ func (s *site) judge(c *call) {
 	if strings.Contains(c.Stderr, "goroutine 1 [") {
 		s.violate(4, c.name()+" panics", "")
 	}
-	if c.Code == command.ExitRefused && !flagOrCommand.MatchString(c.Stderr) {
+	refusal := c.Stderr
+	if c.name() == "repair" { // an open question is its result
+		refusal += c.Stdout
+	}
+	if c.Code == command.ExitRefused && !flagOrCommand.MatchString(refusal) {
 		s.violate(4, c.name()+" refuses and names no flag or command", "")
 	}
 	s.checkLastCopies(c, after)
