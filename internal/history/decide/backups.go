@@ -133,8 +133,8 @@ func findBrokenChanges(f Facts, r Request) []Finding {
 	since := advice.Flag{Name: "--since", Value: fmt.Sprint(f.Source.Revision + 1)}
 	return []Finding{{
 		What: f.Stores.Break,
-		Risk: "the later changes are not restored. If a store or an object is missing or unreadable, repair that " +
-			"first; otherwise read them with: " + r.Command("log").With(since, advice.Switch("--values")).String(),
+		Risk: "the changes behind the gap are not restored. If a store or an object is missing or unreadable, repair " +
+			"that first; otherwise read them with: " + r.Command("log").With(since, advice.Switch("--values")).String(),
 		states: []candidate{f.ofSource()},
 	}}
 }
