@@ -74,7 +74,7 @@ func TestMissingProtectedBackup(t *testing.T) {
 	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitOK)
 	s.backup()
 	s.moveAway(kept)
-	s.run("check", "dcs").Exits(t, 1, "requorum keep --release dcs "+kept.ID)
+	s.run("check", "dcs").Exits(t, 1, "requorum keep dcs "+kept.ID+" --release")
 	s.run("expire", "dcs").Exits(t, command.ExitOK, "a protected backup is missing")
 	s.run("keep", "dcs", kept.ID).Exits(t, command.ExitNothing)
 	s.run("keep", "--release", "dcs", kept.ID).Exits(t, command.ExitOK)

@@ -36,10 +36,10 @@ func (a *app) offerAfter(err error) *advice.Offer {
 	if len(choices) == 0 {
 		choices = []advice.Choice{advice.Run("check").Noting("shows the state of the cluster")}
 	}
-	for i, c := range choices {
-		choices[i].Command.Line = a.spell(c.Command)
-	}
-	return advice.Of(choices...)
+	return advice.Of(choices...).Map(func(c advice.Command) advice.Command {
+		c.Line = a.spell(c)
+		return c
+	})
 }
 
 // choicesAfter returns the choices that an error has, or else those that follow from its kind.
@@ -120,7 +120,7 @@ func (a *app) spell(c advice.Command) string {
 	if c.Program == "" && a.configFile != "" {
 		c.Program = strings.TrimSpace(a.commandPrefix())
 	}
-	if len(c.Args) == 0 {
+	if len(c.Args) == 0 && !c.IsGlobal {
 		c.Args = a.meantCluster()
 	}
 	return c.String()

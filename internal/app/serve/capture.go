@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/upkeep/capture"
 	"github.com/requorum/requorum/storage/catalog"
@@ -85,8 +86,8 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem 
 	if len(behind) == 0 {
 		return nil
 	}
-	return []problem.Problem{{Name: health.Capture, Severity: problem.Warning, What: a.what,
-		Advice: "requorum check " + a.cluster, Cause: health.Quorum}}
+	p := problem.Problem{Name: health.Capture, Severity: problem.Warning, What: a.what, Cause: health.Quorum}
+	return []problem.Problem{p.Offering(advice.Run("check", a.cluster))}
 }
 
 // deliverRegularly stores what waits in the queues of clusters that this replica does not capture, until ctx ends.

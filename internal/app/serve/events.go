@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/monitor/metrics"
 	"github.com/requorum/requorum/internal/monitor/notify"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -53,7 +54,8 @@ func (e *events) reportFailures(failures []notify.Failure) {
 			f.Name, f.Since.UTC().Format("2006-01-02 15:04 MST"), f.What))
 	}
 	e.service.Raise(source, problem.Problem{Name: daemon.Notifications, Severity: problem.Warning,
-		What: strings.Join(words, "; "), Advice: "correct the receiver, then: requorum notify test"})
+		What: strings.Join(words, "; "),
+	}.Offering(advice.RunGlobal("notify test").After("correct the receiver")))
 }
 
 // setReceivers replaces the receivers of notifications.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -20,7 +21,7 @@ const leaderlessAfter = 2 * time.Minute
 // one because a restore holds them.
 type leaderWatcher struct {
 	daemon.Watcher
-	release func(context.Context) string // returns the command that ends a hold
+	release func(context.Context) advice.Choice // returns the command that ends a hold
 	now     func() time.Time
 	states  map[string]*leaderState // by the name of the agent
 }
@@ -33,7 +34,7 @@ type leaderState struct {
 	problem  string
 }
 
-func newLeaderWatcher(w daemon.Watcher, release func(context.Context) string) *leaderWatcher {
+func newLeaderWatcher(w daemon.Watcher, release func(context.Context) advice.Choice) *leaderWatcher {
 	return &leaderWatcher{Watcher: w, release: release, now: time.Now, states: map[string]*leaderState{}}
 }
 
@@ -87,7 +88,7 @@ func (l *leaderWatcher) problem(ctx context.Context) (p problem.Problem, found b
 	}
 	if len(held) > 0 {
 		what = append(what, strings.Join(held, ", ")+": held by a restore that has not ended, so no node is promoted")
-		p.Advice = l.release(ctx)
+		p.Advise(l.release(ctx))
 	}
 	p.What = strings.Join(what, "; ")
 	return p, len(what) > 0

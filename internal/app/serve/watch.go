@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/cache"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -89,9 +90,8 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 			c.Observed(o)
 		}}
 	if len(c.Config.Agents) > 0 {
-		w = newLeaderWatcher(w, func(ctx context.Context) string {
-			advice, _ := check.AdviseRelease(ctx, c.Repository, name)
-			return advice
+		w = newLeaderWatcher(w, func(ctx context.Context) advice.Choice {
+			return check.AdviseRelease(ctx, c.Repository, name)
 		})
 	}
 	return w, func() { _ = client.Close() }, nil

@@ -213,9 +213,9 @@ func (c candidate) choice() advice.Choice {
 	var conditions []string
 	if c.undo != nil {
 		conditions = append(conditions, "the keys were deleted on purpose, or the clients can start without them")
-		flags := advice.Command{Flags: c.undo.Flags}
-		choice.Loses += fmt.Sprintf("; and the deleted keys, unless you put them back afterwards with %s %s", c.undo.Verb,
-			flags)
+		choice.Loses += ", and the deleted keys until you put them back"
+		choice.Then = &advice.Choice{Command: *c.undo, If: "the deletion was a mistake",
+			Note: "puts the deleted keys back"}
 	} else if c.isShrunk {
 		conditions, choice.Loses = append(conditions, "the keys were deleted on purpose"), "the deleted keys"
 	}

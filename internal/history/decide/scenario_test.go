@@ -131,6 +131,9 @@ func render(f Facts, r Request) string {
 			line("   keeps", c.Keeps)
 			line("   loses", c.Loses)
 			line("   and", c.Note)
+			if c.Then != nil {
+				line("   afterwards,", advice.Of(*c.Then).Sentence())
+			}
 		}
 	}
 	return b.String() + "\n"

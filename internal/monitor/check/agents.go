@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -64,26 +65,24 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 			cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name)
 		if v.Unfinished != "" {
 			repo, _ := t.Repository(ctx) // checkBackups reports the error
-			f.Advice, f.Verbatim = AdviseRelease(ctx, repo, t.Name)
+			f.Advise(AdviseRelease(ctx, repo, t.Name))
 		}
 		c.add(f)
 	}
 }
 
-// AdviseRelease returns the advice for agents that an unfinished run holds. verbatim is as in [health.Finding]. repo
-// can be nil.
-func AdviseRelease(ctx context.Context, repo *repository.Repository, name string) (advice string, verbatim bool) {
-	command := "requorum restore " + name
+// AdviseRelease returns the choice for agents that an unfinished run holds. repo can be nil.
+func AdviseRelease(ctx context.Context, repo *repository.Repository, name string) advice.Choice {
+	finish := advice.Run("restore", name)
 	if repo != nil {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		// Without a store, restore names the right command itself.
 		if runs, _ := repo.Holds(ctx); len(runs) > 0 {
-			last := runs[len(runs)-1]
-			command, verbatim = last.GoOn(), last.Command != ""
+			finish = health.FinishRun(runs[len(runs)-1])
 		}
 	}
-	return "unless the run still works, end the hold with: " + command, verbatim
+	return finish.OnlyIf("the run is dead").Noting("ends the hold")
 }
 
 // WarnKeyless warns of configured agents that have no keys in the running cluster, and of nothing if that does not

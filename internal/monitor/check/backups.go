@@ -12,8 +12,8 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -54,9 +54,9 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		h = t.history(ctx, repo, c.statuses)
 		c.found = WentBack(c.Cluster, h, c.found)
 		if h.New && h.WentBack == "" && h.Line.Parent == "" && len(s.Holds) == 0 { // its cluster id is new
-			c.found = append(c.found, health.NewFinding(problem.Warning, health.Rebuilt,
+			c.warn(health.Rebuilt,
 				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
-				"if it has the right data: requorum backup "+c.Cluster))
+				advice.Run("backup", c.Cluster).OnlyIf("it has the right data"))
 		}
 	}
 	isMixed := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
@@ -85,7 +85,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
 		s.MissingFiles = m.MissingFiles
 		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
-			c.add(health.NewFinding(problem.Warning, health.Stores, wrong, "requorum config check"))
+			c.warn(health.Stores, wrong, advice.CheckConfig())
 		}
 		if s.SnapshotsErr == nil {
 			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
@@ -115,11 +115,16 @@ func missingCopies(ctx context.Context, repo *repository.Repository, name string
 		if mayRun && slices.ContainsFunc(all, func(s catalog.Snapshot) bool { return slices.Contains(s.Stores, store) }) {
 			continue
 		}
-		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+		problems = append(problems, warning(health.Stores,
 			fmt.Sprintf("store %s has not taken backup %s, has lost it, or is not mounted", store, newest.ID),
-			safetext.Command("requorum", "copy", name, "--to", store)).About(store))
+			copyTo(name, store)).About(store))
 	}
 	return problems
+}
+
+// copyTo returns the choice to complete a store of the cluster with this name.
+func copyTo(name, store string) advice.Choice {
+	return advice.Run("copy", name).With(advice.Flag{Name: "--to", Value: store})
 }
 
 // missingBackups returns a problem for each backup that no store lists, although a record shows it to be the last one,
@@ -134,21 +139,23 @@ func missingBackups(ctx context.Context, repo *repository.Repository, name strin
 	switch lost := repo.LostBackup(ctx, lines, snaps); {
 	case slices.ContainsFunc(lines, isUndecided) && !slices.ContainsFunc(snaps, isGood):
 		problems = append(problems, health.NewFinding(problem.Critical, health.Stores,
-			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup",
-			"put its backups back, and restore; or, to keep what runs now: requorum lines accept "+name+" "+newest.Line))
+			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup", "").
+			Offering(advice.Run("restore", name).After("put the backups of that line back"),
+				advice.Run("lines accept", name, newest.Line).OnlyIf("the earlier data is given up on purpose").
+					Keeping("what runs now")))
 	case current.Accepted && !slices.ContainsFunc(snaps, isGood):
-		problems = append(problems, health.NewFinding(problem.Warning, health.Rebuilt,
-			"the accepted line "+current.Line+" has no good backup", "requorum backup "+name))
+		problems = append(problems, warning(health.Rebuilt,
+			"the accepted line "+current.Line+" has no good backup", advice.Run("backup", name)))
 	case lost != "":
-		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
+		problems = append(problems, warning(health.Stores,
 			"backup "+lost+" was taken after the others of its line, and is in no store",
-			"put it back, or: requorum backup "+name+"; and find out what has removed it"))
+			advice.Run("backup", name).After("find out what has removed it, and put it back if you can")))
 	}
 	marks, _ := repo.Marks(ctx) // Marked has warned
 	for _, id := range marks.Missing(snaps) {
-		problems = append(problems, health.NewFinding(problem.Warning, health.Stores,
-			"the protected backup "+id+" is in no store",
-			"put it back; if it is gone for good: requorum keep --release "+name+" "+id).About(id))
+		problems = append(problems, warning(health.Stores, "the protected backup "+id+" is in no store",
+			advice.Run("check", name).After("put it back"),
+			advice.Run("keep", name, id).With(advice.Switch("--release")).OnlyIf("it is gone for good")).About(id))
 	}
 	return problems
 }
@@ -164,8 +171,9 @@ func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Find
 	if len(ids) == 0 {
 		return nil
 	}
-	return []health.Finding{health.NewFinding(problem.Warning, health.Rebuilt,
+	return []health.Finding{warning(health.Rebuilt,
 		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
 			"addresses", name, strings.Join(ids, ", ")),
-		"correct the configuration of the other cluster, or: requorum lines accept "+name+" "+ids[0])}
+		advice.Run("check", name).After("correct the configuration of the other cluster"),
+		advice.Run("lines accept", name, ids[0]).OnlyIf(name+" was moved to these addresses"))}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/sys/clock"
-	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -100,33 +100,33 @@ func (t Target) StoredUntil(ctx context.Context) catalog.Moment {
 
 // checkCapture adds the problems of the captured changes, and returns what [health.Stored] needs of them.
 func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, at head, r *Result) health.Changes {
-	warn := func(advice, format string, args ...any) {
-		r.add(health.NewFinding(problem.Warning, health.Capture, fmt.Sprintf(format, args...), advice))
+	warn := func(try advice.Choice, format string, args ...any) {
+		r.warn(health.Capture, fmt.Sprintf(format, args...), try)
 	}
 	c := t.cover(ctx, repo, at)
 	switch end := c.listed.End(c.newest.Line, c.backups).Last; {
 	case c.listed.Err != nil:
-		warn("requorum config check", "%v", c.listed.Err)
+		warn(advice.CheckConfig(), "%v", c.listed.Err)
 	case end > c.Revision:
-		warn("requorum backup "+t.Name, "changes were captured up to revision %d, but the last good revision is %d",
-			end, c.Revision)
+		warn(advice.Run("backup", t.Name),
+			"changes were captured up to revision %d, but the last good revision is %d", end, c.Revision)
 	case at.line != "" && at.line != c.newest.Line:
-		warn("requorum backup "+t.Name, "line %s has no backup that changes can follow", at.line)
+		warn(advice.Run("backup", t.Name), "line %s has no backup that changes can follow", at.line)
 	case c.behind:
-		warn("start requorum serve, or read its log", "changes since revision %d of %s are not being stored",
-			c.Revision, c.Time.UTC().Format(time.RFC3339))
+		warn(advice.Run("check", t.Name).After("start requorum serve, or read its log"),
+			"changes since revision %d of %s are not being stored", c.Revision, c.Time.UTC().Format(time.RFC3339))
 	}
 	for _, store := range repo.Stores() {
 		if o, ok := c.firstMissing(store); ok && c.listed.Err == nil && at.Time.Sub(o.Time) > 2*t.Capture+uploadTime {
-			warn("requorum copy "+t.Name+" --to "+store, "store %s lacks the captured changes of %s", store, o.Span)
+			warn(copyTo(t.Name, store), "store %s lacks the captured changes of %s", store, o.Span)
 		}
 	}
 	found, all := health.Changes{Stored: c.Time}, repo.Changes().List(ctx, c.listed.Lines, 0)
 	for _, s := range slices.Backward(all.Streams) {
 		found.Began = s.Began
 		if i := slices.IndexFunc(s.Objects, func(o changes.Object) bool { return o.Failed }); i >= 0 {
-			warn("requorum verify "+t.Name+" --all", "captured changes have failed their verification, first %s in "+
-				"store %s", s.Objects[i].Span, s.Objects[i].Store)
+			warn(advice.Run("verify", t.Name).With(advice.Switch("--all")),
+				"captured changes have failed their verification, first %s in store %s", s.Objects[i].Span, s.Objects[i].Store)
 		}
 	}
 	if c.listed.Err == nil {

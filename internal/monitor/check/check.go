@@ -17,8 +17,8 @@ import (
 // A Target is a cluster with what is expected of it.
 type Target struct {
 	Name string
-	// Command calls this program with the cluster's configuration, such as "requorum -c FILE". It replaces "requorum"
-	// in advice, unless it is empty.
+	// Command calls this program with the cluster's configuration, such as "requorum -c FILE". Advice names it,
+	// unless it is empty.
 	Command string
 
 	Thresholds  health.Thresholds

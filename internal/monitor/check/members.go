@@ -229,7 +229,7 @@ func (c *Result) diagnosed(d restore.Diagnosis, o health.Observation) health.Fin
 	switch d.State {
 	case restore.StateServing:
 		c.Serving = health.ServingYes
-		p = health.NewFinding(problem.Unknown, health.Access, d.What, "requorum config check")
+		p = health.NewFinding(problem.Unknown, health.Access, d.What, "").Offering(advice.CheckConfig())
 	case restore.StateStopped, restore.StateLost:
 		c.Serving = health.ServingNo
 	case restore.StateUnknown:

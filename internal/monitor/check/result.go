@@ -3,7 +3,6 @@ package check
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -73,16 +72,21 @@ type Entry struct {
 
 func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
 
+// warn adds a warning that commands answer.
+func (c *Result) warn(name, what string, choices ...advice.Choice) {
+	c.add(warning(name, what, choices...))
+}
+
+func warning(name, what string, choices ...advice.Choice) health.Finding {
+	return health.NewFinding(problem.Warning, name, what, "").Offering(choices...)
+}
+
 // finish sets Problems and OK from all findings, the worst first. command is as in [Target].
 func (c *Result) finish(command string) {
 	slices.SortStableFunc(c.found, func(a, b health.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
 	for _, f := range c.found {
-		switch { // advice must work as it is printed
-		case command == "":
-		case f.Offer != nil:
+		if f.Offer != nil { // advice must work as it is printed
 			f.Advise(f.Offer.Through(command).Choices...)
-		case !f.Verbatim:
-			f.Advice = strings.ReplaceAll(f.Advice, "requorum ", command+" ")
 		}
 		c.Problems = append(c.Problems,
 			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer})

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -124,17 +125,19 @@ func suspicious(cluster string, doubts map[string]doubt) []problem.Problem {
 	if len(doubts) == 0 {
 		return nil
 	}
-	var texts, commands []string
+	var texts, backups []string
 	for text, d := range doubts {
 		texts = append(texts, fmt.Sprintf("backup %s: %s", d.backup, text))
-		commands = append(commands, "requorum runs acknowledge "+cluster+" "+d.backup)
+		backups = append(backups, d.backup)
 	}
 	slices.Sort(texts)
-	slices.Sort(commands)
-	return []problem.Problem{{Name: SuspiciousBackup, Severity: problem.Critical,
-		What: strings.Join(texts, "; "),
-		Advice: "compare with: requorum list " + cluster +
-			"; if it was intended: " + strings.Join(slices.Compact(commands), "; ")}}
+	slices.Sort(backups)
+	choices := []advice.Choice{advice.Run("check", cluster).Noting("compares the cluster with its backups")}
+	for _, id := range slices.Compact(backups) {
+		choices = append(choices, advice.Run("runs acknowledge", cluster, id).OnlyIf("it was intended"))
+	}
+	p := problem.Problem{Name: SuspiciousBackup, Severity: problem.Critical, What: strings.Join(texts, "; ")}
+	return []problem.Problem{p.Offering(choices...)}
 }
 
 // doubted returns the records of what is reported as suspicious.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage"
 )
@@ -96,11 +97,12 @@ func (o *outages) problem(failing map[string]error, severity problem.Severity) p
 		}
 		texts = append(texts, fmt.Sprintf("store %s cannot be listed: %s", store, o.reasons[store]))
 	}
-	advice := "see requorum config check; backups go to the other stores, and are copied to this one when it is back"
+	effect := "backups go to the other stores, and are copied to this one when it is back"
 	if severity == problem.Critical {
-		advice = "see requorum config check; clusters without another store get no backups"
+		effect = "clusters without another store get no backups"
 	}
-	return problem.Problem{Name: Stores, Severity: severity, What: strings.Join(texts, "; "), Advice: advice}
+	p := problem.Problem{Name: Stores, Severity: severity, What: strings.Join(texts, "; ")}
+	return p.Offering(advice.CheckConfig().Noting("shows the cause; meanwhile " + effect))
 }
 
 // storeReason returns the cause of a store's error, without the cluster and the operation.

@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -89,8 +90,8 @@ func (u *unit) openWatcher(ctx context.Context, stop <-chan struct{}, c Cluster,
 // notWatched is the problem that several observations in a row did not end in time.
 func notWatched(c Cluster) problem.Problem {
 	return problem.Problem{Name: NotWatched, Severity: problem.Unknown,
-		What:   fmt.Sprintf("%s is not watched: its members could not be observed within %s", c.Name, c.Patience),
-		Advice: "requorum check " + c.Name}
+		What: fmt.Sprintf("%s is not watched: its members could not be observed within %s", c.Name, c.Patience),
+	}.Offering(advice.Run("check", c.Name))
 }
 
 // accept records an observation and its problems. The caller is in the term.

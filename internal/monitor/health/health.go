@@ -65,8 +65,6 @@ type Finding struct {
 	problem.Problem
 	Subject string // the endpoint or backup that it is about, or ""
 
-	// Verbatim reports that the commands in Advice name their configuration, so that they work as they are.
-	Verbatim bool
 	// NeedsDisks reports that members are stopped, and that the first choice is to read their disks.
 	NeedsDisks bool
 
@@ -75,7 +73,7 @@ type Finding struct {
 	serving bool     // the problem is that members do not serve, and the cluster serves without them
 }
 
-// NewFinding returns a finding without a subject.
+// NewFinding returns a finding without a subject. try is a step by hand; commands go to [Finding.Offering].
 func NewFinding(severity problem.Severity, name, what, try string) Finding {
 	return Finding{Problem: problem.Problem{Severity: severity, Name: name, What: what, Advice: try}}
 }

@@ -121,8 +121,8 @@ func (j *judgement) margin() {
 	switch {
 	case !known:
 		j.quorumProblem(0, NewFinding(problem.Unknown, Quorum,
-			found+"whether more may fail is unknown, since the others could not be asked",
-			"make every member reachable: requorum config check"))
+			found+"whether more may fail is unknown, since the others could not be asked", "").
+			Offering(advice.CheckConfig().After("make every member reachable")))
 	case margin > 0:
 		what := fmt.Sprintf("%s%d more may fail%s", found, margin, until)
 		j.quorumProblem(0, j.bringBack(NewFinding(problem.Warning, Quorum, what, ""), replace...))
@@ -215,7 +215,7 @@ func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
 		case p.serving:
 		case p.Name == Quorum && p.Severity == problem.Critical:
 			problems[i].What = "quorum lost while run " + run.Run + " rebuilds the members: do not start them by hand"
-			problems[i].Advise(finishRun(run))
+			problems[i].Advise(FinishRun(run))
 		case p.Name == MemberDown && p.NeedsDisks:
 			problems[i].Advise()
 		}
@@ -223,8 +223,8 @@ func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
 	return problems
 }
 
-// finishRun returns the choice to finish the run of a hold.
-func finishRun(run catalog.Hold) advice.Choice {
+// FinishRun returns the choice to finish the run of a hold.
+func FinishRun(run catalog.Hold) advice.Choice {
 	finish := advice.Run("restore", run.Cluster).With(advice.Switch("--resume"))
 	if run.Command != "" {
 		finish = advice.Paste(run.GoOn())

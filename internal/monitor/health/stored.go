@@ -232,7 +232,7 @@ func (j *storedJudgement) restores() {
 	for _, h := range j.Holds {
 		j.offer(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
 			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
-			finishRun(h))
+			FinishRun(h))
 	}
 }
 

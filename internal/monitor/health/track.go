@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
 
@@ -208,8 +209,8 @@ func (k *Tracker) past() []Finding {
 	}
 	if k.rebuiltWhat != "" {
 		out = append(out, NewFinding(problem.Warning, Rebuilt,
-			k.rebuiltWhat+": it was rebuilt, or another one answers",
-			"if no one restored it, look at the members before the next backup: requorum list "+k.name))
+			k.rebuiltWhat+": it was rebuilt, or another one answers", "").
+			Offering(advice.Run("check", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
 	}
 	return out
 }

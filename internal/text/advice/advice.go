@@ -53,6 +53,8 @@ type Command struct {
 	Flags   []Flag   `json:"flags,omitempty"`
 	// Line is the whole command as it is typed in a shell. If it is set, the command is final.
 	Line string `json:"line,omitempty"`
+	// IsGlobal means that the command takes no cluster, as "config check".
+	IsGlobal bool `json:"-"`
 }
 
 // Repeats reports whether the command is the present call again.
@@ -73,7 +75,10 @@ func (c Command) With(flags ...Flag) Command {
 func (c Command) String() string {
 	var words []string
 	if !c.Repeats() {
-		words = []string{cmp.Or(c.Program, "requorum"), c.Verb, cmp.Or(safetext.Command(c.Args...), "CLUSTER")}
+		words = []string{cmp.Or(c.Program, "requorum"), c.Verb}
+	}
+	if !c.Repeats() && !c.IsGlobal {
+		words = append(words, cmp.Or(safetext.Command(c.Args...), "CLUSTER"))
 	}
 	for _, f := range c.Flags {
 		words = append(words, f.String())
@@ -93,6 +98,8 @@ type Choice struct {
 	Loses string `json:"loses,omitempty"`
 	// Note is what else the command does, with its verb: "continues from here".
 	Note string `json:"note,omitempty"`
+	// Then is what the person runs once the command has ended well, or nil.
+	Then *Choice `json:"then,omitempty"`
 }
 
 // Repeat returns the choice to repeat the present call with further flags.

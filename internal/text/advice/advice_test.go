@@ -57,6 +57,24 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
+func TestLayoutsOfFollowingCommand(t *testing.T) {
+	restore := Run("restore", "c")
+	restore.Then = new(CheckConfig().OnlyIf("x"))
+	o := Of(restore).Through("requorum -c f")
+	for got, want := range map[string]string{
+		o.Sentence():  "requorum -c f restore c; afterwards, only if x: requorum -c f config check",
+		o.List("try"): "try: requorum -c f restore c\n  afterwards: only if x:\n    requorum -c f config check\n",
+		o.Table():     "To continue:\n  requorum -c f restore c\nand afterwards:\n  if:     x\n  requorum -c f config check\n",
+	} {
+		if got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+	if restore.Then.Command.Program != "" {
+		t.Error("Through has changed the choice that it was given")
+	}
+}
+
 func TestJSONKeepsTheCommands(t *testing.T) {
 	other := Run("rollback", "c").Keeping("x")
 	other.Command.Program = "requorum -c f"

@@ -8,6 +8,12 @@ import (
 // Run returns the choice to run another command than the present one.
 func Run(verb string, args ...string) Choice { return Choice{Command: Command{Verb: verb, Args: args}} }
 
+// RunGlobal returns the choice to run a command that takes no cluster.
+func RunGlobal(verb string) Choice { return Choice{Command: Command{Verb: verb, IsGlobal: true}} }
+
+// CheckConfig returns the choice to try out the configuration.
+func CheckConfig() Choice { return RunGlobal("config check") }
+
 // Paste returns the choice to run a command that is already quoted for a shell.
 func Paste(line string) Choice { return Choice{Command: Command{Line: line}} }
 
@@ -49,9 +55,20 @@ func (c Choice) Noting(note string) Choice {
 
 // Through returns the offer with a [Command.Program] for the commands that name none.
 func (o *Offer) Through(program string) *Offer {
+	return o.Map(func(c Command) Command {
+		c.Program = cmp.Or(c.Program, program)
+		return c
+	})
+}
+
+// Map returns the offer with each command changed, also those that follow another one.
+func (o *Offer) Map(change func(Command) Command) *Offer {
 	choices := slices.Clone(o.Choices)
 	for i, c := range choices {
-		choices[i].Command.Program = cmp.Or(c.Command.Program, program)
+		choices[i].Command = change(c.Command)
+		if c.Then != nil {
+			choices[i].Then = &Of(*c.Then).Map(change).Choices[0]
+		}
 	}
 	return Of(choices...)
 }

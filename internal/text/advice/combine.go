@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -70,6 +71,7 @@ func (c Choice) and(other Choice) Choice {
 		Keeps:   joinPhrases(c.Keeps, other.Keeps),
 		Loses:   joinPhrases(c.Loses, other.Loses),
 		Note:    joinPhrases(c.Note, other.Note),
+		Then:    cmp.Or(c.Then, other.Then),
 	}
 }
 

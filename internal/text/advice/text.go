@@ -35,7 +35,11 @@ func prefixed(prefix, text string) string {
 func (o *Offer) Sentence() string {
 	var texts []string
 	for _, c := range o.Choices {
-		texts = append(texts, strings.TrimSpace(c.Intro()+" "+c.Command.String()))
+		text := strings.TrimSpace(c.Intro() + " " + c.Command.String())
+		if c.Then != nil {
+			text += "; afterwards, " + Of(*c.Then).Sentence()
+		}
+		texts = append(texts, text)
 	}
 	return strings.Join(texts, "; or ")
 }
@@ -49,6 +53,9 @@ func (o *Offer) List(label string) string {
 		} else {
 			fmt.Fprintf(&b, "%s: %s\n", label, c.Command)
 		}
+		if c.Then != nil {
+			b.WriteString(Of(*c.Then).List("  afterwards"))
+		}
 		label = "  or"
 	}
 	return b.String()
@@ -58,11 +65,20 @@ func (o *Offer) List(label string) string {
 func (o *Offer) Table() string {
 	var blocks []string
 	for _, c := range o.Choices {
-		facts := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
-			row("note:", c.Note)
-		blocks = append(blocks, safetext.Wrap(facts)+"  "+c.Command.String()+"\n")
+		blocks = append(blocks, c.block())
 	}
 	return "To continue:\n" + strings.Join(blocks, "or:\n")
+}
+
+// block returns the lines of a choice in a [Offer.Table].
+func (c Choice) block() string {
+	facts := row("if:", c.If) + row("first:", c.First) + row("keeps:", c.Keeps) + row("loses:", c.Loses) +
+		row("note:", c.Note)
+	text := safetext.Wrap(facts) + "  " + c.Command.String() + "\n"
+	if c.Then != nil {
+		text += "and afterwards:\n" + c.Then.block()
+	}
+	return text
 }
 
 func row(label, text string) string {
@@ -75,7 +91,7 @@ func row(label, text string) string {
 // MarshalJSON implements [json.Marshaler]. It adds Line, unless that depends on the present call.
 func (c Command) MarshalJSON() ([]byte, error) {
 	type fields Command
-	if len(c.Args) > 0 {
+	if len(c.Args) > 0 || c.IsGlobal {
 		c.Line = c.String()
 	}
 	return json.Marshal(fields(c))

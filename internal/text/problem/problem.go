@@ -29,6 +29,12 @@ func (p *Problem) Advise(choices ...advice.Choice) {
 	}
 }
 
+// Offering returns the problem with these choices as its advice.
+func (p Problem) Offering(choices ...advice.Choice) Problem {
+	p.Advise(choices...)
+	return p
+}
+
 // Equal reports whether two problems read the same. The operator == would compare the addresses of their offers.
 func (p Problem) Equal(other Problem) bool {
 	p.Offer = other.Offer
