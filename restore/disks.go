@@ -35,6 +35,9 @@ func (dr *diskReader) survivors(ctx context.Context, statuses []cluster.MemberSt
 			continue
 		}
 		d := lineage.Disk{Name: m.Name, Log: lineage.Log(*s.Log), Running: !s.Stopped(), Revision: s.Log.DBRevision}
+		if j := s.Journal; j != nil && j.Plan.Prepared != nil && j.Plan.Prepared.ClusterID == s.Log.ClusterID {
+			d.Opened = j.Plan.Prepared.Revision
+		}
 		if s.Before != "" && run != "" {
 			d.KeptBy, d.Running = run, false
 		}

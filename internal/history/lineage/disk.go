@@ -12,6 +12,7 @@ type Disk struct {
 	Name     string // of the member
 	Log      Log
 	Revision int64  // that its database has at least; 0 if that was not read
+	Opened   int64  // the first revision of its cluster, if the journal of a run beside it shows that; else 0
 	KeptBy   string // the run that has kept this data dir; "" for the present one
 
 	Running  bool
@@ -38,13 +39,13 @@ func (d Disk) MaxRevision() int64 {
 }
 
 // LikelyRevision estimates the revision of the disk with its log. If its database was not read, the estimate begins at
-// a backup of the same cluster, which can be nil. It is 0 if nothing is known.
+// a backup of the same cluster, which can be nil, or else is [Disk.Opened]. It is 0 if nothing is known.
 func (d Disk) LikelyRevision(b *Backup) int64 {
 	switch {
 	case d.Revision > 0:
 		return d.Revision + entriesAfter(d.Log.DBIndex, d.Log.Change)
 	case b == nil, b.ClusterID != d.Log.ClusterID, d.Log.Index < b.RaftIndex:
-		return 0
+		return d.Opened
 	case b.Reach() > b.Revision && d.Log.Written.Before(b.CapturedAt.Add(-time.Second)): // it has missed changes
 		return b.Revision
 	}
