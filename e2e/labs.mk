@@ -109,8 +109,9 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
-incidents: packages servers ## the 16 ordinary outages on systemd hosts, each with `requorum repair` (root; RUN=regexp)
-	REQUORUM_INCIDENTS=1 $(GO) test -v -count 1 -timeout 60m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
+incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair` (root; RUN=regexp)
+	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
+	  $(GO) test -v -count 1 -timeout 60m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
 
 lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
 	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }

@@ -25,6 +25,10 @@ type scene struct {
 	all    []*debian
 	etcd   *clientv3.Client
 	ledger []string // the keys whose writes were acknowledged
+
+	db       *database // nil without Patroni
+	primary  *debian   // the node that must lead after the repair
+	goneRows []int64   // the rows that only destroyed machines had
 }
 
 // s3Login is that of the site's own S3 server.
@@ -33,7 +37,11 @@ var s3Login = []string{"AWS_ACCESS_KEY_ID=incidents", "AWS_SECRET_ACCESS_KEY=inc
 
 func newScene(t *testing.T, i incident) *scene {
 	s := &scene{t: t}
-	s.site, s.all = newDebians(t, cmp.Or(i.members, 3))
+	system := debianRoot
+	if i.primary != "" {
+		system = patroniRoot
+	}
+	s.site, s.all = newDebiansOf(t, system, cmp.Or(i.members, 3))
 	if i.prepare != nil {
 		i.prepare(s)
 	}
@@ -43,17 +51,33 @@ func newScene(t *testing.T, i incident) *scene {
 	s.etcd = s.client(t, s.hosts...)
 	s.serves(t, s.etcd)
 	s.record("/app/early/")
+	if i.primary != "" {
+		s.primary = s.all[slices.IndexFunc(s.all, func(h *debian) bool { return h.name == i.primary })]
+		s.db = s.newDatabase(t, s.all, s.primary)
+	}
 
 	key, err := os.ReadFile(filepath.Join(s.dir, "id_ed25519"))
 	s.must(err)
 	s.all[0].file(t, "/root/.ssh/id_ed25519", string(key), 0o600)
 	s.trustHosts()
-	installPackageFiles(t, s.all[0])
+	s.installPackage()
 	if !i.unconfigured {
 		s.setUpBackups()
 	}
 	s.record("/app/late/")
 	return s
+}
+
+// installPackage installs the package on all hosts. Without `make incidents`, the first host gets its main files.
+func (s *scene) installPackage() {
+	built := release(os.Getenv("REQUORUM_INCIDENTS_PACKAGE"))
+	if built == "" {
+		installPackageFiles(s.t, s.all[0])
+		return
+	}
+	for _, h := range s.all {
+		built.install(s.t, h)
+	}
 }
 
 func (s *scene) must(err error) {

@@ -31,13 +31,17 @@ import (
 
 // An incident is one of the ordinary outages of etcd.
 type incident struct {
+	row          int // the number of the outage, which its variants share
 	name         string
 	members      int  // 0 means three
 	unconfigured bool // requorum was never set up
 	isShort      bool // so it also runs without `make incidents`
 
+	primary string // the host on which Patroni leads at first; "" means no Patroni
+
 	prepare func(*scene) // before etcd's first start; can be nil
 	happen  func(*scene)
+	flags   []string // of repair
 
 	cause string // a part of what repair must print
 	check string // the same for check, or ""
@@ -51,30 +55,33 @@ const (
 )
 
 var incidents = []incident{
-	{name: "member lost", happen: (*scene).loseMember, cause: "h2 has lost its data", check: "replace-member dcs h2"},
-	{name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed"},
-	{name: "own cluster", happen: (*scene).reinstallAlone, cause: "h2 runs as a cluster of its own",
+	{row: 1, name: "member lost", happen: (*scene).loseMember, cause: "h2 has lost its data",
 		check: "replace-member dcs h2"},
-	{name: "bad page", members: 1, happen: (*scene).damagePage, cause: "its database is damaged", check: "damaged"},
-	{name: "bad page and never set up", members: 1, unconfigured: true, happen: (*scene).damagePage,
+	{row: 2, name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed"},
+	{row: 3, name: "own cluster", happen: (*scene).reinstallAlone, cause: "h2 runs as a cluster of its own",
+		check: "replace-member dcs h2"},
+	{row: 4, name: "bad page", members: 1, happen: (*scene).damagePage, cause: "its database is damaged",
+		check: "damaged"},
+	{row: 5, name: "bad page and never set up", members: 1, unconfigured: true, happen: (*scene).damagePage,
 		cause: "its database is damaged"},
-	{name: "one disk left and never set up", unconfigured: true, isShort: true, happen: (*scene).leaveOneDisk,
+	{row: 6, name: "one disk left and never set up", unconfigured: true, isShort: true, happen: (*scene).leaveOneDisk,
 		cause: "the quorum is lost"},
-	{name: "all data lost", happen: (*scene).loseAll, cause: "h1 has lost its data", check: "restore dcs"},
-	{name: "started empty", happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
-	{name: "two machines gone", happen: (*scene).destroyTwo, cause: "nothing answers on h2 and h3",
+	{row: 7, name: "all data lost", happen: (*scene).loseAll, cause: "h1 has lost its data", check: "restore dcs"},
+	{row: 8, name: "started empty", happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
+	{row: 9, name: "two machines gone", happen: (*scene).destroyTwo, cause: "nothing answers on h2 and h3",
 		code: command.ExitPartly},
-	{name: "no space", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota, cause: "NOSPACE", check: "NOSPACE"},
-	{name: "keys deleted", members: 1, isShort: true, happen: (*scene).deleteKeys, cause: `deleted below "/app/`,
-		check: "restore-keys dcs"},
-	{name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed"},
-	{name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
+	{row: 10, name: "no space", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota, cause: "NOSPACE",
+		check: "NOSPACE"},
+	{row: 11, name: "keys deleted", members: 1, isShort: true, happen: (*scene).deleteKeys,
+		cause: `deleted below "/app/`, check: "restore-keys dcs"},
+	{row: 12, name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed"},
+	{row: 13, name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
 		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError},
-	{name: "disk full", members: 1, prepare: (*scene).shrinkDisk, happen: (*scene).fillDisk,
+	{row: 14, name: "disk full", members: 1, prepare: (*scene).shrinkDisk, happen: (*scene).fillDisk,
 		cause: "the file system of " + debianData, code: command.ExitError},
-	{name: "unknown flag", members: 1, isShort: true, happen: (*scene).addOldFlag, cause: "does not know --enable-v2",
-		check: "does not know --enable-v2", code: command.ExitError},
-	{name: "slow disk", members: 1, happen: (*scene).slowDisk, cause: "the disk of h1 is slow",
+	{row: 15, name: "unknown flag", members: 1, isShort: true, happen: (*scene).addOldFlag,
+		cause: "does not know --enable-v2", check: "does not know --enable-v2", code: command.ExitError},
+	{row: 16, name: "slow disk", members: 1, happen: (*scene).slowDisk, cause: "the disk of h1 is slow",
 		check: "the disk of h1 is slow", code: command.ExitError},
 }
 
@@ -82,11 +89,11 @@ var incidents = []incident{
 // person can help, no run may begin.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
-	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes |\n" +
-		strings.Repeat("| --- ", 6) + "|\n"
-	for n, i := range incidents {
+	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes in etcd " +
+		"| lost rows | seconds without rows |\n" + strings.Repeat("| --- ", 8) + "|\n"
+	for _, i := range slices.Concat(incidents, patroniIncidents) {
 		if i.isShort || os.Getenv("REQUORUM_INCIDENTS") != "" {
-			name := fmt.Sprintf("%02d %s", n+1, i.name)
+			name := fmt.Sprintf("%02d %s", i.row, i.name)
 			t.Run(name, func(t *testing.T) { table += "| " + name + " | " + i.play(t) + " |\n" })
 		}
 	}
@@ -105,8 +112,9 @@ func (i incident) play(t *testing.T) string {
 		}
 	}
 	begun := time.Now()
-	r := s.requorum("repair")
+	r := s.requorum(append([]string{"repair"}, i.flags...)...)
 	took := time.Since(begun)
+	t.Log(r)
 	if r.Exits(t, i.code); !says(r, i.cause) || i.unconfigured && !says(r, "requorum init") {
 		t.Errorf("repair must name %q, and init if there is no configuration: %s", i.cause, r)
 	}
@@ -120,8 +128,12 @@ func (i incident) play(t *testing.T) string {
 	} else if lost = fmt.Sprintf("%d of %d", s.countLost(), len(s.ledger)); !strings.HasPrefix(lost, "0 ") {
 		t.Errorf("%s acknowledged writes are lost", lost)
 	}
-	return fmt.Sprintf("%t | %s | %d | %.0f | %s", says(r, i.cause), cmp.Or(strings.Join(commands, ", "), "none"), r.Code,
-		took.Seconds(), lost)
+	rows := "|"
+	if s.db != nil {
+		rows = s.auditRows(r)
+	}
+	return fmt.Sprintf("%t | %s | %d | %.0f | %s | %s", says(r, i.cause), cmp.Or(strings.Join(commands, ", "), "none"),
+		r.Code, took.Seconds(), lost, rows)
 }
 
 // says reports whether a command has printed a text, wherever its lines were broken.

@@ -43,47 +43,61 @@ func debianRoot(t testing.TB) string {
 			t.Skipf("hosts with systemd need the program %s, which Debian has in %s", program, from)
 		}
 	}
+	return cached(t, debianSystem, func(root string) {
+		part := root + ".part"
+		if err := os.RemoveAll(part); err != nil {
+			t.Fatal(err)
+		}
+		if last, err := runInstaller(t, "debootstrap", "--variant=minbase", "--include="+debianPackages, "bookworm",
+			part); err != nil {
+			t.Skipf("a Debian for hosts with systemd cannot be made here: debootstrap: %v: %s", err, last)
+		}
+		for _, own := range []string{"etc/hostname", "etc/machine-id"} { // each host has its own
+			if err := os.RemoveAll(filepath.Join(part, own)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := os.Rename(part, root); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+// cached returns the path of a directory in the cache. If it does not exist, one process calls create.
+func cached(t testing.TB, name string, create func(path string)) string {
+	t.Helper()
 	cache, err := etcdtest.CacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	root := filepath.Join(cache, debianSystem)
-	lock, err := os.OpenFile(root+".lock", os.O_CREATE|os.O_RDWR, 0o644)
+	path := filepath.Join(cache, name)
+	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	// Another process holds the lock at most until the timeout of debootstrap.
+	// Another process holds the lock at most until the timeout of its installer.
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(root); err == nil {
-		return root
-	} else if !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		create(path)
+	} else if err != nil {
 		t.Fatal(err)
 	}
-	part := root + ".part"
-	if err := os.RemoveAll(part); err != nil {
-		t.Fatal(err)
-	}
+	return path
+}
+
+// runInstaller runs a program that installs a system, and returns the last line of its output.
+func runInstaller(t testing.TB, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // beside all other tests it can take more than five
 	defer cancel()
-	// In namespaces of its own, a killed debootstrap leaves no processes, and no /proc mounted in the cache.
-	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-		"debootstrap", "--variant=minbase", "--include="+debianPackages, "bookworm", part)
+	// In namespaces of its own, a killed installer leaves no processes, and no /proc mounted in the cache.
+	cmd := exec.CommandContext(ctx, "unshare",
+		append([]string{"--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}, args...)...)
 	cmd.WaitDelay = 10 * time.Second
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("a Debian for hosts with systemd cannot be made here: debootstrap: %v: %s", err, lastLine(string(out)))
-	}
-	for _, own := range []string{"etc/hostname", "etc/machine-id"} { // each host has its own
-		if err := os.RemoveAll(filepath.Join(part, own)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Rename(part, root); err != nil {
-		t.Fatal(err)
-	}
-	return root
+	out, err := cmd.CombinedOutput()
+	return lastLine(string(out)), err
 }
 
 func lastLine(text string) string {
@@ -94,8 +108,14 @@ func lastLine(text string) string {
 // newDebians makes a site of Debian hosts h1, h2, … and boots them. The test is skipped where that is not possible.
 func newDebians(t testing.TB, hosts int) (*site, []*debian) {
 	t.Helper()
+	return newDebiansOf(t, debianRoot, hosts)
+}
+
+// newDebiansOf is newDebians with another system, such as [patroniRoot].
+func newDebiansOf(t testing.TB, system func(testing.TB) string, hosts int) (*site, []*debian) {
+	t.Helper()
 	s := newSite(t, 0)
-	root := debianRoot(t)
+	root := system(t)
 	sweepDisks(t)
 	var all []*debian
 	for n := range hosts {
@@ -245,4 +265,14 @@ func (h *debian) cut(t testing.TB) {
 func (h *debian) unit(t testing.TB, unit, property string) string {
 	t.Helper()
 	return strings.TrimSpace(h.exec(t, "systemctl", "show", "--value", "--property="+property, unit))
+}
+
+// lastLog returns the end of a unit's journal, also if the host is off or the test has ended.
+func (h *debian) lastLog(unit string) string {
+	out, err := exec.Command("journalctl", "--directory", h.disk("root", "/var/log/journal"), "--unit", unit,
+		"--lines=40", "--no-pager").CombinedOutput()
+	if err != nil {
+		return fmt.Sprintf("%v: %s", err, out)
+	}
+	return string(out)
 }
