@@ -64,7 +64,7 @@ func hasVersion(all []version, url string) bool {
 
 func versionsOn(disks []disk) (all []version) {
 	for _, d := range disks {
-		if parseConfig(d.node.Config).looksDynamic() {
+		if parseConfig(d.node.Config).fitsDynamicFile() {
 			all = append(all, version{d.base, d.node.Config, d.node.Saved})
 		}
 	}

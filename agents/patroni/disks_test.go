@@ -68,3 +68,20 @@ func TestSeedFromDisks(t *testing.T) {
 		})
 	}
 }
+
+// With Patroni's default timers, a node's file can have a single section. It counts on a disk, and if it is given.
+func TestSeedFromOneSection(t *testing.T) {
+	t.Parallel()
+	const saved = `{"postgresql": {"use_pg_rewind": true}}`
+	l := newLab(t, 1, "4.1.4")
+	l.nodes[0].server.Close()
+	read := func(context.Context, string) ([]agents.PatroniNode, error) {
+		return []agents.PatroniNode{{Scope: "main", REST: l.nodes[0].server.Listener.Addr().String(),
+			Config: []byte(saved)}}, nil
+	}
+	for _, opt := range []agents.Options{{PatroniNodes: read}, {PatroniConfig: map[string][]byte{"main": []byte(saved)}}} {
+		if seed, err := l.agent(Options{}).Seed(t.Context(), opt); err != nil || string(seed.Keys[dir+"config"]) != saved {
+			t.Errorf("%s, %v; want %s", seed.Keys, err, saved)
+		}
+	}
+}

@@ -200,7 +200,7 @@ func givenConfig(opt agents.Options, name string) ([]byte, error) {
 			continue
 		}
 		config := opt.PatroniConfig[scope]
-		if !parseConfig(config).looksDynamic() {
+		if !parseConfig(config).fitsDynamicFile() {
 			return nil, fmt.Errorf("--patroni-config %s: the file is not Patroni's dynamic configuration in "+
 				"JSON: give patroni.dynamic.json from the PostgreSQL data directory of a node", scope)
 		}

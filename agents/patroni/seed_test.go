@@ -35,6 +35,8 @@ func TestSeed(t *testing.T) {
 		{name: "a file of something else",
 			opt:     agents.Options{PatroniConfig: map[string][]byte{"main": []byte(`{"a": 1}`)}},
 			refused: "patroni.dynamic.json"},
+		{name: "patroni.yml as JSON", refused: "patroni.dynamic.json",
+			opt: agents.Options{PatroniConfig: map[string][]byte{"main": []byte(`{"restapi": {}, "postgresql": {}}`)}}},
 		{name: "settings of another scope",
 			opt:     agents.Options{PatroniConfig: map[string][]byte{"other": []byte(dynamicConfig)}},
 			refused: "--patroni-config"},

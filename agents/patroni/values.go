@@ -23,15 +23,21 @@ func parseConfig(value []byte) config {
 }
 
 // looksDynamic reports whether these are settings of Patroni, and not the file of another program with the name config.
-func (c config) looksDynamic() bool {
-	known := 0
+func (c config) looksDynamic() bool { return c.countKnown() >= 2 }
+
+// fitsDynamicFile reports whether this can be a node's patroni.dynamic.json. That file has only what was set, which can
+// be a single section. A patroni.yml also has the section postgresql, but names the node's REST API.
+func (c config) fitsDynamicFile() bool { return c.countKnown() > 0 && c["restapi"] == nil }
+
+// countKnown returns how many of Patroni's common dynamic settings are set.
+func (c config) countKnown() (known int) {
 	for _, name := range []string{"ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "synchronous_mode",
 		"failsafe_mode", "standby_cluster", "postgresql", "pause"} {
 		if _, ok := c[name]; ok {
 			known++
 		}
 	}
-	return known >= 2
+	return known
 }
 
 // wordsForOn are the values that Patroni's parse_bool reads as true.
