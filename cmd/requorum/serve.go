@@ -97,9 +97,12 @@ func (a *app) serve(ctx context.Context, f serveFlags) error {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
+	usr1 := make(chan os.Signal, 1)
+	signal.Notify(usr1, syscall.SIGUSR1)
+	defer signal.Stop(usr1)
 	var moments momentLog // outlasts reloads
 	return serve.Run(ctx, serve.Options{
-		Load: func() (*config.Config, error) { return a.loadServe(f) }, Reload: hup, Sweep: a.sweep,
+		Load: func() (*config.Config, error) { return a.loadServe(f) }, Reload: hup, BackUp: usr1, Sweep: a.sweep,
 		Open: func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 			stores map[string]storage.Store) (serve.Cluster, error) {
 			return (&target{app: a, cfg: cfg, cluster: cl, stores: stores}).served(ctx, &moments)

@@ -138,6 +138,7 @@ type Thresholds struct {
 type Member struct {
 	Name      string   `yaml:"name" required:"true"`
 	Host      Host     `yaml:"host" default:"local"`
+	LocalOn   string   `yaml:"local_on"` // the name of a machine on which Host is local
 	PeerURL   URL      `yaml:"peer_url" required:"true"`
 	ClientURL URL      `yaml:"client_url" required:"true"`
 	DataDir   HostPath `yaml:"data_dir" required:"true"`

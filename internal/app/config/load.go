@@ -205,6 +205,11 @@ func (c *Config) derive() {
 		if cl.Path == "" {
 			cl.Path = name
 		}
+		for i, m := range cl.Members {
+			if m.isLocalHere() {
+				cl.Members[i].Host = "local"
+			}
+		}
 		if _, written := c.at["clusters."+name+".endpoints"]; !written {
 			for _, m := range cl.Members {
 				if m.ClientURL != "" {

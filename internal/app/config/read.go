@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -145,9 +146,9 @@ func typeAdvice(n *yaml.Node, t reflect.Type) string {
 	case t == reflect.TypeFor[Permission]():
 		return "write " + allowed + " or " + refused
 	case t.Kind() == reflect.Bool && scalar:
-		return "write true or false without quotes"
+		return "write true or false"
 	case t.Kind() == reflect.Int && scalar:
-		return "write a whole number without quotes"
+		return "write a whole number"
 	case scalar && (isValue(t) || t.Kind() != reflect.Struct && t.Kind() != reflect.Map):
 		return "put it in quotes"
 	case n.Kind == yaml.SequenceNode && (t.Kind() == reflect.String || isValue(t)):
@@ -161,8 +162,11 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 	isText := n.Kind == yaml.ScalarNode && n.Tag == "!!str"
 	expanded := isText && strings.Contains(n.Value, "$")
 	plain := t.Kind() == reflect.Int && n.Tag == "!!int" || t.Kind() == reflect.Bool && n.Tag == "!!bool"
-	if isValue(t) || t.Kind() == reflect.String {
+	switch {
+	case isValue(t) || t.Kind() == reflect.String:
 		plain = isText
+	case isText: // templates put numbers and truth values in quotes
+		plain = true
 	}
 	if t == reflect.TypeFor[Bytes]() || t == reflect.TypeFor[Percent]() ||
 		t == reflect.TypeFor[Duration]() && n.Value == "0" {
@@ -231,6 +235,9 @@ func (r *reader) check(text string, t reflect.Type) (string, error) {
 	}
 	if text != "" && (file || t == reflect.TypeFor[Path]()) {
 		text = r.resolve(text)
+	}
+	if file && r.file != CommandLine {
+		text = copies.In(r.dir).Choose(text)
 	}
 	if err := reflect.New(t).Interface().(setting.Value).UnmarshalText([]byte(text)); err != nil {
 		return "", err

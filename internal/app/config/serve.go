@@ -74,6 +74,11 @@ func (s Serve) TLSConfig(now func() time.Time) (*tls.Config, error) {
 			return nil, fmt.Errorf("serve.tls: %w", err)
 		}
 		c.ClientCAs, c.ClientAuth = pool, tls.RequireAndVerifyClientCert
+		c.GetConfigForClient = func(*tls.ClientHelloInfo) (renewed *tls.Config, err error) {
+			renewed = c.Clone()
+			renewed.ClientCAs, err = setting.ReadCA(s.TLS.ClientCA, now())
+			return renewed, err
+		}
 	}
 	return c, nil
 }

@@ -149,8 +149,8 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 	}, nil
 }
 
-// settingsHash returns a hash that changes with any setting of the cluster, and with the secrets that stores read from
-// files when they are opened.
+// settingsHash returns a hash that changes with any setting of the cluster, and with the secrets and authorities
+// that clients read from files when they are made.
 func settingsHash(cfg *config.Config, cl *config.Cluster) (string, error) {
 	h := sha256.New()
 	add := func(v any) error {
@@ -159,7 +159,7 @@ func settingsHash(cfg *config.Config, cl *config.Cluster) (string, error) {
 		return err
 	}
 	err := errors.Join(add(cl), add(cfg.SpoolDir), add(cfg.AllowTmpfsSpool), add(cfg.Serve.Watch))
-	_, _ = io.WriteString(h, cl.Password.Reveal())
+	_, _ = io.WriteString(h, cl.Password.Reveal()+cfg.FilesHash(cl))
 	for _, name := range cl.Stores {
 		st := cfg.Stores[name]
 		secrets, secretErr := st.Secrets()

@@ -27,11 +27,13 @@ import (
 	"github.com/requorum/requorum/storage"
 )
 
-// Options are what [Run] needs from the program. All fields are required.
+// Options are what [Run] needs from the program. Only BackUp is optional.
 type Options struct {
 	// Load reads the configuration, at the start and for each signal from Reload.
 	Load   func() (*config.Config, error)
 	Reload <-chan os.Signal
+	// BackUp starts a backup of each cluster for each signal. It can be nil.
+	BackUp <-chan os.Signal
 
 	// Open returns a cluster of a configuration. stores are the open stores of that configuration, by name.
 	Open func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
@@ -53,6 +55,7 @@ type server struct {
 	started *config.Config // the configuration at the start
 	service *daemon.Service
 	events  *events
+	renewal *renewal                  // only supervise uses it
 	opened  atomic.Pointer[[]Cluster] // of the configuration in use
 }
 
@@ -63,7 +66,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	s := &server{Options: o, started: cfg}
+	s := &server{Options: o, started: cfg, renewal: newRenewal(cfg)}
 	if s.events, err = newEvents(o, cfg); err != nil {
 		return err
 	}
@@ -100,7 +103,8 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-// supervise reloads the configuration on request, and reports the state of serve to systemd, until ctx ends.
+// supervise reloads the configuration on request, follows renewed secrets, and reports the state of serve to systemd,
+// until ctx ends.
 func (s *server) supervise(ctx context.Context) {
 	manager := systemd{log: s.Log}
 	var watchdog <-chan time.Time
@@ -109,6 +113,8 @@ func (s *server) supervise(ctx context.Context) {
 		defer tick.Stop()
 		watchdog = tick.C
 	}
+	files := time.NewTicker(renewalInterval)
+	defer files.Stop()
 	select {
 	case <-s.service.Begun():
 		manager.ready()
@@ -129,6 +135,14 @@ func (s *server) supervise(ctx context.Context) {
 			manager.reloading()
 			s.reload(ctx)
 			manager.ready()
+		case <-files.C:
+			s.renew(ctx)
+		case <-s.BackUp:
+			for name := range s.renewal.cfg.Clusters {
+				if err := s.service.Demand(name); err != nil {
+					s.Log.Info("no further backup is started", "cluster", name, "reason", err)
+				}
+			}
 		}
 	}
 }
@@ -138,7 +152,9 @@ func (s *server) reload(ctx context.Context) {
 	cfg, err := s.Load()
 	var clusters []daemon.Cluster
 	var to config.Receivers
+	var files *renewal
 	if err == nil {
+		files = newRenewal(cfg)
 		to, err = config.NewReceivers(cfg, s.Host, s.events.receivers)
 	}
 	if err == nil {
@@ -152,6 +168,7 @@ func (s *server) reload(ctx context.Context) {
 		return
 	}
 	s.service.Clear("reload")
+	s.renewal = files
 	before := s.started.Serve
 	// These settings apply immediately.
 	before.Watch, before.RunsAtOnce, before.Grace = cfg.Serve.Watch, cfg.Serve.RunsAtOnce, cfg.Serve.Grace

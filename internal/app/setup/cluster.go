@@ -266,7 +266,7 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 				continue
 			}
 			f.TLS.CA = config.File(s.Flags.ClientCA)
-			for _, pair := range s.Flags.KeyPairs {
+			for _, pair := range keyPairsFor(s.Flags) {
 				f.TLS.Cert, f.TLS.Key = config.File(pair.Cert), config.File(pair.Key)
 				ways = append(ways, f)
 			}
@@ -298,10 +298,10 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
 		return err
 	}
-	keys, err := client.Get(ctx, defaultNamespace+"/")
+	keys, err := readPatroniKeys(ctx, client, c.kubernetes)
 	if err != nil {
 		return err
 	}
-	c.scopes, err = findScopes(ctx, cluster.KeyList(keys))
+	c.scopes, err = findScopes(ctx, keys)
 	return err
 }

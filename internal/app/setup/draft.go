@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -10,8 +11,15 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
+)
+
+// These texts begin the file of init, and the members in it if they are a comment.
+const (
+	initMark       = "# Written by requorum init"
+	missingMembers = "    # A restore needs the members."
 )
 
 // A Draft is a configuration that init writes.
@@ -21,6 +29,7 @@ type Draft struct {
 	found       *Cluster
 	isForRepair bool // no service will use it
 
+	IsForCron  bool   // cron takes the backups, and no service
 	SigningKey string // the file, or ""
 	Signer     config.Signer
 }
@@ -42,7 +51,7 @@ func (d Draft) Text() string {
 	if d.isForRepair {
 		line("# Written by requorum repair on %s. The next repair without -c replaces it.", d.Host)
 	} else {
-		line("# Written by requorum init on %s. docs/reference/configuration.md explains all keys.", d.Host)
+		line(initMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
 	}
 	line("clusters:\n  %s:", setting.Scalar(d.Cluster))
 	switch {
@@ -76,11 +85,16 @@ func (d Draft) Text() string {
 	if d.SigningKey != "" {
 		line("    signing_key_file: %s\n    signers: [%q]", d.SigningKey, d.Signer)
 	}
-	if !d.isForRepair {
+	switch {
+	case d.IsForCron:
+		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
+	case !d.isForRepair:
 		line("    schedules: # in UTC, for requorum serve")
 		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
 			"this machine")
 		line("    capture: 5s # requorum serve stores every change within this time")
+	}
+	if !d.isForRepair {
 		line("    retention: {hourly: 48, daily: 14, weekly: 8}")
 	}
 	d.writeMembers(line)
@@ -155,7 +169,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		if d.found.unusable != nil {
 			what = "init has warned of one: correct it"
 		}
-		line("    # A restore needs the members. %s and remove the # before these lines.", what)
+		line(missingMembers+" %s and remove the # before these lines.", what)
 		comment = "# "
 	}
 	known := func(value string) string {
@@ -176,6 +190,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		}
 		if m.host != "" || m.flags == nil {
 			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.PeerURLs))))
+		} else if host := d.hostFromElsewhere(m); host != "" {
+			line("    %s    host: %s", comment, setting.Scalar(host))
+			line("    %s    local_on: %s # on this machine, no SSH is used", comment, setting.Scalar(d.Host))
 		}
 		line("    %s    peer_url: %s", comment, known(first(m.PeerURLs)))
 		line("    %s    client_url: %s", comment, known(first(m.ClientURLs)))
@@ -199,6 +216,24 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s      status: %s", comment, setting.Scalar(s.Status))
 		}
 	}
+}
+
+// hostFromElsewhere returns how other machines reach a member on this machine, with the user that has logged in on
+// the other members. It returns "" if the peer URL does not show that.
+func (d Draft) hostFromElsewhere(m foundMember) string {
+	peer, err := url.Parse(first(m.PeerURLs))
+	if err != nil || d.isForRepair || d.Host == "" || loopback.Host(peer.Hostname()) {
+		return ""
+	}
+	if net.ParseIP(peer.Hostname()) != nil && !loopback.IsOwnAddress(peer.Hostname()) {
+		return ""
+	}
+	for _, other := range d.found.members {
+		if u, err := url.Parse(other.host); err == nil && other.host != "" && other.flags != nil {
+			return SSHHost(u.User.Username(), m.PeerURLs)
+		}
+	}
+	return SSHHost("root", m.PeerURLs)
 }
 
 func first(list []string) string {

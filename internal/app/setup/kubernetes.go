@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"net"
 	"net/url"
 	"path"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
@@ -111,9 +111,5 @@ func AddKubeadm(top, keys map[string]any, c *kubeadm.Config, backup catalog.Mani
 // isThisMachine reports whether a URL has an IP address of this machine.
 func isThisMachine(raw string) bool {
 	u, err := url.Parse(raw)
-	own, _ := net.InterfaceAddrs() // without them, SSH is used
-	return err == nil && slices.ContainsFunc(own, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && network.IP.Equal(net.ParseIP(u.Hostname()))
-	})
+	return err == nil && loopback.IsOwnAddress(u.Hostname())
 }

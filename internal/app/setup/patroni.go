@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"path"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/patroni"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
@@ -36,8 +39,37 @@ func (s foundScope) entry() string {
 	return fmt.Sprintf("patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
 }
 
-// defaultNamespace is Patroni's default, and the only one that init searches.
+// defaultNamespace is Patroni's default.
 const defaultNamespace = "/service"
+
+// readPatroniKeys returns the keys by which scopes are recognised, in all namespaces. It passes over the keys of
+// Kubernetes, whose prefix is "" or ends with a slash. A user that may not read all keys gets the default namespace.
+func readPatroniKeys(ctx context.Context, client *cluster.Client, kubernetes string) (cluster.KeyList, error) {
+	ranges := [][2]string{{"/", "0"}} // a namespace begins with a slash, which 0 follows
+	if len(kubernetes) > 1 {
+		ranges = [][2]string{{"/", kubernetes}, {strings.TrimSuffix(kubernetes, "/") + "0", "0"}}
+	}
+	var keys cluster.KeyList
+	selected := dbfile.Select(patroni.Selected())
+	for _, r := range ranges {
+		_, all, err := client.Scan(ctx, r[0], r[1])
+		if errors.Is(err, cluster.ErrAuth) {
+			return client.Get(ctx, defaultNamespace+"/")
+		}
+		if err != nil {
+			return nil, err
+		}
+		for kv, err := range all {
+			if err != nil {
+				return nil, err
+			}
+			if selected.Matches(string(kv.Key)) {
+				keys = append(keys, kv)
+			}
+		}
+	}
+	return keys, nil
+}
 
 // findScopes returns the scopes and Citus groups in which nodes have registered.
 func findScopes(ctx context.Context, keys agents.Reader) (scopes []foundScope, err error) {

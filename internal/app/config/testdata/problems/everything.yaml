@@ -8,7 +8,7 @@ clusters:
     stores: [mian, main, main]
     recipients: [age1xyz, AGE-SECRET-KEY-1ABC]
     schedules: {snapshot: "61 * * * *", verify: ["CRON_TZ=Nowhere/Land 0 * * * *", "CRON_TZ=UTC"], drill: "0 0 30 2 *"}
-    retention: {last: "3", hourly: -1, minimum: 0, minimum: 4, daily: 99999999999}
+    retention: {last: "three", hourly: -1, minimum: 0, minimum: 4, daily: 99999999999}
     objectives: {rpo: 90, rto: 5q}
     sweep_after: 0s
     keep_leased: [""]

@@ -1,0 +1,144 @@
+// Package copies keeps copies of files that a service may not read, such as etcd's TLS key, so that the originals keep
+// their owner and mode. Root alone writes the copies, and the group of the service reads them.
+package copies
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// A Dir has each copy below the whole path of its original. Removing a copy ends its renewal.
+type Dir string
+
+// In returns the copies in the directory of a configuration.
+func In(configDir string) Dir { return Dir(filepath.Join(configDir, "copies")) }
+
+func (d Dir) path(original string) string {
+	return filepath.Join(string(d), filepath.Join("/", original))
+}
+
+// Has reports whether a file has a copy.
+func (d Dir) Has(original string) bool {
+	info, err := os.Stat(d.path(original))
+	return err == nil && info.Mode().IsRegular()
+}
+
+// Choose returns the path that this process reads for a file: the original for root, and for others its copy, if there
+// is one.
+func (d Dir) Choose(original string) string {
+	if os.Geteuid() != 0 && d.Has(original) {
+		return d.path(original)
+	}
+	return original
+}
+
+// Add copies a file, in one step, unless its copy is current. It reports whether it has written the copy.
+func (d Dir) Add(original string) (bool, error) {
+	data, err := readOriginal(original)
+	if err != nil {
+		return false, fmt.Errorf("copy %s: %w", original, err)
+	}
+	path := d.path(original)
+	if old, err := disk.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return false, nil
+	}
+	if err := makeDir(filepath.Dir(path)); err != nil {
+		return false, err
+	}
+	staged := path + stagedSuffix
+	_ = os.Remove(staged) // of a killed process; WriteNew fails if it stays
+	if err := disk.WriteNew(staged, data); err != nil {
+		return false, err
+	}
+	return true, errors.Join(os.Rename(staged, path), disk.SyncDir(filepath.Dir(path)))
+}
+
+const stagedSuffix = ".requorum-staged"
+
+// Renew updates all copies, and returns the originals that have changed. A copy stays as it is while its original is
+// missing or empty.
+func (d Dir) Renew() (renewed []string, failed error) {
+	err := fs.WalkDir(os.DirFS(string(d)), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() || filepath.Ext(path) == stagedSuffix {
+			return err
+		}
+		changed, err := d.Add("/" + path)
+		if failed = errors.Join(failed, err); changed {
+			renewed = append(renewed, "/"+path)
+		}
+		return nil
+	})
+	return renewed, errors.Join(failed, err)
+}
+
+// makeDir creates a directory and its parents, each with the group of its parent.
+func makeDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := errors.Join(makeDir(filepath.Dir(dir)), os.Mkdir(dir, 0o750)); err != nil {
+		return err
+	}
+	disk.InheritOwner(dir, filepath.Dir(dir))
+	return os.Chmod(dir, 0o750) // whatever the umask
+}
+
+func readOriginal(path string) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe must not block
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > disk.MaxFile {
+		return nil, errors.New("it is empty, too large, or no regular file")
+	}
+	if info.Mode().Perm()&0o004 == 0 {
+		if err := checkLinks(path, owner(info), maxLinks); err != nil {
+			return nil, err
+		}
+	}
+	return io.ReadAll(io.LimitReader(f, disk.MaxFile))
+}
+
+// maxLinks is the number of links that Linux follows.
+const maxLinks = 40
+
+// checkLinks returns an error if a link on the way to a file belongs neither to root nor to the owner of the file.
+// Otherwise etcd's user could have any secret of the machine copied.
+func checkLinks(path string, uid uint32, left int) error {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		info, err := os.Lstat(path)
+		if err != nil {
+			return err
+		}
+		if info.Mode()&fs.ModeSymlink == 0 {
+			continue
+		}
+		if left == 0 || owner(info) != 0 && owner(info) != uid {
+			return fmt.Errorf("the link %s belongs neither to root nor to the owner of the file", path)
+		}
+		target, linkErr := os.Readlink(path)
+		dir, dirErr := filepath.EvalSymlinks(filepath.Dir(path))
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(dir, target)
+		}
+		if err := errors.Join(linkErr, dirErr, checkLinks(target, uid, left-1)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func owner(info fs.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }
