@@ -9,12 +9,17 @@ import (
 )
 
 // isFenced reports whether a node does not answer, and has the address or the name of a machine that stays off.
-func (r *release) isFenced(n contender) bool { return n.err != nil && r.isOn(n, r.done.Fenced) }
+func (r *release) isFenced(n contender) bool { return n.err != nil && r.isOn(n.URL, r.done.Fenced) }
 
-// isOn reports whether a node has one of these names or addresses.
-func (r *release) isOn(n contender, machine []string) bool {
-	u, err := url.Parse(n.URL)
-	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, r.base.Names[n.URL]))
+// isOnGoneMachine reports whether a node does not answer, and --gone names its machine. No one can log in there.
+func (r *release) isOnGoneMachine(w answer) bool {
+	return w.err != nil && r.isOn(w.base, slices.Concat(r.done.Gone...))
+}
+
+// isOn reports whether the node with this URL has one of these names or addresses.
+func (r *release) isOn(node string, machine []string) bool {
+	u, err := url.Parse(node)
+	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, r.base.Names[node]))
 }
 
 // areGivenUp reports whether there are missing nodes, and --gone gives up each of them. It gives up no node that has
@@ -22,7 +27,7 @@ func (r *release) isOn(n contender, machine []string) bool {
 func (r *release) areGivenUp(all []contender, missing ...contender) bool {
 	isGivenUp := map[string]bool{}
 	for _, machine := range r.done.Gone {
-		there := slices.DeleteFunc(slices.Clone(all), func(n contender) bool { return !r.isOn(n, machine) })
+		there := slices.DeleteFunc(slices.Clone(all), func(n contender) bool { return !r.isOn(n.URL, machine) })
 		if len(there) == 1 && there[0].err != nil && !r.mayCome(there[0]) {
 			isGivenUp[there[0].URL] = true
 		}

@@ -32,3 +32,16 @@ func TestFencedNodesAreNotAwaited(t *testing.T) {
 		}
 	}
 }
+
+// No one can stop or start anything on a machine that is gone. Another silent node keeps that advice.
+func TestNoAdviceForGoneMachines(t *testing.T) {
+	w := newWorld(t, agents.Options{}, nil, nil, replicaAt(3, 100))
+	w.done.Gone = [][]string{{"db1"}}
+	w.again()
+	w.expect(2, "paused", "After a failover, db2 may have rows")
+	p := proof{release: w.r, absent: w.answers()[:2], unasked: []string{"db4"}}
+	gone, silent, _ := strings.Cut(p.absenceCheck().Detail, "; ")
+	if !strings.HasPrefix(gone, "gone: db1.") || strings.Contains(silent, "db1") || !strings.Contains(silent, "db2") {
+		t.Errorf("the check is %q", p.absenceCheck().Detail)
+	}
+}

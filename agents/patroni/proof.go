@@ -150,16 +150,29 @@ func (p *proof) whyIncomparable() string {
 }
 
 // absenceCheck names the nodes that are left out of the checks. Patroni rewinds a node that has other rows than the
-// primary, so it advises a start only if that is excluded.
+// primary, so it advises a start only if that is excluded, and never on a machine that is gone.
 func (p *proof) absenceCheck() agents.Check {
-	names, advice := slices.Clone(p.unasked), "Start Patroni there"
+	silent := slices.Clone(p.unasked)
+	var gone, details []string
 	for _, w := range p.absent {
-		names = append(names, w.label())
+		if p.release.isOnGoneMachine(w) {
+			gone = append(gone, cmp.Or(w.knownName(), w.base))
+		} else {
+			silent = append(silent, w.label())
+		}
 	}
-	if len(p.unasked) > 0 || !p.isComparable() {
-		advice = adviseCopy(names) + ". Then start Patroni there"
+	if len(gone) > 0 {
+		details = append(details, "gone: "+strings.Join(gone, ", ")+". If you ever recover such a machine, copy its "+
+			"data directory before Patroni starts there")
 	}
-	return agents.Check{Name: "all nodes are back", Detail: "no answer from " + strings.Join(names, ", ") + ". " + advice}
+	if len(silent) > 0 {
+		advice := "Start Patroni there"
+		if len(p.unasked) > 0 || !p.isComparable() {
+			advice = adviseCopy(silent) + ". Then start Patroni there"
+		}
+		details = append(details, "no answer from "+strings.Join(silent, ", ")+". "+advice)
+	}
+	return agents.Check{Name: "all nodes are back", Detail: strings.Join(details, "; ")}
 }
 
 // level is the part of the proof that is true.

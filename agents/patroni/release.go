@@ -133,7 +133,8 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 		return nil, waits
 	}
 	changes, waits = r.lead(s, h, nodes)
-	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest)); advice != "" {
+	existing := slices.DeleteFunc(slices.Clone(s.answers), r.isOnGoneMachine)
+	if advice := adviseCopy(r.base.atRisk(existing, r.furthest)); advice != "" {
 		waits += ". " + advice
 	}
 	return changes, waits
