@@ -64,7 +64,8 @@ func (s *scene) destroyPrimary() {
 }
 
 // auditRows checks after a repair that the client writes again, on the right primary, and that each node has all rows
-// but those that were only on machines that are gone. It returns the cells for the table.
+// but those that were only on machines that are gone. repair must have named that loss. It returns the
+// cells for the table.
 func (s *scene) auditRows(repair command.Result) string {
 	s.db.awaitRows(s.t, 5)
 	primary := s.db.primary(s.t)
@@ -75,6 +76,9 @@ func (s *scene) auditRows(repair command.Result) string {
 	lost, err := s.db.missing(s.t, primary, ledger)
 	if s.must(err); !slices.Equal(lost, s.goneRows) {
 		s.t.Fatalf("the rows %v are lost, and only %v were gone with their machines: %s", lost, s.goneRows, repair)
+	}
+	if len(lost) > 0 {
+		repair.Exits(s.t, command.ExitPartly, "--gone gives up", "a loss of rows is not excluded")
 	}
 	s.db.awaitCopies(s.t, without(ledger, lost))
 	return fmt.Sprintf("%d of %d | %.0f", len(lost), len(ledger), s.db.longestPause(s.t).Seconds())
