@@ -113,7 +113,7 @@ func TestConfigCheckWarnsOfSettings(t *testing.T) {
 	inPrivate(t, `
 up one 2379; $init; kill $!; wait $! || true
 mv one/member/wal wal; up one 2379 --wal-dir $PWD/wal --quota-backend-bytes 9000000; requorum config check`).
-		Exits(t, command.ExitOK, "a restore of dcs would be refused: one: flags", "/wal", "another quota")
+		Exits(t, command.ExitPartly, "failed: one: flags", "/wal", "another quota")
 }
 
 // A file that was edited since the start of etcd does not show its data dir.

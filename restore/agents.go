@@ -62,7 +62,7 @@ func (ro *roster) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (
 		return err
 	}
 	for _, warning := range p.warnings {
-		plan.Checks = append(plan.Checks, Check{Name: "PostgreSQL", Status: CheckWarning, Detail: warning})
+		plan.Checks = append(plan.Checks, Check{Name: postgresCheck, Status: CheckWarning, Detail: warning})
 		ro.warnIfUnseen(warning)
 	}
 	for name, b := range plan.Gate {

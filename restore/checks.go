@@ -13,6 +13,12 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// The names of checks that readiness does not count as those of the data.
+const (
+	versionCheck  = "server version"
+	postgresCheck = "PostgreSQL"
+)
+
 // defaultQuota is etcd's own where it has no flag.
 const defaultQuota = 2 << 30
 
@@ -222,7 +228,7 @@ func checkQuota(name string, s State, size int64) Check {
 
 // findVersion returns the etcd version that the new members will run: the lowest one if they differ.
 func (fl *fleet) findVersion(o *observation, src *databaseSource) (version string, check Check, err error) {
-	check = Check{Name: "server version", Status: CheckOK}
+	check = Check{Name: versionCheck, Status: CheckOK}
 	found := map[string]string{}
 	for _, m := range fl.targets() {
 		if s := o.states[m.Name]; s.Version != "" {

@@ -19,15 +19,18 @@ import (
 // the stored ones. It adds its checks to the plan. path is the file that report describes.
 func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groundwork, path string,
 	report dbfile.Report) ([]agents.Refusal, error) {
+	if pl.Sandbox {
+		stored, err := pl.tryStoredKeys(ctx, g, path, report)
+		plan.Checks = append(plan.Checks, stored.checks...)
+		return nil, err
+	}
 	prefix := kubeadm.Prefix(report.Index)
 	if prefix == "" {
 		return nil, nil
 	}
-	c := kubeadm.Comparison{Answers: pl.ControlPlane}
-	if !pl.Sandbox {
-		if c.Hosts = pl.fleet.inspectControlPlanes(ctx, plan, g.o); len(c.Hosts) == 0 {
-			return nil, nil
-		}
+	c := kubeadm.Comparison{Answers: pl.ControlPlane, Hosts: pl.fleet.inspectControlPlanes(ctx, plan, g.o)}
+	if len(c.Hosts) == 0 {
+		return nil, nil
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -39,14 +42,8 @@ func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groun
 		return nil, err
 	}
 	nearest := files.Nearest(g.history.snaps, g.src.from.Backup, g.src.Line, report.Revision)
-	if c.Stored, err = pl.archive.loadFiles(ctx, nearest); err != nil && pl.Sandbox {
-		return nil, err
-	} else if err != nil {
+	if c.Stored, err = pl.archive.loadFiles(ctx, nearest); err != nil {
 		plan.Checks = append(plan.Checks, Check{Name: "files", Status: CheckUnknown, Detail: err.Error()})
-	}
-	if pl.Sandbox {
-		plan.Checks = append(plan.Checks, checkStoredKeys(s, c.Stored, nearest.ID)...)
-		return nil, nil
 	}
 	if pl.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
 		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
@@ -100,12 +97,44 @@ func (ar *archive) loadFiles(ctx context.Context, snap catalog.Snapshot) (files.
 	return nil, nil
 }
 
-// checkStoredKeys checks that the keys which are stored with a backup decrypt a state.
-func checkStoredKeys(s *kubeadm.State, stored files.Set, backup string) []Check {
+// storedKeys is whether the files of a backup decrypt a state of Kubernetes. It is zero for other states.
+type storedKeys struct {
+	trial    kubeadm.Trial
+	hasFiles bool
+	checks   []Check
+}
+
+// tryStoredKeys decrypts a state with the files of the nearest backup. path is the file that report describes.
+func (pl *planner) tryStoredKeys(ctx context.Context, g *groundwork, path string, report dbfile.Report) (
+	k storedKeys, _ error) {
+	prefix := kubeadm.Prefix(report.Index)
+	if prefix == "" {
+		return k, nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return k, fmt.Errorf("open the database in the spool: %w", err)
+	}
+	defer file.Close()
+	s, err := kubeadm.ReadState(ctx, dbfile.State{File: file, Revision: report.Revision}, prefix)
+	if err != nil {
+		return k, err
+	}
+	nearest := files.Nearest(g.history.snaps, g.src.from.Backup, g.src.Line, report.Revision)
+	stored, err := pl.archive.loadFiles(ctx, nearest)
+	if err != nil {
+		return k, err
+	}
+	trial := s.Try(stored.Keys())
+	return storedKeys{trial, len(stored) > 0, checkStoredKeys(trial, stored, nearest.ID)}, nil
+}
+
+// checkStoredKeys describes the trial of the keys that are stored with a backup.
+func checkStoredKeys(t kubeadm.Trial, stored files.Set, backup string) []Check {
 	keys := stored.Keys()
 	hasEmptyFile := slices.ContainsFunc(slices.Collect(maps.Values(stored)), func(b []byte) bool { return len(b) == 0 })
 	c := Check{Name: kubeadm.KeysCheck, Status: CheckWarning}
-	switch t := s.Try(keys); {
+	switch {
 	case t.Failure != "" && len(keys) == 0 && !hasEmptyFile:
 		c.Detail = "backup " + backup + " has no keys for " + t.Failure + ": add the encryption configuration to files"
 	case t.Failure != "":

@@ -295,6 +295,8 @@ type Flags struct {
 	// ClientCA is the file with the authorities for client certificates. Usually they have signed etcd's own
 	// certificate, too.
 	ClientCA string `json:"client_ca,omitempty"`
+	// InitialState is --initial-cluster-state. Empty means "new", if Complete.
+	InitialState string `json:"initial_cluster_state,omitempty"`
 }
 
 // A KeyPair is a certificate and its key, as paths of PEM files.

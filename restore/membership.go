@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -77,41 +76,16 @@ func votersOf(m catalog.Manifest) (voters []ListedMember) {
 	return voters
 }
 
-// configuredAs returns the configured member that a listed one is, or nil. The name alone does not decide: a new
-// machine often gets the name of the one that it replaces.
+// configuredAs returns the configured member that a listed one is, or nil.
 func (fl *fleet) configuredAs(ctx context.Context, l ListedMember) *Placed {
-	for i, m := range fl.Members {
-		if slices.Contains(l.PeerURLs, m.PeerURL) {
-			return &fl.Members[i]
-		}
+	var configured []identity.Member
+	for _, m := range fl.Members {
+		configured = append(configured, identity.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
 	}
-	for i, m := range fl.Members {
-		if m.Name == l.Name && !slices.ContainsFunc(l.PeerURLs, func(u string) bool {
-			return leadsElsewhere(ctx, u, m.PeerURL)
-		}) {
-			return &fl.Members[i]
-		}
+	if i := identity.FindMember(ctx, configured, identity.Member{Name: l.Name, PeerURLs: l.PeerURLs}); i >= 0 {
+		return &fl.Members[i]
 	}
 	return nil
-}
-
-// leadsElsewhere reports whether two URLs are proven to lead to different places.
-func leadsElsewhere(ctx context.Context, a, b string) bool {
-	ua, errA := url.Parse(a)
-	ub, errB := url.Parse(b)
-	if errA != nil || errB != nil {
-		return false
-	}
-	if ua.Port() != ub.Port() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	ipsA, errA := net.DefaultResolver.LookupHost(ctx, ua.Hostname())
-	ipsB, errB := net.DefaultResolver.LookupHost(ctx, ub.Hostname())
-	return errA == nil && errB == nil && !slices.ContainsFunc(ipsA, func(ip string) bool {
-		return slices.Contains(ipsB, ip)
-	})
 }
 
 // askListed asks members that the configuration does not name. Their hosts cannot be inspected.

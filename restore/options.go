@@ -150,7 +150,7 @@ type Progress interface {
 	Say(format string, args ...any) // a line between the stages
 }
 
-func (o *Options) complete() error {
+func (o *Options) setDefaults() {
 	if o.AgentDeadline <= 0 {
 		o.AgentDeadline = 2 * time.Minute
 	}
@@ -169,6 +169,10 @@ func (o *Options) complete() error {
 	if o.Progress == nil {
 		o.Progress = progress.Discard{}
 	}
+}
+
+func (o *Options) complete() error {
+	o.setDefaults()
 	var errs []error
 	if o.Cluster == "" || o.SpoolDir == "" || o.Command == "" || o.Connect == nil || o.Predict == nil ||
 		o.Repository == nil || o.Owner.Token == "" {

@@ -272,39 +272,53 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource) Check {
 	version, check, err := pl.fleet.findVersion(o, src)
 	if err != nil {
-		return Check{Name: "server version", Status: CheckFailed, Detail: err.Error()}
+		return Check{Name: versionCheck, Status: CheckFailed, Detail: err.Error()}
 	}
 	plan.TargetVersion = version
 	return check
 }
 
-// planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
-func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
-	report dbfile.Report) (err error) {
+// databaseFindings are the refusals that need the database.
+type databaseFindings struct {
+	decision decide.Decision
+	unfit    []agents.Refusal // of hosts whose certificates and keys do not fit it
+	keys     agents.Decision
+}
+
+// checkDatabase adds the checks that need the database to the plan, and returns the refusals.
+func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+	report dbfile.Report) (found databaseFindings, err error) {
 	// The agents are asked only now, because the backup may contain their addresses.
 	if err := pl.roster.planAgents(ctx, plan, p); err != nil {
-		return err
+		return found, err
 	}
 	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
-	unfit, err := pl.compareControlPlane(ctx, plan, g, p.path, report)
-	if err != nil {
-		return err
+	if found.unfit, err = pl.compareControlPlane(ctx, plan, g, p.path, report); err != nil {
+		return found, err
 	}
 	if !g.src.listsMembers() {
 		pl.gatherer.addForeign(ctx, g, listedIn(report))
 	}
 	plan.Checks = append(plan.Checks, g.checkDeletion()...)
-	decision := pl.assess(plan.Kind.action(), g.facts)
-	for _, w := range decision.Warnings() {
+	found.decision = pl.assess(plan.Kind.action(), g.facts)
+	for _, w := range found.decision.Warnings() {
 		plan.Checks = append(plan.Checks, Check{Name: string(w.Rule), Status: CheckWarning, Detail: w.String()})
 		pl.warnIfUnseen(w.String())
 	}
 	plan.Checks = slices.Concat(plan.Checks, pl.checkFile(p, report), pl.fleet.checkSizes(g.o, report.CompactSize))
-	d, err := pl.preparer.decideKeys(plan, report.Index)
+	found.keys, err = pl.preparer.decideKeys(plan, report.Index)
+	return found, err
+}
+
+// planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
+func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+	report dbfile.Report) error {
+	found, err := pl.checkDatabase(ctx, plan, g, p, report)
 	if err != nil {
 		return err
 	}
-	if err := obstacles(plan.Checks, decision, append(unfit, d.Refusals...)...); err != nil {
+	d := found.keys
+	if err := obstacles(plan.Checks, found.decision, append(found.unfit, d.Refusals...)...); err != nil {
 		return err
 	}
 	if len(plan.endedLeases(report.Index, d)) > 0 {

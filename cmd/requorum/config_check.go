@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/configcheck"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -21,8 +24,12 @@ func newConfigCheckCommand(a *app) *cobra.Command {
 		Short: "Check the configuration, and all endpoints, hosts and stores in it",
 		Long: `Reads the whole configuration, opens every file that it names, asks every endpoint, compares which cluster
 answers there with that of the members, logs in to every member's host, compares data_dir with what etcd uses there,
-and tries to write to every store. It reports all mistakes at once, with file, line and key, and leaves nothing
-behind.`,
+and tries to write to every store. It reports all mistakes at once, with file, line and key.
+
+Then it answers for each cluster whether a restore would work today. For that it fetches the newest backup, and makes
+the checks of a restore without changing the cluster. The answer is stored beside the backups, for check and serve.
+
+Exit code 2 if the configuration has a mistake, 3 if it has none and a restore would not work.`,
 		Args: a.exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.configCheck(cmd.Context(), offline) },
 	}
@@ -40,6 +47,7 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 	if err != nil && !errors.As(err, &problems) {
 		return err
 	}
+	results, isLoaded := []*readiness.Result{}, err == nil
 	if cfg != nil {
 		problems = configcheck.Run(ctx, cfg, problems, configcheck.Options{
 			Offline: offline, Host: hostname(),
@@ -57,12 +65,15 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 			Warn: func(format string, args ...any) { a.printNote("warning: "+format, args...) },
 		})
 	}
+	if isLoaded && !offline {
+		results = a.checkReadiness(ctx, cfg, problems)
+	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if a.json() {
 		if err := a.printJSON(map[string]any{"ok": len(problems) == 0, "file": path,
-			"problems": append(config.Problems{}, problems...)}); err != nil {
+			"problems": append(config.Problems{}, problems...), "readiness": results}); err != nil {
 			return err
 		}
 	}
@@ -71,6 +82,9 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 		fmt.Fprintln(a.prose(a.err), problems.Error())
 		a.printNote("%s: %s", path, catalog.Count(len(problems), "problem"))
 		return codeError{exitUsage}
+	case slices.ContainsFunc(results, (*readiness.Result).HasFailed):
+		a.printNote("%s has no mistake, but a restore would not work as it should", path)
+		return codeError{exitPartly}
 	case a.json():
 		return nil
 	}
@@ -81,4 +95,22 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 	fmt.Fprintf(a.out, "%s: ok, %s, %s, %s\n", path, catalog.Count(len(cfg.Clusters), "cluster"),
 		catalog.Count(len(cfg.Stores), "store"), how)
 	return nil
+}
+
+// checkReadiness returns and prints the readiness of each cluster whose stores, spool and SSH settings can be used.
+func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known config.Problems) []*readiness.Result {
+	results := []*readiness.Result{}
+	for _, cl := range cfg.Sorted() {
+		isBroken := func(store string) bool { return known.Within("stores." + store) }
+		if known.Within("spool_dir") || known.Within("ssh") || slices.ContainsFunc(cl.Stores, isBroken) {
+			continue
+		}
+		t := &target{app: a, cfg: cfg, cluster: cl}
+		r := t.readiness(ctx)
+		if results = append(results, r); !a.json() && ctx.Err() == nil {
+			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
+			r.Write(a.prose(a.out), t.adviceProgram())
+		}
+	}
+	return results
 }

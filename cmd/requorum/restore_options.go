@@ -24,27 +24,37 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 	if err := t.validateRestore(f); err != nil {
 		return nil, err
 	}
-	agentOptions, err := t.restoredAgents(&f)
+	o, err := t.restoreOptions(ctx, f)
 	if err != nil {
 		return nil, err
+	}
+	trial.Sweep(o.SpoolDir)
+	return restore.New(o)
+}
+
+// restoreOptions returns the options of a restore, also for a cluster without members.
+func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.Options, _ error) {
+	agentOptions, err := t.restoredAgents(&f)
+	if err != nil {
+		return o, err
 	}
 	repo, err := t.repository(ctx)
 	if err != nil {
-		return nil, err
+		return o, err
 	}
 	configured, deadlines, err := t.agents()
 	if err != nil {
-		return nil, err
+		return o, err
 	}
 	conn, err := t.connection(t.cluster.Connection)
 	if err != nil {
-		return nil, err
+		return o, err
 	}
 	members, err := t.memberHosts()
 	if err != nil {
-		return nil, err
+		return o, err
 	}
-	o := restore.Options{
+	o = restore.Options{
 		Cluster: t.cluster.Name, Members: members, Repository: repo, Owner: runOwner(), Elsewhere: f.elsewhere,
 
 		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced, ControlPlane: f.controlPlane,
@@ -80,8 +90,7 @@ func (t *target) restorer(ctx context.Context, f restoreFlags) (*restore.Restore
 	if t.progress != nil {
 		o.Progress = t.progress
 	}
-	trial.Sweep(o.SpoolDir)
-	return restore.New(o)
+	return o, nil
 }
 
 // longest returns the longest of the agents' deadlines.

@@ -154,10 +154,18 @@ func (t *target) identities() (ids []age.Identity, err error) {
 		ids, err = seal.ReadIdentities(string(t.cluster.IdentityFile))
 	}
 	if err != nil {
-		return nil, usage("cluster %s: %v", t.cluster.Name, err)
+		return nil, keyError{usage("cluster %s: %v", t.cluster.Name, err), err}
 	}
 	return ids, nil
 }
+
+// A keyError is a usage error that keeps its cause, so that a missing right can be told from a lost key.
+type keyError struct {
+	error
+	cause error
+}
+
+func (e keyError) Unwrap() []error { return []error{e.error, e.cause} }
 
 // dial prepares clients of the endpoints. Nothing is sent yet.
 func (t *target) dial() (*cluster.Client, error) {

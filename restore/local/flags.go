@@ -231,7 +231,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		DataDir: dir(data), WALDir: dir(set["wal-dir"]),
 		ListenPeer: list("listen-peer-urls"), ListenClient: list("listen-client-urls"),
 		AdvertisePeer: list("initial-advertise-peer-urls"), AdvertiseClient: list("advertise-client-urls"),
-		ForceNewCluster: set["force-new-cluster"] == "true"}
+		ForceNewCluster: set["force-new-cluster"] == "true", InitialState: set["initial-cluster-state"]}
 	f.QuotaBytes, _ = strconv.ParseInt(set["quota-backend-bytes"], 10, 64)
 	f.MetricsURLs = list("listen-metrics-urls")
 	f.ClientCA = file(set["trusted-ca-file"])

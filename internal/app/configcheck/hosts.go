@@ -3,7 +3,6 @@ package configcheck
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/requorum/requorum/internal/app/config"
@@ -54,8 +53,7 @@ func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []
 		}
 		what, advice := wrongDataDir(m, s)
 		switch p := c.problem(fmt.Sprintf(".members[%d].data_dir", i), what, advice); {
-		case p.What == "":
-			c.warnObstacles(m.Name, s.Problems)
+		case p.What == "": // readiness has all other obstacles
 		case s.Stopped(): // it may have lost its disk
 			c.warn("%v", p)
 		default:
@@ -63,20 +61,6 @@ func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []
 		}
 	}
 	return problems
-}
-
-// warnObstacles warns of what would make a restore fail on the host of a member, unless this user may not restore.
-func (c clusterProbe) warnObstacles(member string, problems []restore.Problem) {
-	if slices.ContainsFunc(problems, func(p restore.Problem) bool { return p.Check == "permissions" }) {
-		return
-	}
-	for _, p := range problems {
-		if !p.Warn {
-			c.warn("a restore of %s would be refused: %s: %s: %s", c.Name, member, p.Check, p.Detail)
-		} else if p.Check == "service" {
-			c.warn("for a restore of %s: %s: %s", c.Name, member, p.Detail)
-		}
-	}
 }
 
 // wrongDataDir returns what is wrong with the data_dir of an inspected member, and what to try. It returns "" if

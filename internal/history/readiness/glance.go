@@ -1,0 +1,208 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// The checks that need neither a login on a host nor the database.
+const (
+	MembersCheck    = "members"
+	KeysCheck       = "keys"
+	SignaturesCheck = "signatures"
+)
+
+var glanceChecks = []string{MembersCheck, KeysCheck, SignaturesCheck}
+
+// A Glance has what these checks need.
+type Glance struct {
+	Repository *repository.Repository
+	Backups    []catalog.Snapshot // just listed, with their marks
+	Configured []identity.Member  // empty for a cluster that is only backed up
+	Listed     []cluster.Member   // by the running cluster; empty if unknown
+}
+
+// AddTo adds all findings to the result of a new attempt.
+func (g Glance) AddTo(ctx context.Context, r *Result) {
+	kept := slices.DeleteFunc(slices.Clone(g.Backups), func(b catalog.Snapshot) bool {
+		return b.Failed() || !b.DeleteAt.IsZero()
+	})
+	r.Add(Data, g.checkKeys(ctx, r.Cluster, kept)...)
+	r.Add(Data, g.checkSignatures(ctx, r.Cluster, kept)...)
+	r.Add(Hosts, g.compareMembers(ctx, r.Cluster)...)
+}
+
+// Correct adds the failures to a stored result.
+func (g Glance) Correct(ctx context.Context, stored *Result) {
+	now := New(stored.Cluster, "", stored.Part(Data).Time)
+	g.AddTo(ctx, now)
+	for _, s := range Subjects {
+		for _, f := range now.Part(s).In(Failed) {
+			p := stored.Part(s)
+			p.Findings = slices.DeleteFunc(p.Findings, func(old Finding) bool {
+				return old.Check == f.Check && old.State != Failed
+			})
+			stored.Add(s, f)
+		}
+	}
+}
+
+// IsOfGlance reports whether a [Glance] makes the check of a finding.
+func (f Finding) IsOfGlance() bool { return slices.Contains(glanceChecks, f.Check) }
+
+// compareMembers compares the configured members with the cluster's own list. A learner may be in either or in both.
+func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
+	if len(g.Configured) == 0 || len(g.Listed) == 0 {
+		return nil
+	}
+	var differences []string
+	found := map[string]bool{}
+	for _, l := range g.Listed {
+		if i := identity.FindMember(ctx, g.Configured, identity.Member{Name: l.Name, PeerURLs: l.PeerURLs}); i >= 0 {
+			found[g.Configured[i].Name] = true
+		} else if !l.IsLearner {
+			differences = append(differences, fmt.Sprintf("the cluster has %s, which is not configured",
+				strings.TrimSpace(l.Name+" at "+strings.Join(l.PeerURLs, ", "))))
+		}
+	}
+	for _, m := range g.Configured {
+		if !found[m.Name] {
+			differences = append(differences, fmt.Sprintf("%s at %s is configured, and is no member", m.Name,
+				strings.Join(m.PeerURLs, ", ")))
+		}
+	}
+	if len(differences) == 0 {
+		return []Finding{{Check: MembersCheck, State: Proven, What: "as the cluster lists them"}}
+	}
+	f := Finding{Check: MembersCheck, State: Failed, What: strings.Join(differences, "; ")}
+	return []Finding{f.Offering(advice.Run("config update", name))}
+}
+
+// checkKeys checks that the identities fit the recipients of each backup.
+func (g Glance) checkKeys(ctx context.Context, name string, kept []catalog.Snapshot) []Finding {
+	sealed := slices.DeleteFunc(slices.Clone(kept), func(b catalog.Snapshot) bool { return !b.Encrypted })
+	if len(sealed) == 0 {
+		return nil
+	}
+	finding := func(state State, format string, args ...any) Finding {
+		return Finding{Check: KeysCheck, State: state, What: fmt.Sprintf(format, args...)}
+	}
+	elsewhere := advice.CheckConfig().After("go to a machine that has the key, and may read the backups")
+	ids, err := g.Repository.Changes().Identities()
+	switch {
+	case err == nil && len(ids) == 0, errors.Is(err, fs.ErrPermission):
+		return []Finding{finding(NotTried, "there is no identity_file that this user may read").Offering(elsewhere)}
+	case err != nil:
+		return []Finding{finding(Failed, "%v", err).Offering(advice.CheckConfig().After("put the key back"))}
+	}
+	lacking, unread := make([]string, len(sealed)), make([]error, len(sealed))
+	var group errgroup.Group
+	group.SetLimit(8)
+	for i, b := range sealed {
+		group.Go(func() error {
+			var m catalog.Manifest
+			if m, unread[i] = g.Repository.Manifest(ctx, b); unread[i] == nil && !seal.Fits(ids, m.Recipients) {
+				lacking[i] = b.ID + ", which is encrypted to " + strings.Join(m.Recipients, ", ")
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // each has its own error
+	all := catalog.Count(len(sealed), "encrypted backup")
+	if lacking = slices.DeleteFunc(lacking, func(s string) bool { return s == "" }); len(lacking) > 0 {
+		rotate := advice.Run("config rotate-key", name).OnlyIf("you want a new key").
+			Noting("keeps the old backups readable")
+		back := advice.CheckConfig().After("add the secret key of that recipient to identity_file")
+		back.Then = &rotate
+		return []Finding{finding(Failed, "identity_file does not decrypt %d of %s, such as %s", len(lacking), all,
+			lacking[len(lacking)-1]).Offering(back)}
+	}
+	if err := unread[len(sealed)-1]; err != nil {
+		return []Finding{finding(NotTried, "%v", err).Offering(elsewhere)}
+	}
+	if err := cmp.Or(unread...); err != nil { // such as one in an archive
+		return []Finding{finding(Note, "not every backup was compared with identity_file: %v", err)}
+	}
+	return []Finding{finding(Proven, "identity_file fits %s", all)}
+}
+
+// checkSignatures checks that a restore would accept the signatures of the backups, and of the changes after the
+// newest one.
+func (g Glance) checkSignatures(ctx context.Context, name string, kept []catalog.Snapshot) (found []Finding) {
+	guard := g.Repository.Changes().Trust
+	own := slices.DeleteFunc(slices.Clone(kept), func(b catalog.Snapshot) bool { return b.Imported })
+	if !guard.Requires() || len(own) == 0 {
+		return nil
+	}
+	add := func(state State, what string, choices ...advice.Choice) {
+		f := Finding{Check: SignaturesCheck, State: state, What: what}
+		if len(choices) > 0 {
+			f = f.Offering(choices...)
+		}
+		found = append(found, f)
+	}
+	survey, newest := guard.Last(), own[len(own)-1]
+	if _, err := g.Repository.Manifest(ctx, newest); err != nil {
+		add(NotTried, err.Error(), advice.CheckConfig().After("go to a machine that may read the backups"))
+		return found
+	}
+	backup := advice.Run("backup", name)
+	if !survey.IsSigned(newest) {
+		add(Failed, "the newest backup, "+newest.ID+", has no signature of a configured signer, so a restore needs "+
+			trust.Flag, backup.After("make sure that signers has the public key of signing_key_file"))
+		return found
+	}
+	if newer := survey.Newer(); len(newer) > 0 {
+		add(Failed, "backup "+newer[len(newer)-1].ID+" has no valid signature, and is newer than the signed ones",
+			backup.After("find out which machine has taken it"))
+	} else if n := len(survey.Suspect); n > 0 {
+		add(Note, catalog.Count(n, "backup")+" without a valid signature came after signing began")
+	}
+	if span, ok := g.findUnsignedChanges(ctx, newest); ok {
+		add(Failed, fmt.Sprintf("the captured changes of %s have no valid signature, so a restore needs %s or loses "+
+			"them", span, trust.Flag), backup.After("reload requorum serve, so that it signs"))
+	}
+	if n := len(slices.DeleteFunc(slices.Clone(kept), survey.IsSigned)); n > 0 {
+		add(Note, fmt.Sprintf("%s from before signing began can be restored only with %s", catalog.Count(n, "backup"),
+			trust.Flag))
+	}
+	add(Proven, "the newest backup is signed")
+	return found
+}
+
+// findUnsignedChanges reads the first and the last object of the changes after a backup. A service begins and ends to
+// sign only when it reads its configuration.
+func (g Glance) findUnsignedChanges(ctx context.Context, b catalog.Snapshot) (changes.Span, bool) {
+	archive := g.Repository.Changes()
+	lines, _ := g.Repository.Lines(ctx) // the signed manifest has the cluster id
+	for _, s := range archive.List(ctx, lines, b.Revision).After(b) {
+		later := slices.DeleteFunc(slices.Clone(s.Objects), func(o changes.Object) bool {
+			return o.First <= b.Revision || o.Failed
+		})
+		if len(later) == 0 {
+			continue
+		}
+		for _, o := range slices.Compact([]changes.Object{later[0], later[len(later)-1]}) {
+			if archive.IsUnsigned(ctx, s, o) {
+				return o.Span, true
+			}
+		}
+	}
+	return changes.Span{}, false
+}

@@ -1,0 +1,191 @@
+package readiness
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// The key of a result is runs/readiness-<time>-<id>-<answered subjects>.json. Every role may write below runs/, and
+// earlier versions ignore keys there that do not begin with a time.
+const (
+	keyPrefix  = catalog.RunsPrefix + "readiness"
+	timeLayout = "20060102T150405.000Z"
+	maxStored  = 1 << 20 // bytes
+)
+
+var keyPattern = regexp.MustCompile(`^` + keyPrefix + `-([0-9T.]+Z)-\w+((?:-[a-z]+)*)\.json$`)
+
+// An object is a stored result, as its key describes it.
+type object struct {
+	key      string
+	answered []string
+	stores   []changes.Store
+}
+
+// Save writes a result to the stores, and removes those that it makes unnecessary if it may. The failures of
+// [Glance] are left out, because each reader finds them again for as long as they last.
+func Save(ctx context.Context, stores []changes.Store, r *Result) error {
+	r = r.Clone()
+	at := r.Part(Data).Time
+	name := []string{keyPrefix, at.Format(timeLayout), catalog.NewID(catalog.KindRun)}
+	for i := range r.Parts {
+		p := &r.Parts[i]
+		p.Findings = slices.DeleteFunc(p.Findings, func(f Finding) bool {
+			return f.State == Failed && slices.Contains(glanceChecks, f.Check)
+		})
+		if r.judge(); p.isAnswered() {
+			name = append(name, string(p.Subject))
+		}
+	}
+	text, err := json.Marshal(r)
+	if err != nil {
+		return fmt.Errorf("readiness of %s: %w", r.Cluster, err)
+	}
+	var errs []error
+	for _, s := range stores {
+		if _, err := s.Put(ctx, strings.Join(name, "-")+".json", bytes.NewReader(text)); err != nil {
+			errs = append(errs, fmt.Errorf("write the readiness of %s to store %s: %w", r.Cluster, s.Name, err))
+			continue
+		}
+		all, _ := list(ctx, []changes.Store{s}, at) // a later call removes what is left
+		needed := slices.Collect(maps.Values(choose(all)))
+		for _, o := range all {
+			if !slices.Contains(needed, o) {
+				_ = s.Delete(ctx, o.key) // the same
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Load returns the last answer for each part, so an attempt that has not tried a part replaces no earlier result. It
+// always returns a result. With an error, a newer one can exist.
+func Load(ctx context.Context, stores []changes.Store, cluster string, now time.Time) (*Result, error) {
+	r := New(cluster, "", time.Time{})
+	all, err := list(ctx, stores, now)
+	read := map[*object]*Result{}
+	chosen := choose(all)
+	for _, s := range Subjects {
+		o := chosen[s]
+		if o == nil {
+			continue
+		}
+		if _, known := read[o]; !known {
+			var readErr error
+			read[o], readErr = o.read(ctx)
+			err = errors.Join(err, readErr)
+		}
+		if stored := read[o]; stored != nil {
+			*r.Part(s) = *stored.Part(s)
+			r.Need(slices.DeleteFunc(slices.Clone(stored.Needs), func(n string) bool {
+				return slices.Contains(r.Needs, n)
+			})...)
+		}
+	}
+	r.judge()
+	return r, err
+}
+
+// choose returns for each subject the newest object that has answered it, or else the newest of all.
+func choose(all []*object) map[Subject]*object {
+	chosen := map[Subject]*object{}
+	for _, s := range Subjects {
+		for _, o := range all {
+			if last := chosen[s]; last == nil || o.answers(s) || !last.answers(s) {
+				chosen[s] = o
+			}
+		}
+	}
+	return chosen
+}
+
+func (o *object) answers(s Subject) bool { return slices.Contains(o.answered, string(s)) }
+
+// list returns the stored results, the oldest first. It leaves out those of a clock that was far ahead, which would
+// hide all later ones.
+func list(ctx context.Context, stores []changes.Store, now time.Time) (all []*object, err error) {
+	byKey := map[string]*object{}
+	for _, s := range stores {
+		for listed, listErr := range s.List(ctx, catalog.RunsPrefix, keyPrefix) {
+			if listErr != nil {
+				err = errors.Join(err, fmt.Errorf("store %s: %w", s.Name, listErr))
+				break
+			}
+			parts := keyPattern.FindStringSubmatch(listed.Key)
+			if parts == nil {
+				continue
+			}
+			if at, err := time.Parse(timeLayout, parts[1]); err != nil || at.After(now.Add(time.Hour)) {
+				continue
+			}
+			if byKey[listed.Key] == nil {
+				byKey[listed.Key] = &object{key: listed.Key, answered: strings.Split(parts[2], "-")}
+			}
+			byKey[listed.Key].stores = append(byKey[listed.Key].stores, s)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		all = append(all, byKey[key])
+	}
+	return all, err
+}
+
+// read returns the result from the first store that has it, or nil without an error if it was just replaced.
+func (o *object) read(ctx context.Context) (*Result, error) {
+	var errs []error
+	for _, s := range o.stores {
+		body, err := s.Get(ctx, o.key, 0)
+		if err == nil {
+			var r *Result
+			r, err = parse(body)
+			if _ = body.Close(); err == nil { // it was only read
+				return r, nil
+			}
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, fmt.Errorf("%s in store %s: %w", o.key, s.Name, err))
+		}
+	}
+	return nil, errors.Join(errs...)
+}
+
+func parse(body io.Reader) (*Result, error) {
+	var r Result
+	if err := json.NewDecoder(io.LimitReader(body, maxStored)).Decode(&r); err != nil {
+		return nil, fmt.Errorf("not a result of readiness: %w", err)
+	}
+	return &r, nil
+}
+
+// UnmarshalJSON implements [json.Unmarshaler]. Whatever was stored, the result has one part for each subject, and
+// states that agree with the findings.
+func (r *Result) UnmarshalJSON(text []byte) error {
+	type plain Result
+	var stored plain
+	if err := json.Unmarshal(text, &stored); err != nil {
+		return err
+	}
+	*r = *New(stored.Cluster, "", time.Time{})
+	r.Need(stored.Needs...)
+	for _, p := range stored.Parts {
+		if slices.Contains(Subjects, p.Subject) {
+			own := r.Part(p.Subject)
+			own.Time, own.Host = p.Time, p.Host
+			r.Add(p.Subject, p.Findings...)
+		}
+	}
+	return nil
+}

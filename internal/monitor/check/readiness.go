@@ -1,0 +1,86 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// An Attempt has what [Target.Readiness] needs besides the cluster.
+type Attempt struct {
+	// Restore returns the options of a real restore. They can be without members.
+	Restore func(context.Context) (restore.Options, error)
+	// LacksLogin means that this process is not meant to log in to the hosts, as that of a service.
+	LacksLogin bool
+	Host       string   // the name of this machine
+	Needs      []string // that the configuration shows; see [readiness.Result]
+}
+
+// Readiness answers whether a restore would work if the cluster died now, and stores the answer beside the backups. It
+// changes nothing in the cluster. It always returns a result; an error means that not every store has it.
+func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, error) {
+	r := readiness.New(t.Name, a.Host, time.Now())
+	r.Need(a.Needs...)
+	repo, err := t.Repository(ctx)
+	var options restore.Options
+	if err == nil {
+		options, err = a.Restore(ctx)
+	}
+	if err != nil {
+		for _, s := range readiness.Subjects {
+			r.Add(s, readiness.Finding{Check: "plan", State: readiness.NotTried, What: err.Error()}.
+				Offering(advice.CheckConfig()))
+		}
+		return r, nil
+	}
+	backups, _ := repo.Marked(ctx) // the planner reports stores that do not answer
+	t.Glance(ctx, repo, backups).AddTo(ctx, r)
+	restore.Survey(ctx, options, a.LacksLogin, r)
+	if ctx.Err() != nil || len(backups) == 0 { // the place of a store that is not mounted stays empty
+		return r, context.Cause(ctx)
+	}
+	stores := repo.Changes().In(storesOf(backups)...).Stores
+	if err := readiness.Save(ctx, stores, r); err != nil {
+		return r, fmt.Errorf("check and serve may show an earlier result: %w", err)
+	}
+	return r, nil
+}
+
+func storesOf(backups []catalog.Snapshot) (names []string) {
+	for _, b := range backups {
+		names = append(names, b.Stores...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// Glance returns the checks of readiness that need no login. It asks the cluster for its members.
+func (t Target) Glance(ctx context.Context, repo *repository.Repository, backups []catalog.Snapshot) readiness.Glance {
+	g := readiness.Glance{Repository: repo, Backups: backups, Configured: t.Members}
+	if len(t.Members) == 0 {
+		return g
+	}
+	if client, err := t.Connect(nil); err == nil { // else the list is unknown
+		defer client.Close()
+		if listed, err := client.Members(ctx); !errors.Is(err, cluster.ErrProxy) {
+			g.Listed = listed
+		}
+	}
+	return g
+}
+
+// LastReadiness returns the stored result, with the failures that a glance shows now. With an error, a newer result
+// can exist.
+func (t Target) LastReadiness(ctx context.Context, g readiness.Glance) (*readiness.Result, error) {
+	r, err := readiness.Load(ctx, g.Repository.Changes().In(storesOf(g.Backups)...).Stores, t.Name, time.Now())
+	g.Correct(ctx, r)
+	return r, err
+}

@@ -1,0 +1,310 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Survey adds to r what the planner finds if it restores the newest stored state, as if the cluster were lost. Unlike
+// a plan, it continues after a failed check. It changes nothing but the spool. Without members it tries only the data.
+//
+// lacksLogin reports that this process is not meant to log in to the hosts, as that of a service.
+//
+// Survey is for requorum's own commands.
+func Survey(ctx context.Context, o Options, lacksLogin bool, r *readiness.Result) {
+	o.setDefaults()
+	o.Members, o.ReplaceHealthy, o.Sandbox = limitHosts(o.Members), o.Cluster, len(o.Members) == 0
+	run := (&Restorer{o}).begin()
+	run.rehearsal = catalog.NewID(catalog.KindRun)
+	s := &survey{planner: run.planner, result: r, lacksLogin: lacksLogin}
+	defer run.spool.closeProbe()
+	plan, err := s.newPlan(PlanRestore)
+	if err != nil {
+		s.skip(err.Error(), advice.CheckConfig(), readiness.Subjects...)
+		return
+	}
+	s.plan = &plan
+	s.run(ctx)
+}
+
+// A survey sorts the checks and refusals of the planner into the parts of readiness. It has no checks of its own.
+type survey struct {
+	*planner
+	result     *readiness.Result
+	lacksLogin bool
+
+	plan    *Plan
+	g       *groundwork
+	skipped []readiness.Subject
+}
+
+func (s *survey) run(ctx context.Context) {
+	var unchosen error
+	choose := func(g *groundwork) (src *databaseSource, _ error) {
+		s.g = g
+		src, unchosen = s.sources.chooseStored(ctx, g, "")
+		return src, nil
+	}
+	var err error
+	if s.Sandbox {
+		s.skip("this process knows no host of a member, so it only backs the cluster up",
+			advice.CheckConfig().After("add members or statefulset to the configuration, unless it has them"), readiness.Hosts, readiness.Clients)
+		err = s.gatherStored(ctx, choose)
+	} else {
+		_, err = s.planSource(ctx, s.plan, choose) // its obstacles are in the plan and in the facts
+	}
+	if s.g == nil { // such as during a restore
+		s.skip(err.Error(), advice.CheckConfig(), readiness.Subjects...)
+		return
+	}
+	s.skipUnreachable()
+	switch {
+	case unchosen != nil:
+		s.addDataError(unchosen)
+	case s.g.src != nil:
+		if err := s.tryDatabase(ctx); err != nil {
+			s.addDataError(err)
+		}
+	default:
+		s.skip("the state to restore is not decided", advice.CheckConfig(), readiness.Clients)
+	}
+	s.addChecks()
+	s.addHostNeeds()
+}
+
+// gatherStored is planSource for a cluster without members.
+func (s *survey) gatherStored(ctx context.Context, choose chooser) error {
+	history, err := s.archive.loadStores(ctx)
+	if err != nil {
+		return err
+	}
+	g := &groundwork{history: history, o: &observation{}}
+	g.facts = decide.Facts{Now: s.Now(), Stores: decide.Stores{Lines: history.lines}}
+	if g.src, _ = choose(g); g.src != nil { // the survey has its error
+		s.gatherer.addSource(ctx, g)
+		s.plan.Source = g.src.Source
+	}
+	return nil
+}
+
+// skip marks parts as not tried. Later findings about them are dropped.
+func (s *survey) skip(why string, try advice.Choice, subjects ...readiness.Subject) {
+	for _, subject := range subjects {
+		s.add(subject, readiness.Finding{Check: "plan", State: readiness.NotTried, What: why}.Offering(try))
+		s.skipped = append(s.skipped, subject)
+	}
+}
+
+func (s *survey) add(subject readiness.Subject, f readiness.Finding) {
+	if !slices.Contains(s.skipped, subject) {
+		s.result.Add(subject, f)
+	}
+}
+
+// skipUnreachable skips the hosts and the clients if this process is in no position to judge them.
+func (s *survey) skipUnreachable() {
+	o := s.g.o
+	asRoot := advice.CheckConfig().After("become the user who would restore, on a machine that reaches the members")
+	answered := func(st cluster.MemberStatus) bool { return o.answered(st.Endpoint) }
+	isRemote := func(m Placed) bool { _, ok := o.states[m.Name]; return ok && m.Host != HostLocal }
+	if len(o.states) == 0 && !slices.ContainsFunc(o.statuses, answered) {
+		s.skip("no member and no host answers this machine", asRoot, readiness.Hosts, readiness.Clients)
+	}
+	for _, m := range s.Members {
+		problems := o.states[m.Name].Problems
+		denied := slices.IndexFunc(problems, func(p Problem) bool { return p.Check == "permissions" })
+		switch err := o.errs[m.Name]; {
+		case denied >= 0 && m.Host == HostLocal:
+			s.skip(m.Name+": "+problems[denied].Detail, asRoot, readiness.Hosts)
+		case errors.Is(err, fs.ErrPermission) && m.Host == HostLocal,
+			err != nil && !slices.ContainsFunc(s.Members, isRemote) && s.lacksLogin:
+			s.skip(fmt.Sprintf("%s: %v", m.Name, err), asRoot, readiness.Hosts)
+		}
+	}
+}
+
+// addDataError adds why the database could not be examined. The clients are found in it.
+func (s *survey) addDataError(err error) {
+	f := readiness.Finding{Check: "database", State: readiness.NotTried, What: err.Error()}
+	keysAreProven := !slices.ContainsFunc(s.result.Part(readiness.Data).Findings, func(f readiness.Finding) bool {
+		return f.Check == readiness.KeysCheck && f.State != readiness.Proven
+	})
+	try := advice.CheckConfig()
+	switch {
+	case len(s.g.history.snaps) == 0 && s.g.history.err == nil:
+		f.What, try = "there is no backup yet", advice.Run("backup", s.Cluster)
+	case errors.Is(err, storage.ErrDenied), errors.Is(err, fs.ErrPermission):
+		try = try.After("become a user who may read the backups and write to spool_dir")
+	case errors.Is(err, seal.ErrCannotDecrypt) && !keysAreProven: // that check has the advice
+		f.What = "it cannot be decrypted here"
+	case s.g.history.err == nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
+		f.State, try = readiness.Failed, advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))
+	}
+	s.add(readiness.Data, f.Offering(try))
+	s.skip("they are found in the data, which was not read", try, readiness.Clients)
+}
+
+// tryDatabase fetches the source, and makes the checks that need it.
+func (s *survey) tryDatabase(ctx context.Context) (err error) {
+	p, db, err := s.preparer.openInSpool(ctx, s.rehearsal, s.g.src)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		p.close()
+		err = errors.Join(err, s.spool.remove(s.rehearsal))
+	}()
+	s.plan.Source.Revision, s.g.facts.Source.Revision = db.State.Revision, db.State.Revision
+	stored, err := s.tryStoredKeys(ctx, s.g, p.path, db.State)
+	if err != nil {
+		return err
+	}
+	s.addStoredKeys(stored)
+	if s.Sandbox {
+		s.plan.Checks = append(s.plan.Checks, s.checkFile(p, db.State)...)
+		return nil
+	}
+	found, err := s.checkDatabase(ctx, s.plan, s.g, p, db.State)
+	if err != nil {
+		return err
+	}
+	s.addRefusals(readiness.Hosts, "control plane", found.unfit)
+	s.addRefusals(readiness.Clients, "agents", found.keys.Refusals)
+	s.addAgents(p)
+	return nil
+}
+
+// addStoredKeys adds whether the files of the backup decrypt the objects of Kubernetes. Without any files, their key
+// is kept elsewhere on purpose.
+func (s *survey) addStoredKeys(k storedKeys) {
+	const key = "the encryption configuration of Kubernetes, without which no Secret can be read"
+	for _, c := range k.checks {
+		switch {
+		case k.trial.Failure != "" && k.hasFiles:
+			c.Status = CheckFailed
+			s.result.Need(key)
+		case k.trial.Failure != "":
+			s.result.Need(key)
+		case k.trial.KMS > 0:
+			s.result.Need("the KMS plugin of Kubernetes, with access to its key")
+		}
+		s.plan.Checks = append(s.plan.Checks, c)
+	}
+}
+
+func (s *survey) addRefusals(subject readiness.Subject, check string, refusals []agents.Refusal) {
+	for _, r := range refusals {
+		s.add(subject, readiness.Finding{Check: check, State: readiness.Failed,
+			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)})
+	}
+}
+
+// addAgents adds what the real programs have answered, and how they could be hardened.
+func (s *survey) addAgents(p *preparedFile) {
+	asked := 0
+	for _, c := range s.roster.agentsOf(s.plan) {
+		b := s.plan.Gate[c.Name]
+		f := readiness.Finding{Check: c.Name, State: readiness.Proven, What: b.Detail}
+		if len(b.Missing) > 0 {
+			f.State, f.What = readiness.Failed, cmp.Or(b.Detail, "no answer from "+strings.Join(b.Missing, ", "))
+			f = f.Offering(advice.CheckConfig().After("start what does not answer, or correct its address under agents"))
+		}
+		if f.What != "" {
+			asked++
+			s.add(readiness.Clients, f)
+		}
+		if h, ok := c.Agent.(interface{ Hardening(agents.Reader) []string }); ok {
+			for _, note := range h.Hardening(p.index) {
+				s.add(readiness.Clients, readiness.Finding{Check: c.Name, State: readiness.Note, What: note})
+			}
+		}
+	}
+	if asked == 0 {
+		s.add(readiness.Clients, readiness.Finding{Check: "agents", State: readiness.Note,
+			What: "there is no client that can be asked without a restore"})
+	}
+	if len(s.roster.heldAgents(s.plan)) > 0 {
+		s.noteEmptyStarts()
+	}
+}
+
+// noteEmptyStarts notes members that would found an empty cluster after the loss of their data. Agents that elect a
+// primary then do so before any restore can hold them.
+func (s *survey) noteEmptyStarts() {
+	for _, m := range s.Members {
+		f := s.g.o.states[m.Name].Flags
+		if f != nil && (f.InitialState == "new" || f.InitialState == "" && f.Complete) {
+			s.add(readiness.Hosts, readiness.Finding{Check: "flags", Member: m.Name, State: readiness.Note,
+				What: "if the data dirs are lost, etcd starts empty, and a replica that lags can become the primary. Set " +
+					"initial-cluster-state: existing, or ETCD_INITIAL_CLUSTER_STATE=existing, in the settings of " + f.From})
+		}
+	}
+}
+
+// addChecks adds the checks of the plan, and the findings of the rules.
+func (s *survey) addChecks() {
+	states := map[CheckStatus]readiness.State{CheckOK: readiness.Proven, CheckFailed: readiness.Failed}
+	for _, c := range s.plan.Checks {
+		subject := readiness.Data
+		if c.Member != "" || c.Name == versionCheck {
+			subject = readiness.Hosts
+		} else if c.Name == postgresCheck {
+			subject = readiness.Clients
+		}
+		s.add(subject, readiness.Finding{Check: c.Name, Member: c.Member, What: c.Detail,
+			State: cmp.Or(states[c.Status], readiness.Note)})
+	}
+	request := s.requestFor(decide.Restore)
+	for _, f := range decide.Assess(s.g.facts, request).Findings {
+		// The checks of hosts and members have what is in the way of the others, and a glance that of signatures.
+		if f.Outcome != decide.Refuse || f.Harm == decide.TwoClusters || s.isAboutSignatures(f) {
+			continue
+		}
+		found := readiness.Finding{Check: string(f.Rule), State: readiness.Failed,
+			What: "a restore would stop and ask: " + f.What}
+		s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
+	}
+}
+
+// isAboutSignatures reports whether a finding repeats a failed check of the signatures.
+func (s *survey) isAboutSignatures(f decide.Finding) bool {
+	return (f.Rule == "unsigned" || f.Rule == "broken-changes") &&
+		slices.ContainsFunc(s.result.Part(readiness.Data).In(readiness.Failed), func(own readiness.Finding) bool {
+			return own.Check == readiness.SignaturesCheck
+		})
+}
+
+// addHostNeeds adds the TLS files of the members that the source does not contain.
+func (s *survey) addHostNeeds() {
+	lacking := map[string]bool{}
+	for _, state := range s.g.o.states {
+		if state.Flags != nil {
+			for _, path := range state.Flags.TLSFiles {
+				lacking[path] = true
+			}
+		}
+	}
+	if src := s.g.src; src != nil && src.from.Manifest != nil {
+		for _, path := range src.from.Manifest.Files {
+			delete(lacking, path)
+		}
+	}
+	if len(lacking) > 0 {
+		s.result.Need("etcd's own TLS files, or new ones: " + strings.Join(slices.Sorted(maps.Keys(lacking)), ", "))
+	}
+}
