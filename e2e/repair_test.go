@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,4 +44,36 @@ func TestRepairWithoutTerminal(t *testing.T) {
 	}
 	s.run(strings.Fields(report.Causes[0].Otherwise[0].Command.Line)[1:]...).Exits(t, command.ExitOK, "acknowledged")
 	s.run("repair").Exits(t, command.ExitOK, "needs no repair")
+}
+
+// A raft log is a copy of the data, also without its database.
+func TestRepairWithoutTheDatabaseFile(t *testing.T) {
+	t.Parallel()
+	s := newSingleSite(t)
+	loseDatabase := func() []etcdtest.Row {
+		want := s.rows()
+		s.Kill(t)
+		if err := os.Remove(filepath.Join(s.Members[0].DataDir, "member", "snap", "db")); err != nil {
+			t.Fatal(err)
+		}
+		return want
+	}
+	s.writeRows(1, 30, "one")
+	s.backup()
+	s.writeRows(31, 40, "one")
+	want := loseDatabase()
+	r := s.run("repair", "--yes").Exits(t, command.ExitOK, "its complete raft log", "dcs is repaired")
+	etcdtest.MustEqual(t, want, s.rows())
+	t.Log(r)
+
+	// The log of a restored cluster needs a backup, and no row proves that the two belong together.
+	s.writeRows(41, 50, "two")
+	want = loseDatabase()
+	t.Log(s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1"))
+	r = s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log")
+	etcdtest.MustEqual(t, want, s.rows())
+	if text := r.String(); strings.Contains(text, "could be read") || strings.Contains(text, "cannot be read") {
+		t.Errorf("the log that was applied is called unreadable: %s", r)
+	}
+	t.Log(r)
 }

@@ -67,11 +67,6 @@ func (c comparison) gatherFacts(ctx context.Context, plan *Plan, db *state.Datab
 	found.LaterHistory, found.Uncompared = c.history.laterHistory(c.src.Source), c.describeUncompared(compared)
 	found.Doubts = append(c.findStoredDoubts(ctx, known), known.doubt, c.describeSplit(known.forked), c.describeKept())
 	found.Unread = len(c.o.unreadable)
-	for _, m := range c.targets() {
-		if s := c.o.states[m.Name]; !s.Exists && s.LastWrite.After(c.src.Time) {
-			found.LogsAlone = append(found.LogsAlone, m.Name)
-		}
-	}
 	return found
 }
 

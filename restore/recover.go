@@ -21,6 +21,10 @@ import (
 // changed. replayed describes what was applied, and doubt why the result may lack acknowledged writes.
 func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.File, progress func(int64)) (
 	replayed, doubt string, err error) {
+	if s.Log.DBMissing && s.Server == nil {
+		damage := &dbfile.CheckError{Stage: dbfile.StageSize, Err: errors.New(s.Log.DBDamage)}
+		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, damage)
+	}
 	if err := dr.fetchDB(ctx, s, dst, progress); err != nil {
 		return "", "", err
 	}

@@ -50,7 +50,8 @@ func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s lineag
 	defer backups.Close()
 	remains := salvage.Member{
 		Damaged: dst, ClusterID: s.Log.ClusterID, Backups: backups, AcceptUnproven: src.isNamed,
-		Log: dbfile.LongLog{File: log, Writer: writerOf(ctx, m, s), Replay: dr.Replay, PartSize: salvage.PartSize},
+		IsMissing: s.Log.DBMissing,
+		Log:       dbfile.LongLog{File: log, Writer: writerOf(ctx, m, s), Replay: dr.Replay, PartSize: salvage.PartSize},
 	}
 	if err := remains.Log.Continues(s.Log.Index); err != nil { // it has lost entries since it was inspected
 		return result, err
@@ -78,7 +79,7 @@ func (dr *diskReader) explainUnsalvaged(s lineage.Disk, damage, err error) ([]ad
 // rankSalvaged lets a disk that is known to be damaged compete with the others, if its log may have more than every
 // sound copy, and a trial proves that its database can be rebuilt. It returns why the trials have failed, or "".
 func (dr *diskReader) rankSalvaged(ctx context.Context, disks []lineage.Disk, latest *lineage.Backup) (note string) {
-	for i, d := range disks {
+	for _, d := range disks {
 		covers := func(o lineage.Disk) bool {
 			return !o.IsDamaged() && !o.IsBlank() && o.Log.Compare(d.Log) >= 0
 		}
@@ -90,7 +91,6 @@ func (dr *diskReader) rankSalvaged(ctx context.Context, disks []lineage.Disk, la
 		switch {
 		case err == nil:
 			remove()
-			disks[i].Salvaged = true
 		case errors.Is(err, salvage.ErrUnproven):
 			note = state.JoinNotes(note, fmt.Sprintf("the raft log of %s may have more, which nothing confirms: %s takes it",
 				d.Name, decide.SurvivorFlag(d.Name)))
@@ -101,4 +101,11 @@ func (dr *diskReader) rankSalvaged(ctx context.Context, disks []lineage.Disk, la
 	}
 	lineage.Rank(disks)
 	return note
+}
+
+// markSalvaged notes that the database of a member was rebuilt, so that its raft log counts as read.
+func markSalvaged(disks []lineage.Disk, name string) {
+	if i := slices.IndexFunc(disks, func(d lineage.Disk) bool { return d.Name == name }); i >= 0 {
+		disks[i].Salvaged = true
+	}
 }

@@ -178,6 +178,8 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 				further, err = dr.explainUnsalvaged(s, err, failure)
 			} else {
 				replayed, doubt, err = result.Note, result.Doubt, nil
+				markSalvaged(all, s.Name)
+				src.Gap = dr.describeGap(all)
 			}
 		}
 		if err != nil && kind == "survivor" {

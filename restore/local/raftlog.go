@@ -44,31 +44,33 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 		return nil // no member
 	}
 	info, err := os.Stat(p.dbPath(unit))
-	if isMissing(err) || p.hasNeverJoined(unit, wal) {
-		if s.Before != "" && mayHaveChanges(ctx, wal) {
+	l := &restore.RaftLog{Written: lastWrite(wal).UTC()}
+	var at *dbfile.Position
+	var dbErr error
+	switch {
+	case isMissing(err) && !mayHaveChanges(ctx, wal), p.hasNeverJoined(unit, wal):
+		return nil
+	case isMissing(err):
+		l.DBMissing, l.DBDamage = true, "the file is missing"
+		if s.Before != "" {
 			s.Unsavable = "a raft log whose database is missing"
 		}
-		return nil
-	}
-	if err != nil {
+	case err != nil:
 		return fmt.Errorf("%s: %w", p.member.Name, err)
-	}
-	l := &restore.RaftLog{Written: lastWrite(wal).UTC(), DBBytes: info.Size()}
-	if err := p.checkDB(unit); err != nil {
-		l.Problem, l.DBDamage, s.Log = err.Error(), err.Error(), l
-		return nil
-	}
-	at, err := readPosition(p.dbPath(unit))
-	if err == nil && at != nil {
-		l.DBIndex, l.DBRevision, l.Version, l.DBAuth = at.Index, at.Revision, at.ClusterVersion, at.AuthHash
-		l.DBAccess = at.AccessHash
-		if l.Version == "3.0.0" { // etcd has this until every member has reported its version
-			l.Version = ""
+	default:
+		l.DBBytes = info.Size()
+		if err := p.checkDB(unit); err != nil {
+			l.Problem, l.DBDamage, s.Log = err.Error(), err.Error(), l
+			return nil
 		}
-	}
-	crashes := s.Exits >= restore.EndsAgain
-	if err != nil || at != nil && (req.Hash || crashes) { // the check tells damage from other errors
-		hashDB(ctx, p.dbPath(unit), l)
+		at, dbErr = readPosition(p.dbPath(unit))
+		if dbErr == nil && at != nil {
+			addPosition(l, *at)
+		}
+		crashes := s.Exits >= restore.EndsAgain
+		if dbErr != nil || at != nil && (req.Hash || crashes) { // the check tells damage from other errors
+			hashDB(ctx, p.dbPath(unit), l)
+		}
 	}
 	var log dbfile.Log
 	logErr := p.checkLog(unit, wal)
@@ -96,11 +98,19 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 			l.Term, l.Index = at.Term, at.Index
 		}
 	}
-	if err != nil {
-		l.Problem = errors.Join(err, logErr).Error()
+	if dbErr != nil && l.DBDamage == "" { // a damaged database says nothing about the log
+		l.Problem = errors.Join(dbErr, logErr).Error()
 	}
 	s.Log = l
 	return nil
+}
+
+// addPosition adds what a database has applied of the log.
+func addPosition(l *restore.RaftLog, at dbfile.Position) {
+	l.DBIndex, l.DBRevision, l.DBAuth, l.DBAccess = at.Index, at.Revision, at.AuthHash, at.AccessHash
+	if at.ClusterVersion != "3.0.0" { // etcd has this until every member has reported its version
+		l.Version = at.ClusterVersion
+	}
 }
 
 // hasNeverJoined reports whether etcd has left only a blank database, which is no damaged member.

@@ -59,11 +59,12 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 		files = append(files, o.Snapshot)
 	}
 	c := &Cluster{isDead: true}
-	if err := c.readMembers(files); err != nil {
+	wal := cmp.Or(own.Flags.WALDir, filepath.Join(own.Flags.DataDir, "member", "wal"))
+	if err := c.readMembers(ctx, files, wal); err != nil {
 		return nil, ChoiceError(fmt.Sprintf("etcd does not serve on this machine, and its data does not name the "+
 			"members (%s): run this on another member, or give a snapshot: requorum repair --from file:PATH", oneLine(err)))
 	}
-	_, id, _ := dbfile.ReadLogIDs(cmp.Or(own.Flags.WALDir, filepath.Join(own.Flags.DataDir, "member", "wal"))) // or 0
+	_, id, _ := dbfile.ReadLogIDs(wal) // or 0
 	here := slices.IndexFunc(c.members, func(m foundMember) bool { return m.ID == id || m.isRunBy(own) })
 	if here < 0 {
 		return nil, ChoiceError("the data does not list the etcd of this machine: run this on another member")
@@ -111,23 +112,32 @@ func chooseServer(servers []local.Server, dataDir string) (local.Server, error) 
 	return servers[0], nil
 }
 
-// readMembers reads the voting members from the first database that lists any.
-func (c *Cluster) readMembers(files []string) (failed error) {
+// readMembers reads the voting members from the first database that lists any, or else from the raft log in wal.
+func (c *Cluster) readMembers(ctx context.Context, files []string, wal string) (failed error) {
 	for _, file := range files {
 		listed, err := dbfile.ReadMembers(file)
-		for _, m := range listed {
-			if err == nil && !m.Learner {
-				c.members = append(c.members, foundMember{
-					Member: cluster.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}})
-			}
-		}
-		if len(c.members) > 0 {
-			slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+		if err == nil && c.setVoters(listed) {
 			return nil
 		}
 		failed = errors.Join(failed, cmp.Or(err, errors.New(file+" is empty")))
 	}
-	return failed
+	listed, err := dbfile.ReadLogMembers(ctx, wal)
+	if c.setVoters(listed) {
+		return nil
+	}
+	return errors.Join(failed, err)
+}
+
+// setVoters makes the voters among the listed members those of the cluster, and reports whether there are any.
+func (c *Cluster) setVoters(listed []dbfile.ListedMember) bool {
+	for _, m := range listed {
+		if !m.Learner {
+			c.members = append(c.members, foundMember{
+				Member: cluster.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}})
+		}
+	}
+	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+	return len(c.members) > 0
 }
 
 // readAgents finds Patroni and Kubernetes in the first database that is whole.

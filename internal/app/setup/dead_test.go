@@ -27,11 +27,38 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 
 	var c Cluster
 	files := []string{filepath.Join(t.TempDir(), "missing"), filepath.Join(etcd.Members[0].DataDir, "member/snap/db")}
-	if err := c.readMembers(files); err != nil || len(c.members) != 1 {
+	if err := c.readMembers(t.Context(), files, ""); err != nil || len(c.members) != 1 {
 		t.Fatalf("members %+v: %v", c.members, err)
 	}
 	if c.readAgents(t.Context(), files, nil); !c.KnowsAgents() || len(c.scopes) != 1 || c.scopes[0].namespace != "/db" {
 		t.Errorf("scopes %+v: %v", c.scopes, c.unread)
+	}
+}
+
+// Without any database, the raft log names the present voters. Each version announces their client URLs in its way.
+func TestRaftLogNamesMembers(t *testing.T) {
+	for _, version := range etcdtest.Versions() {
+		etcd := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Version: version})
+		m, client := etcd.Members[0], etcd.Client(t)
+		for _, isRemoved := range []bool{true, false} {
+			added, err := client.MemberAddAsLearner(t.Context(), []string{"http://127.0.0.1:1"})
+			if err == nil && isRemoved {
+				_, err = client.MemberRemove(t.Context(), added.Member.ID)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.Stop(t)
+
+		var c Cluster
+		err := c.readMembers(t.Context(), []string{filepath.Join(t.TempDir(), "db")}, filepath.Join(m.DataDir, "member/wal"))
+		if err != nil || len(c.members) != 1 {
+			t.Fatalf("%s: members %+v: %v", version, c.members, err)
+		}
+		if got := c.members[0]; got.Name != m.Name || first(got.PeerURLs) != m.PeerURL || first(got.ClientURLs) != m.ClientURL {
+			t.Errorf("%s: the member is %+v", version, got)
+		}
 	}
 }
 

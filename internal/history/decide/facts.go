@@ -116,8 +116,6 @@ type Comparison struct {
 	Uncompared string
 	// Doubts are what single comparisons could not decide.
 	Doubts []string
-	// LogsAlone are the members whose raft log is newer than the source, and whose database is gone.
-	LogsAlone []string
 	// Unread is the number of members whose disks could not be inspected.
 	Unread int
 }

@@ -68,9 +68,6 @@ func (f Facts) describeUnread() string {
 			damaged = append(damaged, d.Name)
 		}
 	}
-	if isBackup {
-		damaged = append(damaged, f.Comparison.LogsAlone...)
-	}
 	switch {
 	case len(damaged) > 0:
 		return "the damaged data of " + strings.Join(damaged, ", ") + " may have had more"

@@ -29,6 +29,8 @@ type Log struct {
 	DBHash      string `json:"db_hash,omitempty"`
 	DBCompacted int64  `json:"db_compacted,omitempty"`
 	DBDamage    string `json:"db_damage,omitempty"`
+	// DBMissing means that only the log is left. DBDamage is set, too.
+	DBMissing bool `json:"db_missing,omitempty"`
 }
 
 // Compare orders logs as an election does: by the term of the last entry, then by its index.

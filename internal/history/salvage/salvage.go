@@ -42,6 +42,9 @@ type Member struct {
 	Backups   *state.Finder
 	// AcceptUnproven turns [ErrUnproven] into a doubt.
 	AcceptUnproven bool
+	// IsMissing means that the member has no database file, so that Damaged is empty. Then a log that reaches back to
+	// the first write needs no proof, because the member's own etcd would start from it alone.
+	IsMissing bool
 }
 
 // A Result describes a database that was built again.
@@ -103,7 +106,7 @@ func (m Member) fromNothing(ctx context.Context, path string) (Result, error) {
 	if err := errors.Join(os.WriteFile(path, nil, 0o600), dbfile.NewBlank(path)); err != nil {
 		return Result{}, err
 	}
-	return m.applyLog(ctx, path, 0, "its complete raft log")
+	return m.applyLog(ctx, path, 0, "")
 }
 
 func (m Member) fromBackup(ctx context.Context, path string, backup state.Point) (Result, error) {
@@ -115,11 +118,12 @@ func (m Member) fromBackup(ctx context.Context, path string, backup state.Point)
 	if err := errors.Join(err, file.Close()); err != nil {
 		return Result{}, err
 	}
-	return m.applyLog(ctx, path, db.Whole.ConsistentIndex, "backup "+backup.ID+" and its raft log")
+	return m.applyLog(ctx, path, db.Whole.ConsistentIndex, backup.ID)
 }
 
-// applyLog continues the database at path from a raft index, and proves the result.
-func (m Member) applyLog(ctx context.Context, path string, at uint64, origin string) (Result, error) {
+// applyLog continues the database at path from a raft index, and proves the result. backupID is "" for a
+// blank database.
+func (m Member) applyLog(ctx context.Context, path string, at uint64, backupID string) (Result, error) {
 	before, err := dbfile.CompareRemains(ctx, m.Damaged, path)
 	if err != nil {
 		return Result{}, err
@@ -135,12 +139,30 @@ func (m Member) applyLog(ctx context.Context, path string, at uint64, origin str
 	if err != nil {
 		return Result{}, err
 	}
-	result := Result{Note: "its database is damaged, and was rebuilt from " + origin, Doubt: recovery.Doubt()}
+	result := Result{Note: m.describeOrigin(backupID, recovery.Log), Doubt: recovery.Doubt()}
+	if m.IsMissing && backupID == "" {
+		return result, nil
+	}
 	if err = judge(before, after); errors.Is(err, ErrUnproven) && m.AcceptUnproven {
 		result.Note += ", but " + err.Error()
 		result.Doubt, err = state.JoinNotes(result.Doubt, "the rebuilt database is not proven"), nil
 	}
 	return result, err
+}
+
+// describeOrigin returns [Result].Note.
+func (m Member) describeOrigin(backupID string, log dbfile.Log) string {
+	found, origin := "damaged", "its complete raft log"
+	if m.IsMissing {
+		found = "missing"
+	}
+	switch {
+	case backupID != "":
+		origin = "backup " + backupID + " and its raft log"
+	case log.Damage != "":
+		origin = "the readable part of its raft log"
+	}
+	return "its database is " + found + ", and was rebuilt from " + origin
 }
 
 // judge returns nil if the damaged file confirms both the backup and the result of the log.
