@@ -48,7 +48,6 @@ func TestRepairWithoutTerminal(t *testing.T) {
 
 // A raft log is a copy of the data, also without its database.
 func TestRepairWithoutTheDatabaseFile(t *testing.T) {
-	t.Parallel()
 	s := newSingleSite(t)
 	loseDatabase := func() []etcdtest.Row {
 		want := s.rows()
@@ -76,4 +75,27 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 		t.Errorf("the log that was applied is called unreadable: %s", r)
 	}
 	t.Log(r)
+}
+
+// Two members have started empty, and serve. One answer brings back what only the disk of the third has.
+func TestRepairAfterTwoEmptyStarts(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.writeRows(1, 30, "one")
+	s.backup()
+	s.writeRows(31, 40, "one")
+	want := s.rows()
+	s.Stop(t)
+	for _, m := range s.Members[1:] {
+		m.Wipe(t)
+		m.Boot(t)
+	}
+	s.Members[1].WaitHealthy(t)
+	keyboard, terminal := command.OpenTerminal(t)
+	if _, err := keyboard.WriteString("yes\n"); err != nil {
+		t.Fatal(err)
+	}
+	command.Run(t, command.Options{Dir: s.dir}, "sh", "-c", s.program+" repair --yes <"+terminal).
+		Exits(t, command.ExitOK, "went back by accident", "dcs is repaired")
+	etcdtest.MustEqual(t, want, s.rows())
 }

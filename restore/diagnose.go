@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -54,6 +55,9 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	d := Diagnosis{Empty: outage.Empty, Unfit: outage.Unfit, Outage: outage}
 	if outage.Serves {
 		d.State, d.What = StateServing, g.facts.Cluster.DescribeServing(r.Cluster)
+		if len(outage.Unread) == 0 && len(outage.Serving) < outage.Voters {
+			d.Outage.WaysBack = r.findWaysBack(ctx, g.o)
+		}
 		return d, nil
 	}
 	var restores []advice.Choice
@@ -63,7 +67,9 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	}
 	choices, starters, last := outage.AdviseQuorum(restores...), outage.Starters(), latest(g.o.states)
 	isHeld := last != nil && r.roster.hasAgentsToHold(&last.Plan)
-	d.Outage.Promotes = outage.Promotes || isHeld && last.Plan.reverts()
+	isUndone := isHeld && last.Plan.reverts()
+	d.Outage.Promotes = outage.Promotes || isUndone
+	d.Outage.PrimariesWait = outage.Promotes && !isUndone && starters != "" && canPrimariesLead(ctx, r.Agents)
 	const stopped = "quorum lost: etcd is stopped, and run %s %s: do not start it by hand"
 	switch refused := restore.Refusals(); {
 	case starters == "" && len(refused) > 0:
@@ -82,6 +88,24 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 	d.Offer = advice.Of(choices...)
 	d.Advice = d.Offer.Sentence()
 	return d, nil
+}
+
+// findWaysBack returns [decide.Outage].WaysBack, or nil unless the cluster went back.
+func (r *restoration) findWaysBack(ctx context.Context, o *observation) []advice.Choice {
+	facts := decide.Facts{Cluster: decide.Cluster{Serving: o.healthy}}
+	if r.gatherer.addWentBack(ctx, o, &facts); facts.Cluster.WentBack == nil {
+		return nil
+	}
+	restore := decide.Request{Action: decide.Restore, Cluster: r.Cluster}
+	return decide.Assess(facts, restore).Commands(restore).Choices
+}
+
+// canPrimariesLead reports whether no agent needs a hold while a stopped etcd is started.
+func canPrimariesLead(ctx context.Context, configured []agents.Configured) bool {
+	return !slices.ContainsFunc(configured, func(c agents.Configured) bool {
+		scope, isAsked := c.Agent.(interface{ CanLastPrimaryLead(context.Context) bool })
+		return mustBeHeld(c) && (!isAsked || !scope.CanLastPrimaryLead(ctx))
+	})
 }
 
 // describeLostVoters returns what was found of each voter and of its disk.

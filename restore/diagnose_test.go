@@ -24,8 +24,8 @@ func TestDiagnosisOfUnreadDisks(t *testing.T) {
 	b.backup()
 	b.Kill(t)
 	r := b.restorer(nil)
-	for i, want := range []string{"systemctl start etcd", "restore dcs --without etcd1 --fenced etcd1",
-		"restore dcs --without etcd1 --without etcd2 --fenced etcd1 --fenced etcd2"} {
+	for i, want := range []string{"systemctl start etcd", "restore dcs --gone etcd1",
+		"restore dcs --gone etcd1 --gone etcd2"} {
 		d, err := r.Diagnose(t.Context())
 		if err != nil || !strings.Contains(d.Advice, want) || len(d.Outage.Unread) != i {
 			t.Errorf("%d hosts are away: want %q: %+v, %v", i, want, d, err)

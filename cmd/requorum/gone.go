@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/recovery/repair"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
 )
 
 // gonePatience is how long a machine must be silent before --gone is believed.
@@ -24,7 +25,7 @@ func addGone(flags *pflag.FlagSet, gone *[]string) {
 
 // applyGone adds the flags for which --gone stands, and says what it gives up.
 func (t *target) applyGone(ctx context.Context, f *restoreFlags) error {
-	if err := t.refuseAnswering(ctx, f.gone); err != nil {
+	if err := t.checkGone(ctx, f.gone); err != nil {
 		return err
 	}
 	for _, name := range f.gone {
@@ -45,8 +46,8 @@ func (t *target) applyGone(ctx context.Context, f *restoreFlags) error {
 	return nil
 }
 
-// refuseAnswering returns a refusal for each of these members on whose machine anything answers.
-func (t *target) refuseAnswering(ctx context.Context, gone []string) error {
+// checkGone returns a refusal for each of these members whose node is ambiguous, or on whose machine anything answers.
+func (t *target) checkGone(ctx context.Context, gone []string) error {
 	if len(gone) == 0 {
 		return nil
 	}
@@ -57,6 +58,9 @@ func (t *target) refuseAnswering(ctx context.Context, gone []string) error {
 	}
 	members, err := t.memberHosts()
 	if err != nil {
+		return err
+	}
+	if err := t.refuseAmbiguous(members, gone); err != nil {
 		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, gonePatience)
@@ -70,4 +74,30 @@ func (t *target) refuseAnswering(ctx context.Context, gone []string) error {
 		}.Offering(advice.After("power that machine off")))
 	}
 	return cmp.Or(context.Cause(ctx), agents.JoinRefusals(refusals))
+}
+
+// refuseAmbiguous returns a refusal for each scope in which it is unknown which node a gone machine has.
+func (t *target) refuseAmbiguous(members []restore.Placed, gone []string) error {
+	withoutNodes := advice.Run("restore", t.cluster.Name).
+		With(slices.Concat(advice.Each("--without", gone...), advice.Each("--fenced", gone...))...).
+		OnlyIf("these members are powered off and stay off").Noting("gives up no Patroni node")
+	var refusals []agents.Refusal
+	for _, a := range t.cluster.Agents {
+		if a.Patroni == nil {
+			continue
+		}
+		var rest []string
+		for _, u := range a.Patroni.REST {
+			rest = append(rest, string(u))
+		}
+		for _, name := range gone {
+			if why := repair.DescribeAmbiguity(members, gone, name, rest); why != "" {
+				refusals = append(refusals, agents.Refusal{
+					What: "--gone " + name + " is ambiguous in " + a.Name() + ": " + why,
+					Risk: "the rows of a node that still exists could be given up",
+				}.Offering(withoutNodes))
+			}
+		}
+	}
+	return agents.JoinRefusals(refusals)
 }

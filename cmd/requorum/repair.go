@@ -83,7 +83,7 @@ func (r *repairRun) run(ctx context.Context, a *app) (err error) {
 	}
 	result, err := repair.Repair{
 		Gone: r.gone, Plan: r.plan,
-		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.refuseAnswering, Apply: r.apply,
+		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.checkGone, Apply: r.apply,
 		Wait: func(ctx context.Context) error { return clock.Sleep(ctx, 2*time.Second) },
 	}.Run(ctx)
 	if err != nil && !errors.Is(err, errReported) {
@@ -102,7 +102,7 @@ func (r *repairRun) gather(ctx context.Context, gone []string) (_ diagnosis.Fact
 	}
 	r.checked, err = check.Run(ctx, target, 0)
 	if disks := r.checked.Facts.Disks; disks != nil && r.discovered != nil && !r.discovered.KnowsAgents() {
-		disks.Promotes = true // a restore finds them in its source
+		disks.Promotes, disks.PrimariesWait = true, false // a restore finds them in its source
 	}
 	return r.checked.Facts, err
 }

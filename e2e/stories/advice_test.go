@@ -64,7 +64,7 @@ func (s *site) isTrue(o command.Offer) bool {
 	switch offered := (call{args: o.Args}); {
 	case offered.has("--other-cluster"), strings.Contains(o.Intro, "on purpose"):
 		return false
-	case offered.has("--fenced"), strings.Contains(o.Intro, "does not serve"):
+	case offered.has("--fenced"), offered.has("--gone"), strings.Contains(o.Intro, "does not serve"):
 		return !s.serves()
 	}
 	return strings.Contains(o.Intro, "the run is dead") || strings.Contains(o.Intro, "the backup is right")

@@ -88,7 +88,7 @@ func (d Decision) Commands(r Request) *advice.Offer {
 	}
 	for i, c := range choices {
 		if c.Command.Repeats() {
-			choices[i].Command = r.Command(string(r.Action)).With(c.Command.Flags...)
+			choices[i].Command = r.Command(string(r.Action)).With(r.joinGone(c.Command.Flags)...)
 		}
 	}
 	return advice.Of(choices...)

@@ -18,6 +18,8 @@ type Outage struct {
 	Voters     int
 	Leaderless int  // members that run without a quorum
 	Promotes   bool // agents elect a primary as soon as etcd serves, unless a restore holds them
+	// PrimariesWait means that the last primary of every such agent can lead as soon as etcd serves.
+	PrimariesWait bool
 
 	// What the disks have shown, by the names of members.
 	Fit    []string          // stopped, with data that fits that of the others
@@ -30,6 +32,8 @@ type Outage struct {
 	Machines   map[string]Machine // of the members whose hosts were reached
 	Serving    []string           // the members that serve
 	Unfinished *OpenRun
+	// WaysBack are the choices of a restore if the cluster serves and went back, and every disk was read.
+	WaysBack []advice.Choice
 }
 
 // Check returns the choice to look at the cluster again.
@@ -46,16 +50,15 @@ func (o Outage) Plan(gone ...string) advice.Choice {
 	if len(gone) == 0 {
 		return plan
 	}
-	if len(gone) < o.Voters {
-		plan = plan.With(advice.Each("--without", gone...)...)
-	} else {
-		plan = plan.After("put new machines into the configuration")
+	flag := "--gone"
+	if len(gone) >= o.Voters { // their names return on other machines
+		flag, plan = "--fenced", plan.After("put new machines into the configuration")
 	}
 	condition := strings.Join(gone, " and ") + " are destroyed, or stay powered off"
 	if len(gone) == 1 {
 		condition = gone[0] + " is destroyed, or stays powered off"
 	}
-	return plan.With(advice.Each("--fenced", gone...)...).OnlyIf(condition)
+	return plan.With(advice.Each(flag, gone...)...).OnlyIf(condition)
 }
 
 // Replace returns the choice to rebuild one member of a cluster that serves.

@@ -117,3 +117,18 @@ func (r Request) Command(verb string, args ...string) advice.Command {
 	}
 	return advice.Command{Program: r.Program, Verb: verb, Args: slices.Concat(target, args)}
 }
+
+// joinGone returns the flags with --gone for each member that both --without and --fenced name. Only restore has it.
+func (r Request) joinGone(flags []advice.Flag) (joined []advice.Flag) {
+	for _, f := range flags {
+		without, fenced := advice.Flag{Name: "--without", Value: f.Value}, advice.Flag{Name: "--fenced", Value: f.Value}
+		isGone := r.Action == Restore && slices.Contains(flags, without) && slices.Contains(flags, fenced)
+		switch {
+		case isGone && f == without:
+			joined = append(joined, advice.Flag{Name: "--gone", Value: f.Value})
+		case !isGone || f != fenced:
+			joined = append(joined, f)
+		}
+	}
+	return joined
+}

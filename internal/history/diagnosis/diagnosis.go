@@ -105,11 +105,22 @@ func Find(f Facts) []Cause {
 	case !f.Serves:
 		return append(obstacles, f.findQuorumLoss(obstacles)...)
 	case f.WentBack != nil: // a member that is started or replaced would join the wrong history
-		return append(obstacles, f.WentBack.cause(WentBack, "the cluster went back by accident"))
+		return append(obstacles, f.compareWithDisks(*f.WentBack).cause(WentBack, "the cluster went back by accident"))
 	case f.Diverged != nil:
 		return append(obstacles, f.Diverged.cause(Diverged, "the data of the majority is right"))
 	}
 	return slices.Concat(obstacles, f.findLostMembers(obstacles), f.findNoSpace(), f.findDeletion())
+}
+
+// compareWithDisks replaces a restore that would only compare the disks with the backups by its known result.
+func (f Facts) compareWithDisks(c Comparison) Comparison {
+	if len(c.Choices) == 0 || len(f.disks().WaysBack) == 0 {
+		return c
+	}
+	if first := c.Choices[0].Command; first.Verb == string(decide.Restore) && len(first.Flags) == 0 {
+		c.Choices = f.Disks.WaysBack
+	}
+	return c
 }
 
 // cause makes the first choice the remedy, if that command changes the members and needs nothing else first.

@@ -24,7 +24,7 @@ func (f Facts) findQuorumLoss(obstacles []Cause) []Cause {
 	mayStart := disks.Starters() != "" && len(moved) == 0
 
 	switch {
-	case mayStart && !disks.Promotes:
+	case mayStart && (!disks.Promotes || disks.PrimariesWait):
 		return []Cause{f.start(disks.Fit)}
 	case len(obstacles) > 0:
 		return nil

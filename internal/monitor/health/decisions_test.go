@@ -88,7 +88,7 @@ func TestServing(t *testing.T) {
 		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
 			"requorum restore dcs --plan"},
 		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
-			"requorum restore dcs --plan --without etcd3 --fenced etcd3"},
+			"requorum restore dcs --plan --gone etcd3"},
 
 		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, problem.Unknown,
 			"unknown whether the cluster serves: etcd1, etcd2 and etcd3 could not be asked", "repair untrusted"},
@@ -101,7 +101,7 @@ func TestServing(t *testing.T) {
 		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, problem.Critical,
 			"etcd1 lost the quorum, and whether " +
 				"the others serve is unknown",
-			"requorum restore dcs --plan --without etcd2 --without etcd3 --fenced etcd2 --fenced etcd3"},
+			"requorum restore dcs --plan --gone etcd2 --gone etcd3"},
 		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, problem.Critical, "etcd2 and etcd3 could not be asked",
 			"repair untrusted"},
 	} {
@@ -137,7 +137,7 @@ func TestServing(t *testing.T) {
 	o = members("alone", "destroyed")
 	o.Members, o.Healthy, o.Voters = o.Members[:2], 0, 2
 	if p := Judge("dcs", o, usual); !contains(p[len(p)-1].What, "quorum lost: too few members are left") ||
-		!contains(p[len(p)-1].Advice, "--fenced etcd2") {
+		!contains(p[len(p)-1].Advice, "--gone etcd2") {
 		t.Errorf("one of two members is destroyed: %+v", p)
 	}
 	o = members("stopped")

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -65,6 +66,38 @@ func FindAnswers(ctx context.Context, members []restore.Placed, gone []string) m
 	}
 	wg.Wait()
 	return answers
+}
+
+// DescribeAmbiguity returns why it is unknown which of the nodes with these URLs is on the machine of the member name,
+// or "". Several can have its address, or one has an address that also leads to a member that stays.
+func DescribeAmbiguity(members []restore.Placed, gone []string, name string, nodes []string) string {
+	membersAt := map[string][]string{}
+	for _, m := range members {
+		for _, u := range urlsOf(m.Member) {
+			membersAt[u.Hostname()] = append(membersAt[u.Hostname()], m.Name)
+		}
+	}
+	var there []string
+	staying := ""
+	for _, node := range nodes {
+		u, err := url.Parse(node)
+		if err != nil || !slices.Contains(membersAt[u.Hostname()], name) {
+			continue
+		}
+		there = append(there, node)
+		for _, other := range membersAt[u.Hostname()] {
+			if !slices.Contains(gone, other) {
+				staying = other
+			}
+		}
+	}
+	switch {
+	case len(there) > 1:
+		return "the nodes " + strings.Join(there, " and ") + " have its address"
+	case staying != "":
+		return "the node " + there[0] + " has its address, which is also that of " + staying
+	}
+	return ""
 }
 
 // urlsOf returns the URLs of a member's etcd, and that of its host if it is reached by SSH.
