@@ -221,8 +221,8 @@ func TestPruneKeepsALogWithoutDataDir(t *testing.T) {
 	s, wal := newSiteWithWALDir(t)
 	s.replace("data_dir:", "wal_dir: "+wal+", data_dir:")
 	s.lose()
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "may have had more")
-	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "a raft log whose database is missing")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "its complete raft log")
+	s.run("runs", "prune", "dcs").Exits(t, command.ExitRefused, "the file is missing")
 	s.run("runs", "prune", "dcs", "--discard-writes").Exits(t, command.ExitOK, "removed "+wal+".before-")
 }
 

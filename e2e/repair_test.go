@@ -61,20 +61,18 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 	s.backup()
 	s.writeRows(31, 40, "one")
 	want := loseDatabase()
-	r := s.run("repair", "--yes").Exits(t, command.ExitOK, "its complete raft log", "dcs is repaired")
+	s.run("repair", "--yes").Exits(t, command.ExitOK, "its complete raft log", "dcs is repaired")
 	etcdtest.MustEqual(t, want, s.rows())
-	t.Log(r)
 
 	// The log of a restored cluster needs a backup, and no row proves that the two belong together.
 	s.writeRows(41, 50, "two")
 	want = loseDatabase()
-	t.Log(s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1"))
-	r = s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log")
+	s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1")
+	r := s.run("repair", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "and its raft log")
 	etcdtest.MustEqual(t, want, s.rows())
 	if text := r.String(); strings.Contains(text, "could be read") || strings.Contains(text, "cannot be read") {
 		t.Errorf("the log that was applied is called unreadable: %s", r)
 	}
-	t.Log(r)
 }
 
 // Two members have started empty, and serve. One answer brings back what only the disk of the third has.

@@ -36,7 +36,7 @@ func TestDataAppearsDuringTheQuestion(t *testing.T) {
 		want   string
 	}{
 		"database": {"wal", command.ExitRefused, "the database of"},
-		"raft log": {"snap", command.ExitOK, "may have had more"},
+		"raft log": {"snap", command.ExitRefused, "the raft log of etcd1 has new changes"},
 		"import":   {"", command.ExitRefused, "has new changes"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -119,6 +119,11 @@ func (dr *diskReader) chooseSurvivor(ctx context.Context, history *storedHistory
 	}
 	src := dr.survivorSource(history, found[i], found)
 	src.isNamed = true
+	if last := history.newestBackup(src); src.serverVersion == "" && last.ID != "" { // it was lost with the database
+		if m, err := dr.backupRepository().Manifest(ctx, last); err == nil && m.ClusterID == found[i].Log.ClusterID {
+			src.serverVersion = m.Member.ServerVersion
+		}
+	}
 	src.addNote(describeUnreadable(unreadable))
 	return src, nil
 }
