@@ -2,20 +2,24 @@ package main
 
 import (
 	"bytes"
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/rotation"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 // addAllowUnsigned adds the flag to the commands that write a stored state somewhere.
@@ -39,13 +43,7 @@ func newSigningKey() ([]byte, config.Signer, error) {
 
 // signingKeyPath returns an unused path for a signing key beside a configuration.
 func signingKeyPath(configFile string) string {
-	path := filepath.Join(filepath.Dir(configFile), "requorum-signing.key")
-	for i := 2; ; i++ {
-		if _, err := os.Lstat(path); err != nil {
-			return path
-		}
-		path = filepath.Join(filepath.Dir(configFile), fmt.Sprintf("requorum-signing-%d.key", i))
-	}
+	return unusedPath(filepath.Join(filepath.Dir(configFile), "requorum-signing"), ".key")
 }
 
 func (a *app) printSigner(signer config.Signer) {
@@ -59,62 +57,80 @@ func newConfigAddSignerCommand(a *app) *cobra.Command {
 		Short: "Let this machine sign backups",
 		Long: `Creates a signing key beside the configuration, and adds it to the cluster as signing_key_file and to its
 signers. The public key also becomes a comment in identity_file, for config recover. From then on, a backup
-without a valid signature is restored only with --allow-unsigned. The old configuration is kept beside it.`,
+without a valid signature is restored only with --allow-unsigned. The old configuration is kept beside it.
+A key that exists stays, and one that is lost is replaced; its backups remain valid.`,
 		Args: a.exactArgs("CLUSTER"),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			t, err := a.target(args[0])
 			if err != nil {
 				return err
 			}
-			return t.addSigner()
+			return t.addSigner(cmd.Context())
 		},
 	}
 }
 
-func (t *target) addSigner() error {
-	if t.cluster.SigningKey != "" {
-		return usage("cluster %s has a signing_key_file: to replace it, remove that line first", t.cluster.Name)
-	}
-	file, keyFile := t.cfg.File, signingKeyPath(t.cfg.File)
-	private, signer, keyErr := newSigningKey()
-	old, err := disk.ReadFile(file)
-	if err = errors.Join(keyErr, err); err != nil {
-		return err
-	}
-	text, err := config.AddSigner(old, t.cluster, filepath.Base(keyFile), signer)
+func (t *target) addSigner(ctx context.Context) error {
+	keyFile, signer, err := t.signingKeyOrNew()
 	if err != nil {
-		return usage("%s: %v", file, err)
-	}
-	before := file + ".before-" + strings.TrimSuffix(filepath.Base(keyFile), ".key")
-	if err := cmp.Or(disk.WriteNew(keyFile, private), disk.WriteNew(before, old)); err != nil {
 		return err
 	}
-	if err := os.WriteFile(file, text, 0o600); err != nil { // in place, which keeps its owner and links
-		return fmt.Errorf("%w; the old text is in %s", err, before)
+	if t.cluster.SigningKey != config.File(keyFile) || !slices.Contains(t.cluster.Signers, signer) {
+		err := t.editConfig(ctx, func(e *config.Edit) {
+			if was := setting.Texts(t.cluster.Signers); !slices.Contains(was, string(signer)) {
+				e.SetList("signers", was, append(slices.Clone(was), string(signer)))
+			}
+			if t.cluster.SigningKey != config.File(keyFile) {
+				e.SetText("signing_key_file", filepath.Base(keyFile))
+			}
+		})
+		if err != nil {
+			return err
+		}
 	}
-	if identity := string(t.cluster.IdentityFile); appendSigner(identity, signer) {
-		t.printNote("IMPORTANT: Copy %s to its safe place again: it names the new signer.", identity)
-	} else {
-		t.printSigner(signer)
-	}
+	t.recordSigner(string(t.cluster.IdentityFile), signer)
 	if t.json() {
 		return t.printJSON(map[string]string{"signer": string(signer), "file": keyFile})
 	}
-	t.printNote("next: add it to signers on other machines, reload serve, and run: %s",
-		safetext.Command("requorum", "-c", file, "backup", t.cluster.Name))
+	t.printNote("next: %s", safetext.Command("requorum", "-c", t.cfg.File, "backup", t.cluster.Name))
 	fmt.Fprintln(t.out, signer)
 	return nil
 }
 
-// appendSigner adds a signer to an age identity file, and reports whether it could. An SSH key takes no comment.
-func appendSigner(identity string, signer config.Signer) bool {
-	if text, _ := disk.ReadFile(identity); !bytes.Contains(text, []byte("AGE-SECRET-KEY-")) {
-		return false
+// signingKeyOrNew returns the configured signing key. If there is none, or its file is lost, it creates one beside the
+// configuration.
+func (t *target) signingKeyOrNew() (file string, signer config.Signer, err error) {
+	file = string(t.cluster.SigningKey)
+	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+		key, err := drills.ReadSigner(file)
+		if err != nil {
+			return "", "", usage("%v; to replace that key, remove its file", err)
+		}
+		return file, config.Signer(key.Public().String()), nil
 	}
-	f, err := os.OpenFile(identity, os.O_WRONLY|os.O_APPEND, 0)
+	return createSigningKey(t.cfg.File)
+}
+
+// createSigningKey writes a new key beside a configuration.
+func createSigningKey(configFile string) (file string, signer config.Signer, err error) {
+	private, signer, err := newSigningKey()
 	if err != nil {
-		return false
+		return "", "", err
 	}
-	_, err = f.WriteString("\n" + signer.Comment())
-	return errors.Join(err, f.Sync(), f.Close()) == nil
+	if file, err = filepath.Abs(signingKeyPath(configFile)); err != nil {
+		return "", "", err
+	}
+	return file, signer, disk.WriteNew(file, private)
+}
+
+// recordSigner adds a signer to an age identity file, or else prints it. An SSH key takes no comment.
+func (a *app) recordSigner(identity string, signer config.Signer) {
+	text, _ := disk.ReadFile(identity) // without the file, the signer is printed
+	switch {
+	case bytes.Contains(text, []byte(signer)):
+	case bytes.Contains(text, []byte("AGE-SECRET-KEY-")) && rotation.Append(identity, "\n"+signer.Comment()) == nil:
+		a.printNote("IMPORTANT: Copy %s to its safe place again: it names the new signer.", identity)
+	default:
+		a.printSigner(signer)
+	}
 }

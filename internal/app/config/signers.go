@@ -1,16 +1,11 @@
 package config
 
 import (
-	"bytes"
-	"cmp"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/store/seal"
@@ -93,34 +88,4 @@ func (c *Cluster) checkSigningKey(s setting.Section) {
 	if s.AddError("signing_key_file", err); err == nil && c.CannotSign() {
 		s.Add("signing_key_file", "its public key is not among the signers", "add "+key.Public().String())
 	}
-}
-
-// AddSigner returns the text of a configuration in which a cluster signs with the key in a file. It keeps comments.
-func AddSigner(file []byte, cl *Cluster, keyFile string, signer Signer) ([]byte, error) {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(file, &doc); err != nil || len(doc.Content) == 0 {
-		return nil, cmp.Or(err, errors.New("it is empty"))
-	}
-	n := entry(entry(doc.Content[0], "clusters"), cl.Name)
-	if n.Kind != yaml.MappingNode || n.Anchor != "" || entry(n, "signers").Anchor != "" {
-		return nil, errors.New("the cluster shares its keys with others: add signing_key_file and signers by hand")
-	}
-	*entry(n, "signers") = *textList(append(setting.Texts(cl.Signers), string(signer)))
-	*entry(n, "signing_key_file") = *text(keyFile)
-	var b bytes.Buffer
-	enc := yaml.NewEncoder(&b)
-	enc.SetIndent(2)
-	err := errors.Join(enc.Encode(&doc), enc.Close())
-	return b.Bytes(), err
-}
-
-// entry returns the value of a key in a mapping, and adds an empty one if it is missing.
-func entry(n *yaml.Node, key string) *yaml.Node {
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		if n.Content[i].Value == key {
-			return n.Content[i+1]
-		}
-	}
-	n.Content = append(n.Content, text(key), &yaml.Node{})
-	return n.Content[len(n.Content)-1]
 }

@@ -58,7 +58,7 @@ func (*HostPath) Describe() string { return "path on the host" }
 // UnmarshalText implements [setting.Value].
 func (h *Host) UnmarshalText(b []byte) error {
 	text := string(b)
-	if text == "local" {
+	if Host(text).Local() {
 		*h = Host(text)
 		return nil
 	}
@@ -80,8 +80,10 @@ func (h *Host) UnmarshalText(b []byte) error {
 // Describe implements [setting.Value].
 func (*Host) Describe() string { return "host" }
 
+const hostLocal Host = "local"
+
 // Local reports whether the member runs on this machine.
-func (h Host) Local() bool { return h == "local" }
+func (h Host) Local() bool { return h == hostLocal }
 
 // UnmarshalText implements [setting.Value].
 func (r *Recipient) UnmarshalText(b []byte) error {

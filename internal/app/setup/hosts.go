@@ -43,29 +43,40 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 	var failed error
 	for _, user := range slices.Compact([]string{user, "root", ""}) {
 		m.host = SSHHost(user, m.PeerURLs)
-		host, err := hosts.Host(m.host)
-		var line []byte
+		servers, err := askServers(ctx, hosts, m.host)
 		if err == nil {
-			line, err = host.Output(ctx, "servers")
+			return m.findAmong(servers)
 		}
-		if err != nil {
-			failed = errors.Join(failed, err)
-			continue
-		}
-		var servers []local.Server
-		if err := json.Unmarshal(line, &servers); err != nil {
-			return fmt.Errorf("%s: unexpected output: %w", m.host, err)
-		}
-		for _, s := range servers {
-			if m.isRunBy(s) {
-				m.runBy(s)
-				return nil
-			}
-		}
-		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
+		failed = errors.Join(failed, err)
 	}
 	m.host = SSHHost("root", m.PeerURLs)
 	return failed
+}
+
+// askServers returns the etcd servers that run on a host.
+func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (servers []local.Server, err error) {
+	host, err := hosts.Host(name)
+	if err != nil {
+		return nil, err
+	}
+	line, err := host.Output(ctx, "servers")
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(line, &servers); err != nil {
+		return nil, fmt.Errorf("%s: unexpected output: %w", name, err)
+	}
+	return servers, nil
+}
+
+// findAmong records which of the servers on its host the member is.
+func (m *foundMember) findAmong(servers []local.Server) error {
+	at := slices.IndexFunc(servers, m.isRunBy)
+	if at < 0 {
+		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
+	}
+	m.runBy(servers[at])
+	return nil
 }
 
 // SSHHost returns the URL by which a user reaches the machine with a peer URL, or "".

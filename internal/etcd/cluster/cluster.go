@@ -41,6 +41,8 @@ const (
 type Options struct {
 	// Endpoints are client URLs (http or https), or host:port. For host:port, the scheme is https if TLS is set.
 	Endpoints []string
+	// Members are the configured members, for [Client.Follow]. They can be empty.
+	Members []KnownMember
 	// TLS is the configuration for https endpoints. Nil means the authorities of the system and no client certificate.
 	TLS *tls.Config
 	// Username and Password are for clusters with authentication. Set both or neither.
@@ -59,6 +61,8 @@ type Options struct {
 type Client struct {
 	options   Options
 	endpoints []*endpoint
+
+	hasFollowed bool // see Follow
 
 	mu    sync.Mutex
 	first int // index of the endpoint that responded last; callAny begins there

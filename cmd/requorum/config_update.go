@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+type updateFlags struct {
+	endpoints, forget    []string
+	dryRun, otherCluster bool
+}
+
+func newConfigUpdateCommand(a *app) *cobra.Command {
+	var f updateFlags
+	cmd := &cobra.Command{
+		Use:   "update [CLUSTER]",
+		Short: "Write the cluster's present members and Patroni nodes into the configuration",
+		Long: `Asks the cluster for its members and Patroni's nodes, and inspects the hosts as init does. It shows the
+difference, and updates members, endpoints and agents. Comments and all other settings stay, and the old file is
+kept beside the new one. Then it reloads the installed service, and takes a backup, which has the new configuration.
+
+It changes nothing in etcd. The exit code is 3 if a host could not be inspected: repeat the command later.`,
+		Args: maxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := a.targetToEdit(args)
+			if err != nil {
+				return err
+			}
+			return t.updateConfig(cmd.Context(), f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show the difference, and change nothing")
+	flags.StringSliceVar(&f.endpoints, "endpoints", nil, "client `URLS` to ask, if no configured member is left")
+	flags.BoolVar(&f.otherCluster, "other-cluster", false, "take the members although none of them is configured")
+	flags.StringArrayVar(&f.forget, "forget", nil, "REST `URL` of a Patroni node that is gone for ever; may be repeated")
+	return cmd
+}
+
+// updated is the JSON contract of config update.
+type updated struct {
+	File    string `json:"file"`
+	Cluster string `json:"cluster"`
+	*setup.Update
+	Written bool   `json:"written"`
+	Backup  string `json:"backup,omitempty"`
+}
+
+func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
+	old, err := disk.ReadFile(t.cfg.File)
+	if err != nil {
+		return err
+	}
+	if err := t.prepareHosts(t.cfg, nil); err != nil {
+		return err
+	}
+	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{
+		Cluster: t.cluster, Connect: t.dialTo, Hosts: t.ssh, User: username(),
+		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget,
+		HasEndpoints: slices.Contains(t.cfg.Positions(), "clusters."+t.cluster.Name+".endpoints"),
+	})
+	if err != nil {
+		return err
+	}
+	t.showUpdate(update)
+	result := updated{File: t.cfg.File, Cluster: t.cluster.Name, Update: update}
+	if len(update.Changes) > 0 && !f.dryRun {
+		var text []byte
+		if text, err = update.Text(); err == nil {
+			err = t.saveConfig(ctx, old, text)
+		}
+		if err != nil {
+			return err
+		}
+		result.Written = true
+		result.Backup, err = t.storeConfig(ctx)
+	}
+	if len(update.Unknown) > 0 {
+		err = codeError{exitPartly}
+	}
+	changes := catalog.Count(len(update.Changes), "change")
+	switch {
+	case t.json():
+		return t.printResult(result, err)
+	case result.Written:
+		fmt.Fprintf(t.out, "%s: %s. Next: %sconfig check\n", result.File, changes, t.commandPrefix())
+	case len(update.Changes) > 0:
+		fmt.Fprintf(t.out, "%s: would make %s\n", result.File, changes)
+	default:
+		fmt.Fprintf(t.out, "%s: nothing to change for %s\n", result.File, result.Cluster)
+	}
+	return err
+}
+
+func (a *app) showUpdate(update *setup.Update) {
+	if !a.json() {
+		for _, change := range update.Changes {
+			fmt.Fprintln(a.out, safetext.Line(change.String()))
+		}
+	}
+	for _, unknown := range update.Unknown {
+		a.printNote("warning: %s", unknown)
+	}
+	for _, note := range update.Notes {
+		a.printNote("note: %s", note)
+	}
+}

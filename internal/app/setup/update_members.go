@@ -1,0 +1,120 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/app/config"
+)
+
+// updateMembers returns the voters as members: first those that stay, in their order.
+func (u *Update) updateMembers(was []config.Member, s survey) ([]config.Member, error) {
+	var now []config.Member
+	for _, v := range s.voters {
+		if v.Name == "" {
+			return nil, fmt.Errorf("the member at %s was added and has never started: start or remove it, and try again",
+				first(v.PeerURLs))
+		}
+		m, err := u.describeVoter(v, was, s)
+		if err != nil {
+			return nil, err
+		}
+		now = append(now, m)
+	}
+	place := func(m config.Member) int {
+		if i := indexOfMember(was, m.Name); i >= 0 {
+			return i
+		}
+		return len(was)
+	}
+	slices.SortStableFunc(now, func(a, b config.Member) int { return cmp.Compare(place(a), place(b)) })
+	u.addMembers(was, now)
+	u.edit.SetMembers(was, now)
+	return now, nil
+}
+
+func indexOfMember(members []config.Member, name string) int {
+	return slices.IndexFunc(members, func(m config.Member) bool { return m.Name == name })
+}
+
+// describeVoter returns a voter as a member. What could not be seen stays as configured, and a new member gets the
+// layout that all others have.
+func (u *Update) describeVoter(v foundMember, was []config.Member, s survey) (config.Member, error) {
+	why := "its service is neither a unit nor a static pod"
+	if v.problem != nil {
+		why = oneLine(v.problem)
+	}
+	var m config.Member
+	switch at := v.configuredIn(was); {
+	case at >= 0:
+		if m = was[at]; v.problem != nil {
+			u.Unknown = append(u.Unknown, fmt.Sprintf("cannot see how %s runs, so its data_dir and service stay: %s",
+				v.Name, why))
+		}
+	case v.complete():
+	case haveOneLayout(was):
+		m.DataDir, m.WALDir, m.Service = was[0].DataDir, was[0].WALDir, was[0].Service
+		u.Unknown = append(u.Unknown, fmt.Sprintf("cannot see how %s runs, so it gets the data_dir and service of the "+
+			"others: %s", v.Name, why))
+	default:
+		return m, fmt.Errorf("cannot see how the new member %s runs: %s; repair that, or add it to members by hand",
+			v.Name, why)
+	}
+	isMoved := !v.hasPeerURL(m)
+	if m.Name = v.Name; isMoved {
+		m.PeerURL, m.Host = config.URL(first(v.PeerURLs)), config.Host(cmp.Or(v.host, "local"))
+	}
+	isKept := v.isAt(string(m.ClientURL)) || s.answers[string(m.ClientURL)] == v.ID || !isMoved && s.urlOf(v) == ""
+	if !isKept {
+		m.ClientURL = config.URL(cmp.Or(s.urlOf(v), first(v.ClientURLs)))
+	}
+	v.setLayout(&m)
+	return m, nil
+}
+
+// setLayout gives a member the directories and the service that were seen. A person's own commands stay.
+func (m foundMember) setLayout(to *config.Member) {
+	if !m.complete() {
+		return
+	}
+	to.DataDir, to.WALDir = config.HostPath(m.flags.DataDir), config.HostPath(m.flags.WALDir)
+	seen, configured := m.service, to.Service
+	isSameUnit := seen.Systemd != "" && seen.Systemd == strings.TrimSuffix(configured.Systemd, ".service")
+	if configured == (config.Service{}) || configured.Start == "" && seen.Start == "" && !isSameUnit {
+		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod),
+			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
+	}
+}
+
+// haveOneLayout reports whether the members have the same directories, and the same unit or static pod.
+func haveOneLayout(members []config.Member) bool {
+	model := members[0]
+	return model.Service.Start == "" && !slices.ContainsFunc(members, func(m config.Member) bool {
+		return m.DataDir != model.DataDir || m.WALDir != model.WALDir || m.Service != model.Service
+	})
+}
+
+// addMembers records how the members differ.
+func (u *Update) addMembers(was, now []config.Member) {
+	for _, m := range was {
+		if indexOfMember(now, m.Name) < 0 {
+			u.Changes = append(u.Changes, Change{What: "member " + m.Name, Was: string(m.PeerURL)})
+		}
+	}
+	for _, m := range now {
+		at := indexOfMember(was, m.Name)
+		if at < 0 {
+			u.Changes = append(u.Changes, Change{What: "member " + m.Name,
+				Now: fmt.Sprintf("%s, host %s, data_dir %s", m.PeerURL, m.Host, m.DataDir)})
+			continue
+		}
+		before := was[at].Values()
+		for i, v := range m.Values() {
+			if v != before[i] {
+				u.Changes = append(u.Changes, Change{What: v.Key + " of " + m.Name, Was: before[i].Value, Now: v.Value})
+			}
+		}
+	}
+}
