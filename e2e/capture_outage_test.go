@@ -179,3 +179,20 @@ func TestCopyNamesTheQueue(t *testing.T) {
 	s.configure()
 	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "captured changes wait in")
 }
+
+// A store that is away has unknown backups, and the ranges include what waits for it.
+func TestReportsWhileTheStoreIsAway(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	bringBack := s.takeAway(s.storeDir())
+	revision, _ := s.putQueued()
+	serve.Kill(t)
+	s.lose()
+	refused := s.run("restore", "dcs", "--yes").Exits(t, command.ExitNothing, "the backups are unknown",
+		"keep spool_dir")
+	if strings.Contains(refused.Stderr, "no good backup") || strings.Contains(refused.Stderr, "file:FILE") {
+		t.Errorf("the backups count as lost:\n%s", refused)
+	}
+	bringBack()
+	s.run("list", "dcs", "--ranges").Exits(t, command.ExitOK, fmt.Sprintf("-%d ", revision), "wait for a store")
+}

@@ -25,6 +25,10 @@ func (a *app) listRanges(ctx context.Context, targets []*target) error {
 		}
 		ranges, err := repo.AllRanges(ctx)
 		rows, unread = append(rows, ranges...), errors.Join(unread, err)
+		queue := repo.Changes().Queue
+		for _, span := range queue.Spans(ctx) {
+			a.printNote("the changes of %s wait for a store in %s; only this machine reads them there", span, queue)
+		}
 	}
 	if unread != nil && len(rows) == 0 {
 		return unread

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
@@ -78,6 +79,8 @@ func choicesByKind(err error) []advice.Choice {
 		return []advice.Choice{advice.Run("check").After("do not restore again; repair what is marked NO")}
 	case errors.Is(err, restore.ErrPartly), isOfStore && exitCode(err, 0) == exitPartly: // it must not be repeated
 		return []advice.Choice{advice.Run("check").Noting("shows what is left to do")}
+	case errors.As(err, new(state.UnlistedError)):
+		return []advice.Choice{advice.After("bring the store back")}
 	case errors.As(err, new(notInBackups)):
 		return []advice.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
 	case errors.Is(err, restore.ErrNothingToRestore):

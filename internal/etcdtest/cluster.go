@@ -254,6 +254,9 @@ func (c *Cluster) Stop(t testing.TB) {
 // Kill ends every member with SIGKILL.
 func (c *Cluster) Kill(t testing.TB) {
 	t.Helper()
+	for _, m := range c.Members { // at once, or the others would take writes until the first has ended
+		_ = m.process.signal(syscall.SIGKILL) // Kill reports what fails
+	}
 	for _, m := range c.Members {
 		m.Kill(t)
 	}

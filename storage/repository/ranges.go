@@ -18,11 +18,11 @@ const maxUnreadable = 3
 
 // Ranges returns which revisions the backups in snaps and the captured changes contain; see [catalog.FindRanges]. It
 // reads at most maxReads manifests, the newest first, and remembers them for the next call. The result is valid even
-// with an error: what was not read is [catalog.RangeUnknown].
+// with an error: what was not read is [catalog.RangeUnknown]. Changes that wait in the queue of this machine count.
 func (r *Repository) Ranges(ctx context.Context, snaps []catalog.Snapshot, maxReads int) (catalog.Ranges, error) {
 	lines, lineErr := r.Lines(ctx)
 	ranges, err := r.backupRanges(ctx, lines, snaps, maxReads)
-	captured := r.Changes().List(ctx, lines, 0)
+	captured := r.Changes().WithQueue().List(ctx, lines, 0)
 	ranges = captured.AddTo(ranges, snaps)
 	for i := range ranges {
 		ranges[i].Cluster = r.cluster

@@ -26,13 +26,13 @@ import (
 const capturePatience = 30 * time.Second
 
 // capture is a [daemon.Capturer].
-func (c clusterWork) capture(ctx context.Context, backup func(context.Context) bool,
-	report func(time.Time, ...problem.Problem)) {
+func (c clusterWork) capture(ctx context.Context, service daemon.CaptureHooks) {
 	name, interval := c.Config.Name, time.Duration(c.Config.Capture)
 	log := c.program.Log.With("cluster", name)
 	alert := captureAlert{cluster: name, began: time.Now(), patience: max(3*interval, time.Minute)}
 	capture.Run(ctx, capture.Options{
-		Interval: interval, Repository: c.Repository, Backup: backup, Log: log,
+		Interval: interval, Repository: c.Repository, Log: log,
+		Backup: service.Backup, Tried: service.Tried, StoreIsBack: service.StoreIsBack,
 		Queue: changes.QueueIn(c.Spool.Dir, name), Listed: c.listed,
 		Connect: func() (*cluster.Client, error) { return c.Check.Connect(nil) },
 		WentBack: func(ctx context.Context, client *cluster.Client, fall catalog.Seen) error {
@@ -46,7 +46,7 @@ func (c clusterWork) capture(ctx context.Context, backup func(context.Context) b
 			c.wentBack.Store(true)
 			return err
 		},
-		Report: func(s capture.Status) { report(s.Stored, alert.judge(s, time.Now())...) },
+		Report: func(s capture.Status) { service.Report(s.Stored, alert.judge(s, time.Now())...) },
 	})
 }
 
@@ -64,13 +64,16 @@ type captureAlert struct {
 func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem {
 	var behind []string
 	var obstacle error
-	since := now
+	since, cause := now, health.Quorum
 	for _, store := range s.Stores {
 		stored := slices.MaxFunc([]time.Time{store.Stored, a.began}, time.Time.Compare)
 		if now.Sub(stored) < a.patience {
 			continue
 		}
 		behind, obstacle = append(behind, store.Name), cmp.Or(obstacle, store.Obstacle)
+		if _, reason := classify(store.Obstacle); reason != daemon.Unreachable { // a quorum would not help this store
+			cause = ""
+		}
 		if stored.Before(since) {
 			since = stored
 		}
@@ -86,7 +89,7 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem 
 	if len(behind) == 0 {
 		return nil
 	}
-	p := problem.Problem{Name: health.Capture, Severity: problem.Warning, What: a.what, Cause: health.Quorum}
+	p := problem.Problem{Name: health.Capture, Severity: problem.Warning, What: a.what, Cause: cause}
 	return []problem.Problem{p.Offering(advice.Run("check", a.cluster))}
 }
 

@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/upkeep/capture"
+	"github.com/requorum/requorum/storage"
 )
 
 // A store that is behind is one problem with the same words, whatever its answers are, and ends when it has caught up.
@@ -27,6 +30,25 @@ func TestCaptureAlert(t *testing.T) {
 			if !strings.Contains(p.What, "from store offsite may") || !strings.HasSuffix(p.What, "request 60") {
 				t.Fatalf("after %d s: %s", second, p.What)
 			}
+		}
+	}
+}
+
+// A lost quorum explains the alert only if it is all that keeps the stores behind.
+func TestCauseOfTheCaptureAlert(t *testing.T) {
+	noMember := capture.StoreStatus{Name: "main", Obstacle: &cluster.Unusable{}}
+	noStore := capture.StoreStatus{Name: "offsite", Obstacle: &storage.Error{Kind: storage.ErrUnreachable}}
+	for _, tc := range []struct {
+		stores []capture.StoreStatus
+		want   string
+	}{
+		{[]capture.StoreStatus{noMember}, health.Quorum},
+		{[]capture.StoreStatus{noStore}, ""},
+		{[]capture.StoreStatus{noMember, noStore}, ""},
+	} {
+		alert := captureAlert{cluster: "dcs", patience: time.Minute}
+		if found := alert.judge(capture.Status{Stores: tc.stores}, time.Now()); found[0].Cause != tc.want {
+			t.Errorf("%s: the cause is %q, want %q", found[0].What, found[0].Cause, tc.want)
 		}
 	}
 }

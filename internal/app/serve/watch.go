@@ -118,7 +118,7 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 		w.readStores(ctx, now)
 	}
 	w.compare(ctx, &o)
-	w.tracker.Replace(o, func(id string) bool { return w.isRestored(ctx, id) })
+	w.tracker.Replace(o, func(id string) (bool, error) { return w.isRestored(ctx, id) })
 	found := w.tracker.Add(o)
 	if len(w.restores) == 0 || o.Healthy > 0 {
 		found = check.WentBack(w.name, w.history, found)
@@ -308,13 +308,20 @@ func (w *watcher) readStores(ctx context.Context, now time.Time) {
 }
 
 // isRestored reports whether a restore or a rollback runs, or has opened the current line for the cluster with this id.
-func (w *watcher) isRestored(ctx context.Context, clusterID string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+// With an error, false means unknown.
+func (w *watcher) isRestored(ctx context.Context, clusterID string) (bool, error) {
+	const limit = 5 * time.Second // for each listing, so that a store that hangs leaves time for the others
+	listing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	holds, _ := w.repo.Holds(ctx) // what cannot be read explains nothing
-	lines, _ := w.repo.Lines(ctx) // after the holds, because a run opens its line before it ends its hold
+	holds, holdsErr := w.repo.Holds(listing)
+	if len(holds) > 0 {
+		return true, nil
+	}
+	listing, cancel = context.WithTimeout(ctx, limit)
+	defer cancel()
+	lines, err := w.repo.Lines(listing) // after the holds, because a run opens its line before it ends its hold
 	current, _ := catalog.Current(lines)
-	return len(holds) > 0 || current.Run != "" && current.ClusterID == clusterID
+	return current.Run != "" && current.ClusterID == clusterID, errors.Join(holdsErr, err)
 }
 
 // detailsValidFor returns how long a check of clocks and certificates is valid after these problems were found.

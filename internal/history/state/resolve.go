@@ -14,6 +14,16 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+// An UnlistedError means that no backup was found, but that a store which cannot be listed may have some. It is a
+// [catalog.ErrNothingToRestore], so that other sources are tried.
+type UnlistedError struct{ cause error }
+
+func (e UnlistedError) Error() string {
+	return "the backups are unknown, because a store cannot be listed: " + e.cause.Error()
+}
+
+func (e UnlistedError) Unwrap() []error { return []error{catalog.ErrNothingToRestore, e.cause} }
+
 // A Request is what a person asked for. The zero value is the newest stored state.
 type Request struct {
 	At     string  // see [ParseRef]
@@ -73,6 +83,9 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 	}
 	if errors.Is(err, catalog.ErrNothingToRestore) {
 		err = errors.Join(err, f.Unlisted)
+		if len(f.Snaps) == 0 && f.Unlisted != nil {
+			err = UnlistedError{f.Unlisted}
+		}
 	}
 	if err == nil && p.Partial() {
 		p.Note = JoinNotes("it has ONLY the keys that restore-keys changed, with revisions of its own", p.Note)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -198,6 +199,39 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 		return false
 	}
 	defer leave()
+	stored, isOutdated := u.readStores(ctx, c)
+	if isOutdated {
+		stored, _ = u.readStores(ctx, c)
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-stop:
+		return false
+	default:
+	}
+	stored.At, stored.Complete = u.s.o.Now(), stored.Err == nil
+	for _, name := range c.Repository.Stores() {
+		stored.StoreErr[name] = nil
+	}
+	for _, e := range repository.StoreErrors(errors.Join(stored.Err, stored.HoldsErr)) {
+		stored.StoreErr[e.Store] = e.Err
+	}
+	u.duringTerm(term, func() {
+		u.update(func(s *State) {
+			if s.Stored != nil {
+				stored.addEarlier(*s.Stored)
+			}
+			s.Stored, s.Held = stored, len(stored.Holds) > 0
+		})
+		u.s.reportStores(c.Name, stored.StoreErr)
+	})
+	return stored.Err == nil && stored.HoldsErr == nil
+}
+
+// readStores reads the stores once. With its retries that takes long in an outage, so isOutdated reports whether a
+// store that was unreachable at the beginning answers at the end.
+func (u *unit) readStores(ctx context.Context, c Cluster) (_ *Stored, isOutdated bool) {
 	list, cancel := context.WithTimeout(cache.AllowListings(ctx, time.Now()), smallTimeout)
 	defer cancel()
 	stored := &Stored{begun: u.s.o.Now(), StoreErr: map[string]error{}}
@@ -223,30 +257,11 @@ func (u *unit) listStores(ctx context.Context, stop <-chan struct{}, c Cluster, 
 	}
 	stored.readRanges(list, c.Repository)
 	stored.readTrust(list, c.Repository)
-	select {
-	case <-ctx.Done():
-		return false
-	case <-stop:
-		return false
-	default:
+	if !errors.Is(errors.Join(stored.Err, stored.HoldsErr), storage.ErrUnreachable) {
+		return stored, false
 	}
-	stored.At, stored.Complete = u.s.o.Now(), stored.Err == nil
-	for _, name := range c.Repository.Stores() {
-		stored.StoreErr[name] = nil
-	}
-	for _, e := range repository.StoreErrors(errors.Join(stored.Err, stored.HoldsErr)) {
-		stored.StoreErr[e.Store] = e.Err
-	}
-	u.duringTerm(term, func() {
-		u.update(func(s *State) {
-			if s.Stored != nil {
-				stored.addEarlier(*s.Stored)
-			}
-			s.Stored, s.Held = stored, len(stored.Holds) > 0
-		})
-		u.s.reportStores(c.Name, stored.StoreErr)
-	})
-	return stored.Err == nil && stored.HoldsErr == nil
+	_, err = c.Repository.Holds(list)
+	return stored, err == nil
 }
 
 // restoresReading is when, and with which results, the records of restores were last read.

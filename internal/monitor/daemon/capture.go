@@ -2,21 +2,55 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A Capturer stores the changes of a cluster until ctx ends. backup takes a backup and waits for it, or returns false
-// if it cannot begin. report receives [State.Captured] and the problems of the capture.
-type Capturer func(ctx context.Context, backup func(context.Context) bool, report func(time.Time, ...problem.Problem))
+// A Capturer stores the changes of a cluster until ctx ends.
+type Capturer func(context.Context, CaptureHooks)
+
+// CaptureHooks connect a [Capturer] with the service.
+type CaptureHooks struct {
+	// Backup takes a backup and waits for it. It returns false if it cannot begin, or if another one may be enough.
+	Backup func(context.Context) bool
+	// Report receives [State.Captured] and the problems of the capture.
+	Report func(time.Time, ...problem.Problem)
+	// Tried signals that a watch has begun, or has failed. Scheduled backups wait for the first call.
+	Tried func()
+	// StoreIsBack has the stores listed, so that the problem of an outage ends with the outage.
+	StoreIsBack func()
+}
+
+const (
+	// startTime is how long capture and the schedule of backups wait for each other at their start.
+	startTime = 10 * time.Second
+	// justEnded is the age up to which capture may not have seen a backup when it asks for one.
+	justEnded = time.Second
+)
+
+// afterWatch delays backups until tried is closed. Changes continue only a backup that is taken after their watch has
+// begun, so capture would need a second one.
+func afterWatch(tried <-chan struct{}, backup Work) Work {
+	return func(ctx context.Context, log *slog.Logger, run string) (Report, error) {
+		select {
+		case <-tried:
+		case <-ctx.Done():
+		case <-time.After(startTime):
+		}
+		return backup(ctx, log, run)
+	}
+}
 
 // captureSource is the source of the problems of the capture.
 const captureSource = "capture"
 
-// capture captures the changes until stop is closed or ctx ends.
-func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c Cluster, term int) {
+// capture captures the changes until stop is closed or ctx ends. It closes tried; see [CaptureHooks].
+func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c Cluster, term int, tried chan<- struct{}) {
+	began := u.s.o.Now()
 	u.capturing.Lock()
 	defer u.capturing.Unlock()
 	report := func(stored time.Time, found ...problem.Problem) {
@@ -35,7 +69,12 @@ func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c Cluster, ter
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		c.Capture(ctx, u.backupNow, report)
+		c.Capture(ctx, CaptureHooks{
+			Backup:      func(ctx context.Context) bool { return !u.hasOtherBackup(c, began) && u.backupNow(ctx) },
+			Report:      report,
+			Tried:       sync.OnceFunc(func() { close(tried) }),
+			StoreIsBack: func() { signal(u.listNow) },
+		})
 	}()
 	select {
 	case <-ctx.Done():
@@ -43,6 +82,20 @@ func (u *unit) capture(ctx context.Context, stop <-chan struct{}, c Cluster, ter
 	}
 	cancel()
 	<-ended
+}
+
+// hasOtherBackup reports whether a backup has just ended, is due, or may be due by a schedule that has just begun.
+func (u *unit) hasOtherBackup(c Cluster, began time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	now := u.s.o.Now()
+	if now.Sub(u.tried).Abs() < justEnded {
+		return true
+	}
+	if next := u.state.Next[Snapshot]; !next.IsZero() {
+		return !next.After(now)
+	}
+	return !c.Jobs[Snapshot].Schedule.IsZero() && now.Sub(began).Abs() < startTime
 }
 
 func (u *unit) backupNow(ctx context.Context) bool {

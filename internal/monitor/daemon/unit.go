@@ -216,6 +216,7 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c Cluste
 	for kind := range c.Jobs {
 		triggers[kind] = make(chan struct{}, 1)
 	}
+	watchTried := make(chan struct{})
 	var jobs []schedules.Job
 	var missing []problem.Problem
 	for _, kind := range Kinds {
@@ -230,6 +231,9 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c Cluste
 				Advice: "remove the schedule, or start it by other means"})
 			continue
 		}
+		if kind == Snapshot && c.Capture != nil {
+			job.Work = afterWatch(watchTried, job.Work)
+		}
 		jobs = append(jobs, u.job(c, kind, job, orphan, term, triggers))
 	}
 	u.duringTerm(term, func() {
@@ -239,7 +243,7 @@ func (u *unit) runGeneration(ctx context.Context, stop <-chan struct{}, c Cluste
 	var group sync.WaitGroup
 	group.Go(func() { u.watch(ctx, stop, c, term) })
 	group.Go(func() { u.watchBackups(ctx, stop, c, term) })
-	group.Go(func() { u.capture(ctx, stop, c, term) })
+	group.Go(func() { u.capture(ctx, stop, c, term, watchTried) })
 	scheduler := schedules.Scheduler{Gate: u.s.gate, Log: u.s.o.Log, Now: u.s.o.Now}
 	scheduler.Run(ctx, stop, jobs)
 	group.Wait()

@@ -13,6 +13,9 @@ import (
 // window is the time for which a Tracker counts events, such as changes of the leader.
 const window = time.Hour
 
+// doubtTime is how long a Tracker waits for the stores to show whether a new cluster id is that of a restore.
+const doubtTime = 2 * time.Minute
+
 // sudden are the problems that a single observation raises or ends, because they do not begin or end by chance.
 var sudden = []string{NoSpace, Corrupt, Mixed, Certificate, Leaders, Rebuilt, Unasked}
 
@@ -29,6 +32,7 @@ type Tracker struct {
 	leader      string      // the last known
 	changes     []time.Time // of the leader, within window
 	clusterID   string
+	doubted     time.Time // since when the origin of another cluster id is unknown, or zero
 	rebuiltAt   time.Time
 	rebuiltWhat string
 	revision    int64
@@ -66,9 +70,23 @@ func (k *Tracker) LeaderChanges() int { return len(k.changes) }
 func (k *Tracker) Maintain(until time.Time) { k.maintenance = until }
 
 // Replace makes a new cluster id in o no problem if isRestored reports that requorum has given it to the cluster.
-func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) bool) {
-	if len(o.ClusterIDs) == 1 && k.clusterID != "" && k.clusterID != o.ClusterIDs[0] && isRestored(o.ClusterIDs[0]) {
+// If that is unknown because of an error, the new id is judged by a later observation, at the latest after doubtTime.
+func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) (bool, error)) {
+	if len(o.ClusterIDs) != 1 {
+		return
+	}
+	doubted := k.doubted
+	k.doubted = time.Time{}
+	if k.clusterID == "" || k.clusterID == o.ClusterIDs[0] {
+		return
+	}
+	switch restored, err := isRestored(o.ClusterIDs[0]); {
+	case restored:
 		k.clusterID, k.leader, k.revision, k.term, k.below = "", "", 0, 0, 0
+	case err != nil && doubted.IsZero():
+		k.doubted = o.Time
+	case err != nil && o.Time.Sub(doubted) < doubtTime:
+		k.doubted = doubted
 	}
 }
 
@@ -172,7 +190,7 @@ func (k *Tracker) remember(o Observation) {
 	if o.Time.Sub(k.rebuiltAt) >= window {
 		k.rebuiltWhat = ""
 	}
-	if len(o.ClusterIDs) != 1 {
+	if len(o.ClusterIDs) != 1 || !k.doubted.IsZero() {
 		return
 	}
 	id, what := o.ClusterIDs[0], ""

@@ -41,9 +41,14 @@ func (q Queue) Open() (Store, error) {
 }
 
 // HasChanges reports whether segments are known to wait in the queue.
-func (q Queue) HasChanges(ctx context.Context) bool {
-	listed := (&Archive{Queue: q}).WithQueue().List(ctx, nil, 0)
-	return slices.ContainsFunc(listed.Streams, func(s *Stream) bool { return len(s.Objects) > 0 })
+func (q Queue) HasChanges(ctx context.Context) bool { return len(q.Spans(ctx)) > 0 }
+
+// Spans returns the revisions that are known to wait in the queue.
+func (q Queue) Spans(ctx context.Context) (spans []Span) {
+	for _, s := range (&Archive{Queue: q}).WithQueue().List(ctx, nil, 0).Streams {
+		spans = append(spans, s.Spans()...)
+	}
+	return spans
 }
 
 // IsCaptured reports whether capture is configured for the cluster.

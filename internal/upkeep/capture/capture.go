@@ -30,7 +30,7 @@ const (
 	listTime       = 20 * time.Second
 )
 
-// Options configure [Run]. All but Listed are needed.
+// Options configure [Run]. All but Listed, Tried and StoreIsBack are needed.
 type Options struct {
 	Interval   time.Duration
 	Connect    func() (*cluster.Client, error)
@@ -43,7 +43,11 @@ type Options struct {
 	// WentBack records that the cluster lacks captured revisions. It is called again after an error.
 	WentBack func(context.Context, *cluster.Client, catalog.Seen) error
 	Report   func(Status) // is called once in each interval
-	Log      *slog.Logger
+	// Tried is called whenever a watch has begun, or has failed. A backup after that needs no second one as a base.
+	Tried func()
+	// StoreIsBack is called when a store takes changes again after a failure. It must not block.
+	StoreIsBack func()
+	Log         *slog.Logger
 }
 
 // A capture is the work for one cluster.
@@ -85,6 +89,12 @@ func Run(ctx context.Context, o Options) {
 }
 
 func run(ctx context.Context, o Options, q *queue) {
+	if o.Tried == nil {
+		o.Tried = func() {}
+	}
+	if o.StoreIsBack == nil {
+		o.StoreIsBack = func() {}
+	}
 	c := &capture{Options: o, archive: o.Repository.Changes(), queue: q, review: make(chan struct{}, 1),
 		watchErr: errNotBegun}
 	c.writer.Recipients, c.writer.Trust = c.archive.Recipients, c.archive.Trust
@@ -132,6 +142,7 @@ func (c *capture) runSessions(ctx context.Context) {
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		began := time.Now()
 		err := c.runSession(ctx, attempt)
+		c.Tried()
 		c.mu.Lock()
 		isNews := c.watchErr == nil || errors.Is(c.watchErr, errNotBegun) || errors.Is(err, errBroken)
 		if ctx.Err() == nil && isNews {

@@ -30,6 +30,7 @@ type fakeCluster struct {
 	compacted  int64
 	watches    []*pb.WatchCreateRequest
 	leasesFail bool
+	leaseDelay time.Duration
 }
 
 type fakeMember struct {
@@ -126,9 +127,14 @@ func (m *fakeMember) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeResp
 }
 
 // LeaseTimeToLive answers that each lease was granted for as many seconds as its id.
-func (m *fakeMember) LeaseTimeToLive(_ context.Context, r *pb.LeaseTimeToLiveRequest) (
+func (m *fakeMember) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (
 	*pb.LeaseTimeToLiveResponse, error,
 ) {
+	var delay time.Duration
+	m.locked(func() { delay = m.leaseDelay })
+	if err := clock.Sleep(ctx, delay); err != nil {
+		return nil, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.leasesFail {

@@ -42,6 +42,8 @@ type fixture struct {
 	isSpoolFull atomic.Bool
 	stop        func()
 
+	tries, returns atomic.Int32 // calls of Tried and StoreIsBack
+
 	backups []int64 // their revisions
 	falls   int
 	status  Status
@@ -132,7 +134,9 @@ func (f *fixture) start() {
 		run(ctx, Options{
 			Interval: time.Second, Connect: f.connect, Repository: f.limited,
 			Queue: changes.Queue(q.dir), Log: f.log(),
-			Report: func(s Status) { f.locked(func() { f.status = s }) },
+			Report:      func(s Status) { f.locked(func() { f.status = s }) },
+			Tried:       func() { f.tries.Add(1) },
+			StoreIsBack: func() { f.returns.Add(1) },
 			Backup: func(context.Context) bool {
 				if err := f.backup(catalog.SourceLive); err != nil {
 					f.t.Error(err)

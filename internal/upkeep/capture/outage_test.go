@@ -88,6 +88,27 @@ func TestOutages(t *testing.T) {
 				f.t.Errorf("the queue still has %q", f.queued())
 			}
 		},
+		"etcd can send while the session waits": func(f *fixture) {
+			f.locked(func() { f.leaseDelay = time.Minute; f.commit(put("leased", 60)) })
+			for i := range 6 { // more than gRPC buffers
+				time.Sleep(110 * time.Millisecond)
+				large := put(fmt.Sprint("large", i), 0)
+				large.Kv.Value = make([]byte, 150<<10)
+				f.locked(func() { f.commit(large) })
+			}
+			time.Sleep(110 * time.Millisecond)
+			f.loseCluster()
+			time.Sleep(10 * time.Second)
+			f.expectRestorable(13)
+		},
+		"the service learns of the watch, and that a store is back": func(f *fixture) {
+			f.stores[1].isAway.Store(true)
+			f.seal(1)
+			f.stores[1].isAway.Store(false)
+			if f.expect(1); f.tries.Load() != 1 || f.returns.Load() != 1 {
+				f.t.Errorf("%d watches and %d returns are signalled, want one of each", f.tries.Load(), f.returns.Load())
+			}
+		},
 		"the last upload asks a store that has just failed": func(f *fixture) {
 			spared, err := repository.New(repository.Options{Cluster: "dcs", Stores: []repository.Named{
 				{Name: "main", Store: storage.Spare(f.stores[0], time.Minute, nil)},

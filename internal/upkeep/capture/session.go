@@ -80,10 +80,10 @@ func (s *session) run(ctx context.Context) error {
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	reading, stop := context.WithCancelCause(ctx)
-	answers, probes, from := make(chan *pb.WatchResponse), make(chan probe), s.complete+1
+	answers, probes, from := newInbox(), make(chan probe), s.complete+1
 	readers.Go(func() {
 		stop(s.client.Watch(reading, s.member.Endpoint, from, func(a *pb.WatchResponse) bool {
-			return send(reading, answers, a)
+			return answers.put(reading, a)
 		}))
 	})
 	readers.Go(func() { stop(s.askRegularly(reading, probes)) })
@@ -159,6 +159,7 @@ func (s *session) accept() {
 	}
 	s.Log.Info("changes are captured", "member", s.member.Label(), "after", s.last, "stream", s.own.Name)
 	s.noteWatching(s.own)
+	s.Tried()
 }
 
 // askRegularly sends probes. A member that is cut off or lags sends no events, but fails here.
@@ -183,16 +184,19 @@ func (s *session) askRegularly(ctx context.Context, to chan<- probe) (err error)
 	return err
 }
 
-func (s *session) receive(ctx context.Context, answers <-chan *pb.WatchResponse, probes <-chan probe) (err error) {
+func (s *session) receive(ctx context.Context, answers inbox, probes <-chan probe) (err error) {
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
 	var settle <-chan time.Time
 	for isDue := false; err == nil; {
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
-		case answer := <-answers:
-			if err = s.add(ctx, answer); settle == nil && (len(s.unasked) > 0 || s.unconfirmed > 0) {
+			for err == nil && len(answers.letters) > 0 { // the cluster may never send them again
+				err = s.add(ctx, answers.open(<-answers.letters))
+			}
+			return cmp.Or(err, context.Cause(ctx))
+		case l := <-answers.letters:
+			if err = s.add(ctx, answers.open(l)); settle == nil && (len(s.unasked) > 0 || s.unconfirmed > 0) {
 				settle = time.After(settleTime)
 			}
 		case p := <-probes:

@@ -72,6 +72,7 @@ func (c *capture) noteUpload(to *destination, b batch, err error) {
 	defer c.mu.Unlock()
 	if isBack := err == nil && to.uploadErr != nil; isBack {
 		signal(c.review)
+		c.StoreIsBack()
 	}
 	to.uploadErr = err
 	l := b.label()
