@@ -301,7 +301,8 @@ func (o startForecast) askFlags(ctx context.Context, as account) []restore.Probl
 		}
 	}
 	return []restore.Problem{{Check: "flags", Warn: o.wrapped,
-		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value", program, flag)}}
+		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value%s", program, flag,
+			o.describeFileOf(flag))}}
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.

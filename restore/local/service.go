@@ -42,6 +42,7 @@ type startForecast struct {
 	args     []string       // of etcd, if all are known
 	wrapped  bool           // another program runs first, which may start another etcd
 	version  string         // of etcd, where the service itself names it
+	files    []string       // that may have the arguments; a later one overrides an earlier one
 	problems []restore.Problem
 	owner    *owner // the user of etcd, nil if that is unknown
 }

@@ -339,7 +339,7 @@ func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	p, err := s.show(ctx, "Id", "LoadState", "LoadError", "NeedDaemonReload", "UnitFileState", "BoundBy", "ExecStart",
 		"ExecStartPre", "Environment", "EnvironmentFiles", "BindPaths", "BindReadOnlyPaths",
 		"PassEnvironment", "UnsetEnvironment", "WorkingDirectory", "RootDirectory", "RootImage",
-		"User", "Group", "DynamicUser")
+		"User", "Group", "DynamicUser", "FragmentPath", "DropInPaths")
 	if err != nil {
 		o.problem("service", "%v", err)
 		return o

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,6 +31,7 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 	for _, e := range unquote(p.get("Environment")) {
 		env.add(e)
 	}
+	o.files = strings.Fields(p.get("FragmentPath") + " " + p.get("DropInPaths"))
 	complete := p.get("PassEnvironment") == ""
 	for _, line := range p["EnvironmentFiles"] {
 		pattern, optional := environmentFile(line)
@@ -39,6 +41,7 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 				"not start", pattern,
 				s.unit)
 		}
+		o.files = append(o.files, files...)
 		for _, file := range files {
 			data, err := disk.ReadFile(file)
 			if err != nil {
@@ -89,6 +92,17 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 			return
 		}
 	}
+}
+
+// describeFileOf returns in which file of its service a flag is written, as the end of a sentence, or "".
+func (o startForecast) describeFileOf(flag string) string {
+	written := regexp.MustCompile(`(?m)^\s*([^#;\s].*[\s"'=])?` + regexp.QuoteMeta(flag) + `([\s"'=\\]|$)`)
+	for _, file := range slices.Backward(o.files) {
+		if data, err := disk.ReadFile(file); err == nil && written.Match(data) {
+			return "; " + o.flags.From + " has it from " + file
+		}
+	}
+	return ""
 }
 
 // boundPaths returns a function that finds the paths of a unit on this machine, or nil if they are the same.
