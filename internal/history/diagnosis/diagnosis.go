@@ -27,6 +27,9 @@ type Facts struct {
 	Missing    int64            // keys that the stores have, if the cluster lacks many and no deletion is stored yet
 	Kubernetes bool             // the keys belong to an API server
 
+	// Local has the free space of the members on this machine, by their names, if the hosts were not asked.
+	Local map[string]decide.Machine
+
 	Disks  *decide.Outage // nil unless the hosts were asked
 	Gone   []string       // the members whose machines stay off, as a person has stated
 	Unseen []string       // what could not be gathered, and why

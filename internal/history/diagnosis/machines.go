@@ -23,7 +23,10 @@ func (f Facts) findObstacles() (causes []Cause) {
 		add := func(kind Kind, what string, choices []advice.Choice) {
 			causes = append(causes, Cause{Kind: kind, Members: []string{m.Name}, What: what, Otherwise: choices})
 		}
-		machine := f.disks().Machines[m.Name]
+		machine, isReached := f.disks().Machines[m.Name]
+		if !isReached {
+			machine = f.Local[m.Name]
+		}
 		where := m.Name + " on host " + machine.Name
 		if len(machine.Certificates) > 0 && (!m.Healthy || m.PeerExpired) {
 			add(Certificate, where+" cannot use a TLS file: "+strings.Join(machine.Certificates, "; "),

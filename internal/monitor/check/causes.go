@@ -11,7 +11,6 @@ import (
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
-	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -49,8 +48,7 @@ func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, f
 		c.Facts.Deletion, c.Facts.Missing = history.CompareRunning(keys)
 	}
 	if err = cmp.Or(err, countErr); err != nil {
-		c.Unseen = "whether keys were deleted: " + err.Error()
-		c.Facts.Unseen = append(c.Facts.Unseen, c.Unseen)
+		c.addUnseen("whether keys were deleted: " + err.Error())
 	}
 }
 
@@ -89,7 +87,7 @@ func (c *Result) addCauses() {
 	for _, cause := range causes {
 		switch cause.Kind {
 		case diagnosis.Deletion:
-			c.add(health.NewFinding(problem.Warning, health.Deletion, cause.What, "").Offering(cause.Choices()...))
+			c.warn(health.Deletion, cause.What, cause.Choices()...)
 		case diagnosis.Moved:
 			c.explain(health.Quorum, "", cause)
 		case diagnosis.Removed:
@@ -101,7 +99,10 @@ func (c *Result) addCauses() {
 				c.explain(health.MemberDown, c.endpointOf(cause.Members[0]), cause)
 			}
 		case diagnosis.Certificate, diagnosis.Settings, diagnosis.DiskFull:
-			c.explain(health.MemberDown, c.endpointOf(cause.Members[0]), cause)
+			isDown := c.explain(health.MemberDown, c.endpointOf(cause.Members[0]), cause)
+			if cause.Kind == diagnosis.DiskFull && !isDown { // it serves until its log file ends
+				c.add(warning(health.DiskFull, cause.What, cause.Choices()...).About(cause.Members[0]))
+			}
 			if !c.Facts.Serves && !hasRemedy { // neither a start nor a restore would help
 				c.explain(health.Quorum, "", diagnosis.Cause{What: cause.Members[0] + " needs a repair by hand first"})
 			}
@@ -109,14 +110,17 @@ func (c *Result) addCauses() {
 	}
 }
 
-// explain adds a cause to the problem with a name and a subject, and replaces its advice.
-func (c *Result) explain(name, subject string, cause diagnosis.Cause) {
+// explain adds a cause to the problem with a name and a subject, and replaces its advice. It reports whether there is
+// such a problem.
+func (c *Result) explain(name, subject string, cause diagnosis.Cause) (exists bool) {
 	for i, p := range c.found {
 		if p.Name == name && p.Subject == subject {
 			c.found[i].What += "; " + cause.What
 			c.found[i].Advise(cause.Choices()...)
+			exists = true
 		}
 	}
+	return exists
 }
 
 func (c *Result) endpointOf(member string) string {

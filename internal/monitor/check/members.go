@@ -70,6 +70,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	c.Facts = o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
 	t.addDisks(&c.Facts, diagnosis, unread)
+	t.addFreeSpace(ctx, c)
 	problems := health.Judge(c.Cluster, o, t.Thresholds)
 	if diagnosis == nil {
 		adviseUnread(c.Cluster, problems, unread)

@@ -24,7 +24,7 @@ type Result struct {
 	LastBackup *Backup          `json:"last_backup"`
 	Capture    *Capture         `json:"capture,omitempty"`
 	Problems   []Entry          `json:"problems"`
-	// Unseen is why it is unknown whether keys were deleted, or "".
+	// Unseen is what could not be examined, and why; or "".
 	Unseen string `json:"unseen,omitempty"`
 	// Facts are all that was gathered for the diagnosis.
 	Facts diagnosis.Facts `json:"-"`

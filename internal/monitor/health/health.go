@@ -37,6 +37,7 @@ const (
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
 	SlowDisk      = "slow_disk"       // fsyncs of a member's raft log
+	DiskFull      = "disk_full"       // no room for the next file of a raft log; only check reports it
 	Deletion      = "deletion"        // many keys were deleted, and no one has acknowledged that
 	Clock         = "clock_skew"      // of a member, against this machine
 	Certificate   = "certificate"     // of a member or our own, near its end
@@ -56,7 +57,7 @@ const (
 // Names are the names of all problems.
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
-	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, Deletion,
+	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, DiskFull, Deletion,
 	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
 }
 

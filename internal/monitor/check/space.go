@@ -1,0 +1,66 @@
+package check
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
+)
+
+// addFreeSpace adds the free space of the members on this machine, unless the hosts were asked. etcd does not report
+// it, and a healthy cluster needs no login, so that of the others is named as unseen.
+func (t Target) addFreeSpace(ctx context.Context, c *Result) {
+	if c.Facts.Disks != nil || t.ReadsHosts {
+		return
+	}
+	var configured []restore.Placed
+	if t.Restorer != nil {
+		if r, err := t.Restorer(ctx); err == nil { // it logs in nowhere before it is asked
+			configured = r.Members
+		}
+	}
+	c.Facts.Local = map[string]decide.Machine{}
+	for _, m := range configured {
+		if m.Host == restore.HostLocal {
+			c.Facts.Local[m.Name] = readFreeSpace(m.DataDir, m.WALDir)
+		}
+	}
+	var unseen []string
+	for _, m := range c.Members {
+		if m.Healthy && c.Facts.Local[m.Name].Free == nil {
+			unseen = append(unseen, m.Name)
+		}
+	}
+	if len(unseen) == 0 {
+		return
+	}
+	next := "it needs members in the configuration"
+	if t.Restorer != nil {
+		plan := advice.Of(advice.Run("repair", t.Name).With(advice.Switch("--plan"))).Through(t.Command)
+		next = plan.Choices[0].Command.String() + " reads it"
+	}
+	c.addUnseen("the free disk space of " + strings.Join(unseen, ", ") + " (" + next + ")")
+}
+
+// readFreeSpace returns this machine with the fullest of some directories. Free is nil if none can be read.
+func readFreeSpace(dirs ...string) (m decide.Machine) {
+	m.Name, _ = os.Hostname() // only for a message
+	for _, dir := range dirs {
+		if _, err := os.Stat(dir); err != nil { // the configuration may be that of another machine
+			continue
+		}
+		if free, err := disk.Free(dir); err == nil && (m.Free == nil || free < *m.Free) {
+			m.DataDir, m.Free = dir, &free
+		}
+	}
+	return m
+}
+
+func (c *Result) addUnseen(what string) {
+	c.Unseen = strings.TrimPrefix(c.Unseen+"; "+what, "; ")
+	c.Facts.Unseen = append(c.Facts.Unseen, what)
+}

@@ -1,0 +1,31 @@
+package check
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/restore"
+)
+
+// While all members serve, a full disk on this machine is a problem, and the disks of the others are named as unseen.
+func TestFreeSpaceWithoutLogin(t *testing.T) {
+	c := &Result{Members: []Member{{Name: "m1", Healthy: true}, {Name: "m2", Healthy: true}}}
+	c.Facts = diagnosis.Facts{Cluster: "dcs", Serves: true,
+		Members: []diagnosis.Member{{Name: "m1", Healthy: true}, {Name: "m2", Healthy: true}}}
+	dir := t.TempDir()
+	r := &restore.Restorer{}
+	r.Members = []restore.Placed{{Member: restore.Member{Name: "m1", Host: restore.HostLocal, DataDir: dir}},
+		{Member: restore.Member{Name: "m2", Host: "ssh://m2", DataDir: dir}}}
+	target := Target{Name: "dcs", Restorer: func(context.Context) (*restore.Restorer, error) { return r, nil }}
+	target.addFreeSpace(t.Context(), c)
+	if c.Facts.Local["m1"].Free == nil || !strings.HasPrefix(c.Unseen, "the free disk space of m2 (") {
+		t.Fatalf("seen: %+v; not seen: %s", c.Facts.Local, c.Unseen)
+	}
+	*c.Facts.Local["m1"].Free = 0
+	if c.addCauses(); len(c.found) != 1 || c.found[0].Name != health.DiskFull || !strings.Contains(c.found[0].What, dir) {
+		t.Errorf("the problems are %+v", c.found)
+	}
+}
