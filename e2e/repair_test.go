@@ -97,3 +97,13 @@ func TestRepairAfterTwoEmptyStarts(t *testing.T) {
 		Exits(t, command.ExitOK, "went back by accident", "dcs is repaired")
 	etcdtest.MustEqual(t, want, s.rows())
 }
+
+func TestServeReportsAMassDeletion(t *testing.T) {
+	s := newSingleSite(t)
+	s.fill(300, 20)
+	s.backup()
+	if _, err := s.Client(t).Delete(t.Context(), "/data/", clientv3.WithPrefix()); err != nil {
+		t.Fatal(err)
+	}
+	s.serve()("deletion", true)
+}

@@ -62,6 +62,8 @@ type watcher struct {
 	wentBack   *atomic.Bool // see clusterWork
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
+	deletions *deletionWatch // nil: none is searched for
+
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
 	restores []catalog.Hold // that run, when they were last read
@@ -84,7 +86,7 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	thresholds.Reboot = rebootTime
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
-		wentBack: c.wentBack,
+		wentBack: c.wentBack, deletions: c.newDeletionWatch(client),
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -125,6 +127,9 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	if len(w.restores) > 0 {
 		found = health.DuringRestore(found, w.restores[0])
+	}
+	if w.deletions != nil && len(w.restores) == 0 {
+		found = append(found, w.deletions.update(ctx, o)...)
 	}
 	w.detailsValid = detailsValidFor(found)
 	out := daemon.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,

@@ -6,6 +6,9 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 )
 
+// MayBeMass reports whether a fall in the number of keys is large enough to be worth a [Find].
+func MayBeMass(before, now int64) bool { return isMass(before-now, before) }
+
 // CompareRunning compares the end of the history with the number of keys that the running cluster has, leased ones
 // included. open is the result of [History.Open], unless the keys are back. missing is 0 unless the cluster lacks so
 // many further keys that its next backup will show a mass deletion.

@@ -1,0 +1,71 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/monitor/health"
+)
+
+const (
+	// countInterval is the least time between two counts of the keys.
+	countInterval = 30 * time.Second
+	// searchInterval is the time between two searches of the stores while a deletion is open or undecided.
+	searchInterval = time.Minute
+	// searchPatience limits a count with its search.
+	searchPatience = 10 * time.Second
+)
+
+// A deletionWatch finds mass deletions by the rules of check. Those read the stores, so it applies them only at its
+// start, after the number of keys has fallen, and while a deletion is open.
+type deletionWatch struct {
+	count  func(ctx context.Context, endpoint string) (int64, error)
+	search func(ctx context.Context, statuses []cluster.MemberStatus, keys int64) ([]health.Finding, error)
+
+	countedAt  time.Time
+	revision   int64 // at the last count
+	peak       int64 // the most keys since the last search
+	searchedAt time.Time
+	isDecided  bool // by the last search
+	open       []health.Finding
+}
+
+func (c clusterWork) newDeletionWatch(client *cluster.Client) *deletionWatch {
+	return &deletionWatch{count: client.CountKeys,
+		search: func(ctx context.Context, statuses []cluster.MemberStatus, keys int64) ([]health.Finding, error) {
+			return c.Check.FindDeletion(ctx, c.Repository, statuses, keys)
+		}}
+}
+
+// update returns the open problem, if any. It stays while the cluster or the stores cannot be asked.
+func (d *deletionWatch) update(ctx context.Context, o health.Observation) []health.Finding {
+	var newest health.Member
+	for _, m := range o.Members {
+		if m.Healthy && m.Revision >= newest.Revision {
+			newest = m
+		}
+	}
+	isRepeated := (!d.isDecided || len(d.open) > 0) && o.Time.Sub(d.searchedAt) >= searchInterval
+	mayHaveFallen := newest.Revision != d.revision && o.Time.Sub(d.countedAt) >= countInterval
+	if !newest.Healthy || len(o.ClusterIDs) > 1 || !isRepeated && !mayHaveFallen {
+		return d.open
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchPatience)
+	defer cancel()
+	d.countedAt = o.Time
+	keys, err := d.count(ctx, newest.Endpoint)
+	if err != nil { // such as for a user who may not read all keys; check names that
+		d.searchedAt = o.Time
+		return d.open
+	}
+	d.revision, d.peak = newest.Revision, max(d.peak, keys)
+	if isRepeated || deletion.MayBeMass(d.peak, keys) {
+		found, err := d.search(ctx, o.Statuses, keys)
+		if d.searchedAt, d.peak, d.isDecided = o.Time, keys, err == nil; d.isDecided {
+			d.open = found
+		}
+	}
+	return d.open
+}

@@ -1,0 +1,49 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/monitor/health"
+)
+
+func TestDeletionWatch(t *testing.T) {
+	var keys int64
+	var isAway, hasSearched bool
+	d := deletionWatch{
+		count: func(context.Context, string) (int64, error) { return keys, nil },
+		search: func(_ context.Context, _ []cluster.MemberStatus, keys int64) ([]health.Finding, error) {
+			switch hasSearched = true; {
+			case isAway:
+				return nil, errors.New("no store answers")
+			case keys < 500:
+				return make([]health.Finding, 1), nil
+			}
+			return nil, nil
+		},
+	}
+	o := health.Observation{Time: time.Now(), Members: []health.Member{{Healthy: true}}}
+	for _, step := range []struct {
+		name                     string
+		keys                     int64
+		isAway, searches, alerts bool
+	}{
+		{name: "the start", keys: 1000, searches: true},
+		{name: "ordinary work", keys: 950},
+		{name: "a deletion while the stores are away", keys: 10, isAway: true, searches: true},
+		{name: "they are back", keys: 10, searches: true, alerts: true},
+		{name: "they are away again", keys: 10, isAway: true, searches: true, alerts: true},
+		{name: "the keys are back", keys: 950, searches: true},
+		{name: "more work", keys: 960},
+	} {
+		keys, isAway, hasSearched = step.keys, step.isAway, false
+		o.Time = o.Time.Add(searchInterval)
+		o.Members[0].Revision++
+		if alerts := len(d.update(t.Context(), o)) > 0; alerts != step.alerts || hasSearched != step.searches {
+			t.Errorf("%s: alerts %t, searches %t", step.name, alerts, hasSearched)
+		}
+	}
+}
