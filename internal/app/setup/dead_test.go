@@ -37,12 +37,13 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 
 // Without any database, the raft log names the present voters. Each version announces their client URLs in its way.
 func TestRaftLogNamesMembers(t *testing.T) {
+	const removed = "http://127.0.0.1:1"
 	for _, version := range etcdtest.Versions() {
 		etcd := etcdtest.StartCluster(t, etcdtest.Options{Members: 1, Version: version})
 		m, client := etcd.Members[0], etcd.Client(t)
-		for _, isRemoved := range []bool{true, false} {
-			added, err := client.MemberAddAsLearner(t.Context(), []string{"http://127.0.0.1:1"})
-			if err == nil && isRemoved {
+		for _, url := range []string{removed, "http://127.0.0.1:2"} {
+			added, err := client.MemberAddAsLearner(t.Context(), []string{url})
+			if err == nil && url == removed {
 				_, err = client.MemberRemove(t.Context(), added.Member.ID)
 			}
 			if err != nil {
@@ -52,11 +53,13 @@ func TestRaftLogNamesMembers(t *testing.T) {
 		m.Stop(t)
 
 		var c Cluster
-		err := c.readMembers(t.Context(), []string{filepath.Join(t.TempDir(), "db")}, filepath.Join(m.DataDir, "member/wal"))
+		missing := []string{filepath.Join(t.TempDir(), "db")}
+		err := c.readMembers(t.Context(), missing, filepath.Join(m.DataDir, "member/wal"))
 		if err != nil || len(c.members) != 1 {
 			t.Fatalf("%s: members %+v: %v", version, c.members, err)
 		}
-		if got := c.members[0]; got.Name != m.Name || first(got.PeerURLs) != m.PeerURL || first(got.ClientURLs) != m.ClientURL {
+		got := c.members[0]
+		if got.Name != m.Name || first(got.PeerURLs) != m.PeerURL || first(got.ClientURLs) != m.ClientURL {
 			t.Errorf("%s: the member is %+v", version, got)
 		}
 	}
