@@ -54,6 +54,7 @@ type session struct {
 	compacted   error // ends the stream unless its last revision still arrives; nil without a compaction
 	previous    probe
 	silent      int
+	pulse       pulse
 
 	complete int64           // the last revision with all of its rows
 	digest   string          // of complete; empty if unknown
@@ -83,6 +84,7 @@ func (s *session) run(ctx context.Context) error {
 	answers, probes, from := newInbox(), make(chan probe), s.complete+1
 	readers.Go(func() {
 		stop(s.client.Watch(reading, s.member.Endpoint, from, func(a *pb.WatchResponse) bool {
+			s.pulse.noteEvents(len(a.Events))
 			return answers.put(reading, a)
 		}))
 	})
@@ -176,10 +178,14 @@ func (s *session) askRegularly(ctx context.Context, to chan<- probe) (err error)
 			p.access = access{s.client.AuthRevision(asking, s.member.Endpoint), s.client.HasLoggedIn(ctx, s.member.Endpoint),
 				time.Now()}
 		}
-		if cancel(); err != nil {
+		isSlow := asking.Err() != nil
+		switch cancel(); {
+		case err == nil:
+			s.pulse.noteAnswer()
+			send(ctx, to, p)
+		case !isSlow || !s.pulse.excusesSlowProbe():
 			return err
 		}
-		send(ctx, to, p)
 	}
 	return err
 }
