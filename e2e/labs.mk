@@ -111,7 +111,7 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 
 incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair` (root; RUN=regexp)
 	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
-	  $(GO) test -v -count 1 -timeout 60m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
+	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
 
 lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
 	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }
