@@ -5,22 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/restore"
 )
 
-// runShell runs one of the service's commands and returns its exit code and the end of its output. The command has its
-// own session, so that an etcd which it starts survives requorum and gets no signals from the terminal. Its output goes
-// to a file, so that such an etcd does not block the command. A command that does not end in time is killed with its
-// process group. This is an error, as is a command that cannot be run. Errors are stored unencrypted, so they lack the
-// text of the command.
+// runShell runs one of the service's commands and returns its exit code and the end of its output. A command that does
+// not end in time is an error, as is a command that cannot be run. Errors are stored unencrypted, so they lack the text
+// of the command.
 func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int, output string, err error) {
 	timeout := p.timeout()
 	log, remove, err := p.openLog(verb)
@@ -30,29 +27,11 @@ func (p *memberDirs) runShell(ctx context.Context, verb, text string) (code int,
 	defer remove()
 	defer log.Close()
 
-	cmd := exec.Command("/bin/sh", "-c", text)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Dir = "/"
-	cmd.Env = append(os.Environ(), "REQUORUM_MEMBER="+p.member.Name, "REQUORUM_DATA_DIR="+p.member.DataDir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return 0, "", fmt.Errorf("%s: run the %s command: %w", p.member.Name, verb, err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- cmd.Wait() }()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	var cut error
-	select {
-	case err = <-done:
-	case <-timer.C:
-		cut = fmt.Errorf("it did not end within %s", timeout)
-	case <-ctx.Done():
-		cut = context.Cause(ctx)
-	}
-	if cut != nil {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // it may have ended just now
-		<-done
+	bounded, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s", timeout))
+	defer cancel()
+	env := []string{"REQUORUM_MEMBER=" + p.member.Name, "REQUORUM_DATA_DIR=" + p.member.DataDir}
+	err = shell.Run(bounded, text, env, log)
+	if cut := context.Cause(bounded); err != nil && cut != nil {
 		advice := "see whether it works by hand"
 		switch {
 		case ctx.Err() != nil:
@@ -137,23 +116,9 @@ func (p *memberDirs) openLog(verb string) (f *os.File, remove func(), err error)
 
 // tail returns the last lines of a command's output, each on a line of its own.
 func tail(f *os.File) string {
-	const most = 2048
-	size, err := f.Seek(0, io.SeekEnd)
-	if err != nil || size == 0 {
+	lines := shell.Tail(f)
+	if len(lines) == 0 {
 		return ""
 	}
-	buf := make([]byte, min(size, most))
-	n, err := f.ReadAt(buf, size-int64(len(buf)))
-	if err != nil && err != io.EOF {
-		return ""
-	}
-	lines := strings.Split(strings.TrimSpace(string(buf[:n])), "\n")
-	if len(lines) > 8 {
-		lines = lines[len(lines)-8:]
-	}
-	text := strings.TrimSpace(strings.Join(lines, "\n    "))
-	if text == "" {
-		return ""
-	}
-	return "; it printed:\n    " + text
+	return "; it printed:\n    " + strings.TrimSpace(strings.Join(lines, "\n    "))
 }
