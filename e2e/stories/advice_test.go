@@ -156,6 +156,19 @@ func isMassDeletion(before, after state) bool {
 	return 2*gone > had || gone >= 20 && 4*gone >= had
 }
 
+var lostLog = regexp.MustCompile(`if the log is lost: mkdir (\S+)`)
+
+// confirmLostLog creates the directory that a call has asked for, and reports whether there was one. No member of a
+// story keeps its raft log elsewhere.
+func (s *site) confirmLostLog(c *call) bool {
+	found := lostLog.FindStringSubmatch(c.Stderr)
+	if found != nil {
+		s.note("mkdir %s", found[1])
+		s.must(os.Mkdir(found[1], 0o700))
+	}
+	return found != nil
+}
+
 // followAdvice runs check, and does what is printed until the cluster serves its data. This is invariant 4.
 func (s *site) followAdvice() {
 	s.note("\n# %s: the operator does what is printed", s.name)
@@ -176,6 +189,10 @@ func (s *site) followAdvice() {
 		if steps == 3 {
 			s.violate(4, "three printed commands do not lead to a serving cluster", "")
 			return
+		}
+		if s.confirmLostLog(last) {
+			last = s.run(last.args...)
+			continue
 		}
 		next := s.trueOffers(last)
 		if len(next) == 0 && last.name() != "check" {
