@@ -49,7 +49,7 @@ $(STAGE)/share: FORCE
 	rm -rf $@
 	mkdir -p $(DOC)/{examples,grafana,prometheus} \
 	  $@/{man/man1,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
-	cp -r README.md CHANGELOG.md SECURITY.md docs/*.md docs/img docs/reference deploy/iam $(DOC)
+	cp -r README.md CHANGELOG.md SECURITY.md docs/*.md docs/*/ deploy/iam $(DOC)
 	cp LICENSE $(DOC)/copyright
 	cp deploy/debian/example.yaml $(DOC)/examples/requorum.yaml
 	cp deploy/grafana/requorum.json $(DOC)/grafana
@@ -66,7 +66,7 @@ $(STAGE)/share: FORCE
 $(DIST)_%.tar.gz: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share | dist
 	rm -rf $(STAGE)/$*/archive
 	install -D $< $(STAGE)/$*/archive/requorum
-	cp -r $(OTHERS) $(STAGE)/share LICENSE deploy/systemd/requorum.service $(STAGE)/$*/archive
+	cp -r $(OTHERS) $(STAGE)/share LICENSE deploy/systemd/*.service $(STAGE)/$*/archive
 	$(TAR) $(AS_ROOT) -c -C $(STAGE)/$* --transform 's/^archive/$(@F:.tar.gz=)/' archive | gzip -n >$@
 
 # What the packages install.
@@ -74,7 +74,7 @@ $(STAGE)/%/usr: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share
 	rm -rf $@
 	install -D $< $@/bin/requorum
 	install -D -t $@/lib/requorum $(OTHERS)
-	install -D -t $@/lib/systemd/system -m 0644 deploy/systemd/requorum.service
+	install -D -t $@/lib/systemd/system -m 0644 deploy/systemd/*.service
 	cp -r $(STAGE)/share $@
 	chmod -R u=rwX,go=rX,a-s $@
 	find $@ -exec touch -d $(CREATED) {} +

@@ -62,6 +62,7 @@ func TestInitQuestions(t *testing.T) {
 	for _, node := range []string{"db1", "db2"} {
 		api := fmt.Sprintf("http://127.0.0.1:%d/patroni", etcdtest.FreePort(t))
 		etcdtest.Put(t, client, "/service/main/members/"+node, `{"state": "running", "api_url": "`+api+`"}`)
+		etcdtest.Put(t, client, "/db/shop/members/"+node, `{"state": "running", "api_url": "`+api+`"}`)
 	}
 	bucket := fmt.Sprintf("s3://%s/first?region=us-east-1&path_style=true&endpoint=%s", s.bucket, s.s3.Endpoint)
 	command.Start(t, command.Options{Dir: s.dir, Env: append(s.env, "TERM=xterm")}, "sh", "-c",
@@ -72,7 +73,7 @@ func TestInitQuestions(t *testing.T) {
 			"not encrypted", "--signer ed25519:")
 	written := string(read(t, filepath.Join(s.dir, "new.yaml")))
 	for _, want := range []string{"{s3: {bucket: " + s.bucket + ", prefix: first, ", "path_style: true",
-		"patroni: {scope: main, rest: ["} {
+		"patroni: {scope: main, rest: [", "patroni: {scope: shop, namespace: /db, rest: ["} {
 		if !strings.Contains(written, want) {
 			t.Errorf("the configuration lacks %q:\n%s", want, written)
 		}

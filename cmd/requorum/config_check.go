@@ -38,6 +38,23 @@ Exit code 2 if the configuration has a mistake, 3 if it has none and a restore w
 }
 
 func (a *app) configCheck(ctx context.Context, offline bool) error {
+	if offline {
+		return a.checkConfigTo(ctx, depthFiles)
+	}
+	return a.checkConfigTo(ctx, depthReadiness)
+}
+
+// A checkDepth is how far a configuration is checked. Each includes those before it.
+type checkDepth int
+
+const (
+	depthFiles checkDepth = iota
+	depthConnections
+	depthReadiness
+)
+
+func (a *app) checkConfigTo(ctx context.Context, depth checkDepth) error {
+	offline := depth == depthFiles
 	path, err := config.Find(a.configFile)
 	if err != nil {
 		return err
@@ -65,7 +82,7 @@ func (a *app) configCheck(ctx context.Context, offline bool) error {
 			Warn: func(format string, args ...any) { a.printNote("warning: "+format, args...) },
 		})
 	}
-	if isLoaded && !offline {
+	if isLoaded && depth == depthReadiness {
 		results = a.checkReadiness(ctx, cfg, problems)
 	}
 	if ctx.Err() != nil {

@@ -24,6 +24,7 @@ import (
 type initFlags struct {
 	sourceFlags
 	encrypt, unencrypted bool
+	shareSecrets, cron   bool
 	pods                 *config.StatefulSet
 	dataDir              string
 }
@@ -39,18 +40,19 @@ other members, and inspects those that it can reach by SSH. Then it writes requo
 store backups, and whether to encrypt them. At last it checks the configuration, takes the first backup and prints
 the next steps. Backups are signed with a new key, requorum-signing.key.
 
-It overwrites no file, and changes nothing in etcd. The cluster is called etcd unless you give another name.`,
+With the package, it enables the service, which takes that backup. First it names the secrets that the service
+needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
+
+Repeat it to complete the members or to start the service: keys and settings stay. It changes nothing in etcd. The
+cluster is called etcd unless you give another name.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
+  requorum init dcs --store 's3://backups?region=eu-central-1' --encrypt --share-secrets
   requorum init dcs --statefulset apisix/etcd --image registry.example/requorum:1
   requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := "etcd"
-			if len(args) == 1 {
-				name = args[0]
-			}
-			return a.init(cmd.Context(), name, f)
+			return a.init(cmd.Context(), strings.Join(args, ""), f)
 		},
 	}
 	f.addEndpoints(cmd)
@@ -62,6 +64,9 @@ It overwrites no file, and changes nothing in etcd. The cluster is called etcd u
 	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
 	flags.BoolVar(&f.encrypt, "encrypt", false, "create a key, requorum.key, and encrypt backups with it")
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
+	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
+		"do not ask before the service or cron gets the store's credentials and etcd's TLS files")
+	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")
 	addDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
 	return cmd
@@ -75,14 +80,19 @@ type initialized struct {
 	Cluster string `json:"cluster"`
 	Backup  string `json:"backup"`
 	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
+	Service bool   `json:"service"` // the service has taken the backup, and is enabled
 }
 
 func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	a.configFile = cmp.Or(a.configFile, setup.DefaultFile())
 	keyFile := filepath.Join(filepath.Dir(a.configFile), "requorum.key")
+	if a.canContinueInit(f) {
+		return a.initAgain(ctx, name, f)
+	}
 	if err := refuseExisting(a.configFile, "-c FILE writes another one"); err != nil {
 		return err
 	}
+	name = cmp.Or(name, "etcd")
 	if err := f.validate(isTerminal(a.in)); err != nil {
 		return err
 	}
@@ -108,6 +118,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		return err
 	}
 	d := found.Draft(f.configFlags(name), hostname())
+	d.IsForCron = f.cron
 	cfg, err := config.FromFlags(d.Flags)
 	if err != nil {
 		return err
@@ -132,7 +143,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		return err
 	}
 	a.printNote("wrote %s", a.configFile)
-	return a.firstBackup(ctx, d, keyFile)
+	return a.finishInit(ctx, d, f, keyFile)
 }
 
 // createKeys writes the signing key and, to encrypt, an identity that names the signer.
@@ -187,8 +198,8 @@ func (a *app) inspectCluster(ctx context.Context, f config.Flags, search setup.S
 	return found, err
 }
 
-// firstBackup checks the new configuration, takes a backup with it, and prints what to do next.
-func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) error {
+// finishInit continues after the files of a draft are written.
+func (a *app) finishInit(ctx context.Context, d setup.Draft, f initFlags, keyFile string) error {
 	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
 	if d.IdentityFile == "requorum.key" {
 		result.KeyFile = keyFile
@@ -198,84 +209,20 @@ func (a *app) firstBackup(ctx context.Context, d setup.Draft, keyFile string) er
 	if warning := d.Warning(); warning != "" {
 		a.printNote("warning: %s", warning)
 	}
-	service := setup.ServiceFor(a.configFile)
-	if service != nil {
-		if err := service.CreateStores(d.Stores); err != nil {
+	if d.IsDead() {
+		if err := a.createServiceDirs(d.Cluster); err != nil {
 			return err
 		}
-	}
-	if d.IsDead() {
 		a.printNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", a.commandPrefix(), d.Cluster)
+		if a.canContinueInit(f) {
+			a.printNote("Afterwards: %s", a.repeatInit(d.Cluster, f))
+		}
 		if a.json() {
 			return a.printResult(result, codeError{exitPartly})
 		}
 		return codeError{exitPartly}
 	}
-	if err := a.checkNewConfig(ctx); err != nil {
-		a.printNote("correct %s, then: %sconfig check && %[2]sbackup %s", a.configFile, a.commandPrefix(), d.Cluster)
-		return err
-	}
-	t, err := a.target(d.Cluster)
-	if err != nil {
-		return err
-	}
-	repo, err := t.repository(ctx)
-	if err != nil {
-		return err
-	}
-	taken, err := t.take(ctx, repo, takeFlags{}, a.reporter)
-	a.reporter.Close()
-	if result.Backup = taken.ID; a.json() && taken.ID != "" {
-		return a.printResult(result, err)
-	}
-	if err := a.printBackup(taken, err); err != nil {
-		return err
-	}
-	a.printNextSteps(ctx, d, service)
-	return nil
-}
-
-// checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
-func (a *app) checkNewConfig(ctx context.Context) error {
-	out, output := a.out, a.output
-	if a.json() {
-		a.out, a.output = a.err, "table"
-	}
-	defer func() { a.out, a.output = out, output }()
-	return a.configCheck(ctx, false)
-}
-
-// commandPrefix returns how commands that use the new configuration begin.
-func (a *app) commandPrefix() string {
-	if found, _ := config.Find(""); found == a.configFile {
-		return "requorum "
-	}
-	return safetext.Command("requorum", "-c", a.configFile) + " "
-}
-
-// printNextSteps prints the commands that a person probably wants now. service is nil if no service is installed.
-func (a *app) printNextSteps(ctx context.Context, d setup.Draft, service *setup.ServiceAccount) {
-	if service != nil {
-		for _, problem := range service.Problems(ctx, a.configFile, d.Stores) {
-			a.printNote("warning: the service runs as user %s: %s", setup.ServiceUser, problem)
-		}
-	}
-	a.printNote("\nNext:")
-	if !d.Complete() {
-		a.printNote("  complete members in %s: a restore needs them", a.configFile)
-	}
-	command := a.commandPrefix()
-	next := [][2]string{
-		{command + "restore " + d.Cluster + " --plan", "show what a restore would do"},
-		{command + "drill " + d.Cluster, "rehearse a restore; schedules.drill repeats it"},
-		{command + "serve", "take a backup every hour: run it as a service"},
-	}
-	if service != nil {
-		next[2] = [2]string{"systemctl enable --now requorum", "take a backup every hour"}
-	}
-	for _, n := range next {
-		a.printNote("  %-*s  # %s", max(len(next[0][0]), len(next[2][0])), n[0], n[1])
-	}
+	return a.firstBackup(ctx, result, f)
 }
 
 // refuseExisting returns an error if a file exists.

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
@@ -178,10 +181,15 @@ func (t *target) collectFiles(ctx context.Context) (map[string][]byte, map[strin
 		return nil, restorefiles.FailAll(paths, err)
 	}
 	defer remote.Close()
-	return restorefiles.Collect(ctx, config.Restored(t.cluster.Members), paths, func(host string) (restore.Host, error) {
+	open := func(host string) (restore.Host, error) {
 		if host == restore.HostLocal {
 			return local.New(local.Options{}), nil
 		}
 		return remote.Host(host)
-	})
+	}
+	copied := copies.In(filepath.Dir(t.cfg.File)).Read(paths)
+	paths = slices.DeleteFunc(paths, func(path string) bool { return copied[path] != nil })
+	found, failed := restorefiles.Collect(ctx, config.Restored(t.cluster.Members), paths, open)
+	maps.Copy(found, copied)
+	return found, failed
 }

@@ -149,7 +149,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newMemberCommand(a), newHostAgentCommand(a), newManCommand(a)) // hidden
+	root.AddCommand(newMemberCommand(a), newHostAgentCommand(a), newManCommand(a), newRenewCopiesCommand(a)) // hidden
 	root.SetHelpCommandGroupID("setup")
 	root.SetCompletionCommandGroupID("setup")
 }

@@ -2,7 +2,6 @@ package hosts
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +24,7 @@ func TestFirstHour(t *testing.T) {
 // installPackageFiles installs what the package has, and returns the output of its script.
 func installPackageFiles(t *testing.T, h *debian) string {
 	must(t, "install", requorum, h.disk("root", "/usr/bin/requorum"))
-	must(t, "cp", "../../deploy/systemd/requorum.service", h.disk("root", "/usr/lib/systemd/system"))
+	must(t, "cp", "-r", "../../deploy/systemd/.", h.disk("root", "/usr/lib/systemd/system"))
 	must(t, "cp", "../../deploy/debian/postinst", h.disk("root", "/root"))
 	return h.exec(t, "sh", "-c", "mkdir /etc/requorum && sh /root/postinst configure")
 }
@@ -42,12 +41,7 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 	s.serves(t, client)
 	etcdtest.MustFill(t, client, etcdtest.FillOptions{Keys: 500})
 	h := hosts[0]
-	key, err := os.ReadFile(filepath.Join(s.dir, "id_ed25519"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.file(t, "/root/.ssh/id_ed25519", string(key), 0o600)
-	h.file(t, "/root/.ssh/known_hosts", hosts[1].knownHost()+hosts[2].knownHost(), 0o600)
+	s.letLogIn(t, h, hosts[1:]...)
 
 	begun := time.Now()
 	if out := install(t, h); !strings.Contains(out, "sudo requorum init") {
@@ -71,7 +65,7 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 		}
 	}
 	h.exec(t, "requorum", "restore", "dcs", "--plan", "--replace-healthy", "dcs")
-	for _, want := range []string{"systemctl enable --now requorum", "Copy /etc/requorum/requorum.key"} {
+	for _, want := range []string{byService, "Copy /etc/requorum/requorum.key"} {
 		if !strings.Contains(initialized, want) {
 			t.Errorf("init does not say %q", want)
 		}
@@ -83,7 +77,7 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 		t.Error(err)
 	}
 
-	h.exec(t, "systemctl", "enable", "--now", "requorum") // which waits until it serves
+	h.exec(t, "systemctl", "is-active", "requorum")
 	h.exec(t, "runuser", "-u", "requorum", "--", "requorum", "backup", "dcs")
 	h.exec(t, "requorum", "verify", "dcs")
 
@@ -97,5 +91,17 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 			t.Errorf("with a host that has no known key, the configuration lacks %q:\n%s", want, partly)
 		}
 	}
+
+	// The same command completes the file when the host answers, and the file then works on another member.
+	s.letLogIn(t, h, hosts[1:]...)
+	h.file(t, "/srv/partly.yaml", partly+"# a comment of the user\n", 0o600)
+	h.typeIn(t, `init="requorum -c /srv/partly.yaml init dcs --unencrypted --store"
+$init /srv/other || echo code $?
+$init /srv/partly
+tail -n 1 /srv/partly.yaml`, "--store asks for something else", "code 2", "wrote the members", "a comment of the user")
+	must(t, "cp", "-a", h.disk("root", "/srv")+"/.", hosts[1].disk("root", "/srv"))
+	must(t, "install", requorum, hosts[1].disk("root", "/usr/bin/requorum"))
+	s.letLogIn(t, hosts[1], hosts...)
+	hosts[1].typeIn(t, "requorum -c /srv/partly.yaml restore dcs --plan --replace-healthy dcs")
 	return h
 }

@@ -14,7 +14,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -95,23 +94,11 @@ func (s *scene) trustHosts() {
 	s.all[0].file(s.t, "/root/.ssh/known_hosts", known, 0o600)
 }
 
-// setUpBackups starts an S3 server at the desk, runs init, and starts serve.
+// setUpBackups starts an S3 server at the desk, and runs init, which starts serve.
 func (s *scene) setUpBackups() {
-	const address = deskAddr + ":9000"
-	t, h, data := s.t, s.all[0], filepath.Join(s.dir, "s3")
-	s.must(os.MkdirAll(filepath.Join(data, "backups"), 0o700))
-	etcdtest.NewProgram(t, data+".log").Start(t, "ip", "netns", "exec", s.desk,
-		etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "-q", "--port", address,
-		"--access", "incidents", "--secret", "incidents-secret", "posix", data)
-	until(t, "the S3 server", func() bool {
-		conn, err := s.dial(t.Context(), address)
-		return err == nil && conn.Close() == nil
-	})
-	s.requorum("init", "dcs", "--encrypt", "--store",
-		"s3://backups?region=us-east-1&path_style=true&endpoint=http://"+address).Exits(t, command.ExitOK)
-	h.file(t, "/etc/systemd/system/requorum.service.d/s3.conf",
-		"[Service]\nEnvironment="+strings.Join(s3Login, " ")+"\n", 0o644)
-	s.shell("sed -i 's/capture: 5s/capture: 1s/' "+packagedConfig+" && systemctl enable --now requorum", h)
+	s.startS3(s.t, "incidents-secret")
+	s.requorum("init", "dcs", "--encrypt", "--store", s3Store).Exits(s.t, command.ExitOK, byService)
+	s.shell("sed -i 's/capture: 5s/capture: 1s/' "+packagedConfig+" && systemctl reload requorum", s.all[0])
 }
 
 // record writes keys, and adds them to the ledger.

@@ -87,6 +87,7 @@ func (d Draft) Text() string {
 	}
 	switch {
 	case d.IsForCron:
+		line("    schedules: {snapshot: \"@hourly\"} # as in the crontab; cron does not read this")
 		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
 	case !d.isForRepair:
 		line("    schedules: # in UTC, for requorum serve")

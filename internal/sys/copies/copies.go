@@ -40,6 +40,19 @@ func (d Dir) Choose(original string) string {
 	return original
 }
 
+// Read returns the contents of those files for which [Dir.Choose] returns a readable copy.
+func (d Dir) Read(originals []string) map[string][]byte {
+	found := map[string][]byte{}
+	for _, original := range originals {
+		if path := d.Choose(original); path != original {
+			if data, err := disk.ReadFile(path); err == nil {
+				found[original] = data
+			}
+		}
+	}
+	return found
+}
+
 // Add copies a file, in one step, unless its copy is current. It reports whether it has written the copy.
 func (d Dir) Add(original string) (bool, error) {
 	data, err := readOriginal(original)

@@ -1,0 +1,235 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
+// installed, it takes the backup, which proves that it works.
+func (a *app) firstBackup(ctx context.Context, result initialized, f initFlags) error {
+	service := setup.ServiceFor(a.configFile)
+	if err := a.createServiceDirs(result.Cluster); err != nil {
+		return err
+	}
+	if err := a.checkNewConfig(ctx); err != nil {
+		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", a.commandPrefix(), result.Cluster)
+		if a.canContinueInit(f) {
+			next = a.repeatInit(result.Cluster, f)
+		}
+		a.printNote("correct %s, then: %s", a.configFile, next)
+		return err
+	}
+	var taken backup.Result
+	var err, obstacle, failure error
+	switch {
+	case f.cron:
+		obstacle = a.handOver(ctx, result.Cluster, nil, f)
+	case service != nil:
+		if obstacle = a.handOver(ctx, result.Cluster, service, f); obstacle == nil {
+			taken, failure = a.backUpByService(ctx, result.Cluster, service)
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if result.Service = taken.ID != ""; !result.Service {
+		if taken, err = a.backUpHere(ctx, result.Cluster); taken.ID == "" {
+			return err
+		}
+	}
+	result.Backup = taken.ID
+	if !a.json() {
+		_ = a.printBackup(taken, nil) // which returns only the given error
+	}
+	switch {
+	case result.Service && failure != nil:
+		a.printNote("warning: the service runs, but its backup is not complete: %v", failure)
+	case result.Service:
+		a.printNote("the service has taken this backup, and is enabled")
+	case failure != nil:
+		a.printNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
+			"requorum. It reads variables, such as HTTPS_PROXY, from /etc/requorum/environment.", failure)
+	case obstacle != nil:
+		a.printNote("warning: no further backups are set up: %v", obstacle)
+	}
+	if cfg, err := a.load(); err == nil && result.Restore {
+		a.checkReadiness(ctx, cfg, nil) // which prints its result; backups work without it
+	}
+	if err == nil && failure != nil {
+		err = codeError{exitPartly}
+	}
+	if a.json() {
+		return a.printResult(result, err)
+	}
+	a.printNextSteps(result, f, obstacle != nil || failure != nil)
+	return err
+}
+
+// createServiceDirs creates the directories of an installed service, before a command of root would.
+func (a *app) createServiceDirs(name string) error {
+	service := setup.ServiceFor(a.configFile)
+	if cfg, err := a.load(); err == nil && service != nil { // else the next command lists the mistakes
+		return service.CreateDirs(cfg, cfg.Clusters[name])
+	}
+	return nil
+}
+
+func (a *app) backUpHere(ctx context.Context, name string) (backup.Result, error) {
+	t, err := a.target(name)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	defer a.reporter.Close()
+	return t.take(ctx, repo, takeFlags{}, a.reporter)
+}
+
+// backUpByService starts the service, and returns its backup. A backup that is not complete comes with an error.
+func (a *app) backUpByService(ctx context.Context, name string, service *setup.Service) (backup.Result, error) {
+	t, err := a.target(name)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	a.printNote("starting the service, and waiting for its backup")
+	run, err := service.Start(ctx, t.cfg, t.cluster, repo)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	snap, _, err := repo.Find(ctx, run.Snapshot, time.Now())
+	var m catalog.Manifest
+	if err == nil {
+		m, err = repo.Manifest(ctx, snap)
+	}
+	if err == nil && run.Error != "" {
+		err = errors.New(run.Error)
+	}
+	return backup.Result{Manifest: m, Stores: snap.Stores}, err
+}
+
+// handOver gives the service, or cron if service is nil, what it lacks. It names each secret, and asks first.
+func (a *app) handOver(ctx context.Context, name string, service *setup.Service, f initFlags) error {
+	t, err := a.target(name)
+	if err != nil {
+		return err
+	}
+	receiver := "cron"
+	if service != nil {
+		receiver = "the service (user " + setup.ServiceUser + ")"
+		if err := service.FindObstacle(ctx, t.cfg, t.cluster); err != nil {
+			return fmt.Errorf("the service is not started, because %w", err)
+		}
+	}
+	handover, err := setup.PlanHandover(ctx, t.cfg, t.cluster, service)
+	if err != nil {
+		return err
+	}
+	secrets := handover.Secrets()
+	if len(secrets) > 0 {
+		fmt.Fprintf(a.prose(a.err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
+	}
+	if len(secrets) > 0 && !f.shareSecrets {
+		if !isTerminal(a.in) {
+			return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
+		}
+		answer, err := a.ask(ctx, "Share them? [yes/no] ")
+		if err != nil {
+			return err
+		}
+		if !strings.EqualFold(answer, "yes") && !strings.EqualFold(answer, "y") {
+			return fmt.Errorf("%s needs secrets that you have not shared", receiver)
+		}
+	}
+	return handover.Apply()
+}
+
+// checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
+func (a *app) checkNewConfig(ctx context.Context) error {
+	out, output := a.out, a.output
+	if a.json() {
+		a.out, a.output = a.err, "table"
+	}
+	defer func() { a.out, a.output = out, output }()
+	return a.checkConfigTo(ctx, depthConnections) // readiness needs a backup
+}
+
+// commandPrefix returns how commands that use the new configuration begin.
+func (a *app) commandPrefix() string {
+	if found, _ := config.Find(""); found == a.configFile {
+		return "requorum "
+	}
+	return safetext.Command("requorum", "-c", a.configFile) + " "
+}
+
+// repeatInit returns the command that continues this init.
+func (a *app) repeatInit(name string, f initFlags) string {
+	command := a.commandPrefix() + "init " + name
+	if f.cron {
+		command += " --cron"
+	}
+	if f.shareSecrets || !isTerminal(a.in) && (f.cron || setup.ServiceFor(a.configFile) != nil) {
+		command += " --share-secrets"
+	}
+	return command
+}
+
+// printNextSteps prints the commands that a person probably wants now. isUnfinished means that the service or cron
+// still lacks something.
+func (a *app) printNextSteps(result initialized, f initFlags, isUnfinished bool) {
+	a.printNote("\nNext:")
+	if !result.Restore {
+		a.printNote("  complete members in %s, or repeat init when every host answers: a restore needs them",
+			a.configFile)
+	}
+	command := a.commandPrefix()
+	next := [][2]string{
+		{command + "restore " + result.Cluster + " --plan", "show what a restore would do"},
+		{command + "drill " + result.Cluster, "rehearse a restore; schedules.drill repeats it"},
+	}
+	switch {
+	case isUnfinished:
+		next = append(next, [2]string{a.repeatInit(result.Cluster, f), "finish the set-up"})
+	case f.cron:
+		next = append(next, [2]string{"crontab -e", "add these lines:"})
+	case !result.Service:
+		next = append(next, [2]string{command + "serve", "take a backup every hour: run it as a service"})
+	}
+	for _, n := range next {
+		a.printNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])
+	}
+	if f.cron && !isUnfinished {
+		fmt.Fprintln(a.out, a.crontab(result.Cluster)) // no prose, whose long lines are broken
+	}
+}
+
+// crontab returns the lines for cron. They print only warnings and errors, which cron mails.
+func (a *app) crontab(name string) string {
+	program, err := os.Executable()
+	if err != nil {
+		program = "requorum"
+	}
+	words := []string{program}
+	if file, err := filepath.Abs(a.configFile); err == nil && file != "/etc/requorum/requorum.yaml" {
+		words = append(words, "-c", file)
+	}
+	return fmt.Sprintf("17 * * * * %s backup %s --refuse-held >/dev/null && %[1]s expire %[2]s >/dev/null\n"+
+		"47 3 * * * %[1]s verify %[2]s >/dev/null", strings.ReplaceAll(safetext.Command(words...), "%", `\%`), name)
+}

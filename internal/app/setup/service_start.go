@@ -1,0 +1,103 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// Start enables and starts the service, and returns the record of a backup that the service has then taken. After an
+// error, a service that was not enabled before is stopped and disabled, so that it does not look as if it worked.
+func (s *Service) Start(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+	repo *repository.Repository) (catalog.Run, error) {
+	_, notEnabled := systemctl(ctx, "is-enabled")
+	run, err := startAndAwait(ctx, cfg, cl, repo)
+	if err != nil && notEnabled != nil {
+		_, undoErr := systemctl(context.WithoutCancel(ctx), "disable", "--now")
+		err = errors.Join(err, undoErr)
+	}
+	return run, err
+}
+
+func startAndAwait(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+	repo *repository.Repository) (catalog.Run, error) {
+	limit := time.Duration(cl.Schedules.Deadline)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it has taken no backup within %s", limit))
+	defer cancel()
+	begun := time.Now()
+	for _, command := range [][]string{{"enable"}, {"restart"}, {"kill", "--kill-who=main", "--signal=USR1"}} {
+		if _, err := systemctl(ctx, command...); err != nil {
+			return catalog.Run{}, err
+		}
+	}
+	host, _ := os.Hostname() // as the service reads it
+	process, err := systemctl(ctx, "show", "--property=MainPID")
+	for err == nil {
+		runs, _ := repo.RunsOf(ctx, "backup", begun.Add(-time.Second)) // a store that fails is an alert of the service
+		if i := slices.IndexFunc(runs, func(r catalog.Run) bool {
+			return r.User == ServiceUser && r.Host == host && r.Snapshot != "" && r.Started.After(begun)
+		}); i >= 0 {
+			return runs[i], nil
+		}
+		if failure := askForFailure(ctx, cfg.Serve, cl.Name); failure != "" {
+			return catalog.Run{}, errors.New(failure)
+		}
+		if now, err := systemctl(ctx, "show", "--property=MainPID"); err == nil && now != process {
+			return catalog.Run{}, errors.New("its process has ended")
+		}
+		err = clock.Sleep(ctx, 500*time.Millisecond)
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return catalog.Run{}, err
+}
+
+// askForFailure returns the alert of the service about a failed backup, or "" if it has none or does not answer.
+func askForFailure(ctx context.Context, serve config.Serve, cluster string) string {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		"http://"+serve.Listen+"/api/v1/alerts?cluster="+url.QueryEscape(cluster), nil)
+	if err != nil || serve.TLS != nil {
+		return ""
+	}
+	if bearer := serve.Bearer(); bearer != nil {
+		token, _ := bearer() // config check has read it
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := (&http.Client{Timeout: 5 * time.Second}).Do(request)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	var alerts []daemon.Alert
+	_ = json.NewDecoder(response.Body).Decode(&alerts) // an error is no list of alerts
+	for _, alert := range alerts {
+		if alert.Name == string(daemon.Snapshot)+"_failed" {
+			return alert.What
+		}
+	}
+	return ""
+}
+
+// systemctl runs a command for the unit of the service, and returns its output.
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, "systemctl", append(args, serviceUnit)...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("systemctl %s: %w: %s", args[0], err, strings.Join(strings.Fields(string(out)), " "))
+	}
+	return string(out), nil
+}
