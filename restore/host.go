@@ -202,6 +202,8 @@ type State struct {
 	// Active is the result of the status command, StatusOutput what it printed.
 	Active       bool   `json:"active"`
 	StatusOutput string `json:"status_output,omitempty"`
+	// StoppedSeconds is for how long the member is proven to have been stopped; 0 if that is unknown.
+	StoppedSeconds int64 `json:"stopped_seconds,omitempty"`
 	// Exits is how often etcd has ended by itself since it was started, if a service manager restarts it and counts.
 	Exits int `json:"exits,omitempty"`
 	// Ports are those of the member's URLs that something listens on.

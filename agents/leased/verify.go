@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/locks"
 )
 
 // pollTimeout limits one poll of the cluster, so that a member that hangs does not use up the whole deadline.
@@ -87,7 +88,17 @@ func (p *proof) readKeys(ctx context.Context) (map[string]keyState, error) {
 		return nil, fmt.Errorf("get %s: %w", p.opt.Prefix, err)
 	}
 	keys := make(map[string]keyState, len(kvs))
+	taken := map[string]bool{} // the locks that the restore has kept
 	for _, k := range kvs {
+		if locks.IsKept(k) {
+			taken[agents.Directory(string(k.Key))] = true
+		}
+	}
+	for _, k := range kvs {
+		if locks.IsKept(k) {
+			keys[string(k.Key)] = keyState{why: "the restore keeps this lock for its earlier holder"}
+			continue
+		}
 		if !p.isCandidate(k) {
 			continue
 		}
@@ -101,6 +112,9 @@ func (p *proof) readKeys(ctx context.Context) (map[string]keyState, error) {
 			}
 		}
 		key := string(k.Key)
+		if s.renewed && taken[agents.Directory(key)] {
+			s.renewed, s.why = false, "registered anew, but it waits for the lock"
+		}
 		keys[key] = s
 		if _, known := p.provenAt[key]; s.renewed && !known {
 			p.provenAt[key] = time.Since(p.done.HealthyAt).Seconds()

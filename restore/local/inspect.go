@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -81,6 +82,9 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 		s.Unseen = !isMissing(err)
 	}
 	s.LastWrite = lastWrite(p.wal).UTC()
+	if s.Stopped() {
+		s.StoppedSeconds = int64(stoppedFor(u.inactive, p.uptime(), s.LastWrite, time.Now()).Seconds())
+	}
 	if req.Deep {
 		h.inspectDeep(ctx, p, &s)
 	}

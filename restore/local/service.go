@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
@@ -34,6 +35,8 @@ type serviceStatus struct {
 	// open is what would let a service start although its starts are forbidden. It is empty without such a setting, and
 	// if that is unknown.
 	open string
+	// inactive is the time since the service manager saw etcd end, or 0 if that is unknown.
+	inactive time.Duration
 }
 
 // startForecast is how etcd would be started.

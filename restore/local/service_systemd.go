@@ -79,7 +79,8 @@ func (s systemd) show(ctx context.Context, names ...string) (properties, error) 
 func isUp(active string) bool { return active != "inactive" && active != "failed" }
 
 func (s systemd) status(ctx context.Context) (serviceStatus, error) {
-	p, err := s.show(ctx, "Id", "ActiveState", "SubState", "Result", "NRestarts", "DropInPaths")
+	p, err := s.show(ctx, "Id", "ActiveState", "SubState", "Result", "NRestarts", "DropInPaths",
+		"InactiveEnterTimestampMonotonic")
 	if err != nil {
 		return serviceStatus{}, err
 	}
@@ -89,7 +90,7 @@ func (s systemd) status(ctx context.Context) (serviceStatus, error) {
 			"systemctl does not tell the state of %s", s.unit)
 	}
 	found := serviceStatus{active: isUp(state), output: fmt.Sprintf("%s is %s (%s)", s.unit, state, p.get("SubState")),
-		exits: countExits(p), waits: isRestarting(p)}
+		exits: countExits(p), waits: isRestarting(p), inactive: inactiveFor(p)}
 	if found.exits >= restore.EndsAgain {
 		found.output += fmt.Sprintf(", and has ended %d times since it was started%s", found.exits, s.lastLines(ctx))
 	}

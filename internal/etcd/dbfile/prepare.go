@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"slices"
@@ -31,6 +32,12 @@ type Edit struct {
 	Delete     bool
 }
 
+// NewLease is a lease that [Prepare] adds.
+type NewLease struct {
+	ID  int64
+	TTL int64 // in seconds
+}
+
 // Member is a voting member of the cluster that a file is prepared for.
 type Member struct {
 	Name     string
@@ -50,6 +57,10 @@ type PrepareOptions struct {
 	// ShortLeases are the IDs of leases that the file lacks, in ascending order. They are added with the shortest TTL, so
 	// their keys expire unless their owners renew them.
 	ShortLeases []int64
+
+	// NewLeases are the leases to which leased keys without an edit move, by key. The keys keep their values and their
+	// create revisions. A lease with the same ID is replaced.
+	NewLeases map[string]NewLease
 
 	// TargetRevision is the new revision of the file. The history before it is removed. It must be above the revision
 	// of the edits, which is the revision of the file plus 1.
@@ -147,6 +158,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 			changes.write,
 			func(tx *bolt.Tx) error { return result.dropLeases(tx, o.DropLeases) },
 			func(tx *bolt.Tx) error { return addShortLeases(tx, o.ShortLeases) },
+			func(tx *bolt.Tx) error { return addNewLeases(tx, o.NewLeases) },
 			func(tx *bolt.Tx) error { return markCompacted(tx, o.TargetRevision) },
 			func(tx *bolt.Tx) error { return result.setMarks(tx, storage) },
 			func(tx *bolt.Tx) error { return writeMembership(tx, cluster, result.OpenedRevision) },
@@ -254,10 +266,13 @@ func (o PrepareOptions) isSufficient(x *Index) bool {
 	})
 }
 
-// losesLease reports whether a live key loses its lease if no edit changes the key.
+// losesLease reports whether a live key loses its present lease if no edit changes the key.
 func (o PrepareOptions) losesLease(x *Index, kv *mvccpb.KeyValue) bool {
 	if kv.Lease == 0 {
 		return false
+	}
+	if _, moves := o.NewLeases[string(kv.Key)]; moves {
+		return true
 	}
 	_, granted := x.leases[kv.Lease]
 	if _, short := slices.BinarySearch(o.ShortLeases, kv.Lease); short {
@@ -301,7 +316,9 @@ func (o PrepareOptions) planChanges(x *Index) (changes, error) {
 	for _, kv := range x.keys {
 		if !edited[string(kv.Key)] && o.losesLease(x, kv) {
 			c.replace(kv)
-			c.puts = append(c.puts, c.newVersion(kv.Key, kv.Value, kv))
+			next := c.newVersion(kv.Key, kv.Value, kv)
+			next.Lease = o.NewLeases[string(kv.Key)].ID
+			c.puts = append(c.puts, next)
 		}
 	}
 	slices.SortFunc(c.puts, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
@@ -436,6 +453,15 @@ func (result *PrepareResult) dropLeases(tx *bolt.Tx, ids []int64) error {
 			return err
 		}
 		result.LeasesDropped++
+	}
+	return nil
+}
+
+func addNewLeases(tx *bolt.Tx, leases map[string]NewLease) error {
+	for _, key := range slices.Sorted(maps.Keys(leases)) {
+		if err := addLease(tx, leases[key].ID, leases[key].TTL); err != nil {
+			return err
+		}
 	}
 	return nil
 }
