@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/store/progress"
@@ -62,6 +63,9 @@ type Common struct {
 	By         Starter
 	Versions   Versions // Etcd is the version of the restored members
 	Signer     *Signer  // nil means that reports are not signed
+
+	// Readiness answers whether a restore of the real cluster would work. It is called after the drill, and can be nil.
+	Readiness func(context.Context) *readiness.Result
 
 	// Advise returns what to try after an error, or "". It can be nil.
 	Advise func(error) string

@@ -117,6 +117,13 @@ func (c *Common) finish(ctx context.Context, r *Report, snap catalog.Snapshot, e
 		}
 	}
 	verdict := c.verdict(r, snap)
+	r.noteOtherVersion()
+	if c.Readiness != nil {
+		r.setReadiness(c.Readiness(ctx), verdict != nil)
+	}
+	if ctx.Err() != nil {
+		return *r, context.Cause(ctx)
+	}
 	var trendErr error
 	if r.Trend, trendErr = Trend(ctx, c.Repository, trendLength); trendErr != nil {
 		r.Notes = append(r.Notes, "the trend may be incomplete: "+trendErr.Error())

@@ -57,6 +57,9 @@ func (view) Controls() []Control { return Controls }
 
 // Headline returns the result in a few words.
 func (v view) Headline() string {
+	if v.Outcome.Restored() && v.Readiness.HasFailed() {
+		return "Data restored, but a real restore would not work"
+	}
 	switch v.Outcome {
 	case Proven:
 		return "Restore proven"
@@ -68,6 +71,9 @@ func (v view) Headline() string {
 
 // Class returns the CSS class of the result.
 func (v view) Class() string {
+	if v.Readiness.HasFailed() {
+		return "bad"
+	}
 	switch v.Outcome {
 	case Proven:
 		return "good"

@@ -3,12 +3,16 @@ package drills
 import (
 	"bytes"
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // Quarter summarizes the drills of all clusters in a quarter of a year, for management and auditors. It is the JSON
@@ -21,6 +25,8 @@ type Quarter struct {
 	Created  time.Time        `json:"created"`
 	Clusters []QuarterCluster `json:"clusters"`
 	Controls []Control        `json:"controls"`
+	HTML     string           `json:"html_sha256,omitempty"` // set by [Quarter.Files]
+	SignedBy string           `json:"signed_by,omitempty"`   // the same
 }
 
 // Rehearsal is what the drills of a quarter prove about a cluster.
@@ -43,6 +49,8 @@ type QuarterCluster struct {
 	Result  Rehearsal `json:"result"`
 	Drills  []Past    `json:"drills"`          // the oldest first
 	Error   string    `json:"error,omitempty"` // why drills can be missing
+	// Readiness has the last answer in the quarter for each part. Result does not depend on it.
+	Readiness *readiness.Result `json:"readiness"`
 }
 
 // Control is a requirement of a standard, with the parts of the reports that are evidence for it.
@@ -97,12 +105,14 @@ func ParseQuarter(name string, now time.Time) (Quarter, error) {
 
 // Add adds a cluster with its drills, of which Add takes those in the quarter. err is why some drills may be missing.
 func (q *Quarter) Add(cluster string, all []Past, err error) {
-	c := QuarterCluster{Cluster: cluster, Result: NoDrill, Drills: []Past{}}
+	c := QuarterCluster{Cluster: cluster, Result: NoDrill, Drills: []Past{},
+		Readiness: readiness.New(cluster, "", time.Time{})}
 	for _, d := range all {
 		if d.Started.Before(q.From) || !d.Started.Before(q.Until) {
 			continue
 		}
 		c.Drills = append(c.Drills, d)
+		q.addReadiness(&c, d.readiness)
 		switch {
 		case d.Outcome == Proven:
 			c.Result = AllProven
@@ -136,6 +146,9 @@ func (c QuarterCluster) Last() *Past {
 
 // Text describes the result for a person.
 func (c QuarterCluster) Text() string {
+	if c.Last() != nil && c.Readiness.HasFailed() {
+		return "a drill restored the data, but a restore would NOT work as it should"
+	}
 	switch c.Result {
 	case AllProven:
 		return "restore proven"
@@ -167,6 +180,9 @@ func (v quarterView) Last() time.Time { return v.Until.AddDate(0, 0, -1) }
 
 // Class returns the CSS class of the result.
 func (c QuarterCluster) Class() string {
+	if c.Readiness.HasFailed() {
+		return "bad"
+	}
 	switch c.Result {
 	case AllProven:
 		return "good"
@@ -190,4 +206,21 @@ func (q Quarter) Page() ([]byte, error) {
 		return nil, fmt.Errorf("page of quarter %s: %w", q.Name, err)
 	}
 	return b.Bytes(), nil
+}
+
+// Files returns the page, the JSON and its signature by their names in package catalog. [VerifyFiles] checks them.
+func (q *Quarter) Files(signer *Signer) (map[string][]byte, error) {
+	page, err := q.Page()
+	if err != nil {
+		return nil, err
+	}
+	q.HTML, q.SignedBy = digest(page), signer.Public().String()
+	text, err := json.MarshalIndent(q, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("summary of quarter %s: %w", q.Name, err)
+	}
+	text = append(text, '\n')
+	return map[string][]byte{
+		catalog.DrillHTML: page, catalog.DrillJSON: text, catalog.DrillSignature: signer.Sign(text),
+	}, nil
 }

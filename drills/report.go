@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -65,6 +66,10 @@ type Report struct {
 	RTOSeconds     float64     `json:"rto_seconds"`     // from the start of the restore to proven agents, or 0
 	HealthySeconds float64     `json:"healthy_seconds"` // from the start of the restore to a proven etcd
 	Objectives     []Objective `json:"objectives"`
+
+	// Readiness states the data, the real hosts and the real clients apart. OK and Outcome do not depend on it. It is
+	// nil in reports of earlier versions.
+	Readiness *readiness.Result `json:"readiness,omitempty"`
 
 	Steps   []Step           `json:"steps"`
 	Failure *Failure         `json:"failure,omitempty"`
@@ -189,6 +194,8 @@ type Past struct {
 	Bytes          int64     `json:"bytes"`
 	Keys           int64     `json:"keys"`
 	Failed         string    `json:"failed_step,omitempty"`
+
+	readiness *readiness.Result // for the summary of a quarter
 }
 
 // Settings are the settings of the drill.
@@ -254,7 +261,7 @@ func (r *Report) past() Past {
 	p := Past{
 		ID: r.ID, Started: r.Started, Kind: r.Kind, Outcome: r.Outcome,
 		RPOSeconds: r.RPOSeconds, RTOSeconds: r.RTOSeconds, HealthySeconds: r.HealthySeconds,
-		Bytes: r.Source.Bytes, Keys: r.Source.Keys,
+		Bytes: r.Source.Bytes, Keys: r.Source.Keys, readiness: r.Readiness,
 	}
 	if r.Failure != nil {
 		p.Failed = r.Failure.Step

@@ -109,7 +109,8 @@ func TestJSONContract(t *testing.T) {
 	}
 
 	check := s.run("check", "dcs", "--wait", "0", "-o", "json").Exits(t, 0).Stdout
-	onlyFields(t, "check", []byte(check), words("cluster ok serving members agents last_backup problems"))
+	onlyFields(t, "check", []byte(check), words("cluster ok serving members agents last_backup problems readiness"))
+	onlyFields(t, "check.readiness", part(t, check, "readiness"), words("cluster ready parts needs"))
 	onlyFields(t, "check.members", part(t, check, "members", "0"),
 		words("name endpoint healthy leader learner version revision db_bytes"), "error")
 	onlyFields(t, "check.last_backup", part(t, check, "last_backup"), words("id age_seconds"))

@@ -76,7 +76,15 @@ func TestDrillTriesStoredKeys(t *testing.T) {
 	}
 	s.put(1, 1)
 	s.backup()
-	if notes := fmt.Sprint(s.drill(command.ExitOK).Notes); !strings.Contains(notes, "has no keys for 1 object") {
-		t.Errorf("the report of a backup without keys has the notes %s", notes)
+	if r := s.drill(command.ExitPartly); !r.OK || !strings.Contains(fmt.Sprint(r.Notes), "has no keys for 1 object") ||
+		!strings.Contains(fmt.Sprint(r.Readiness.Needs), "encryption configuration") {
+		t.Errorf("the report of a backup without keys has the notes %s, and %+v", r.Notes, r.Readiness)
 	}
+	s.run("check", "dcs").Exits(t, checkWarning, "data failed", "add the encryption configuration to files")
+
+	s.cluster = "" // the key is kept elsewhere on purpose
+	s.configure()
+	s.put(2, 2)
+	s.backup()
+	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients not tried", "no Secret can be read")
 }

@@ -1,15 +1,24 @@
 package e2e
 
 import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/history/readiness"
 )
+
+const checkWarning = 1 // the exit code
 
 // mustBeReady runs config check, and compares its exit code and the states of the parts. It returns the result.
 func (s *site) mustBeReady(code int, summary string, words ...string) *readiness.Result {
@@ -36,15 +45,24 @@ func TestReadiness(t *testing.T) {
 
 	s.replace("start: ", "start: etcd --force-new-cluster; ")
 	s.mustBeReady(command.ExitPartly, "data proven, hosts failed, clients not tried", "force-new-cluster")
-	t.Log(s.run("config", "check").Exits(t, command.ExitPartly, "would NOT work").Stdout)
+	s.run("check", "dcs").Exits(t, checkWarning, "force-new-cluster", "data proven", "hosts failed")
+	if r := s.drill(command.ExitPartly); !r.OK || r.Failure != nil || !r.Readiness.HasFailed() {
+		t.Errorf("the drill has restored the data, and the hosts are not ready: %+v", r)
+	}
+	s.run("drills", "quarter").Exits(t, command.ExitOK, "would NOT work", "force-new-cluster")
+	s.configure()
+	s.run("config", "check").Exits(t, command.ExitOK, "a restore would work")
+	s.run("check", "dcs").Exits(t, command.ExitOK, "hosts proven")
+	s.run("drills", "quarter").Exits(t, command.ExitOK, "a restore of 1 of 1 cluster is proven")
 
 	old := s.key
 	s.newKey()
 	s.backup()
+	s.run("check", "dcs").Exits(t, checkWarning, "data failed", "config rotate-key")
 	s.mustBeReady(command.ExitPartly, "data failed, hosts proven, clients not tried", "1 of 2 encrypted backups", first.ID,
 		"config rotate-key")
 	s.file("age.key", old.String()+"\n"+s.key.String()+"\n")
-	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients not tried")
+	s.run("check", "dcs").Exits(t, command.ExitOK, "data proven")
 
 	// A machine that only writes, and a cluster that is only backed up.
 	s.replace("identity_file: age.key", "")
@@ -53,6 +71,120 @@ func TestReadiness(t *testing.T) {
 	text := string(read(t, s.dir+"/requorum.yaml"))
 	s.replace(text[strings.Index(text, "    members:"):strings.Index(text, "\nstores:")], "")
 	s.mustBeReady(command.ExitOK, "data proven, hosts not tried, clients not tried")
+	s.run("check", "dcs").Exits(t, command.ExitOK, "hosts proven")
+
+	s.configure()
+	s.AddMember(t)
+	s.run("check", "dcs").Exits(t, checkWarning, "which is not configured", "requorum config update dcs")
+}
+
+// The nodes of a scope are asked, and what makes the loss of etcd worse is a note.
+func TestReadinessOfPatroni(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	node := &lonePrimary{scope: "main"}
+	server := httptest.NewServer(node)
+	defer server.Close()
+	node.url = server.URL
+	node.on.Store(true)
+	etcdtest.Put(t, s.Client(t), "/service/main/config", `{"ttl":30,"loop_wait":1}`)
+	etcdtest.Put(t, s.Client(t), "/service/main/initialize", scopeSystemID)
+	if err := node.register(t.Context(), s.Client(t)); err != nil {
+		t.Fatal(err)
+	}
+	s.backup()
+	s.mustBeReady(command.ExitPartly, "data proven, hosts proven, clients failed", "is not configured here")
+	s.cluster = "    agents: [{patroni: {scope: main}}]"
+	s.configure()
+	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients proven", "a was the primary",
+		"failsafe_mode: true", "initial-cluster-state: existing")
+	node.on.Store(false)
+	s.mustBeReady(command.ExitPartly, "data proven, hosts proven, clients failed", "did not answer")
+}
+
+// A service that was not reloaded captures changes without a signature.
+func TestSigningBeginsWhileServing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
+	s.put(1, 3)
+	serve, _ := s.startCapture()
+	s.run("config", "add-signer", "dcs").Exits(t, command.ExitOK)
+	s.backup()
+	last := s.put(4, 4)
+	s.objectWith(last)
+	s.run("check", "dcs").Exits(t, checkWarning, "have no valid signature", "reload requorum serve")
+	s.mustBeReady(command.ExitPartly, "data failed, hosts proven, clients not tried", "have no valid signature")
+	want := s.rows()
+	serve.Kill(t)
+	s.lose()
+	signed := s.list()[1]
+	all := fmt.Sprintf("%s@%d", signed.ID, last)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--at "+all+" --allow-unsigned",
+		fmt.Sprint("--at ", signed.ID))
+	s.restore("--at", all, "--allow-unsigned")
+	etcdtest.MustEqual(t, want, s.rows())
+}
+
+// The page and the metrics have the stored result, which a service without a login does not replace.
+func TestServeShowsReadiness(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.put(1, 3)
+	s.backup()
+	s.replace("start: ", "start: etcd --force-new-cluster; ")
+	s.run("config", "check").Exits(t, command.ExitPartly)
+	s.replace("{name: ", fmt.Sprintf("{host: 'ssh://127.0.0.1:%d', name: ", etcdtest.FreePort(t)))
+	s.replace("    members:", "    schedules: {drill: '@every 1h', jitter: 0s}\n    members:")
+	port := etcdtest.FreePort(t)
+	s.start("serve", "--listen", fmt.Sprint("127.0.0.1:", port))
+	get := func(path string) string {
+		answer, err := http.Get(fmt.Sprint("http://127.0.0.1:", port, path))
+		if err != nil {
+			return ""
+		}
+		defer answer.Body.Close()
+		text, _ := io.ReadAll(answer.Body) // a part of it fails the comparison
+		return string(text)
+	}
+	until(t, "serve has drilled", func() bool { return len(s.reports("json")) > 0 })
+	var r drills.Report
+	s.run("-o", "json", "drills", "show", "latest").Exits(t, command.ExitOK).Decode(t, &r)
+	if got := r.Readiness.Summary(); !r.OK || got != "data proven, hosts not tried, clients not tried" {
+		t.Errorf("the scheduled drill has found: %s", got)
+	}
+	until(t, "serve reports the hosts", func() bool {
+		return strings.Contains(get("/metrics"), `requorum_readiness{cluster="dcs",part="hosts",state="failed"} 1`) &&
+			strings.Contains(get("/api/v1/alerts"), `"not_ready"`) &&
+			strings.Contains(get("/"), "<dt>Readiness</dt>")
+	})
+}
+
+// A drill runs on the version of the cluster if this machine has it, and else says so. Its quarter is signed.
+func TestDrillOnOwnVersion(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: etcdtest.V35},
+		cluster: "    drill_signing_key_file: drills.key\n    capture: 1s"})
+	s.run("keygen", "--signing", "-f", "drills.key").Exits(t, command.ExitOK)
+	s.put(1, 3)
+	s.backup()
+	if r := s.run("drill", "dcs").Exits(t, command.ExitOK, "backup is of etcd 3.5"); strings.Contains(r.Stdout,
+		"not measured") {
+		t.Errorf("an RPO of 0 is measured:\n%s", r.Stdout)
+	}
+	bin := t.TempDir()
+	if err := os.Symlink(etcdtest.Binary(t, "etcd", etcdtest.V35), filepath.Join(bin, "etcd")); err != nil {
+		t.Fatal(err)
+	}
+	s.env = append(s.env, "PATH="+bin+":"+os.Getenv("PATH"))
+	r := s.drill(command.ExitOK)
+	if !strings.HasPrefix(r.Versions.Etcd, "3.5.") || len(r.Notes) > 0 {
+		t.Errorf("the drill ran on etcd %s, with the notes %q", r.Versions.Etcd, r.Notes)
+	}
+	s.run("drills", "quarter", "--html", "q.html").Exits(t, command.ExitOK, "is signed")
+	verify := []string{"drills", "verify", "--file", "q.json", "--public-key", r.SignedBy}
+	s.run(verify...).Exits(t, command.ExitOK)
+	s.file("q.html", "another page")
+	s.run(verify...).Exits(t, command.ExitVerify)
 }
 
 // newKey replaces the key as a person would by hand: the old one is gone.

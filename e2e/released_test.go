@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -28,6 +29,12 @@ func exchangeBackupsAndRuns(t *testing.T, releasedProgram string) {
 	etcdtest.MustFill(t, s.Client(t), etcdtest.FillOptions{Keys: 3000, ValueSize: 2000}) // several zstd frames
 	want := s.rows()
 	old, ours := released.backup(), s.backup()
+	s.run("config", "check").Exits(t, command.ExitOK, "a restore would work") // which it stores
+	for _, reader := range []string{"runs", "check"} {
+		if r := released.run(reader, "dcs").Exits(t, command.ExitOK); strings.Contains(r.Stdout+r.Stderr, "readiness") {
+			t.Errorf("%s does not ignore the result of readiness:\n%s%s", reader, r.Stdout, r.Stderr)
+		}
+	}
 	released.run("verify", "dcs", ours.ID).Exits(t, command.ExitOK)
 	s.run("verify", "dcs", old.ID).Exits(t, command.ExitOK)
 	size := func(b taken) int { return len(read(t, filepath.Join(s.storeDir(), "dcs", b.Data.Key))) }

@@ -110,7 +110,7 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 	stores.Latest = ga.describeStored(g.history, latest)
 	stores.Latest.Foreign = ga.describeForeign(ctx, g, identity.Stored(m), chosen.Line) != ""
 	if latest.broken.Behind {
-		stores.Break = latest.broken.Why
+		stores.Break, stores.UnsignedUntil = latest.broken.Why, latest.broken.Unsigned
 	}
 	imports, newest := g.history.importLines(), map[string]catalog.Snapshot{}
 	var earlier []catalog.Snapshot

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage"
@@ -174,6 +175,7 @@ func (s *survey) tryDatabase(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	stored.hasFiles = stored.hasFiles || len(s.g.src.from.Manifest.MissingFiles) > 0
 	s.addStoredKeys(stored)
 	if s.Sandbox {
 		s.plan.Checks = append(s.plan.Checks, s.checkFile(p, db.State)...)
@@ -214,31 +216,46 @@ func (s *survey) addRefusals(subject readiness.Subject, check string, refusals [
 	}
 }
 
+// An elector is an agent whose programs elect a primary.
+type elector interface {
+	Readiness(gate agents.Baseline, kv agents.Reader) roles.Answer
+}
+
 // addAgents adds what the real programs have answered, and how they could be hardened.
 func (s *survey) addAgents(p *preparedFile) {
-	asked := 0
+	correct := advice.CheckConfig().After("start what does not answer, or correct its address under agents")
+	isAnyAsked, isAnyElector := false, false
 	for _, c := range s.roster.agentsOf(s.plan) {
-		b := s.plan.Gate[c.Name]
-		f := readiness.Finding{Check: c.Name, State: readiness.Proven, What: b.Detail}
-		if len(b.Missing) > 0 {
-			f.State, f.What = readiness.Failed, cmp.Or(b.Detail, "no answer from "+strings.Join(b.Missing, ", "))
-			f = f.Offering(advice.CheckConfig().After("start what does not answer, or correct its address under agents"))
+		gate := s.plan.Gate[c.Name]
+		answer := roles.Answer{Asked: true, HasLeader: true}
+		if e, ok := c.Agent.(elector); ok {
+			answer, isAnyElector = e.Readiness(gate, p.index), true
+		} else if gate.Detail == "" && len(gate.Missing) == 0 {
+			continue
 		}
-		if f.What != "" {
-			asked++
-			s.add(readiness.Clients, f)
+		f := readiness.Finding{Check: c.Name, State: readiness.Proven,
+			What: cmp.Or(gate.Detail, "no answer from "+strings.Join(gate.Missing, ", "))}
+		switch {
+		case answer.Unused && !answer.Asked:
+			f.State = readiness.Note
+		case !answer.Asked:
+			f.State, f.What = readiness.NotTried, "the backup has the address of no node"
+			f = f.Offering(advice.CheckConfig().After("add rest to this agent"))
+		case len(gate.Missing) > 0 || !answer.HasLeader:
+			f.State = readiness.Failed
+			f = f.Offering(correct)
 		}
-		if h, ok := c.Agent.(interface{ Hardening(agents.Reader) []string }); ok {
-			for _, note := range h.Hardening(p.index) {
-				s.add(readiness.Clients, readiness.Finding{Check: c.Name, State: readiness.Note, What: note})
-			}
+		s.add(readiness.Clients, f)
+		for _, note := range answer.Hardening {
+			s.add(readiness.Clients, readiness.Finding{Check: c.Name, State: readiness.Note, What: note})
 		}
+		isAnyAsked = true
 	}
-	if asked == 0 {
+	if !isAnyAsked {
 		s.add(readiness.Clients, readiness.Finding{Check: "agents", State: readiness.Note,
 			What: "there is no client that can be asked without a restore"})
 	}
-	if len(s.roster.heldAgents(s.plan)) > 0 {
+	if isAnyElector {
 		s.noteEmptyStarts()
 	}
 }

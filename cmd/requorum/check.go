@@ -127,6 +127,9 @@ func (a *app) showCheck(c *check.Result) {
 	if c.Unseen != "" {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
 	}
+	if r := c.Readiness; r != nil {
+		safetext.Linef(out, "readiness: %s", r.Describe(now()))
+	}
 	for _, m := range c.Members {
 		role := ""
 		switch {

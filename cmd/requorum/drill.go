@@ -38,8 +38,11 @@ func newDrillCommand(a *app) *cobra.Command {
 		Long: `Restores the newest good backup in a sandbox on this machine, with as many members as the cluster has
 and the same code as a real restore. Then it lets probes register as the agents would, compares every key with the
 untouched backup, compares RPO and RTO with the objectives, and removes the sandbox. It changes nothing in the running
-cluster, and asks it only for the ids of its members; --compare reads its keys, too. The report is stored beside the
-backups, as JSON and as an HTML page. It is signed if drill_signing_key_file is configured.
+cluster; only --compare reads its keys. The report is stored beside the backups, as JSON and as an HTML page. It is
+signed if drill_signing_key_file is configured.
+
+Afterwards the drill asks the real hosts and clients, as config check does, whether a restore would work today. If it
+would not, or if an objective was missed, the exit code is 3.
 
 With capture, the drill also applies the captured changes and checks them as verify does. For the RPO, it asks the
 running cluster whether it has more.
@@ -233,6 +236,9 @@ func (t *target) finishDrill(r drills.Report, err error, page string) error {
 	code := exitCode(err, 0)
 	if r.Failure != nil {
 		err, code = others, r.Failure.Code
+	}
+	if code == exitOK && r.Readiness.HasFailed() {
+		code = exitPartly
 	}
 	if err != nil { // before the report, which ends with the result
 		fmt.Fprintf(t.prose(t.err), "requorum: %v\n", err)

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"os/exec"
 	"time"
 
 	apiversion "go.etcd.io/etcd/api/v3/version"
@@ -17,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -42,6 +44,10 @@ func (t *target) drillCommon(ctx context.Context, how, id string) (drills.Common
 		By:       drills.Starter{User: username(), Host: hostname(), How: how},
 		Versions: drills.Versions{Requorum: v.Version, Commit: v.Commit, Etcd: apiversion.Version, Platform: v.Target},
 		Advise:   adviceIn, Code: func(err error) int { return exitCode(err, 0) }, Log: t.log(),
+		Readiness: t.readiness,
+	}
+	if how == "schedule" {
+		c.Readiness = t.scheduledReadiness
 	}
 	if t.cluster.DrillSigning != "" {
 		if c.Signer, err = drills.ReadSigner(string(t.cluster.DrillSigning)); err != nil {
@@ -62,7 +68,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 		return drills.Options{}, err
 	}
 	servers := etcd.Options{
-		Program: string(t.cluster.EtcdBinary),
+		Program: t.drillProgram(ctx, common.Repository),
 		Login: restore.Credentials{Username: conn.Username, Password: conn.Password,
 			CommonName: commonName(conn.TLS)},
 	}
@@ -101,6 +107,30 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 		}
 	}
 	return o, nil
+}
+
+// drillProgram returns the etcd for a sandbox: etcd_binary, else one on this machine with the minor version of the
+// newest backup. "" means the built-in one.
+func (t *target) drillProgram(ctx context.Context, backups restore.Backups) string {
+	installed, err := exec.LookPath("etcd")
+	if t.cluster.EtcdBinary != "" || err != nil {
+		return string(t.cluster.EtcdBinary)
+	}
+	snaps, _ := backups.Snapshots(ctx) // the drill reports what it cannot read
+	newest, ok := health.Stored{Snapshots: snaps}.Newest()
+	if !ok {
+		return ""
+	}
+	m, err := backups.Manifest(ctx, newest)
+	if err != nil || m.Member == nil || m.Member.ServerVersion == "" {
+		return ""
+	}
+	minor := apiversion.Cluster(m.Member.ServerVersion)
+	has, err := etcd.Version(ctx, installed)
+	if err != nil || apiversion.Cluster(has) != minor || apiversion.Cluster(apiversion.Version) == minor {
+		return ""
+	}
+	return installed
 }
 
 // drillAgents returns the agents together with the keys that their programs register.

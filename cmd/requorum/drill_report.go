@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/drills"
@@ -27,6 +28,9 @@ func (t *target) showDrill(r drills.Report) {
 		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
 		drills.Failed: "FAILED",
 	}[r.Outcome]
+	if ready := r.Readiness; r.Outcome.Restored() && ready.HasFailed() {
+		verdict = strings.Replace(verdict, "restore proven", "data restored", 1) + ", but " + ready.Verdict()
+	}
 	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
 		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
 			summary.Moment(asked.Moment, now()))
@@ -48,6 +52,9 @@ func (t *target) showDrill(r drills.Report) {
 		w.line("  question  a restore will ask: %s; %s (%s)", q.What, q.Risk, q.Flag)
 	}
 	w.objectives()
+	if r.Readiness != nil {
+		r.Readiness.Write(t.prose(t.out), t.adviceProgram())
+	}
 	if f := r.Failure; f != nil {
 		w.line("  failed    step %s (exit code %d)", w.name(f.Step), f.Code)
 		w.line("  expected  %s", f.Expected)
@@ -152,7 +159,7 @@ func (w drillWriter) losses() {
 func (w drillWriter) objectives() {
 	for _, o := range w.Objectives {
 		switch {
-		case o.Measured == 0:
+		case o.Measured == 0 && (o.Name != "rpo" || w.Source.ID == ""): // with capture, nothing may be lost
 			w.line("  %-9s not measured", o.Name)
 		case !o.Judged:
 			w.line("  %-9s %.1f s", o.Name, o.Measured)

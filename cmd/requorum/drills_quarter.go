@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -21,6 +24,9 @@ func newDrillsQuarterCommand(a *app) *cobra.Command {
 		Long: `Summarizes the drills of all clusters in a quarter of a year, such as 2026-Q4 (default the current
 one), for management and auditors. It names the clusters without a drill, and the requirements of SOC 2, DORA and ISO
 22301 for which the reports are evidence.
+
+It states the data, the real hosts and the real clients apart. With drill_signing_key_file, --html NAME.html also writes
+NAME.json and NAME.sig, which "requorum drills verify --file NAME.json" checks.
 
 Exit code 3 if a store does not answer. The clusters whose drills are unknown for this reason are marked.`,
 		Args: maxArgs(1),
@@ -46,6 +52,7 @@ func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
 		return err
 	}
 	var storeErr error
+	keyFile := ""
 	for _, t := range targets {
 		repo, err := t.repository(ctx)
 		if err != nil {
@@ -54,14 +61,14 @@ func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
 		past, err := drills.Trend(ctx, repo, 0)
 		storeErr = errors.Join(storeErr, err)
 		quarter.Add(t.cluster.Name, past, err)
+		backups, _ := repo.Marked(ctx) // the drills have the error
+		last, _ := t.checkTarget().LastReadiness(ctx, t.checkTarget().Glance(ctx, repo, backups))
+		quarter.AddReadiness(last)
+		keyFile = cmp.Or(keyFile, string(t.cluster.DrillSigning))
 	}
 	partly := a.warnUnread(storeErr)
 	if page != "" {
-		html, err := quarter.Page()
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(page, html, 0o600); err != nil {
+		if err := a.writeQuarter(&quarter, page, keyFile); err != nil {
 			return err
 		}
 	}
@@ -79,7 +86,41 @@ func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
 	if err := a.table([]string{"CLUSTER", "DRILLS", "LAST PROVEN", "RTO", "RESULT"}, rows); err != nil {
 		return err
 	}
-	clusters := catalog.Count(len(quarter.Clusters), "cluster")
-	a.printNote("%s: a restore of %d of %s is proven", quarter.Name, quarter.Proven(), clusters)
+	for _, c := range quarter.Clusters {
+		safetext.Linef(a.prose(a.out), "%s: %s", c.Cluster, c.Readiness.Summary())
+		if why := c.Readiness.Failures(); why != "" {
+			safetext.Linef(a.prose(a.out), "  failed: %s", why)
+		}
+	}
+	a.printNote("%s: %s", quarter.Name, quarter.Headline())
 	return partly
+}
+
+// writeQuarter writes the page of a quarter. With a signing key, it writes the JSON and its signature beside it.
+func (a *app) writeQuarter(quarter *drills.Quarter, page, keyFile string) error {
+	stem, isHTML := strings.CutSuffix(page, "."+catalog.DrillHTML)
+	if keyFile == "" || !isHTML {
+		a.printNote("%s is not signed: that needs drill_signing_key_file, and a name that ends with .html", page)
+		html, err := quarter.Page()
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(page, html, 0o600)
+	}
+	signer, err := drills.ReadSigner(keyFile)
+	if err != nil {
+		return fmt.Errorf("drill_signing_key_file: %w", err)
+	}
+	files, err := quarter.Files(signer)
+	if err != nil {
+		return err
+	}
+	for kind, data := range files {
+		if err := os.WriteFile(stem+"."+kind, data, 0o600); err != nil {
+			return err
+		}
+	}
+	a.printNote("%s is signed; to check it: %s", page, safetext.Command("requorum", "drills", "verify", "--file",
+		stem+"."+catalog.DrillJSON, "--public-key", quarter.SignedBy))
+	return nil
 }

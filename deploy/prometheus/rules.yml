@@ -134,6 +134,15 @@ groups:
           description: Nobody knows how long a restore takes, or whether it works.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-drill-within-the-objective
 
+      - alert: RequorumNotReady
+        expr: max by (cluster, part) (requorum_readiness{state="failed"}) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: a restore would not work, because of its {{ $labels.part }}"
+          description: requorum config check shows why.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-would-not-work
+
       - alert: RequorumStoreUnreachable
         expr: max by (cluster, store) (requorum_store_reachable) == 0
         for: 15m

@@ -45,6 +45,7 @@ tests:
       - {eval_time: 230m, alertname: RequorumBackupFailedVerification, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumNoVerification, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumNoDrill, exp_alerts: []}
+      - {eval_time: 230m, alertname: RequorumNotReady, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumStoreUnreachable, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumRestoreUnderWay, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumRestoreUnproven, exp_alerts: []}
@@ -398,6 +399,22 @@ tests:
               summary: 'dcs: no drill within the objective'
               description: 'Nobody knows how long a restore takes, or whether it works.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-drill-within-the-objective'
+
+  - name: a restore would not work
+    interval: 1m
+    input_series:
+      - {series: 'requorum_readiness{cluster="dcs",part="hosts",state="failed",instance="a"}', values: '1x90'}
+      - {series: 'requorum_readiness{cluster="dcs",part="data",state="failed",instance="a"}', values: '0x90'}
+    alert_rule_test:
+      - {eval_time: 58m, alertname: RequorumNotReady, exp_alerts: []}
+      - eval_time: 62m
+        alertname: RequorumNotReady
+        exp_alerts:
+          - exp_labels: {cluster: dcs, part: hosts, severity: warning}
+            exp_annotations:
+              summary: 'dcs: a restore would not work, because of its hosts'
+              description: 'requorum config check shows why.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-would-not-work'
 
   - name: there never was a drill
     interval: 1m

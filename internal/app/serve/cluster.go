@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -108,8 +109,11 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 		Capture: capturer,
 		Listed:  c.listed,
 		Drilled: c.LastDrill,
-		RPO:     time.Duration(cl.Objectives.RPO),
-		Name:    cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
+		Readiness: func(ctx context.Context, backups []catalog.Snapshot) (*readiness.Result, error) {
+			return c.Check.LastReadiness(ctx, c.Check.Glance(ctx, repo, backups))
+		},
+		RPO:  time.Duration(cl.Objectives.RPO),
+		Name: cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
 		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
 		Interval: time.Duration(cfg.Serve.Watch),
 		// One observation sends each request to all members at once, but asks one after the other for the member list.
@@ -120,7 +124,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 		Judge: func(now time.Time, s daemon.Stored) []problem.Problem {
 			found := health.Stored{Snapshots: s.Backups, SnapshotsErr: s.Err, Complete: s.Complete, Holds: s.Holds,
 				HoldsErr: s.HoldsErr, Verdicts: check.OpenVerdicts(s.Restores, s.Backups), VerdictsErr: s.RestoresErr,
-				Tampered: s.Tampered}
+				Tampered: s.Tampered, Readiness: s.Readiness}
 			if found.LastDrillErr = s.DrillErr; s.Drill != nil {
 				found.LastDrill = s.Drill.Time
 			}

@@ -147,7 +147,7 @@ func (e *events) StateChanged(s daemon.State) {
 	}
 	found := health.Stored{Snapshots: s.Stored.Backups}
 	m := metrics.Stored{LastVerified: found.LastVerified(), Backups: map[string]int{}, Reachable: map[string]bool{}}
-	m.Captured = s.StoredUntil()
+	m.Captured, m.Readiness = s.StoredUntil(), s.Stored.Readiness
 	if newest, ok := found.Newest(); ok {
 		m.Last, m.LastBytes = newest.Time, newest.StoredBytes
 	}

@@ -130,6 +130,15 @@ func findBrokenChanges(f Facts, r Request) []Finding {
 	if f.Stores.Break == "" || !f.sourceIs(FromStore) {
 		return nil
 	}
+	if until := f.Stores.UnsignedUntil; until > 0 {
+		whole := *f.Source.Backup
+		whole.Captured, whole.Unsigned = until-whole.Revision, true
+		return []Finding{{
+			What:   f.Stores.Break,
+			Risk:   "a service that was not reloaded may have stored these changes, but so may an intruder",
+			states: []candidate{f.ofSource(), f.ofBackup(whole)},
+		}}
+	}
 	since := advice.Flag{Name: "--since", Value: fmt.Sprint(f.Source.Revision + 1)}
 	return []Finding{{
 		What: f.Stores.Break,

@@ -42,6 +42,8 @@ type Stores struct {
 	Objection *agents.Refusal
 	// Break describes the gap at which the captured changes of Latest end, if others can be read behind it.
 	Break string
+	// UnsignedUntil is the last revision behind Break if only signatures are missing there, or 0.
+	UnsignedUntil int64
 	// Earlier are recent backups of the line of Latest, the newest first. Those that no rule finds can be left out.
 	Earlier []lineage.Backup
 	// Others are the newest backups of the other lines.

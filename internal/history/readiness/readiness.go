@@ -166,3 +166,25 @@ func (r *Result) Verdict() string {
 	}
 	return "not all of a restore was tried"
 }
+
+// Update takes over the parts of another result that are later. A part that was not tried replaces no answer.
+func (r *Result) Update(other *Result) {
+	for _, p := range other.Parts {
+		own := r.Part(p.Subject)
+		if p.isAnswered() && !own.isAnswered() || p.Time.After(own.Time) && p.isAnswered() == own.isAnswered() {
+			*own = p
+		}
+	}
+	r.judge()
+}
+
+// Failures returns what has failed in one line, or "".
+func (r *Result) Failures() string {
+	var all []string
+	for _, p := range r.Parts {
+		for _, f := range p.In(Failed) {
+			all = append(all, f.String())
+		}
+	}
+	return strings.Join(all, "; ")
+}

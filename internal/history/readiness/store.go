@@ -42,14 +42,11 @@ func Save(ctx context.Context, stores []changes.Store, r *Result) error {
 	at := r.Part(Data).Time
 	name := []string{keyPrefix, at.Format(timeLayout), catalog.NewID(catalog.KindRun)}
 	for i := range r.Parts {
-		p := &r.Parts[i]
-		p.Findings = slices.DeleteFunc(p.Findings, func(f Finding) bool {
-			return f.State == Failed && slices.Contains(glanceChecks, f.Check)
-		})
-		if r.judge(); p.isAnswered() {
-			name = append(name, string(p.Subject))
+		if r.Parts[i] = r.Parts[i].withoutGlance(); r.Parts[i].isAnswered() {
+			name = append(name, string(r.Parts[i].Subject))
 		}
 	}
+	r.judge()
 	text, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("readiness of %s: %w", r.Cluster, err)
@@ -71,6 +68,15 @@ func Save(ctx context.Context, stores []changes.Store, r *Result) error {
 	return errors.Join(errs...)
 }
 
+// withoutGlance returns the part without the failures that a [Glance] finds.
+func (p Part) withoutGlance() Part {
+	p.Findings = slices.DeleteFunc(slices.Clone(p.Findings), func(f Finding) bool {
+		return f.State == Failed && f.IsOfGlance()
+	})
+	p.judge()
+	return p
+}
+
 // Load returns the last answer for each part, so an attempt that has not tried a part replaces no earlier result. It
 // always returns a result. With an error, a newer one can exist.
 func Load(ctx context.Context, stores []changes.Store, cluster string, now time.Time) (*Result, error) {
@@ -89,7 +95,7 @@ func Load(ctx context.Context, stores []changes.Store, cluster string, now time.
 			err = errors.Join(err, readErr)
 		}
 		if stored := read[o]; stored != nil {
-			*r.Part(s) = *stored.Part(s)
+			*r.Part(s) = stored.Part(s).withoutGlance()
 			r.Need(slices.DeleteFunc(slices.Clone(stored.Needs), func(n string) bool {
 				return slices.Contains(r.Needs, n)
 			})...)

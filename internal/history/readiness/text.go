@@ -3,28 +3,33 @@ package readiness
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// Write writes the parts for a person, each with what has failed, what was not tried, and its notes. Of what is proven
-// it shows only the clients, because that names the primaries. program calls requorum in the advice; it can be empty.
+// Shown returns what has failed, what was not tried, and the notes. Of what is proven it returns only the clients,
+// because that names the primaries.
+func (p Part) Shown() []Finding {
+	shown := slices.Concat(p.In(Failed), p.In(NotTried), p.In(Note))
+	if p.Subject == Clients {
+		return append(p.In(Proven), shown...)
+	}
+	return shown
+}
+
+// Write writes the parts for a person. program calls requorum in the advice; it can be empty.
 func (r *Result) Write(w io.Writer, program string) {
 	for _, p := range r.Parts {
 		safetext.Linef(w, "  %-9s %s", p.Subject, strings.Replace(p.State.Text(), string(Failed), "FAILED", 1))
-		shown := []State{Failed, NotTried, Note}
-		if p.Subject == Clients {
-			shown = append(shown, Proven)
-		}
-		for _, state := range shown {
-			for _, f := range p.In(state) {
-				safetext.Linef(w, "    %s: %s", state.Text(), f)
-				if f.Offer != nil {
-					fmt.Fprint(w, f.Offer.Through(program).List("      try"))
-				}
+		for _, f := range p.Shown() {
+			safetext.Linef(w, "    %s: %s", f.State.Text(), f)
+			if f.Offer != nil {
+				fmt.Fprint(w, f.Offer.Through(program).List("      try"))
 			}
 		}
 	}
@@ -33,8 +38,8 @@ func (r *Result) Write(w io.Writer, program string) {
 	}
 }
 
-// Describe returns the state of a part with the age of its attempt: "hosts proven 3h ago".
-func (p Part) Describe(now time.Time) string {
+// describe returns the state of a part with the age of its attempt: "hosts proven 3h ago".
+func (p Part) describe(now time.Time) string {
 	text := string(p.Subject) + " " + p.State.Text()
 	if p.HasAge() {
 		text += " " + catalog.Age(max(0, now.Sub(p.Time))) + " ago"
@@ -50,4 +55,16 @@ func (p Part) HasAge() bool {
 		}
 	}
 	return p.State == Proven
+}
+
+// Describe returns the states with their ages in one line, and the command that tries what was not tried.
+func (r *Result) Describe(now time.Time) string {
+	var parts []string
+	try := ""
+	for _, p := range r.Parts {
+		if parts = append(parts, p.describe(now)); !p.isAnswered() {
+			try = "; " + advice.CheckConfig().String() + " tries it"
+		}
+	}
+	return strings.Join(parts, ", ") + try
 }

@@ -59,6 +59,8 @@ func (f *Finder) fetchChain(ctx context.Context, afterSigned bool, s *changes.St
 type Break struct {
 	Why    string
 	Behind bool // later changes can be read, or may be when a store answers
+	// Unsigned is the revision up to which changes follow whose first one lacks only its signature, or 0.
+	Unsigned int64
 }
 
 // extend continues a whole backup with the changes up to a revision, as far as they are unbroken.
@@ -100,9 +102,12 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 		if best.Broken != nil {
 			why = best.Broken.Error()
 		}
-		p.Break = Break{fmt.Sprintf("changes were captured up to revision %d of %s, but the last good revision is %d: %s",
-			end.Last, end.Time.Format(time.RFC3339), p.Revision, why),
-			best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
+		p.Break = Break{Behind: best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
+		p.Break.Why = fmt.Sprintf("changes were captured up to revision %d of %s, but the last good revision is %d: %s",
+			end.Last, end.Time.Format(time.RFC3339), p.Revision, why)
+		if best.EndsAtUnsigned() {
+			p.Break.Unsigned = best.Stream.Reach(catalog.Moment{Revision: p.Revision}).Revision
+		}
 		p.Until = max(p.Until, min(until, end.Last))
 	case listed.Err != nil:
 		p.Break = Break{Why: "later changes are unknown: " + listed.Err.Error(), Behind: len(listed.Streams) > 0}

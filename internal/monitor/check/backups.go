@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/progress"
@@ -84,15 +85,19 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		}
 		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
 		s.MissingFiles = m.MissingFiles
-		if wrong := repo.DescribeWrongKey(ctx, newest); wrong != "" {
-			c.warn(health.Stores, wrong, advice.CheckConfig())
-		}
 		if s.SnapshotsErr == nil {
 			c.add(missingCopies(ctx, repo, c.Cluster, newest, s.Snapshots)...)
 			c.add(missingBackups(ctx, repo, c.Cluster, lines, s.Snapshots, newest)...)
 		}
 	}
 	s.Tampered = repo.Changes().Trust.Audit(ctx)
+	glance := readiness.Glance{Repository: repo, Backups: s.Snapshots}
+	if c.Serving == health.ServingYes && !isMixed {
+		glance = t.Glance(ctx, repo, s.Snapshots)
+	}
+	if s.Readiness, err = t.LastReadiness(ctx, glance); err == nil || s.Readiness.HasFailed() { // else it is unknown
+		c.Readiness = s.Readiness
+	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
 	if len(s.Holds) > 0 {

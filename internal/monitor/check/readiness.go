@@ -68,6 +68,8 @@ func (t Target) Glance(ctx context.Context, repo *repository.Repository, backups
 	if len(t.Members) == 0 {
 		return g
 	}
+	ctx, cancel := context.WithTimeout(ctx, electionPatience)
+	defer cancel()
 	if client, err := t.Connect(nil); err == nil { // else the list is unknown
 		defer client.Close()
 		if listed, err := client.Members(ctx); !errors.Is(err, cluster.ErrProxy) {

@@ -8,6 +8,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -24,6 +25,8 @@ type Result struct {
 	LastBackup *Backup          `json:"last_backup"`
 	Capture    *Capture         `json:"capture,omitempty"`
 	Problems   []Entry          `json:"problems"`
+	// Readiness is the last answer to whether a restore would work, or nil if that is unknown.
+	Readiness *readiness.Result `json:"readiness,omitempty"`
 	// Unseen is what could not be examined, and why; or "".
 	Unseen string `json:"unseen,omitempty"`
 	// Facts are all that was gathered for the diagnosis.

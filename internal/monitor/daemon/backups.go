@@ -257,6 +257,7 @@ func (u *unit) readStores(ctx context.Context, c Cluster) (_ *Stored, isOutdated
 	}
 	stored.readRanges(list, c.Repository)
 	stored.readTrust(list, c.Repository)
+	stored.readReadiness(list, c, u.current().Stored)
 	if !errors.Is(errors.Join(stored.Err, stored.HoldsErr), storage.ErrUnreachable) {
 		return stored, false
 	}
@@ -289,4 +290,16 @@ func (s *Stored) readRestores(ctx context.Context, c Cluster, recent []catalog.R
 		}
 	}
 	s.Restores, s.RestoresErr = c.Repository.Restores(ctx)
+}
+
+// readReadiness reads the last result of readiness. If a store does not answer, the earlier one stays. old can be nil.
+func (s *Stored) readReadiness(ctx context.Context, c Cluster, old *Stored) {
+	if c.Readiness == nil {
+		return
+	}
+	var err error
+	s.Readiness, err = c.Readiness(ctx, s.Backups)
+	if old != nil && (err != nil || s.Err != nil && len(s.Backups) == 0) {
+		s.Readiness = old.Readiness
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/schedules"
 	"github.com/requorum/requorum/storage/catalog"
@@ -73,6 +74,10 @@ type Cluster struct {
 
 	// Drilled returns the newest drill that proved a restore, or nil. The function is nil if no drills are expected.
 	Drilled func(ctx context.Context) (*LastDrill, error)
+
+	// Readiness returns the last answer to whether a restore would work. It gets the backups that were just listed. The
+	// result is valid beside an error, but a newer one can exist. The function can be nil.
+	Readiness func(ctx context.Context, backups []catalog.Snapshot) (*readiness.Result, error)
 
 	RPO time.Duration // the objective, for the page; 0 without one
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -151,6 +152,8 @@ type Stored struct {
 
 	Drill    *LastDrill // the newest that proved a restore, or nil
 	DrillErr error      // why it is not known
+
+	Readiness *readiness.Result // the last one, or nil
 
 	restores restoresReading
 }

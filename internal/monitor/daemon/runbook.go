@@ -19,6 +19,7 @@ var runbookSections = map[string]string{
 	"tampered":          "backups-were-tampered-with",
 	"unverified":        "no-recent-verification",
 	"drill_age":         "no-drill-within-the-objective",
+	"not_ready":         "a-restore-would-not-work",
 	"stores":            "a-store-is-unreachable",
 	"held":              "a-restore-is-under-way",
 	"restore_verdict":   "a-restore-did-not-prove-everything",

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -35,6 +36,8 @@ type ClusterState struct {
 	Drill  *DrillState  `json:"last_drill,omitempty"`
 	Stores []StoreState `json:"stores,omitempty"`    // in the order of their names
 	Listed *time.Time   `json:"listed_at,omitempty"` // when the stores were listed
+
+	Readiness *readiness.Result `json:"readiness,omitempty"` // the last answer to whether a restore would work
 
 	// Only the page uses the following fields.
 	Quorum    Quorum         `json:"-"`
@@ -98,6 +101,7 @@ func (c *ClusterState) stored(s Stored) {
 		c.Backups = &n
 	}
 	c.Listed, c.History, c.Agents, c.Ranges = &s.At, s.History, s.Agents, s.Ranges
+	c.Readiness = s.Readiness
 	for _, b := range s.Backups {
 		if b.Failed() {
 			c.Failed++

@@ -33,6 +33,7 @@ const (
 	Capture       = "capture"         // changes are not stored
 	CaptureGap    = "capture_gap"     // recent revisions cannot be restored, despite capture
 	Files         = "files"           // the newest backup lacks configured files
+	NotReady      = "not_ready"       // a restore would not work, as its last rehearsal or a glance shows
 	Database      = "database_size"   // against the quota
 	Fragmentation = "fragmentation"   // of the database file
 	Lag           = "lag"             // entries that a member has not applied
@@ -58,7 +59,7 @@ const (
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
 	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, DiskFull, Deletion,
-	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files,
+	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files, NotReady,
 }
 
 // A Finding is a problem with what it is about. Its Name is one of Names.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -27,6 +28,8 @@ type Stored struct {
 	LastDrillErr error     // why it is unknown
 	Changes      Changes   // zero without capture
 	MissingFiles []string  // of the newest backup
+
+	Readiness *readiness.Result // the last one, or nil
 }
 
 // Changes is what is known of the captured changes.
@@ -97,6 +100,7 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	j.verification()
 	j.drills()
 	j.restores()
+	j.readiness()
 	return j.problems
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
 )
 
@@ -76,6 +77,7 @@ func (e emitter) backups(name string, c *clusterState) {
 		}
 		e.gauge(e.failedBackups, float64(s.Failed), name)
 		e.timestamp(e.verified, s.LastVerified, name)
+		e.parts(name, s.Readiness)
 		for store, n := range s.Backups {
 			e.gauge(e.storedBackups, float64(n), name, store)
 		}
@@ -187,4 +189,19 @@ func (e emitter) member(name string, m health.Member, quota int64) {
 		e.gauge(e.memberQuota, float64(quota), name, m.Endpoint)
 	}
 	e.gauge(e.memberLag, float64(m.Lag), name, m.Endpoint)
+}
+
+// parts emits the readiness of a cluster. r can be nil.
+func (e emitter) parts(name string, r *readiness.Result) {
+	if r == nil {
+		return
+	}
+	for _, p := range r.Parts {
+		for _, state := range []readiness.State{readiness.Proven, readiness.Failed, readiness.NotTried} {
+			e.gauge(e.readiness, boolValue(p.State == state), name, string(p.Subject), string(state))
+		}
+		if p.HasAge() {
+			e.timestamp(e.readinessAt, p.Time, name, string(p.Subject))
+		}
+	}
 }

@@ -23,6 +23,8 @@ type definitions struct {
 	lastTime, lastStored, lastDatabase, lastKeys, storedBackups, failedBackups, stage, reachable *prometheus.Desc
 	captured, verified, drilled, drillRPO, drillRTO, objective                                   *prometheus.Desc
 
+	readiness, readinessAt *prometheus.Desc
+
 	runs, failures, success, duration, active, failing, next, retention *prometheus.Desc
 
 	role, hold *prometheus.Desc
@@ -95,6 +97,11 @@ func (d *definitions) defineBackups() {
 		"The last moment at which everything was known to be stored. Absent without capture.", "cluster")
 	d.verified = d.gauge("requorum_verification_last_timestamp_seconds",
 		"When a backup was last verified with success. Absent if none was.", "cluster")
+	d.readiness = d.gauge("requorum_readiness",
+		"1 for the state of each part of a restore (data, hosts, clients): proven, failed or not_tried.",
+		"cluster", "part", "state")
+	d.readinessAt = d.gauge("requorum_readiness_timestamp_seconds",
+		"When config check or a drill has found this state. Absent if neither has.", "cluster", "part")
 	d.drilled = d.gauge("requorum_drill_last_timestamp_seconds",
 		"When a restore was last rehearsed with success. Absent if none was.", "cluster")
 	d.drillRPO = d.gauge("requorum_drill_last_rpo_seconds", "The RPO that this drill measured.", "cluster")

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
 )
@@ -184,6 +185,8 @@ type Stored struct {
 	Failed       int       // number of backups that failed their last verification
 	Backups      map[string]int
 	Reachable    map[string]bool // by store, whether it could be listed
+
+	Readiness *readiness.Result // nil if it is unknown
 }
 
 // Listed reports the content of the stores.

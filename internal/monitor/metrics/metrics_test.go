@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage"
@@ -55,9 +56,12 @@ func filledMetrics(t *testing.T) *Metrics {
 	m.RunEnded("dcs", "snapshot", Run{Outcome: "ok", Started: at, Ended: at.Add(3 * time.Second)})
 	m.RunEnded("dcs", "verify", Run{Outcome: "failed", Reason: "verification", Started: at, Ended: at.Add(time.Second)})
 	m.BackedUp("dcs", Backup{Bytes: 100, Keys: 7, Seconds: map[string]float64{"stream": 1.5}})
+	ready := readiness.New("dcs", "h1", at)
+	ready.Add(readiness.Data, readiness.Finding{State: readiness.Proven})
 	m.Listed("dcs", Stored{
-		Captured: time.Unix(1_800_000_000, 0),
-		Last:     at, LastBytes: 50, LastVerified: at, Failed: 1,
+		Readiness: ready,
+		Captured:  time.Unix(1_800_000_000, 0),
+		Last:      at, LastBytes: 50, LastVerified: at, Failed: 1,
 		Backups: map[string]int{"main": 3}, Reachable: map[string]bool{"main": true, "offsite": false},
 	})
 	m.Expired("dcs", map[string]Retention{"main": {Kept: 3, Deleted: 2}})

@@ -2,6 +2,7 @@ package changes
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 )
@@ -11,3 +12,6 @@ func (a *Archive) IsUnsigned(ctx context.Context, s *Stream, o Object) bool {
 	intact, _ := a.get(ctx, s, o, io.Discard, 0) // what cannot be read is unknown
 	return slices.ContainsFunc(intact, isUnsigned)
 }
+
+// EndsAtUnsigned reports whether the chain is broken because the next segment has no valid signature.
+func (c *Chain) EndsAtUnsigned() bool { return errors.Is(c.Broken, errUnsigned) }

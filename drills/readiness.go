@@ -1,0 +1,94 @@
+package drills
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// setReadiness adds the readiness of the real cluster to the report, with what the drill itself has shown.
+// hasVerdict means that it has shown something about the data.
+func (r *Report) setReadiness(found *readiness.Result, hasVerdict bool) {
+	r.Readiness = found
+	if hasVerdict && !r.Outcome.Restored() {
+		found.Add(readiness.Data, readiness.Finding{Check: "drill", State: readiness.Failed,
+			What: "backup " + r.Source.ID + " was not restored"})
+	}
+	if r.Kind != Live || !r.Outcome.Restored() {
+		return
+	}
+	for _, v := range r.Agents {
+		if v.OK {
+			found.Add(readiness.Clients, readiness.Finding{Check: v.Name, State: readiness.Proven,
+				What: "it came back after the restore"})
+		}
+	}
+}
+
+// noteOtherVersion notes that the sandbox has run another minor version of etcd than the cluster.
+func (r *Report) noteOtherVersion() {
+	own, used := r.Source.Etcd, r.Versions.Etcd
+	if r.Kind != Sandbox || own == "" || strings.HasPrefix(used, own[:strings.LastIndexByte(own, '.')+1]) {
+		return
+	}
+	r.Notes = append(r.Notes, fmt.Sprintf("the drill ran on etcd %s, and the backup is of etcd %s: to rehearse on "+
+		"that version, install it on this machine, or name it in etcd_binary", used, own))
+}
+
+// addReadiness takes over the parts of a result that were tried in the quarter.
+func (q *Quarter) addReadiness(c *QuarterCluster, r *readiness.Result) {
+	if r == nil {
+		return
+	}
+	within := readiness.New(c.Cluster, "", q.From)
+	for i, p := range r.Parts {
+		if !p.Time.Before(q.From) && p.Time.Before(q.Until) {
+			within.Parts[i] = p
+		}
+	}
+	c.Readiness.Update(within)
+}
+
+// AddReadiness adds a result that is not that of a drill, for a cluster that was added before.
+func (q *Quarter) AddReadiness(r *readiness.Result) {
+	for i, c := range q.Clusters {
+		if c.Cluster == r.Cluster {
+			q.addReadiness(&q.Clusters[i], r)
+		}
+	}
+}
+
+// Headline returns the result of the quarter in a few words.
+func (q Quarter) Headline() string {
+	text := fmt.Sprintf("the data of %d of %s is proven", q.Proven(), catalog.Count(len(q.Clusters), "cluster"))
+	ready, failed := 0, 0
+	for _, c := range q.Clusters {
+		if c.Readiness.HasFailed() {
+			failed++
+		} else if c.Readiness != nil && c.Readiness.Ready && c.Last() != nil {
+			ready++
+		}
+	}
+	switch {
+	case failed > 0:
+		return fmt.Sprintf("%s, but a restore of %d would NOT work as it should", text, failed)
+	case ready < q.Proven():
+		return fmt.Sprintf("%s; hosts or clients of %d were not tried", text, q.Proven()-ready)
+	}
+	return fmt.Sprintf("a restore of %d of %s is proven", ready, catalog.Count(len(q.Clusters), "cluster"))
+}
+
+// Class returns the CSS class of the headline.
+func (v quarterView) Class() string {
+	class := "good"
+	for _, c := range v.Clusters {
+		if c.Last() == nil || c.Readiness.HasFailed() {
+			return "bad"
+		} else if c.Readiness == nil || !c.Readiness.Ready {
+			class = "fair"
+		}
+	}
+	return class
+}

@@ -1,0 +1,101 @@
+package readiness
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/memory"
+)
+
+var begin = time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC)
+
+// attempt returns a result of some hours after begin, with one finding in each part.
+func attempt(hours int, states ...State) *Result {
+	r := New("dcs", "h1", begin.Add(time.Duration(hours)*time.Hour))
+	for i, state := range states {
+		r.Add(Subjects[i], Finding{Check: "any", State: state})
+	}
+	return r
+}
+
+func TestLastResult(t *testing.T) {
+	stores := []changes.Store{{Name: "main", Store: memory.New(time.Now)}}
+	now := begin.Add(10 * time.Hour)
+	withOtherMembers := attempt(5, Proven, Proven, Note)
+	withOtherMembers.Add(Hosts, Finding{Check: MembersCheck, State: Failed})
+	for _, step := range []struct {
+		saved *Result
+		want  string
+	}{
+		{attempt(1, Proven, Failed, Failed), "data proven 9h ago, hosts failed 9h ago, clients failed 9h ago"},
+		{attempt(2, Proven, NotTried, NotTried), "data proven 8h ago, hosts failed 9h ago, clients failed 9h ago"},
+		{attempt(3, NotTried, NotTried, NotTried), "data proven 8h ago, hosts failed 9h ago, clients failed 9h ago"},
+		// No client is left that could be asked, and a glance finds its failures again.
+		{withOtherMembers, "data proven 5h ago, hosts proven 5h ago, clients not tried"},
+	} {
+		if err := Save(t.Context(), stores, step.saved); err != nil {
+			t.Fatal(err)
+		}
+		if last, err := Load(t.Context(), stores, "dcs", now); err != nil || last.Describe(now) != step.want {
+			t.Errorf("after %s: %s, %v; want %s", step.saved.Summary(), last.Describe(now), err, step.want)
+		}
+	}
+	var keys []string
+	for o := range stores[0].List(t.Context(), "", "") {
+		keys = append(keys, o.Key)
+	}
+	if len(keys) != 1 {
+		t.Fatalf("one result has all answers, and the store has %q", keys)
+	}
+	if _, isRecord := catalog.ParseRunKey(keys[0]); isRecord || !strings.HasPrefix(keys[0], catalog.RunsPrefix) {
+		t.Errorf("every role must be able to write %s, and earlier versions must ignore it", keys[0])
+	}
+}
+
+func TestStoredResultIsNotBelieved(t *testing.T) {
+	for text, isValid := range map[string]bool{
+		`{"ready": true, "parts": [{"name": "hosts", "state": "proven"}, {"name": "later"}]}`: true,
+		`{"parts": 7}`: false,
+	} {
+		stores := []changes.Store{{Name: "main", Store: memory.New(time.Now)}}
+		key := "runs/readiness-20260301T100000.000Z-r1-hosts.json"
+		if _, err := stores[0].Put(t.Context(), key, strings.NewReader(text)); err != nil {
+			t.Fatal(err)
+		}
+		last, err := Load(t.Context(), stores, "dcs", begin)
+		if (err == nil) != isValid || last.Ready || last.Summary() != attempt(0).Summary() {
+			t.Errorf("%s: %s, %v", text, last.Summary(), err)
+		}
+	}
+}
+
+func TestCompareMembers(t *testing.T) {
+	at := func(host string) []string { return []string{"http://" + host + ":2380"} }
+	configured := []identity.Member{{Name: "a", PeerURLs: at("10.0.0.1")}, {Name: "b", PeerURLs: at("10.0.0.2")}}
+	a, b := cluster.Member{Name: "a", PeerURLs: at("10.0.0.1")}, cluster.Member{Name: "b", PeerURLs: at("10.0.0.2")}
+	for want, listed := range map[string][]cluster.Member{
+		"as the cluster lists them":                  {a, b, {Name: "c", PeerURLs: at("10.0.0.3"), IsLearner: true}},
+		"b at http://10.0.0.2:2380 is configured":    {a},
+		"the cluster has c at http://10.0.0.3:2380,": {a, b, {Name: "c", PeerURLs: at("10.0.0.3")}},
+		"the cluster has b at http://10.0.0.9:2380,": {a, {Name: "b", PeerURLs: at("10.0.0.9")}},
+	} {
+		found := Glance{Configured: configured, Listed: listed}.compareMembers(t.Context(), "dcs")
+		if len(found) != 1 || !strings.HasPrefix(found[0].What, want) {
+			t.Errorf("%+v, want %q", found, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(`{"parts": [{"name": "data", "findings": [{"state": "failed", "choices": [{}]}]}]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if r, err := parse(strings.NewReader(text)); err == nil && len(r.Parts) != len(Subjects) {
+			t.Errorf("it has %d parts", len(r.Parts))
+		}
+	})
+}

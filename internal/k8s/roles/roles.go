@@ -1,0 +1,10 @@
+// Package roles describes what the programs of an agent that elects a primary have answered before a restore.
+package roles
+
+// An Answer is what readiness needs to know of them.
+type Answer struct {
+	Asked     bool     // the address of a program is known
+	Unused    bool     // no recent backup has a program, and none answers
+	HasLeader bool     // the primary is known, so that a restore can release it
+	Hardening []string // settings that would make a loss of etcd less harmful, for a person
+}

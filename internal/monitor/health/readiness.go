@@ -1,0 +1,35 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// readiness finds the parts of a restore that would fail. A part that was not tried is no problem, and nothing is
+// while a run changes the members.
+func (j *storedJudgement) readiness() {
+	if j.Readiness == nil || len(j.Holds) > 0 {
+		return
+	}
+	const what = "a restore would not work as it should"
+	for _, p := range j.Readiness.Parts {
+		var stored []string
+		for _, f := range p.In(readiness.Failed) {
+			if f.IsOfGlance() && f.Offer != nil {
+				j.offer(problem.Warning, NotReady, f.Check, what+": "+safetext.Line(f.String()), f.Offer.Choices...)
+			} else {
+				stored = append(stored, safetext.Line(f.String()))
+			}
+		}
+		if len(stored) > 0 { // stored advice is not repeated, because others can write to the store
+			j.offer(problem.Warning, NotReady, string(p.Subject),
+				fmt.Sprintf("%s, as of %s: %s", what, moment(p.Time), strings.Join(stored, "; ")),
+				advice.CheckConfig().Noting("tries again, and shows what to do"))
+		}
+	}
+}
