@@ -122,7 +122,7 @@ func TestInitWithEditedFile(t *testing.T) {
 	inPrivate(t, `
 printf 'name: one\ndata-dir: %s/one\n' $PWD >etcd.yaml; up one 2379 --config-file $PWD/etcd.yaml
 cp -a one copy; sed -i 's|/one|/copy|' etcd.yaml; $init; grep data_dir requorum.yaml`).
-		Exits(t, command.ExitOK, "/one\n", "a restore of dcs would be refused", "would start it with")
+		Exits(t, command.ExitOK, "/one\n", "a restore would NOT work", "would start it with")
 }
 
 // The etcd of another user on a member's port is neither the cluster nor a source of settings.
