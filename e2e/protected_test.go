@@ -109,9 +109,8 @@ func survivesIntruder(t *testing.T, server storagetest.S3Server, bucket string) 
 	}
 	at := fmt.Sprintf("%s@%d", last, planted.Revision-1)
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "--at "+at, "--at "+planted.ID+" --allow-unsigned")
-	s.run("restore", "dcs", "--yes", "--at", at).Exits(t, command.ExitOK, "config add-signer dcs")
+	s.run("restore", "dcs", "--yes", "--at", at).Exits(t, command.ExitOK)
 	etcdtest.MustEqual(t, want, s.rows())
-	s.run("config", "add-signer", "dcs").Exits(t, command.ExitOK)
 	s.put(9, 9)
 	s.run("export", "dcs", s.backup().ID, "-f", "new.db").Exits(t, command.ExitOK)
 }

@@ -69,6 +69,9 @@ func TestAuthentication(t *testing.T) {
 	s.Kill(t)
 	s.run("restore", "dcs", "--yes", "--from", "store").Exits(t, command.ExitError, "credentials",
 		"the password was changed after this backup", "nothing was changed")
+	login("h5", "then")
+	s.run("restore", "dcs", "--yes", "--from", "store").Exits(t, command.ExitError, "user h5: no such user",
+		`the root role are ["root"`)
 	if s.Members[0].Running() {
 		t.Error("a restore that could not be proven started a member")
 	}

@@ -44,8 +44,7 @@ func failedLogin(err error) Check {
 	case errors.Is(err, dbfile.ErrLoginMissing):
 		c.Detail += "; set username and password_file of a user with the root role as it was when the backup was taken"
 	case errors.Is(err, dbfile.ErrNoUser):
-		c.Detail += "; it was added after this backup: configure one that existed then, or choose a later " +
-			"backup with --at"
+		c.Detail += "; configure one of them as username, or a certificate with that common name"
 	case errors.Is(err, dbfile.ErrWrongCreds):
 		c.Detail += "; the password was changed after this backup: configure the one of then (it is valid again " +
 			"after the restore), or choose a later backup with --at"

@@ -93,7 +93,8 @@ func (fl *fleet) askListed(ctx context.Context, members []ListedMember, o *obser
 	answers := map[string]decide.Voter{}
 	var urls []string
 	for _, m := range members {
-		answers[m.Name] = decide.Voter{Name: m.Name, Quorum: decide.QuorumUnknown, Why: "the configuration does not name it"}
+		answers[m.Name] = decide.Voter{Name: m.Name, Quorum: decide.QuorumUnknown, Unconfigured: true,
+			Why: "the configuration does not name it"}
 		for _, u := range m.ClientURLs {
 			// else another etcd may have that port on this machine
 			if !loopback.URL(u) || loopback.URL(fl.Members[0].ClientURL) {

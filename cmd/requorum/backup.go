@@ -122,6 +122,7 @@ func (t *target) take(ctx context.Context, repo *repository.Repository, f takeFl
 		return backup.Result{}, err
 	}
 	defer client.Close()
+	client.Follow(ctx)
 	sanitized, err := t.manifestConfig()
 	if err != nil {
 		return backup.Result{}, err
@@ -163,6 +164,7 @@ func (t *target) backupDryRun(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
+	client.Follow(ctx)
 	all, err := client.Status(ctx)
 	if err != nil {
 		return err

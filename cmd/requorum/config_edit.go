@@ -41,7 +41,7 @@ func (t *target) editConfig(ctx context.Context, change func(*config.Edit)) erro
 // installed service use the new one.
 func (t *target) saveConfig(ctx context.Context, old, text []byte) error {
 	file := t.cfg.File
-	cfg, err := config.Parse(file, text, os.LookupEnv)
+	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s stays as it is, because it would be invalid", file), err)
 	}

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -33,9 +35,18 @@ in it; the file says which ones to fill in. Commands and templates need --identi
 becomes identity_file. With it, a kubeadm cluster without members gets them from the backup. If the
 store at URL is not among its stores, it is added. No other store is asked. Only a manifest counts
 that --signer or a signer in --identity-file has signed, and these become the signers. Without one,
-whoever can write to the store could have written the file: read it before you use it.`,
+whoever can write to the store could have written the file: read it before you use it.
+
+If backups are signed, this machine gets a signing key of its own. If the package is installed and has no
+configuration, root writes that of the service: it gets a copy of the key, and what lacks a secret and is not needed
+for backups, such as a webhook, is switched off.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if service := setup.DefaultFile(); !cmd.Flags().Changed("file") && setup.ServiceFor(service) != nil {
+				if _, err := os.Lstat(service); err != nil {
+					to = service
+				}
+			}
 			return a.configRecover(cmd.Context(), args[0], from, to)
 		},
 	}
@@ -72,7 +83,8 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	if err != nil {
 		return err
 	}
-	text, missing, err := t.recoverText(ctx, repo, m, to)
+	var files recoveredKeys
+	text, missing, err := t.recoverText(ctx, repo, m, to, &files)
 	if err != nil {
 		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
 	}
@@ -81,8 +93,8 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	}
 	if to == "-" {
 		_, err = safetext.Raw(a.out).Write(text)
-	} else {
-		err = disk.WriteNew(to, text)
+	} else if err = disk.WriteNew(to, text); err == nil {
+		err = a.writeRecoveredKeys(files)
 	}
 	if err != nil {
 		return err
@@ -106,7 +118,12 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 		if !m.Signed {
 			a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
 		}
-		a.printNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
+		if setup.ServiceFor(to) != nil {
+			a.printNote("next: write new addresses under members in %s, and run:\n  %s\n  %s  # starts the service", to,
+				safetext.Command("requorum", "restore", m.Cluster), safetext.Command("requorum", "init", m.Cluster))
+		} else {
+			a.printNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
+		}
 		if len(m.Files) > 0 {
 			a.printNote("or, on new machines: %s", safetext.Command("requorum", "-c", to, "restore-files", m.Cluster))
 		}
@@ -115,24 +132,27 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 
 // recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
 func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m catalog.Manifest,
-	to string) (text []byte, missing []string, err error) {
+	to string, files *recoveredKeys) (text []byte, missing []string, err error) {
+	var keyErr error
 	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
-		if info, err := os.Stat(string(t.cluster.IdentityFile)); err == nil && info.Mode().IsRegular() { // no pipe
-			keys["identity_file"] = strings.ReplaceAll(string(t.cluster.IdentityFile), "$", "$$")
-		}
-		t.recoverSigners(keys, to)
+		t.recoverIdentity(keys, to, files)
+		keyErr = t.recoverSigners(keys, to, files)
+		config.DropListedEndpoints(keys)
 		if keys["members"] == nil {
 			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
 			}
 		}
 	})
-	if err == nil {
-		text, missing, err = config.FromManifest(raw)
+	if err = cmp.Or(err, keyErr); err == nil {
+		text, _, err = config.FromManifest(raw)
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
-	if err != nil || setup.UsesStores(recovered, t.cfg) {
-		return text, missing, err
+	if setup.UsesStores(recovered, t.cfg) {
+		return t.adaptRecovered(raw, to)
 	}
 	var dropped []string
 	if raw, err = t.cfg.AddStores(raw, t.cluster.Name); err == nil {
@@ -146,24 +166,39 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 	for _, name := range dropped {
 		t.printNote("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
 	}
-	return config.FromManifest(raw)
+	return t.adaptRecovered(raw, to)
 }
 
-// recoverSigners gives a cluster the signers that the person gave, and no signing key that this machine lacks.
-func (t *target) recoverSigners(keys map[string]any, to string) {
-	if len(t.cluster.Signers) > 0 {
-		keys["signers"] = t.cluster.Signers
-	} else if keys["signers"] != nil {
-		t.printNote("warning: its signers are left out, so no signature is checked: give --signer")
-		delete(keys, "signers")
+// adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
+func (t *target) adaptRecovered(raw json.RawMessage, to string) (text []byte, missing []string, err error) {
+	if text, missing, err = config.FromManifest(raw); err != nil {
+		return nil, nil, err
 	}
-	key, _ := keys["signing_key_file"].(string)
-	if !filepath.IsAbs(key) {
-		key = filepath.Join(filepath.Dir(to), key)
+	cfg, err := config.Parse(to, text, os.LookupEnv)
+	problems, _ := errors.AsType[config.Problems](err)
+	if cfg == nil {
+		return text, missing, nil
 	}
-	if _, err := os.Stat(key); err != nil {
-		delete(keys, "signing_key_file")
+	recovery, err := config.NewRecovery(raw, problems)
+	if err != nil {
+		return nil, nil, err
 	}
+	reached := map[string]bool{}
+	for name, store := range cfg.Stores {
+		for _, given := range t.cfg.Stores {
+			if reached[name] = reached[name] || store.Same(given); store.Same(given) && recovery.UseLoginOf(name, given) {
+				t.printNote("store %s gets its credentials from the environment, like this command", safetext.Line(name))
+			}
+		}
+	}
+	if setup.ServiceFor(to) != nil {
+		recovery.SetAside(func(store string) bool { return reached[store] })
+	}
+	if len(recovery.Aside) > 0 {
+		t.printNote("warning: this machine lacks files or secrets for these keys, which are a comment at the end of the "+
+			"file: %s", safetext.Line(strings.Join(recovery.Aside, ", ")))
+	}
+	return recovery.Text()
 }
 
 // recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API

@@ -65,7 +65,7 @@ func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
 	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{
 		Cluster: t.cluster, Connect: t.dialTo, Hosts: t.ssh, User: username(),
 		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget,
-		HasEndpoints: slices.Contains(t.cfg.Positions(), "clusters."+t.cluster.Name+".endpoints"),
+		HasEndpoints: slices.Contains(t.cfg.Positions(), t.key("endpoints")),
 	})
 	if err != nil {
 		return err

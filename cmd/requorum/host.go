@@ -91,6 +91,9 @@ func (a *app) prepareHosts(cfg *config.Config, reporter *progress.Reporter) erro
 	if a.ssh != nil {
 		return nil
 	}
+	if err := cfg.Require("ssh"); err != nil {
+		return err
+	}
 	o := a.sshOptions(cfg)
 	if reporter != nil {
 		o.Progress = reporter

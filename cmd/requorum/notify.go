@@ -40,7 +40,7 @@ type testedReceiver struct {
 }
 
 func (a *app) testReceivers(ctx context.Context) error {
-	cfg, err := a.load()
+	cfg, err := a.loadWhole()
 	if err != nil {
 		return err
 	}

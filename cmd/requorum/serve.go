@@ -71,7 +71,7 @@ func (a *app) serveLogger(format string) (*slog.Logger, error) {
 
 // loadServe loads the configuration and applies the flags to it.
 func (a *app) loadServe(f serveFlags) (*config.Config, error) {
-	cfg, err := a.load()
+	cfg, err := a.loadWhole()
 	if err != nil {
 		return nil, err
 	}

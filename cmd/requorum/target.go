@@ -50,12 +50,18 @@ func (t *target) withLog(log *slog.Logger) *target {
 
 // load reads the configuration, and sweeps its spool directory. Only config check continues with a wrong configuration,
 // and only config check and serve print its warnings.
-func (a *app) load() (*config.Config, error) {
+// Files that do not exist are an error only where they are used.
+func (a *app) load() (*config.Config, error) { return a.loadBy(config.LoadTolerant) }
+
+// loadWhole is like load for serve and its messages, which need every file.
+func (a *app) loadWhole() (*config.Config, error) { return a.loadBy(config.Load) }
+
+func (a *app) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
 	path, err := config.Find(a.configFile)
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := config.Load(path, os.LookupEnv)
+	cfg, err := read(path, os.LookupEnv)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +85,9 @@ func (a *app) targetIn(cfg *config.Config, name string) (*target, error) {
 	}
 	return (&target{app: a, cfg: cfg, cluster: cl}).withPods(), nil
 }
+
+// key returns the complete name of a key of the cluster.
+func (t *target) key(name string) string { return "clusters." + t.cluster.Name + "." + name }
 
 // withPods adds the members of a StatefulSet. Backups work without them.
 func (t *target) withPods() *target {
@@ -119,6 +128,9 @@ func (t *target) repositoryOptions(ctx context.Context) (repository.Options, err
 			st := t.cfg.Stores[name]
 			if st == nil { // config check continues with a broken configuration
 				return o, fmt.Errorf("there is no store %s", name)
+			}
+			if err := t.cfg.Require("stores." + name); err != nil {
+				return o, err
 			}
 			if s, err = st.OpenRetrying(ctx); err != nil {
 				return o, err
@@ -196,7 +208,13 @@ func (t *target) connection(c config.Connection) (cluster.Options, error) {
 	for _, e := range c.Endpoints {
 		o.Endpoints = append(o.Endpoints, string(e))
 	}
-	var err error
+	for _, m := range t.cluster.Members {
+		o.Members = append(o.Members, cluster.KnownMember{PeerURL: string(m.PeerURL), ClientURL: string(m.ClientURL)})
+	}
+	err := t.cfg.Require(t.key("tls"), t.key("password_file"))
+	if err != nil {
+		return o, err
+	}
 	if o.TLS, err = c.TLSConfig(time.Now); err != nil {
 		return o, err
 	}
@@ -213,6 +231,9 @@ func (t *target) configured() identity.Configuration { return t.cluster.Identity
 
 // agents returns the agents of the cluster, and their deadlines by their names.
 func (t *target) agents() ([]agents.Configured, map[string]time.Duration, error) {
+	if err := t.cfg.Require(t.key("agents")); err != nil {
+		return nil, nil, err
+	}
 	return t.cluster.NewAgents(t.cluster.AgentDialer(t.sshTunnel()))
 }
 

@@ -264,31 +264,40 @@ func (s *site) dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // dialFrom connects from a network namespace.
-func dialFrom(ctx context.Context, ns, addr string) (net.Conn, error) {
+func dialFrom(ctx context.Context, ns, addr string) (conn net.Conn, err error) {
+	err = inNetwork(ns, func() error {
+		conn, err = (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", addr)
+		return err
+	})
+	return conn, err
+}
+
+// inNetwork calls f in a network namespace.
+func inNetwork(ns string, f func() error) error {
 	runtime.LockOSThread() // the thread is in that network for a moment: a socket stays where it was made
 	home, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		runtime.UnlockOSThread()
-		return nil, err
+		return err
 	}
 	defer home.Close()
 	away, err := os.Open("/run/netns/" + ns)
 	if err != nil {
 		runtime.UnlockOSThread()
-		return nil, err
+		return err
 	}
 	defer away.Close()
 	if err := unix.Setns(int(away.Fd()), unix.CLONE_NEWNET); err != nil {
 		runtime.UnlockOSThread()
-		return nil, fmt.Errorf("enter network %s: %w", ns, err)
+		return fmt.Errorf("enter network %s: %w", ns, err)
 	}
-	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", addr)
+	err = f()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
 		// the thread stays locked, and ends with its goroutine
-		return nil, fmt.Errorf("return from network %s: %w", ns, back)
+		return fmt.Errorf("return from network %s: %w", ns, back)
 	}
 	runtime.UnlockOSThread()
-	return conn, err
+	return err
 }
 
 // cutFromDesk makes a host silent for the desk, while all hosts still reach each other, until mend.

@@ -37,6 +37,7 @@ type Config struct {
 
 	at     map[string]position
 	bad    map[string]bool // keys whose values did not decode
+	absent Problems        // the files that do not exist; see LoadTolerant
 	source *yaml.Node
 }
 

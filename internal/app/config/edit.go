@@ -83,7 +83,8 @@ type KeyValue struct{ Key, Value string }
 func (m Member) Values() []KeyValue {
 	s := m.Service
 	return []KeyValue{
-		{"name", m.Name}, {"host", string(m.Host)}, {"peer_url", string(m.PeerURL)}, {"client_url", string(m.ClientURL)},
+		{"name", m.Name}, {"host", string(m.Host)}, {"local_on", m.LocalOn},
+		{"peer_url", string(m.PeerURL)}, {"client_url", string(m.ClientURL)},
 		{"data_dir", string(m.DataDir)}, {"wal_dir", string(m.WALDir)},
 		{"service.systemd", s.Systemd}, {"service.static_pod", string(s.StaticPod)}, {"service.start", s.Start},
 		{"service.stop", s.Stop}, {"service.status", s.Status}, {"service.inhibit", s.Inhibit}, {"service.allow", s.Allow},

@@ -48,6 +48,10 @@ const maxFile = 4 << 20
 // An error is [Problems] with all mistakes. Then the configuration contains what could be read, only for config check.
 // It is nil if the file could not be read or is no YAML.
 func Load(file string, lookup func(string) (string, bool)) (*Config, error) {
+	return load(file, lookup, strict)
+}
+
+func load(file string, lookup func(string) (string, bool), how strictness) (*Config, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, Problems{unreadable(file, err)}
@@ -57,7 +61,7 @@ func Load(file string, lookup func(string) (string, bool)) (*Config, error) {
 	if err != nil {
 		return nil, Problems{unreadable(file, err)}
 	}
-	c, err := Parse(file, data, lookup)
+	c, err := parse(file, data, lookup, how)
 	if c != nil {
 		c.warnInline(f)
 	}
@@ -92,6 +96,10 @@ func unreadable(file string, err error) Problem {
 // Parse reads a configuration from memory. file is what problems call it; relative paths in it start at its directory.
 // The result is that of [Load].
 func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Config, error) {
+	return parse(file, data, lookup, strict)
+}
+
+func parse(file string, data []byte, lookup func(string) (string, bool), how strictness) (*Config, error) {
 	data = toUTF8(data)
 	if p := otherEncoding(file, data); p != nil {
 		return nil, Problems{*p}
@@ -107,7 +115,7 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 	if err != nil {
 		return nil, Problems{unreadable(file, err)}
 	}
-	r := &reader{file: file, dir: dir, lookup: lookup}
+	r := &reader{file: file, dir: dir, lookup: lookup, strictness: how}
 	r.completeEndpoints(root)
 	c, err := decode(r, root)
 	if problems, ok := errors.AsType[Problems](err); ok {
@@ -124,9 +132,11 @@ func Parse(file string, data []byte, lookup func(string) (string, bool)) (*Confi
 func decode(r *reader, root *yaml.Node) (*Config, error) {
 	c := &Config{File: r.file, source: root}
 	r.decode(root, c)
-	c.at, c.bad = r.at, r.bad
+	c.at, c.bad, c.absent = r.at, r.bad, r.absent
 	c.derive()
-	problems := append(r.problems, c.check()...)
+	problems := append(r.problems, slices.DeleteFunc(c.check(), func(p Problem) bool {
+		return r.strictness == tolerant && serviceKey.MatchString(p.Key)
+	})...)
 	problems.Sort()
 	c.Warnings.Sort()
 	return c, problems.err()

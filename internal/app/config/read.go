@@ -27,6 +27,9 @@ type reader struct {
 	problems Problems
 	at       map[string]position
 	bad      map[string]bool
+
+	strictness strictness
+	absent     Problems // that are tolerated
 }
 
 // decode fills in what to points to from a document, as far as the document is right.
@@ -181,6 +184,10 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 		return nil
 	}
 	text, expandErr := r.expand(n.Value)
+	if expandErr != nil && r.strictness == tolerant && serviceKey.MatchString(key) && soleVariable.MatchString(n.Value) {
+		r.bad[key] = true
+		return nil
+	}
 	if expandErr != nil {
 		if t == reflect.TypeFor[Secret]() && !soleVariable.MatchString(n.Value) {
 			expandErr.What = "a ${ in the secret names no environment variable" // a part of the secret is not shown
@@ -189,6 +196,11 @@ func (r *reader) scalar(place, n *yaml.Node, key string, t reflect.Type) *yaml.N
 		return nil
 	}
 	value, err := r.convert(text, t, n.Tag == "!!int")
+	if absent, ok := errors.AsType[absentFile](err); ok && r.strictness == tolerant {
+		r.absent = append(r.absent, Problem{File: r.file, Line: place.Line, Column: place.Column, Key: key,
+			What: absent.fault.What, Advice: absent.fault.Advice})
+		return value
+	}
 	if err != nil {
 		r.addFault(place, key, err)
 		return nil
@@ -266,9 +278,9 @@ func (r *reader) checkFile(p string) error {
 			start = "the working directory"
 		}
 		if strings.HasPrefix(p, "/etc/kubernetes/") {
-			return setting.NewError("there is no file "+p, "on a new machine, begin with requorum restore-files")
+			return absentFile{setting.NewError("there is no file "+p, "on a new machine, begin with requorum restore-files")}
 		}
-		return setting.NewError("there is no file "+p, "relative paths start at "+start)
+		return absentFile{setting.NewError("there is no file "+p, "relative paths start at "+start)}
 	case err != nil:
 		return setting.NewError("cannot inspect the file: "+err.Error(), "check the path and its permissions")
 	case info.IsDir():

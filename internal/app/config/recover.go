@@ -47,8 +47,9 @@ func DropUnplacedStores(raw json.RawMessage, lookup func(string) (string, bool))
 	raw, err := s.encode()
 	if err == nil {
 		raw, err = Amend(raw, func(_, cluster map[string]any) {
-			names, _ := cluster["stores"].([]any)
-			cluster["stores"] = slices.DeleteFunc(names, func(n any) bool { return slices.Contains(dropped, fmt.Sprint(n)) })
+			for _, name := range dropped {
+				dropStore(cluster, name)
+			}
 		})
 	}
 	return raw, dropped, err

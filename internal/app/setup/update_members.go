@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -64,7 +65,8 @@ func (u *Update) describeVoter(v foundMember, was []config.Member, s survey) (co
 	}
 	isMoved := !v.hasPeerURL(m)
 	if m.Name = v.Name; isMoved {
-		m.PeerURL, m.Host = config.URL(first(v.PeerURLs)), config.Host(cmp.Or(v.host, "local"))
+		m.PeerURL = config.URL(first(v.PeerURLs))
+		m.Host, m.LocalOn = s.hostOf(v)
 	}
 	isKept := v.isAt(string(m.ClientURL)) || s.answers[string(m.ClientURL)] == v.ID || !isMoved && s.urlOf(v) == ""
 	if !isKept {
@@ -72,6 +74,18 @@ func (u *Update) describeVoter(v foundMember, was []config.Member, s survey) (co
 	}
 	v.setLayout(&m)
 	return m, nil
+}
+
+// hostOf returns host and local_on of a new member, as init writes them.
+func (s survey) hostOf(v foundMember) (host config.Host, localOn string) {
+	if v.host != "" {
+		return config.Host(v.host), ""
+	}
+	name, _ := os.Hostname() // without one, the member is only local
+	if elsewhere := (Draft{Host: name, found: &Cluster{members: s.voters}}).hostFromElsewhere(v); elsewhere != "" {
+		return config.Host(elsewhere), name
+	}
+	return "local", ""
 }
 
 // setLayout gives a member the directories and the service that were seen. A person's own commands stay.

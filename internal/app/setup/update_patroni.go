@@ -17,23 +17,17 @@ import (
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
-// findScopes returns the scopes in the default namespace, and those that are configured.
+// findScopes returns the scopes in which nodes have registered.
 func (o UpdateOptions) findScopes(ctx context.Context, client *cluster.Client) ([]foundScope, error) {
-	keys, err := client.Get(ctx, defaultNamespace+"/")
+	kubernetes := first(o.Cluster.KubernetesPrefixes())
+	if kubernetes != "" {
+		kubernetes = strings.TrimSuffix(kubernetes, "/") + "/"
+	}
+	keys, err := readPatroniKeys(ctx, client, kubernetes)
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range o.Cluster.Agents {
-		if a.Patroni == nil || strings.HasPrefix(a.Patroni.Name(), defaultNamespace+"/") {
-			continue
-		}
-		more, err := client.Get(ctx, a.Patroni.Name()+"/")
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, more...)
-	}
-	return findScopes(ctx, cluster.KeyList(keys))
+	return findScopes(ctx, keys)
 }
 
 // updateScopes adds the scopes and nodes that have registered. A node that is not registered may be the stopped

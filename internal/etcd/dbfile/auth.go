@@ -30,9 +30,20 @@ var (
 // If certificate is true, the user name comes from a client certificate, and CheckLogin ignores the password.
 func CheckLogin(path string, user, password string, certificate bool) error {
 	var enabled, row []byte
+	var roots []string
+	addUser := func(name, stored []byte) error {
+		if string(name) == user {
+			row = slices.Clone(stored)
+		}
+		var u authpb.User
+		if proto.Unmarshal(stored, &u) == nil && slices.Contains(u.Roles, "root") {
+			roots = append(roots, string(name))
+		}
+		return nil
+	}
 	err := withPages(path, func(p *pages, buckets map[string]bucket) (err error) {
 		if enabled, err = p.value(buckets, schema.Auth.Name(), "authEnabled"); err == nil {
-			row, err = p.value(buckets, schema.AuthUsers.Name(), user)
+			err = p.eachRow(buckets, schema.AuthUsers.Name(), addUser)
 		}
 		return err
 	})
@@ -44,7 +55,7 @@ func CheckLogin(path string, user, password string, certificate bool) error {
 	case user == "":
 		return ErrLoginMissing
 	case row == nil:
-		return fmt.Errorf("user %s: %w", user, ErrNoUser)
+		return fmt.Errorf("user %s: %w; those with the root role are %q", user, ErrNoUser, roots)
 	}
 	var u authpb.User
 	if err := proto.Unmarshal(row, &u); err != nil {

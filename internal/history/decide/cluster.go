@@ -209,6 +209,35 @@ func findUnfenced(f Facts, r Request) (all []Finding) {
 	return all
 }
 
+// findUnreadVoters finds voters whose disks a restore would pass over, because they are not configured. Those that
+// findUnfenced names do not count.
+func findUnreadVoters(f Facts, r Request) (all []Finding) {
+	for _, voters := range f.Cluster.Lists {
+		loose := voters.Fence(r.values("--fenced")).unstoppable()
+		unread := loose.only(func(v Voter) bool { return v.Unconfigured })
+		if len(unread) == 0 || voters.isMajority(loose) {
+			continue
+		}
+		names := strings.Join(unread.Names(), " and ")
+		found := Finding{
+			What: fmt.Sprintf("the configuration lacks %s, which %s lists as voting", names, f.Cluster.ListedBy),
+			Risk: "a disk there may have later writes, and is neither read nor rebuilt",
+			answers: []advice.Choice{advice.After("add " + names + " to members in the configuration, and remove those " +
+				"that have left")},
+		}
+		if f.Cluster.Serves() {
+			found.answers = nil
+			found.instead = []advice.Choice{{Command: r.Command("config update"), Keeps: "all data",
+				Note: "corrects the members; then repeat the restore"}}
+		}
+		if !slices.ContainsFunc(unread, Voter.answers) {
+			found.answers = append(found.answers, giveUp(unread)...)
+		}
+		all = append(all, found)
+	}
+	return all
+}
+
 // findMayServe finds a cluster of which too many members could not be asked. Those that findUnfenced names do not
 // count.
 func findMayServe(f Facts, r Request) (all []Finding) {

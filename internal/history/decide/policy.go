@@ -82,6 +82,8 @@ var policy = []rule{
 	{"serves", inRestore, Interruption, Refuse, by(replaceCluster), findServing},
 	{"unreachable-host", inRebuild, LostWrites, Fail, by(withoutEach), findUnreachableHosts},
 	{"unfenced", inRebuild, TwoClusters, Refuse, by(fencedEach), findUnfenced},
+	{"unread-voter", inRestore, LostWrites, Refuse, by(fencedEach, atState, beforeKey, fromStores, fromCopy),
+		findUnreadVoters},
 	{"may-serve", inRestore, Interruption, Refuse, by(replaceCluster, fencedEach), findMayServe},
 
 	// What has happened since the plan.

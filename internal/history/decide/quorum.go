@@ -27,6 +27,8 @@ type Voter struct {
 	Fenced  bool // a person vouches that it is powered off
 	// Electing means that its etcd runs without a leader, and may find one at any moment.
 	Electing bool
+	// Unconfigured means that only the cluster's own list has it, so that its host is unknown.
+	Unconfigured bool
 }
 
 // answers reports whether the member's etcd has answered, so that its machine is not gone.

@@ -182,7 +182,17 @@ func ReadDetails(ctx context.Context, c *cluster.Client, now time.Time) Details 
 }
 
 // Observe asks every endpoint once. The only error is that of ctx. A cluster that is down gives an observation.
+// If a cluster that serves seems to lack members, c follows its member list; see [cluster.Client.Follow].
 func Observe(ctx context.Context, c *cluster.Client, details Details, now time.Time) (Observation, error) {
+	o, err := observeEndpoints(ctx, c, details, now)
+	isComplete := o.Healthy == o.Voters && o.Healthy == len(o.Members)
+	if err == nil && o.Healthy > 0 && !isComplete && c.Follow(ctx) {
+		return observeEndpoints(ctx, c, details, now)
+	}
+	return o, err
+}
+
+func observeEndpoints(ctx context.Context, c *cluster.Client, details Details, now time.Time) (Observation, error) {
 	var health []cluster.MemberHealth
 	var asking sync.WaitGroup
 	asking.Go(func() { health = c.Health(ctx) }) // at the same time, because members can hang

@@ -171,6 +171,7 @@ func (c *capture) runSession(ctx context.Context, attempt int) (err error) {
 		return err
 	}
 	defer client.Close()
+	client.Follow(ctx)
 	began := time.Now()
 	client, member, err := c.chooseMember(ctx, client, attempt)
 	if err != nil {

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// recoveredKeys are the key files of a recovered configuration. New ones are written only after the configuration.
+type recoveredKeys struct {
+	identity     string // the file, or ""
+	identityCopy []byte // its text, if it is a copy for the service
+	signing      string // the file of a new signing key, or ""
+	private      []byte
+	signer       config.Signer
+}
+
+// recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
+func (t *target) recoverIdentity(keys map[string]any, to string, files *recoveredKeys) {
+	if t.identity == nil {
+		return
+	}
+	given := string(t.cluster.IdentityFile)
+	if setup.ServiceFor(to) != nil {
+		files.identity = unusedPath(filepath.Join(filepath.Dir(to), "requorum"), ".key")
+		files.identityCopy = t.identity.Text
+	} else if info, err := os.Stat(given); err == nil && info.Mode().IsRegular() { // no pipe
+		files.identity = given
+	}
+	if files.identity != "" {
+		keys["identity_file"] = strings.ReplaceAll(files.identity, "$", "$$")
+	}
+}
+
+// recoverSigners gives a cluster the signers that the person gave. A signing key that this machine lacks is replaced
+// by a new one, because an unsigned backup would look like that of an intruder.
+func (t *target) recoverSigners(keys map[string]any, to string, files *recoveredKeys) (err error) {
+	signers := t.cluster.Signers
+	key, _ := keys["signing_key_file"].(string)
+	if !filepath.IsAbs(key) {
+		key = filepath.Join(filepath.Dir(to), key)
+	}
+	if info, statErr := os.Stat(key); statErr != nil || info.IsDir() {
+		delete(keys, "signing_key_file")
+		if len(signers) > 0 && to != "-" {
+			files.private, files.signer, err = newSigningKey()
+			files.signing = signingKeyPath(to)
+			keys["signing_key_file"], signers = filepath.Base(files.signing), append(signers, files.signer)
+		}
+	}
+	if len(signers) > 0 {
+		keys["signers"] = signers
+	} else if keys["signers"] != nil {
+		t.printNote("warning: its signers are left out, so no signature is checked: give --signer")
+		delete(keys, "signers")
+	}
+	return err
+}
+
+func (a *app) writeRecoveredKeys(files recoveredKeys) (err error) {
+	if files.identityCopy != nil {
+		err = disk.WriteNew(files.identity, files.identityCopy)
+	}
+	if files.signing == "" {
+		return err
+	}
+	if err = errors.Join(err, disk.WriteNew(files.signing, files.private)); err == nil {
+		a.recordSigner(files.identity, files.signer)
+	}
+	return err
+}
