@@ -318,6 +318,9 @@ func (w *recovery) markSecret(n *yaml.Node, key string) {
 	}
 }
 
+// RecoveredMark begins the result of [FromManifest].
+const RecoveredMark = "# Recovered by requorum"
+
 const untrusted = "UNTRUSTED: whoever can write to the store\n" +
 	"# could have written it. Read it before any command uses it, also requorum config check."
 
@@ -328,7 +331,7 @@ func MarkSigned(file []byte) []byte {
 
 // head returns the comment at the top of the file.
 func (w *recovery) head() string {
-	lines := []string{"# Recovered by requorum from the manifest of a backup. " + untrusted}
+	lines := []string{RecoveredMark + " from the manifest of a backup. " + untrusted}
 	for _, part := range []struct {
 		title string
 		items []string

@@ -2,10 +2,7 @@ package setup
 
 import (
 	"context"
-	"fmt"
-	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
 // ReloadService makes the installed service read a configuration again, if it runs with that file. It reports whether
@@ -15,14 +12,12 @@ func ReloadService(ctx context.Context, configFile string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	isActive := func() bool {
-		return exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", "requorum").Run() == nil
-	}
-	if ServiceFor(path) == nil || !isActive() {
+	if ServiceFor(path) == nil {
 		return false, nil
 	}
-	if out, err := exec.CommandContext(ctx, "systemctl", "reload", "requorum").CombinedOutput(); err != nil {
-		return false, fmt.Errorf("systemctl reload requorum: %w: %s", err, strings.TrimSpace(string(out)))
+	if state, _ := systemctl(ctx, "is-active"); state != "active\n" { // it fails for any other state
+		return false, nil
 	}
-	return true, nil
+	_, err = systemctl(ctx, "reload")
+	return err == nil, err
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
@@ -14,10 +15,12 @@ import (
 var commentedMembers = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(missingMembers) +
 	`.*\n    # members:\n(?:    #   .*\n)+`)
 
-// IsFromInit reports whether init has written a file, and whether the members in it are still a comment.
+// IsFromInit reports whether init or config recover has written a file, and whether the members in it are still a
+// comment.
 func IsFromInit(file string) (isFromInit, lacksMembers bool) {
 	text, _ := disk.ReadFile(file) // a file that cannot be read is not changed
-	return bytes.HasPrefix(text, []byte(initMark)), commentedMembers.Match(text)
+	isFromInit = bytes.HasPrefix(text, []byte(initMark)) || bytes.HasPrefix(text, []byte(config.RecoveredMark))
+	return isFromInit, commentedMembers.Match(text)
 }
 
 // CompleteMembers replaces the members that an earlier init has left as a comment. All other lines stay.
