@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,7 +39,7 @@ restarts nothing. A new machine of a kubeadm control plane also gets a configura
 		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --dry-run",
 		Args:    a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := a.targetWithoutTLS(args[0])
+			t, err := a.target(args[0])
 			if err != nil {
 				return err
 			}
@@ -54,23 +53,6 @@ restarts nothing. A new machine of a kubeadm control plane also gets a configura
 	flags.StringArrayVar(&f.without, "without", nil, "leave the member `NAME` out; may be repeated")
 	flags.BoolVar(&f.controlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")
 	return cmd
-}
-
-// targetWithoutTLS is like target for a command that does not connect to etcd. A new machine lacks the files for that.
-func (a *app) targetWithoutTLS(name string) (*target, error) {
-	path, err := config.Find(a.configFile)
-	if err != nil {
-		return nil, err
-	}
-	cfg, err := config.Load(path, os.LookupEnv)
-	problems, _ := errors.AsType[config.Problems](err)
-	problems = slices.DeleteFunc(problems, func(p config.Problem) bool {
-		return strings.HasPrefix(p.Key, "clusters."+name+".tls.") || strings.HasPrefix(p.Key, "election.tls.")
-	})
-	if len(problems) > 0 {
-		return nil, problems
-	}
-	return a.targetIn(cfg, name)
 }
 
 func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {

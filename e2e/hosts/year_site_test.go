@@ -104,7 +104,8 @@ func (y *year) edit(before, after string) {
 func (y *year) mustLack(what string) {
 	y.t.Helper()
 	r := y.requorum("config", "check")
-	if words := strings.Join(strings.Fields(r.Stdout+r.Stderr), " "); r.Code == command.ExitOK || !strings.Contains(words, what) {
+	words := strings.Join(strings.Fields(r.Stdout+r.Stderr), " ")
+	if r.Code == command.ExitOK || !strings.Contains(words, what) {
 		y.t.Errorf("config check must name %q: %s", what, r)
 	}
 }
