@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/agents/kubernetes"
 	"github.com/requorum/requorum/agents/leased"
 	"github.com/requorum/requorum/agents/patroni"
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/text/setting"
 )
@@ -20,10 +21,12 @@ type Agent struct {
 	Patroni    *patroni.Config    `yaml:"patroni"`
 	Leased     *leased.Config     `yaml:"leased"`
 	Kubernetes *kubernetes.Config `yaml:"kubernetes"`
+
+	Command *application.ProbeConfig `yaml:"command"`
 }
 
 // AgentSettings are the settings of one kind of agent, the Config of its package. They can implement
-// [setting.FileChecker] and [Unconfigured] too.
+// [setting.FileChecker] and [Unconfigured] too. All kinds with keys in etcd implement [KeyOwner].
 type AgentSettings interface {
 	// Name distinguishes agents of one kind; "" if the name is not known.
 	Name() string
@@ -33,6 +36,10 @@ type AgentSettings interface {
 	// Check reports values that do not fit each other. It connects to nothing. Values that were reported already are
 	// empty.
 	Check(s setting.Section)
+}
+
+// KeyOwner is implemented by kinds whose programs are known by their keys. Backups, checks and drills use their agents.
+type KeyOwner interface {
 	// Agent returns the agent, and how long after etcd is healthy its programs may take. It connects to nothing. An
 	// agent that is asked over the network is reached by dial, or from this machine if dial is nil.
 	Agent(dial agents.Dialer) (agents.Agent, time.Duration, error)
@@ -74,6 +81,16 @@ func (a Agent) Name() string {
 		return s.Name()
 	}
 	return ""
+}
+
+// Probes returns the agents of the kind command. Only a restore of this very cluster may run them.
+func (c *Cluster) Probes() (probes []application.Probe) {
+	for _, a := range c.Agents {
+		if a.Command != nil {
+			probes = append(probes, a.Command.Probe())
+		}
+	}
+	return probes
 }
 
 // ExpectedKeys returns the keys that the agent's programs must register.

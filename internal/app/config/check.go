@@ -128,6 +128,9 @@ func (k *checker) cluster(key string, cl *Cluster) {
 	k.members(key+".members", cl.Members)
 	k.statefulSet(key, cl)
 	k.agents(key, cl)
+	if cl.AfterRestore != nil {
+		cl.AfterRestore.Check(k.In(key + ".after_restore"))
+	}
 	k.Private(key+".identity_file", cl.IdentityFile)
 	k.Private(key+".signing_key_file", cl.SigningKey)
 	k.Private(key+".drill_signing_key_file", cl.DrillSigning)

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -77,6 +78,8 @@ type Cluster struct {
 	Members       []Member     `yaml:"members"`
 	StatefulSet   *StatefulSet `yaml:"statefulset"`
 	Agents        []Agent      `yaml:"agents"`
+
+	AfterRestore *application.HookConfig `yaml:"after_restore"`
 }
 
 // Schedules are the times at which serve does something by itself.

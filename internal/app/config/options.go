@@ -81,15 +81,16 @@ func (c *Cluster) Identity(connect func(endpoints []string) (*cluster.Client, er
 }
 
 // NewAgents returns the configured agents of the cluster, those for programs that are not configured, and the deadline
-// of each configured agent by its name. dial is the result of [Cluster.AgentDialer].
+// of each configured agent by its name. dial is the result of [Cluster.AgentDialer]. [Cluster.Probes] are not
+// among them.
 func (c *Cluster) NewAgents(dial Dialer) ([]agents.Configured, map[string]time.Duration, error) {
 	var all []agents.Configured
 	var errs []error
 	deadlines := make(map[string]time.Duration)
 	for _, a := range c.Agents {
-		settings := a.Settings()
-		if settings == nil {
-			continue // config check reports it
+		settings, ownsKeys := a.Settings().(KeyOwner)
+		if !ownsKeys {
+			continue
 		}
 		agent, deadline, err := settings.Agent(dial)
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 
 var (
 	addressKey  = regexp.MustCompile(`[._](endpoints?|servers?|url|host|rest|jump|listen)(\[\d+\])?$`)
-	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$`)
+	commandKey  = regexp.MustCompile(`\.service\.(start|stop|status|inhibit|allow)$|(\]\.command|\.after_restore)\.run$`)
 	filesKey    = regexp.MustCompile(`\.files(\[\d+\])?$`)
 	templateKey = regexp.MustCompile(`\.webhook\.template$`)
 	onlyProgram = regexp.MustCompile(`^[\w/.-]+$`)
