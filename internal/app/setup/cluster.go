@@ -28,6 +28,7 @@ type Cluster struct {
 	reached config.Flags // how it answered
 	members []foundMember
 	scopes  []foundScope
+	locks   []foundLock
 	// kubernetes is the prefix of the API servers, or "".
 	kubernetes string
 	// unusable is why a configuration cannot have the members as they run.
@@ -113,6 +114,9 @@ func (c *Cluster) String() string {
 	}
 	for _, s := range c.scopes {
 		text += "\nfound " + s.String()
+	}
+	for _, l := range c.locks {
+		text += "\nfound " + l.String()
 	}
 	return text
 }
@@ -298,10 +302,11 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
 		return err
 	}
-	keys, err := readPatroniKeys(ctx, client, c.kubernetes)
+	keys, err := readAgentKeys(ctx, client, c.kubernetes)
 	if err != nil {
 		return err
 	}
+	c.locks = findLocks(keys)
 	c.scopes, err = findScopes(ctx, keys)
 	return err
 }

@@ -140,7 +140,7 @@ func (c *Cluster) setVoters(listed []dbfile.ListedMember) bool {
 	return len(c.members) > 0
 }
 
-// readAgents finds Patroni and Kubernetes in the first database that is whole.
+// readAgents finds Patroni, Kubernetes and locks in the first database that is whole.
 func (c *Cluster) readAgents(ctx context.Context, files []string, servers []local.Server) {
 	selected := dbfile.Select(patroni.Selected())
 	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)
@@ -149,6 +149,7 @@ func (c *Cluster) readAgents(ctx context.Context, files []string, servers []loca
 		if report, c.unread = checkFile(ctx, file, selected); c.unread != nil {
 			continue
 		}
+		c.locks = findLocks(report.Index)
 		c.scopes, c.unread = findScopes(ctx, report.Index)
 		for _, prefix := range kubernetesPrefixes(servers) {
 			for range report.Index.Keys(prefix + kubeadm.Marker) {

@@ -115,7 +115,7 @@ func (d Draft) Text() string {
 }
 
 func (d Draft) writeAgents(line func(string, ...any)) {
-	if len(d.found.scopes) > 0 || d.found.kubernetes != "" {
+	if len(d.found.scopes)+len(d.found.locks) > 0 || d.found.kubernetes != "" {
 		line("    agents: # clients that a restore waits for")
 	}
 	if d.found.kubernetes != "" {
@@ -123,6 +123,9 @@ func (d Draft) writeAgents(line func(string, ...any)) {
 	}
 	for _, s := range d.found.scopes {
 		line("      - %s", s.entry())
+	}
+	for _, l := range d.found.locks {
+		line("      - %s", l.entry())
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/locks"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
@@ -42,18 +43,21 @@ func (s foundScope) entry() string {
 // defaultNamespace is Patroni's default.
 const defaultNamespace = "/service"
 
-// readPatroniKeys returns the keys by which scopes are recognised, in all namespaces. It passes over the keys of
-// Kubernetes, whose prefix is "" or ends with a slash. A user that may not read all keys gets the default namespace.
-func readPatroniKeys(ctx context.Context, client *cluster.Client, kubernetes string) (cluster.KeyList, error) {
-	ranges := [][2]string{{"/", "0"}} // a namespace begins with a slash, which 0 follows
+// readAgentKeys returns the keys by which scopes and locks are recognised. It passes over the keys of Kubernetes, whose
+// prefix is "" or ends with a slash. A user that may not read all keys gets the default namespace of Patroni.
+func readAgentKeys(ctx context.Context, client *cluster.Client, kubernetes string) (cluster.KeyList, error) {
+	ranges := [][2]string{{"", "/"}, {"/", "0"}, {"0", ""}} // a namespace begins with a slash, which 0 follows
 	if len(kubernetes) > 1 {
-		ranges = [][2]string{{"/", kubernetes}, {strings.TrimSuffix(kubernetes, "/") + "0", "0"}}
+		ranges = [][2]string{{"", "/"}, {"/", kubernetes}, {strings.TrimSuffix(kubernetes, "/") + "0", "0"}, {"0", ""}}
 	}
 	var keys cluster.KeyList
 	selected := dbfile.Select(patroni.Selected())
 	for _, r := range ranges {
 		_, all, err := client.Scan(ctx, r[0], r[1])
 		if errors.Is(err, cluster.ErrAuth) {
+			if !strings.HasPrefix(r[0], "/") { // no scope is there
+				continue
+			}
 			return client.Get(ctx, defaultNamespace+"/")
 		}
 		if err != nil {
@@ -63,7 +67,7 @@ func readPatroniKeys(ctx context.Context, client *cluster.Client, kubernetes str
 			if err != nil {
 				return nil, err
 			}
-			if selected.Matches(string(kv.Key)) {
+			if _, isLock := locks.Name(kv); isLock || selected.Matches(string(kv.Key)) {
 				keys = append(keys, kv)
 			}
 		}

@@ -23,7 +23,7 @@ func (o UpdateOptions) findScopes(ctx context.Context, client *cluster.Client) (
 	if kubernetes != "" {
 		kubernetes = strings.TrimSuffix(kubernetes, "/") + "/"
 	}
-	keys, err := readPatroniKeys(ctx, client, kubernetes)
+	keys, err := readAgentKeys(ctx, client, kubernetes)
 	if err != nil {
 		return nil, err
 	}
