@@ -172,6 +172,19 @@ type Known struct {
 	// Recent returns the results of [Agent.Observe] in some recent backups, the newest first. complete is false if they
 	// cannot all be read, or if there is none. It can be nil.
 	Recent func() (observed []json.RawMessage, complete bool)
+	// Time is when etcd had the state of Keys, or zero if that is unknown.
+	Time time.Time
+	// Records returns what the stores have of the programs besides Keys, the oldest first. It can be nil.
+	Records func() []Record
+	// PatroniNodes is that of [Options].
+	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
+}
+
+// A Record is what a backup or a captured change has of an agent's programs. It has either Observed or Put.
+type Record struct {
+	Time     time.Time
+	Observed json.RawMessage  // the result of [Agent.Observe] in a backup
+	Put      *mvccpb.KeyValue // a write to one of the agent's keys
 }
 
 // Baseline is the state of one agent's programs before the restore.
@@ -195,7 +208,7 @@ type Baseline struct {
 // Restored describes the restored cluster to [Agent.Verify].
 type Restored struct {
 	// Revision is the revision at which the cluster opened. All later revisions were written after the restore. 0 means
-	// that nothing was restored, so that Verify cannot compare with an earlier state or report a loss.
+	// that nothing was restored, so that Verify can report a loss only by [Known].Records.
 	Revision  int64
 	Leases    map[int64]bool // the leases in the prepared file
 	HealthyAt time.Time      // when etcd was proven healthy

@@ -57,7 +57,7 @@ func (ro *roster) agentsOf(plan *Plan) []agents.Configured {
 
 // planAgents asks the agents for their state, and for the keys that they know better than the source does.
 func (ro *roster) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
-	index, asked := p.index, slices.Concat(ro.remindAgents(ctx, plan.Source), p.found)
+	index, asked := p.index, slices.Concat(ro.remindAgents(ctx, plan), p.found)
 	if plan.Gate, err = agents.Gate(ctx, asked, index.Keys, nil); err != nil {
 		return err
 	}

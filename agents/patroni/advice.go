@@ -37,13 +37,14 @@ func adviseCopy(nodes []string) string {
 }
 
 // atRisk returns the nodes that may have rows which the last primary lacks: they are silent, cannot be asked, are on an
-// earlier timeline than newest, or were a primary and report no position. answers are those of all nodes.
-func (b baseline) atRisk(answers []answer, newest position) (nodes []string) {
+// earlier timeline than newest, or were a primary and report no position. answers are those of all nodes. The silent
+// nodes that awaited shows to be current are left out; it can be nil.
+func (b baseline) atRisk(answers []answer, newest position, awaited *silence) (nodes []string) {
 	last, known := b.primary()
 	for _, w := range answers {
 		behind := w.Timeline > 0 && w.Timeline < max(newest.Timeline, b.Then.Timeline)
 		former := known && w.base != last.URL && w.Timeline == 0 && w.hasPrimaryData()
-		if w.err != nil || behind || former {
+		if w.err != nil && !awaited.isCurrent(w.base, newest) || behind || former {
 			nodes = append(nodes, cmp.Or(w.knownName(), w.base))
 		}
 	}
@@ -52,8 +53,14 @@ func (b baseline) atRisk(answers []answer, newest position) (nodes []string) {
 
 // warnings returns what the operator must do before etcd opens, because Patroni rewinds a node within seconds.
 func (b baseline) warnings(answers []answer) (all []string) {
-	if nodes := b.atRisk(answers, b.Furthest); len(nodes) > 0 {
+	if b.Fork != nil {
+		all = append(all, b.Fork.String()+". Unless Patroni has rewound it already, FIRST stop Patroni and "+
+			"PostgreSQL on "+b.Fork.Mark.Node+", and copy the data directory")
+	}
+	if nodes := b.atRisk(answers, b.Furthest, b.Silence); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
+	} else if unread := b.Silence.describeUnread(); unread != "" {
+		all = append(all, unread)
 	}
 	last, known := b.primary()
 	if !known && !b.Unused && !b.Complete || b.mayMissSuccessor() ||
@@ -126,8 +133,8 @@ func (p *proof) next(v agents.Verdict) string {
 	if v.OK || p.now == nil || v.Unfinished != "" {
 		return ""
 	}
-	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest); {
-	case v.Verdict == agents.DataLossSuspected:
+	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil); {
+	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
 		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If you have no copy "+
 			"of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound "+
 			"it already. Start PostgreSQL on the copy, with another port and archive_mode=off, and compare its newest "+

@@ -26,6 +26,7 @@ type Facts struct {
 	FailoverKey      bool          `json:"failover_key"` // a manual failover or switchover was pending
 	StandbyCluster   bool          `json:"standby_cluster"`
 	CitusGroup       *int          `json:"citus_group,omitempty"`
+	TimelineBegan    string        `json:"timeline_began,omitempty"` // the LSN at which Timeline has begun
 }
 
 // MemberFacts are the last status that a member registered.
@@ -56,6 +57,9 @@ func (s *scope) facts() Facts {
 		SynchronousMode:  "unknown",
 		FailoverKey:      s.keys["failover"] != nil,
 		StandbyCluster:   s.config.isStandby(),
+	}
+	if began := endOf(s.history(), f.Timeline-1); began > 0 {
+		f.TimelineBegan = formatLSN(began)
 	}
 	if s.config != nil {
 		f.SynchronousMode = s.config.synchronousMode()

@@ -61,6 +61,8 @@ type nodeState struct {
 	Witness bool `json:"witness,omitempty"`
 	// NoFailover reports that the node is never promoted.
 	NoFailover bool `json:"nofailover,omitempty"`
+	// LastCommit is the time of the last commit that a replica has replayed, or zero.
+	LastCommit time.Time `json:"last_commit,omitzero"`
 }
 
 func (s nodeState) isPrimary() bool { return status{Role: s.Role, State: s.State}.isPrimary() }
@@ -102,6 +104,12 @@ type baseline struct {
 	Nameless int64 `json:"nameless,omitempty"`
 	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
 	Overwrites bool `json:"overwrites,omitempty"`
+	// Marks are the positions of primaries in stored states, the furthest first.
+	Marks []mark `json:"marks,omitempty"`
+	// Fork is the WAL of a mark that the nodes' history lacked before etcd opened, or nil.
+	Fork *gap `json:"fork,omitempty"`
+	// Silence is nil if a node has answered the plan.
+	Silence *silence `json:"silence,omitempty"`
 }
 
 // isPaused reports whether the scope was paused when the agents were asked.
@@ -229,9 +237,14 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		if where.Keys != nil {
 			s = readScope(a.dir, where.Keys(a.dir))
 		}
+		marks := findMarks(s, where) // before the nodes are asked, so that their answers are later
 		mayBeUsed := s.hasNodes() || s.recallMembers(where)
-		known, answers, leader = a.findNodes(ctx, s)
-		known.Unused = !mayBeUsed && !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil })
+		known, answers, leader = a.findNodes(ctx, s, marks)
+		if !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil }) {
+			known.Unused = !mayBeUsed
+			disks := a.readSilentDisks(ctx, answers, where.PatroniNodes)
+			known.Silence = judgeSilence(answers, disks, s, known.newestStored())
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return base, err
@@ -241,6 +254,14 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 	var err error
 	base.Data, err = json.Marshal(known)
 	return base, err
+}
+
+// newestStored returns the newest timeline that the stored states show, or 0.
+func (b baseline) newestStored() int64 {
+	if len(b.Marks) == 0 {
+		return b.Then.Timeline
+	}
+	return max(b.Then.Timeline, b.Marks[0].Position.Timeline)
 }
 
 // sawEtcdSince reports whether a node has seen etcd since its last answer.
@@ -270,7 +291,9 @@ func (a *Scope) hasOtherSettings(ctx context.Context, known baseline, answers []
 
 // findNodes asks the expected nodes, and those that they name. s has the keys of the backup. leader is the node that
 // has the leader key as far as the nodes still know, or "".
-func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answers []answer, leader string) {
+func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark) (
+	known baseline, answers []answer, leader string,
+) {
 	var since time.Time
 	if len(a.rest) > 0 { // history never forgets a node, so rest is the only way to declare it removed
 		since = time.Now().Add(-24 * time.Hour)
@@ -283,7 +306,8 @@ func (a *Scope) findNodes(ctx context.Context, s *scope) (known baseline, answer
 	answers = a.ask(ctx)
 	wait.Wait()
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
-		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}}
+		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}, Marks: marks}
+	known.noticeFork(now.history, answers)
 	known.Nameless = findNameless(now.history, known.Then.Timeline, now.then.Timeline)
 	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
 		known.Then = now.then
@@ -365,6 +389,7 @@ func (w answer) nodeState(name string) nodeState {
 	return nodeState{
 		URL: w.base, Name: name, Role: w.Role, State: w.State, Position: position{Timeline: w.Timeline, LSN: w.lsn()},
 		SystemID: w.SystemID, Paused: w.Pause, Failsafe: w.Failsafe, NoFailover: w.Tags.nofailover(),
+		LastCommit: parseTime(w.Xlog.LastCommit).UTC(),
 	}
 }
 

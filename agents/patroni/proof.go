@@ -25,8 +25,10 @@ import (
 //     primary was given up or is unknown, or if nothing was restored.
 //
 // The verdict is DATA LOSS SUSPECTED, with both positions, if a scope has a leader below the baseline, converged or
-// not. When ctx reaches its deadline, the present verdict is final. OK needs CONVERGED or more. RECONNECTED is enough
-// if only WAL is missing: an idle leader writes none, and its replicas stream and have the same position.
+// not. The baseline includes what primaries had registered in the stored states that the gate was given; these also
+// count if nothing was restored. When ctx reaches its deadline, the present verdict is final. OK needs CONVERGED or
+// more. RECONNECTED is enough if only WAL is missing: an idle leader writes none, and its replicas stream and have the
+// same position.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
 // UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing.
@@ -301,6 +303,7 @@ func (p *proof) verdict() (v agents.Verdict) {
 	// soon as a node leads.
 	led := slices.ContainsFunc(p.results, func(r result) bool { return r.name == oneLeader && r.ok })
 	if p.reached == notBack || !led || p.done.Revision == 0 {
+		p.addStoredLoss(&v)
 		return v
 	}
 	loss := p.loss(p.now)
@@ -314,6 +317,20 @@ func (p *proof) verdict() (v agents.Verdict) {
 		v.Checks = append(v.Checks, c)
 	}
 	return v
+}
+
+// addStoredLoss adds a loss that the stored positions show to a verdict that is not compared with the gate's answers.
+// Without a restore, no proof is under way, so the loss is the verdict at once: the old primary may still be copied.
+func (p *proof) addStoredLoss(v *agents.Verdict) {
+	if p.now == nil {
+		return
+	}
+	if g := p.base.findGap(p.now); g != nil {
+		v.OK, v.Checks = false, append(v.Checks, agents.Check{Name: agents.CheckBaseline, Detail: g.String()})
+		if p.done.Revision == 0 {
+			v.Verdict = agents.DataLossSuspected
+		}
+	}
 }
 
 // isIdle reports whether only WAL is missing for convergence: the leader has written none, so no replica could show
@@ -372,6 +389,9 @@ func (p *proof) loss(s *sample) lossVerdict {
 	} else if h.Split != "" {
 		return lossOn(h.Replaced, "%s", h.Split)
 	}
+	if g := p.base.findGap(s); g != nil {
+		return lossOn(g.Mark.Node, "%s", g)
+	}
 	if !want.isKnown() {
 		return lossOf(agents.Converged, "no node had reported its position: loss is unknown")
 	}
@@ -405,7 +425,14 @@ func (p *proof) loss(s *sample) lossVerdict {
 		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss "+
 			"against %s is unknown", final, want.Timeline, want)
 	}
+	if m := p.base.findUncompared(leader, s.scope.history()); m != nil {
+		return lossOf(agents.Converged, "at %s; history does not say where timeline %d ended, so loss against %s, "+
+			"which %s had reported, is unknown", final, m.Position.Timeline, m.Position, m.Node)
+	}
 	if why := p.whyIncomparable(); why != "" {
+		if bound := p.base.boundLoss(leader); bound != "" {
+			return lossOf(agents.Converged, "%s. A later loss is unknown: %s", bound, why)
+		}
 		return lossOf(agents.Converged, "at %s, and before the restore at %s; but %s, so loss is unknown", final, want, why)
 	}
 	return lossOf(agents.NoLoss, "at %s; before the restore, the furthest known node was at %s. What Patroni's own "+

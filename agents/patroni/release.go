@@ -134,7 +134,11 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 	}
 	changes, waits = r.lead(s, h, nodes)
 	existing := slices.DeleteFunc(slices.Clone(s.answers), r.isOnGoneMachine)
-	if advice := adviseCopy(r.base.atRisk(existing, r.furthest)); advice != "" {
+	awaited := r.base.Silence
+	if r.givesUp || led { // the primary may lack the rows of a silent node
+		awaited = nil
+	}
+	if advice := adviseCopy(r.base.atRisk(existing, r.furthest, awaited)); advice != "" {
 		waits += ". " + advice
 	}
 	return changes, waits

@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"encoding/json"
 	"fmt"
 	"iter"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 var _ agents.Reporter = (*Scope)(nil)
@@ -41,6 +43,26 @@ func (a *Scope) Report(keys func(prefix string) iter.Seq[*mvccpb.KeyValue]) agen
 	} else if s.config.isPaused() {
 		problems = append(problems, "paused")
 	}
-	return agents.Report{Leader: leader, Problem: strings.Join(problems, ", "), Held: s.isHeld(),
+	report := agents.Report{Leader: leader, Problem: strings.Join(problems, ", "), Held: s.isHeld(),
 		Leaderless: leader == "" && !s.config.isPaused() && s.systemID() != ""}
+	if config := s.value("config"); s.config != nil && !s.isHeld() && protectsSlots(config) {
+		report.Leftover = "ignore_slots covers all replication slots, as a restore sets it. So Patroni drops none, " +
+			"and an unused slot fills the disk"
+		report.Remedy = "make sure that `patronictl show-config " + ctlWord(s.dir) + "` names every slot that " +
+			"you need, then `patronictl edit-config " + ctlWord(s.dir) + " --set " +
+			safetext.Command("ignore_slots="+ownIgnoredSlots(config)) + "`"
+	}
+	return report
+}
+
+// ownIgnoredSlots returns ignore_slots as JSON, without what protectSlots adds. It is null if nothing else remains.
+func ownIgnoredSlots(config []byte) string {
+	var matchers []map[string]any
+	_ = json.Unmarshal(parseConfig(config)["ignore_slots"], &matchers) // the caller has found matchers
+	matchers = slices.DeleteFunc(matchers, func(m map[string]any) bool { return len(m) == 1 && m["type"] != nil })
+	if len(matchers) == 0 {
+		return "null"
+	}
+	own, _ := json.Marshal(matchers) // they come from JSON
+	return string(own)
 }

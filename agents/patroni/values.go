@@ -226,6 +226,14 @@ func lastPromotion(changes []change) (last promotion) {
 	return last
 }
 
+// endOf returns the LSN at which a timeline has ended, or 0 if the history does not have it.
+func endOf(changes []change, timeline int64) uint64 {
+	if i := slices.IndexFunc(changes, func(c change) bool { return c.Timeline == timeline }); i >= 0 {
+		return changes[i].LSN
+	}
+	return 0
+}
+
 // replacedLeaders returns the nodes that were replaced as the leader at since or later.
 func replacedLeaders(changes []change, since time.Time) (names []string) {
 	for i := 1; i < len(changes); i++ {
@@ -277,3 +285,12 @@ func optime(value []byte) (lsn uint64, ok bool) {
 
 // formatLSN writes a WAL position as PostgreSQL does.
 func formatLSN(lsn uint64) string { return fmt.Sprintf("%X/%X", lsn>>32, lsn&0xffffffff) }
+
+// parseLSN reads what formatLSN writes. It returns 0 for any other text.
+func parseLSN(text string) uint64 {
+	var high, low uint32
+	if _, err := fmt.Sscanf(text, "%X/%X", &high, &low); err != nil {
+		return 0
+	}
+	return uint64(high)<<32 | uint64(low)
+}

@@ -77,8 +77,10 @@ func (s *scene) auditRows(repair command.Result) string {
 	if s.must(err); !slices.Equal(lost, s.goneRows) {
 		s.t.Fatalf("the rows %v are lost, and only %v were gone with their machines: %s", lost, s.goneRows, repair)
 	}
-	if len(lost) > 0 {
-		repair.Exits(s.t, command.ExitPartly, "--gone gives up", "a loss of rows is not excluded")
+	if len(lost) > 0 && repair.Code == command.ExitAgents {
+		repair.Exits(s.t, command.ExitAgents, "--gone gives up", "DATA LOSS SUSPECTED")
+	} else if len(lost) > 0 {
+		repair.Exits(s.t, command.ExitPartly, "--gone gives up", "a loss of rows is not excluded", "has all that")
 	}
 	s.db.awaitCopies(s.t, without(ledger, lost))
 	return fmt.Sprintf("%d of %d | %.0f", len(lost), len(ledger), s.db.longestPause(s.t).Seconds())

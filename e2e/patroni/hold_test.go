@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
 // exitCritical is the exit code of check for a critical problem.
@@ -81,7 +80,7 @@ func TestKilledInHold(t *testing.T) {
 			repair()
 			l.node("b").start()
 			l.finishes(settings)
-			l.requorum("check", "dcs", "--wait", "1m").Exits(t, command.ExitOK)
+			l.checksOK("1m")
 		})
 	}
 }

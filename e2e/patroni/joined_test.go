@@ -69,7 +69,7 @@ func TestJoinedPrimaryIsGivenUp(t *testing.T) {
 	l.writer.more(20)
 	l.requorum("check", "dcs", "--wait", "1m").Exits(t, command.ExitError, "runs acknowledge dcs "+r.Run)
 	l.requorum("runs", "acknowledge", "dcs", r.Run).Exits(t, command.ExitOK)
-	l.requorum("check", "dcs", "--wait", "1m").Exits(t, command.ExitOK)
+	l.checksOK("1m")
 	l.lossy()
 }
 

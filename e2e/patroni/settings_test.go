@@ -114,7 +114,7 @@ func TestSecured(t *testing.T) {
 	l.letIn("a")
 	done(agents.NoLoss)
 	l.writer.more(20)
-	l.requorum("check", "dcs", "--wait", "6m").Exits(t, command.ExitOK, agents.Converged)
+	l.checksOK("6m", agents.Converged)
 	l.accounted("b")
 }
 

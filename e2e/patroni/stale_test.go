@@ -32,7 +32,7 @@ func TestStaleLeader(t *testing.T) {
 	}
 	t.Logf("raft term %d, before %d", after.RaftTerm, before.RaftTerm)
 	l.writer.more(20)
-	l.requorum("check", "dcs", "--wait", "6m").Exits(t, command.ExitOK,
+	l.checksOK("6m",
 		"agent patroni /service/main: "+agents.Converged)
 	l.accounted("b")
 }

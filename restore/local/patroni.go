@@ -205,6 +205,37 @@ type citusSettings struct {
 
 func (s patroniSettings) isComplete() bool { return s.Scope != "" && s.PostgreSQL.DataDir != "" }
 
+// decode adds the settings in a YAML text. Of a repeated key only the last value counts, as for Patroni's parser.
+func (s *patroniSettings) decode(text []byte) error {
+	var document yaml.Node
+	if err := yaml.Unmarshal(text, &document); err != nil || document.IsZero() {
+		return err
+	}
+	removeRepeatedKeys(&document)
+	return document.Decode(s)
+}
+
+// removeRepeatedKeys keeps only the last entry with each key, in all mappings of a tree.
+func removeRepeatedKeys(n *yaml.Node) {
+	for _, child := range n.Content {
+		removeRepeatedKeys(child)
+	}
+	if n.Kind != yaml.MappingNode {
+		return
+	}
+	last := map[string]*yaml.Node{}
+	for entry := range slices.Chunk(n.Content, 2) {
+		last[entry[0].Value] = entry[0]
+	}
+	var kept []*yaml.Node
+	for entry := range slices.Chunk(n.Content, 2) {
+		if last[entry[0].Value] == entry[0] {
+			kept = append(kept, entry...)
+		}
+	}
+	n.Content = kept
+}
+
 // listPatroniFiles returns the files of a configuration, which is a file or a directory, in Patroni's order.
 func listPatroniFiles(as account, place string) (files []string) {
 	dir, err := as.open(place)
@@ -229,7 +260,7 @@ func listPatroniFiles(as account, place string) (files []string) {
 // read, and returns no settings if a file is damaged.
 func readPatroniFiles(as account, files ...string) (s patroniSettings) {
 	for _, file := range files {
-		if text, err := as.readFile(file); err == nil && yaml.Unmarshal(text, &s) != nil {
+		if text, err := as.readFile(file); err == nil && s.decode(text) != nil {
 			return patroniSettings{}
 		}
 	}
@@ -262,7 +293,7 @@ func patroniProcess(proc process) (s patroniSettings) {
 	arguments, _ := patroniArguments(proc.argv)
 	if i := slices.IndexFunc(arguments, func(arg string) bool { return !strings.HasPrefix(arg, "-") }); i >= 0 {
 		s = readPatroniFiles(proc.account, listPatroniFiles(proc.account, proc.path(arguments[i]))...)
-	} else if yaml.Unmarshal([]byte(env["PATRONI_CONFIGURATION"]), &s) != nil {
+	} else if s.decode([]byte(env["PATRONI_CONFIGURATION"])) != nil {
 		s = patroniSettings{}
 	}
 	override := func(setting **string, name string) {

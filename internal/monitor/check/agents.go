@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/agentrecords"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -32,6 +33,7 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 		return
 	}
 	defer client.Close()
+	records := t.readRecords(ctx, c, configured)
 	look, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var mu sync.Mutex
@@ -43,13 +45,20 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 		unread = errors.Join(unread, err)
 		return slices.Values(found)
 	}
-	bases, err := agents.Gate(look, configured, keys, nil)
+	recorded := agentrecords.Attach(configured, func() map[string][]agents.Record { return records })
+	bases, err := agents.Gate(look, recorded, keys, nil)
 	if err = errors.Join(err, unread); err != nil {
 		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	for _, w := range WarnKeyless(look, client, configured) {
 		c.add(health.NewFinding(problem.Warning, health.Agents, w, ""))
+	}
+	reports, _ := agents.Reports(look, configured, client) // the verdicts report an etcd that does not answer
+	for _, r := range reports {
+		if r.Leftover != "" {
+			c.add(health.NewFinding(problem.Warning, health.Agents, "agent "+r.Name+": "+r.Leftover, r.Remedy))
+		}
 	}
 	verdicts, err := agents.Verify(look, configured, bases, agents.Restored{HealthyAt: time.Now(), Live: client})
 	if err != nil {
@@ -67,8 +76,42 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 			repo, _ := t.Repository(ctx) // checkBackups reports the error
 			f.Advise(AdviseRelease(ctx, repo, t.Name))
 		}
-		c.add(f)
+		if v.Verdict == agents.DataLossSuspected { // nothing is more urgent: the only copy may be rewound
+			c.found = slices.Insert(c.found, 0, f)
+		} else {
+			c.add(f)
+		}
 	}
+}
+
+// readRecords returns what the stores have recorded of the agents, if the running cluster does not continue them. The
+// programs have then elected their leaders without knowing how far the last ones were.
+func (t Target) readRecords(ctx context.Context, c *Result, configured []agents.Configured) map[string][]agents.Record {
+	isBreak := func(f health.Finding) bool { return f.Name == health.WentBack || f.Name == health.Rebuilt }
+	isReporter := func(a agents.Configured) bool { _, reports := a.Agent.(agents.Reporter); return reports }
+	if !slices.ContainsFunc(c.found, isBreak) || !slices.ContainsFunc(configured, isReporter) {
+		return nil
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil { // checkBackups reports it
+		return nil
+	}
+	source := agentrecords.Source{Backup: t.history(ctx, repo, c.statuses).Backup, Create: t.Create}
+	if source.Backup.ID == "" {
+		return nil
+	}
+	m, errFacts := repo.Manifest(ctx, source.Backup)
+	if errFacts == nil {
+		source.Facts, errFacts = repo.Facts(ctx, source.Backup, m)
+	}
+	lines, _ := repo.Lines(ctx) // as above
+	source.Captured = repo.Changes().WithQueue().List(ctx, lines, source.Backup.Revision)
+	records, err := source.Read(ctx, configured)
+	if err = errors.Join(errFacts, err); err != nil {
+		c.add(health.NewFinding(problem.Warning, health.Agents, "whether the agents have lost data since backup "+
+			source.Backup.ID+" is unknown: "+err.Error(), ""))
+	}
+	return records
 }
 
 // AdviseRelease returns the choice for agents that an unfinished run holds. repo can be nil.
