@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -15,15 +16,17 @@ type LiveOptions struct {
 	Common
 	// Restorer restores the running cluster. RunLive sets its source.
 	Restorer *restore.Restorer
+	// Probes are run again and again during the restore. The report has what they saw.
+	Probes []application.Probe
 	// Backup takes the backup to restore. It returns the manifest and the stores of the backup.
 	Backup func(ctx context.Context, progress restore.Progress) (catalog.Manifest, []string, error)
 }
 
-// RunLive takes a backup, restores it on the real members, and waits for the real agents. The report and the error are
-// as with [Run].
+// RunLive takes a backup, restores it and the later writes on the real members, and waits for the real agents. The
+// report and the error are as with [Run].
 //
 // The old data dirs are kept, as by any restore. A restore that did not finish can be continued or rolled back. If the
-// drill is interrupted, there is no report, and the error describes the state of the hosts.
+// drill is declined or interrupted, there is no report, and the error describes the state of the hosts.
 func RunLive(ctx context.Context, o LiveOptions) (Report, error) {
 	o.complete()
 	l := &live{LiveOptions: o, report: newReport(&o.Common, Live)}
@@ -34,6 +37,9 @@ func RunLive(ctx context.Context, o LiveOptions) (Report, error) {
 	}
 	if context.Cause(ctx) != nil {
 		return l.report, errors.Join(context.Cause(ctx), err)
+	}
+	if errors.Is(err, restore.ErrDeclined) {
+		return l.report, restore.ErrDeclined
 	}
 	if err == nil {
 		err = l.runStep("objective", func() ([]string, error) { return checkObjectives(&l.report, l.Asked) })
@@ -75,7 +81,9 @@ func (l *live) restoreMembers(ctx context.Context) error {
 		l.report.Members = append(l.report.Members, Member{Name: m.Name, ClientURL: m.ClientURL, Hash: "unknown"})
 	}
 	started := l.Now()
-	report, err := r.Run(ctx)
+	endProbes := startProbes(ctx, l.Probes)
+	report, err := r.RunLive(ctx)
+	l.report.Outage = newOutage(report.Times, endProbes())
 	failure := err
 	if errors.Is(err, restore.ErrPartly) { // the cluster is restored
 		failure = nil
@@ -99,6 +107,8 @@ func (l *live) restoreMembers(ctx context.Context) error {
 			l.report.Members[i].setProof(report)
 		}
 		l.report.Notes = append(l.report.Notes, report.Notes...)
+	}
+	if report.HealthySeconds > 0 {
 		l.report.Notes = append(l.report.Notes, fmt.Sprintf(
 			"the old data dirs are kept; back to them: %s rollback %s %s", r.Command, l.Cluster, report.Run))
 	}

@@ -23,7 +23,7 @@ type Kind string
 // The kinds of drills.
 const (
 	Sandbox Kind = "sandbox" // on this machine; the running cluster is not changed
-	Live    Kind = "live"    // on the real members of a staging cluster
+	Live    Kind = "live"    // on the real members
 )
 
 // Outcome is the result of a drill.
@@ -70,6 +70,9 @@ type Report struct {
 	// Readiness states the data, the real hosts and the real clients apart. OK and Outcome do not depend on it. It is
 	// nil in reports of earlier versions.
 	Readiness *readiness.Result `json:"readiness,omitempty"`
+
+	// Outage is nil unless a live drill has stopped etcd.
+	Outage *outage `json:"outage,omitempty"`
 
 	Steps   []Step           `json:"steps"`
 	Failure *Failure         `json:"failure,omitempty"`

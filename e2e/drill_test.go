@@ -458,6 +458,7 @@ func TestDrillLive(t *testing.T) {
 	rows := s.rows()
 	s.run("drill", "dcs", "--live", "--confirm", "dcs").Exits(t, command.ExitRefused, "live_drills: allowed")
 	agents := "    agents:\n      - leased: {prefix: /app/, expect: [/app/leader], deadline: 2m}\n"
+	agents += "      - command: {name: app, run: exit 0}\n"
 	s.cluster = agents + "    live_drills: allowed\n    objectives: {rto: 10m}\n"
 	s.configure()
 	s.run("drill", "dcs", "--live").Exits(t, command.ExitUsage, "--confirm dcs")
@@ -486,7 +487,7 @@ func TestDrillLive(t *testing.T) {
 	})
 
 	r := s.drill(command.ExitOK, "--live", "--confirm", "dcs")
-	if !r.OK || r.Kind != drills.Live || r.Restore == nil || r.RTOSeconds <= 0 || len(r.Agents) != 1 ||
+	if !r.OK || r.Kind != drills.Live || r.Restore == nil || r.RTOSeconds <= 0 || len(r.Agents) == 0 ||
 		r.Agents[0].Verdict != "RECONNECTED" || len(r.Members) != 3 || !r.Members[0].Healthy {
 		t.Fatalf("the live drill: %+v", r)
 	}
@@ -494,6 +495,10 @@ func TestDrillLive(t *testing.T) {
 		if found := r.Step(step); found == nil || !found.OK {
 			t.Errorf("step %s: %+v", step, found)
 		}
+	}
+	if r.Outage == nil || r.Outage.EtcdSeconds == nil || len(r.Outage.Probes) != 1 || r.Outage.Probes[0].Runs == 0 ||
+		r.Step("catch-up") == nil {
+		t.Errorf("the report lacks the outage, the probe, or the later writes: %+v", r)
 	}
 	etcdtest.MustEqual(t, rows, s.rows())
 	for _, m := range s.Members {

@@ -34,7 +34,7 @@ WITH      :=
 SHRINK    := yes
 
 .PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories incidents kubernetes manifests
-.PHONY: lab lab-danger lab-kubernetes lab-stores lab-release
+.PHONY: lab lab-danger lab-live-drills lab-kubernetes lab-stores lab-release
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -112,6 +112,9 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair` (root; RUN=regexp)
 	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
+
+lab-live-drills: packages servers ## live drills under load, with Patroni 4 behind HAProxy (root; DRILLS=10)
+	REQUORUM_LIVE_DRILLS='$(or $(DRILLS),10)' $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestLiveDrills$$' ./e2e/hosts
 
 lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run and rebuild a release (root, Debian)
 	command -v rpm >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends rpm; }

@@ -124,7 +124,7 @@ func (x recheck) noteInterim(ctx context.Context) {
 // after the stop leaves a cluster with agents down.
 func (x recheck) stopUnlessOutdated(ctx context.Context) error {
 	mayServe := x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster
-	if x.Sandbox || mayServe && len(x.plan.Source.Keys) == 0 {
+	if x.Sandbox || mayServe && (len(x.plan.Source.Keys) == 0 || x.awaitsCatchUp()) {
 		return x.stop(ctx)
 	}
 	if err := x.refresh(ctx); err != nil {
@@ -201,7 +201,7 @@ func (x recheck) assessAgain(f decide.Facts) error {
 // refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
 // since, it returns an overtakenError, or adds a note if a flag has given these writes up.
 func (x recheck) refuseOvertaken(ctx context.Context) error {
-	if x.plan.Disks == nil || x.plan.reverts() {
+	if x.plan.Disks == nil || x.plan.reverts() || x.awaitsCatchUp() {
 		return nil
 	}
 	holder, run, err := x.disks.watchedCluster(x.plan)
@@ -218,6 +218,10 @@ func (x recheck) refuseOvertaken(ctx context.Context) error {
 	witness, revision, err := x.findNewWrites(ctx, found)
 	if witness == "" {
 		return err
+	}
+	if x.isLive { // --replace-healthy was not a person's answer
+		return overtakenError{agents.Refusal{What: witness + " has writes from after the stop, so others have started etcd",
+			Risk: "the drill would lose these writes"}}
 	}
 	interim := decide.Interim{Witness: witness, OfSource: run == ""}
 	if err := x.assessAgain(decide.Facts{Interim: interim}); err != nil {

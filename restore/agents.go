@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -206,7 +205,7 @@ func (x *execution) gate(ctx context.Context) error {
 	}
 	for name, b := range answers {
 		switch {
-		case len(x.plan.Source.Keys) == 0:
+		case len(x.plan.Source.Keys) == 0, x.plan.Live != nil: // a live drill has the keys of the last moment
 		case b.Outdated:
 			err = x.recheck().assessUnseenKeys(name + " reports other ones")
 		case b.Served && !x.plan.Gate[name].Served && len(x.plan.Disks) == 0:
@@ -257,22 +256,15 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 	for _, e := range x.plan.Edits {
 		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"
 	}
-	done.Change = func(ctx context.Context, changes ...agents.Change) (bool, error) {
-		var swaps []cluster.Swap
-		for _, ch := range changes {
-			swaps = append(swaps, cluster.Swap(ch))
-		}
-		ok, _, err := c.Swap(ctx, swaps...)
-		return ok, err
-	}
+	done.Change = changeWith(c)
 	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt,
 		brief: len(x.roster.agentsOf(x.plan)) > fewAgents+1}
 	if done.Tell = watch.report; x.narrator() != nil {
 		done.Tell = x.narrator().Waiting
 	}
-	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
+	limited, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(ctx, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+	if x.verdicts, err = agents.Verify(limited, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
 		return "", err
 	}
 	back, unfinished := 0, ""
@@ -287,6 +279,7 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 	if unfinished != "" {
 		return "", fmt.Errorf("%w. The run still waits for:%s", ErrAgents, unfinished)
 	}
+	x.endKeeping(ctx)
 	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
 }
 

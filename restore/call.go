@@ -29,6 +29,8 @@ type call struct {
 
 	asked time.Time // when the call began; a relative moment counts from here
 
+	isLive bool // a new plan is that of a live drill
+
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 
@@ -45,7 +47,7 @@ func (r *call) adopt(plan Plan) error {
 
 // fit returns which members an unfinished run does not touch, or an error if the configuration does not fit its plan.
 func (r *call) fit(plan Plan) (without []string, err error) {
-	if plan.Format > salvagedFormat {
+	if plan.Format > liveFormat {
 		return nil, fmt.Errorf("run %s was planned by a newer requorum (format %d): continue with that version",
 			plan.Run, plan.Format)
 	}

@@ -21,7 +21,7 @@ import (
 // compareWithKnown adds the comparison to the facts, and its loss to the plan. path is the file of db.
 func (pl *planner) compareWithKnown(ctx context.Context, plan *Plan, g *groundwork, path string,
 	db *state.Database) error {
-	if pl.Elsewhere != nil || pl.Sandbox || g.src.Kind == FromEmpty { // nothing is replaced
+	if pl.Elsewhere != nil || pl.Sandbox || g.src.Kind == FromEmpty || plan.Live != nil { // nothing is lost
 		return nil
 	}
 	file, err := os.Open(path)

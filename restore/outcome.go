@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,8 @@ func (x reporter) outcome() (Report, error) {
 		return report, fmt.Errorf("%w: %s", ErrAgents, agents.DataLossSuspected)
 	case !x.areAgentsBack():
 		return report, ErrAgents
+	case x.isLive && !x.plan.reverts() && x.plan.Live != nil && x.plan.Live.Failure != "":
+		return report, errors.New(x.plan.Live.Failure)
 	case len(report.Partly) > 0:
 		return report, fmt.Errorf("%w: %s", ErrPartly, strings.Join(report.Partly, "; "))
 	}
@@ -230,6 +233,8 @@ func (p *Plan) lostUntil() (until time.Time, basis string) {
 	switch {
 	case p.Source.Gap != "": // the other members can have served for longer
 		until, basis = p.Started, "the start of this run; "+p.Source.Gap
+	case p.Live != nil && p.Source.Index > 0 && p.isComplete():
+		until, basis = p.Source.Time, "a raft log was restored up to the stop"
 	case p.Effect != nil && (p.Effect.Forked || p.Source.Kind == "survivor" && p.Effect.Doubt+p.Effect.Later != ""):
 		until, basis = p.Started, "the start of this run, and not proven: see the effect"
 	case !p.isComplete() && until.Sub(p.Source.Time) < time.Second/10: // it would be printed as 0

@@ -75,6 +75,8 @@ type Plan struct {
 	Replace  *Replace  `json:"replace,omitempty"`  // with PlanReplace; Members is the one to be replaced
 	// Ends is an unfinished run that this run ends, because its cluster was started and is lost again.
 	Ends string `json:"ends,omitempty"`
+	// Live is set if the run is a live drill.
+	Live *liveState `json:"live,omitempty"`
 
 	Steps []Step `json:"steps"`
 }

@@ -88,6 +88,9 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	for _, m := range pl.targets() {
 		plan.Members = append(plan.Members, m.Member)
 	}
+	if pl.isLive {
+		plan.Live, plan.Format = &liveState{}, liveFormat
+	}
 	plan.Steps = pl.planSteps(plan.kind())
 	return plan, nil
 }
@@ -251,7 +254,7 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 			p.Format = pointFormat
 		}
 		if src.Captured > 0 {
-			p.Format = capturedFormat
+			p.Format = max(p.Format, capturedFormat)
 		}
 	}
 	p.LastServed = refineLastServed(history.lastServed(source), o, now)
@@ -293,6 +296,9 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 		return found, err
 	}
 	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
+	if err := pl.roster.planPrimaries(ctx, plan); err != nil {
+		return found, err
+	}
 	if found.unfit, err = pl.compareControlPlane(ctx, plan, g, p.path, report); err != nil {
 		return found, err
 	}

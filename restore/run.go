@@ -19,8 +19,9 @@ type execution struct {
 	plan     *Plan
 	begun    time.Time // of this call
 	resumed  bool
-	before   float64       // seconds that steps took in earlier attempts
-	prepared *preparedFile // nil until it is needed, on a resumed run
+	before   float64        // seconds that steps took in earlier attempts
+	prepared *preparedFile  // nil until it is needed, on a resumed run
+	fetched  *fetchedBackup // of a live drill; nil until it is needed
 	waiting  Waiting
 	// supersedes is the unfinished run that this one replaces.
 	supersedes *Plan
@@ -177,7 +178,10 @@ func (x *execution) execute(ctx context.Context) (Report, error) {
 	if x.resumed {
 		x.before = x.plan.seconds()
 	}
-	defer func() { x.prepared.close() }()
+	defer func() {
+		x.prepared.close()
+		x.fetched.close()
+	}()
 	if err := x.lockAll(ctx); err != nil {
 		if errors.Is(err, ErrLocked) || context.Cause(ctx) != nil {
 			return Report{}, err
@@ -411,6 +415,14 @@ func (x *execution) noteEvent(format string, args ...any) {
 	x.step.Notes = append(x.step.Notes, n)
 }
 
+// reloadSource returns the source that the plan has staged.
+func (x *execution) reloadSource(ctx context.Context) (*databaseSource, error) {
+	if x.plan.Live != nil && x.plan.Live.Failure == "" && x.isExchangeBegun() {
+		return x.catcher().reload(ctx)
+	}
+	return x.sources.reloadSource(ctx, x.plan)
+}
+
 // prepareAgain prepares the database of a resumed run again, unless it is still in the spool. Once a member is
 // exchanged, the new database must have the same contents as the first one.
 func (x *execution) prepareAgain(ctx context.Context) error {
@@ -429,7 +441,7 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		}
 		_ = lock.Close() // nothing was written to it
 	}
-	src, err := x.sources.reloadSource(ctx, x.plan)
+	src, err := x.reloadSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -445,7 +457,7 @@ func (x *execution) prepareAgain(ctx context.Context) error {
 		}
 	}
 	d, err := x.preparer.decideKeys(x.plan, report.Index)
-	if err == nil {
+	if err == nil && x.plan.Live == nil { // catch-up has noted them
 		err = agents.JoinRefusals(d.Refusals)
 	}
 	if err != nil {

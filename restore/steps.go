@@ -38,7 +38,7 @@ var (
 	// undoes, with other steps.
 	revertRun = runKind{
 		steps: []*stepDefinition{&stopExchangedStep, &revertStep, &discardStep, &allowRevertedStep, &startAgainStep,
-			&resumeStep, &endStep},
+			&resumeStep, &endRevertedStep},
 		describe: Plan.describeRevert,
 		next:     reporter.nextOfRevert,
 	}
@@ -69,6 +69,8 @@ func (p *Plan) kind() *runKind {
 		return &replaceRun
 	case p.Kind == PlanRollback:
 		return &rollbackRun
+	case p.Live != nil:
+		return &liveRun
 	}
 	return &restoreRun
 }
@@ -248,6 +250,11 @@ var (
 		done:    (*execution).isRunning,
 		changes: true,
 	}
+	endRevertedStep = stepDefinition{
+		kind: StepEnd,
+		does: endStep.does,
+		run:  withoutDetail((*execution).endReverted),
+	}
 )
 
 // prepareStages are the parts of prepareStep, as [Progress] names them.
@@ -256,6 +263,8 @@ var prepareStages = map[string]struct{ does, expects string }{
 		"stored bytes with the size and sha256 of the manifest, and a key that decrypts them"},
 	"check": {"check the database's structure and recompute its hashes",
 		"a whole etcd database whose revision, HashKV, key count, leases and users are those of the manifest"},
+	logStage: {"apply a member's raft log to the backup, and compare the result with that member's database",
+		"a backup and a raft log that together give what the members had"},
 	"edit": {"remove outdated leased keys, raise the revision", "a database that can be edited"},
 	"predict": {"start etcd on the prepared database or a sample of it, and compute what each member must serve",
 		"an etcd that starts on the prepared database"},
@@ -268,7 +277,7 @@ func DescribeStage(stage string) (does, expects string) {
 	if s, ok := prepareStages[stage]; ok {
 		return s.does, s.expects
 	}
-	for _, d := range restoreRun.steps {
+	for _, d := range slices.Concat(restoreRun.steps, liveRun.steps) {
 		if string(d.kind) == stage {
 			return strings.ReplaceAll(d.does, "{members} ", ""), d.expects
 		}
@@ -338,7 +347,7 @@ func (x *execution) isExchanged() bool { return x.all(isNew) }
 
 // isExchangeBegun reports whether a member was exchanged: the gate was passed before that.
 func (x *execution) isExchangeBegun() bool {
-	return !x.all(func(s State) bool { return s.Place == PlaceOld })
+	return !noneExchanged(x.states)
 }
 
 func (x *execution) isAllowed() bool {

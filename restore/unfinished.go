@@ -56,7 +56,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
 	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
-	if plan.Format > salvagedFormat || plan.Abandoned || isAtWork {
+	if plan.Format > liveFormat || plan.Abandoned || isAtWork {
 		return nil, nil
 	}
 	if err := r.roster.checkHeldAgents(&plan); err != nil {
@@ -73,6 +73,9 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		return &outdatedRun{plan: plan, opened: true, why: "the members that it left behind have other data by now"}, nil
 	}
 	u := &outdatedRun{plan: plan, opened: plan.opened(states)}
+	if plan.Live != nil && !u.opened && r.findDifference(plan) == "" && !r.isLive && noneExchanged(states) {
+		return nil, nil // it adds whatever was written since
+	}
 	if u.opened {
 		if u.why = r.findObstacle(plan, states); u.why == "" {
 			u.why = r.findDamage(ctx, plan, states)

@@ -9,13 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/trust"
-	"github.com/requorum/requorum/internal/text/advice"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -47,9 +44,9 @@ would not, or if an objective was missed, the exit code is 3.
 With capture, the drill also applies the captured changes and checks them as verify does. For the RPO, it asks the
 running cluster whether it has more.
 
-With --live, the drill runs on the real members of a staging cluster that has "live_drills: allowed": it takes a
-backup, stops etcd, restores the cluster from that backup, and waits for the real agents. What clients write between
-the backup and the stop is lost. The old data dirs are kept, and "requorum rollback" returns to them.`,
+With --live, the drill runs on the real members of a cluster that has "live_drills: allowed": it takes a backup,
+stops etcd, restores the cluster from that backup and the later writes in a member's raft log, and waits for the real
+agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and leases end. The old data dirs are kept.`,
 		Args: a.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.drill(cmd.Context(), args[0], f) },
 	}
@@ -59,7 +56,7 @@ the backup and the stop is lost. The old data dirs are kept, and "requorum rollb
 	flags.StringVar(&f.lostAt, "lost-at", "",
 		"`TIME` of the loss in the scenario, such as 15:10: RPO ends and the reaction time begins there (default now)")
 	flags.BoolVar(&f.compare, "compare", false, "also compare with the running cluster, without writing to it")
-	flags.BoolVar(&f.live, "live", false, "on the real members of a staging cluster")
+	flags.BoolVar(&f.live, "live", false, "on the real members, with the real clients")
 	flags.StringVar(&f.confirm, "confirm", "", "with --live: the `NAME` of the cluster, instead of typing it "+
 		"when asked")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be done and change nothing")
@@ -144,60 +141,6 @@ func (t *target) drillable() error {
 			"add it, or run the drill on a machine that has the key", t.cluster.Name)
 	}
 	return nil
-}
-
-// drillLive runs a drill on the real members, after a question.
-func (t *target) drillLive(ctx context.Context, f drillFlags) error {
-	name := t.cluster.Name
-	if !t.cluster.LiveDrills {
-		return agents.Refusal{
-			What: fmt.Sprintf("cluster %s is not marked for live drills", name),
-			Risk: "a live drill stops etcd on every member and restores the cluster from a backup: all " +
-				"clients have an outage, and what they write after the backup is lost",
-		}.Offering(advice.After("set live_drills: allowed in the configuration").OnlyIf(name + " is a staging cluster"))
-	}
-	if f.dryRun {
-		fmt.Fprintf(t.out, "would take a backup of %s, stop etcd on its %s, restore them from that backup, "+
-			"wait for the agents, and keep the old data dirs\n", name, catalog.Count(len(t.cluster.Members), "member"))
-		return nil
-	}
-	if err := t.spool().Ready(0); err != nil {
-		return err
-	}
-	if err := t.confirmLive(ctx, f.confirm); err != nil {
-		return err
-	}
-	o, err := t.liveOptions(ctx, t.reporter)
-	if err != nil {
-		return err
-	}
-	report, err := drills.RunLive(ctx, o)
-	t.reporter.Close()
-	return t.finishDrill(report, err, f.page)
-}
-
-// confirmLive asks for the name of the cluster unless --confirm contains it. --yes does not answer this question.
-func (t *target) confirmLive(ctx context.Context, given string) error {
-	name := t.cluster.Name
-	switch {
-	case given == name:
-		return nil
-	case given != "":
-		return agents.Refusal{
-			What: fmt.Sprintf("the name %q is not that of the cluster, %s", given, name),
-			Risk: "nothing was done",
-		}.Offering(advice.Repeat(advice.Flag{Name: "--confirm", Value: name}).OnlyIf("you mean " + name))
-	case !isTerminal(t.in):
-		return usage("a live drill stops etcd on every member of %s and must be confirmed: there is no terminal "+
-			"to ask on, so give --confirm %s", name, name)
-	}
-	fmt.Fprintf(t.prose(t.err), "A live drill of %s takes a backup, stops etcd on all members, and restores them "+
-		"from that backup.\nWhat clients write after the backup is lost.\n", name)
-	confirmed, err := t.askName(ctx)
-	if err == nil && !confirmed {
-		err = restore.ErrDeclined
-	}
-	return err
 }
 
 // showPlannedDrill shows what a drill would do.

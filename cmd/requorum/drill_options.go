@@ -168,7 +168,7 @@ func (t *target) liveOptions(ctx context.Context, reporter restore.Progress) (dr
 	common.Settings.Program = "as installed on the members"
 	common.Versions.Etcd = cmp.Or(string(t.cluster.TargetVersion), "as found")
 	return drills.LiveOptions{
-		Common: common, Restorer: r,
+		Common: common, Restorer: r, Probes: t.cluster.Probes(),
 		Backup: func(ctx context.Context, progress restore.Progress) (catalog.Manifest, []string, error) {
 			var stages backup.Progress = progress
 			result, err := t.take(ctx, repo, takeFlags{prove: true}, stages)

@@ -47,6 +47,9 @@ func (t *target) showDrill(r drills.Report) {
 		w.summary()
 	}
 	w.losses()
+	for _, line := range r.Outage.Lines() {
+		w.line("  outage    %s", line)
+	}
 	w.agents()
 	for _, q := range r.Questions {
 		w.line("  question  a restore will ask: %s; %s (%s)", q.What, q.Risk, q.Flag)

@@ -61,7 +61,8 @@ listen primary
 // which it was sent, in milliseconds.
 const ledgerScript = `while sleep 0.2; do
   id=$(date +%s%3N)
-  timeout 5 ` + psql + ` -Xq -h 127.0.0.1 -U postgres -c "INSERT INTO ledger VALUES ($id)" && echo $id >>/srv/ledger
+  timeout 5 ` + psql + ` -Xq -h 127.0.0.1 -U postgres -c "INSERT INTO ledger VALUES ($id)" && echo $id >>/srv/ledger ||
+    echo $id >>/srv/failed
 done
 `
 
@@ -135,6 +136,12 @@ func (d *database) primary(t testing.TB) *debian {
 func (d *database) ledger(t testing.TB) []int64 {
 	t.Helper()
 	return parseIDs(t, d.app.read(t, "/srv/ledger"))
+}
+
+// failed returns the IDs of the rows that were not acknowledged so far.
+func (d *database) failed(t testing.TB) []int64 {
+	t.Helper()
+	return parseIDs(t, d.app.read(t, "/srv/failed"))
 }
 
 func parseIDs(t testing.TB, text string) (ids []int64) {
