@@ -224,14 +224,14 @@ func (x *execution) gate(ctx context.Context) error {
 
 // askAgents waits for the verdict of every agent. An agent that is not back is no error here: the cluster is proven,
 // and the remaining steps are done.
-func (x *execution) askAgents(ctx context.Context) (string, error) {
+func (x *execution) askAgents(ctx context.Context) error {
 	x.verdicts = nil
 	if len(x.roster.agentsOf(x.plan)) == 0 {
-		return "none configured", nil
+		return nil
 	}
 	c, err := x.Connect(clientURLs(x.targets()))
 	if err != nil {
-		return "", fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+		return fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
 	}
 	defer func() { _ = c.Close() }() // only reads and confirmed writes
 	done := agents.Restored{Revision: x.plan.Prepared.Revision, Leases: map[int64]bool{},
@@ -257,30 +257,32 @@ func (x *execution) askAgents(ctx context.Context) (string, error) {
 		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"
 	}
 	done.Change = changeWith(c)
-	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt,
-		brief: len(x.roster.agentsOf(x.plan)) > fewAgents+1}
-	if done.Tell = watch.report; x.narrator() != nil {
-		done.Tell = x.narrator().Waiting
-	}
-	limited, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline))
+	done.Tell = x.reportWaiting()
+	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline).Add(x.plan.lockWait()))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(limited, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
-		return "", err
+	if x.verdicts, err = agents.Verify(ctx, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+		return err
 	}
-	back, unfinished := 0, ""
+	unfinished := ""
 	for _, v := range x.verdicts {
-		if v.OK {
-			back++
-		}
 		if v.Unfinished != "" {
 			unfinished += "\n  " + safetext.Line(v.Name+": "+v.Unfinished)
 		}
 	}
 	if unfinished != "" {
-		return "", fmt.Errorf("%w. The run still waits for:%s", ErrAgents, unfinished)
+		return fmt.Errorf("%w. The run still waits for:%s", ErrAgents, unfinished)
 	}
-	x.endKeeping(ctx)
-	return fmt.Sprintf("%d of %d back", back, len(x.verdicts)), nil
+	return nil
+}
+
+// reportWaiting returns a function that shows a person why a verdict is not final.
+func (x *execution) reportWaiting() func(agents.Verdict) {
+	if n := x.narrator(); n != nil {
+		return n.Waiting
+	}
+	watch := watcher{say: x.Progress.Say, now: x.Now, since: x.healthyAt,
+		brief: len(x.roster.agentsOf(x.plan)) > fewAgents+1}
+	return watch.report
 }
 
 // fencedMachines returns the names and addresses of the fenced members that are not rebuilt. An address that another
@@ -345,6 +347,9 @@ func (p Plan) describeAgents(line lineWriter) {
 	}
 	describe("remove", p.Ghosts)
 	describe("keep", p.Kept)
+	for _, name := range p.Commands {
+		line("run", "%s, when etcd is healthy", name)
+	}
 	for _, e := range p.Edits {
 		if !brief[e.Agent] {
 			line(e.Action, "%s: %s", e.Key, e.Reason)

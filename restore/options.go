@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
@@ -42,6 +43,9 @@ type Options struct {
 	AgentOptions   agents.Options // Baselines are filled in here
 	AgentDeadline  time.Duration  // for their verdicts, from etcd healthy; default 2 minutes
 	HealthDeadline time.Duration  // for all members to be healthy, from the start; default 2 minutes
+
+	// Commands run when the restored etcd is healthy, except in a sandbox and in a copy.
+	Commands application.Commands
 
 	// Finder, if set, finds further agents in the data.
 	Finder agentFinder

@@ -187,7 +187,8 @@ func (x reporter) report(failure error) Report {
 		Ghosts: []ReportGhost{}, Edits: p.Edits, Waiting: x.waiting, Members: x.members, Proof: x.proof,
 		Agents:  x.verdicts,
 		Backup:  x.backup,
-		Without: p.Without, Discarded: p.Discards, Partly: partly, Notes: slices.Concat(p.Notes, partly),
+		Without: p.Without, Discarded: p.Discards, Partly: partly,
+		Notes:       slices.Concat(p.Notes, x.describeWatches(), partly),
 		PartlyKinds: kinds, Started: p.Started,
 		Ended: now.UTC()}
 	if x.plan.reverts() {

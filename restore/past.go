@@ -207,13 +207,16 @@ func (p *Plan) noteEndedLeases(index *dbfile.Index) {
 }
 
 // endedLeases returns the leases that have ended since a past state, and whose keys stay.
-func (p *Plan) endedLeases(index *dbfile.Index, d agents.Decision) []int64 {
+func (p *Plan) endedLeases(index *dbfile.Index, d keyDecision) []int64 {
 	if !p.Source.Past {
 		return nil
 	}
 	edited := map[string]bool{}
 	for _, e := range d.Edits {
 		edited[e.Key] = true
+	}
+	for key := range d.locks {
+		edited[key] = true
 	}
 	return index.EndedLeases(edited)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/effect"
+	"github.com/requorum/requorum/internal/k8s/locks"
 )
 
 // PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans
@@ -66,6 +67,10 @@ type Plan struct {
 	Notes      []string                   `json:"notes,omitempty"`
 	Gate       map[string]agents.Baseline `json:"gate,omitempty"`
 	Prepared   *Prepared                  `json:"prepared,omitempty"`
+	// Locks describes the locks of clients that stay taken. It is nil if none do, and in the plans of earlier programs.
+	Locks *locks.Wait `json:"locks,omitempty"`
+	// Commands are the names of the operator's commands that run when etcd is healthy.
+	Commands []string `json:"commands,omitempty"`
 	// Abandoned means that a rollback of this run has begun: the run cannot be resumed.
 	Abandoned bool `json:"abandoned,omitempty"`
 	// Lost are members that a rollback of this run could not reach. They are as the run left them or, with a

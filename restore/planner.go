@@ -92,6 +92,7 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 		plan.Live, plan.Format = &liveState{}, liveFormat
 	}
 	plan.Steps = pl.planSteps(plan.kind())
+	plan.Commands = pl.commandsOf(&plan).Names()
 	return plan, nil
 }
 
@@ -285,7 +286,7 @@ func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource)
 type databaseFindings struct {
 	decision decide.Decision
 	unfit    []agents.Refusal // of hosts whose certificates and keys do not fit it
-	keys     agents.Decision
+	keys     keyDecision
 }
 
 // checkDatabase adds the checks that need the database to the plan, and returns the refusals.
@@ -312,6 +313,7 @@ func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork,
 		pl.warnIfUnseen(w.String())
 	}
 	plan.Checks = slices.Concat(plan.Checks, pl.checkFile(p, report), pl.fleet.checkSizes(g.o, report.CompactSize))
+	pl.planLocks(plan, g.o)
 	found.keys, err = pl.preparer.decideKeys(plan, report.Index)
 	return found, err
 }

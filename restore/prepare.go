@@ -101,11 +101,11 @@ func (pr *preparer) awaitPrediction(ctx context.Context, plan *Plan, p *prepared
 }
 
 // decideKeys decides which leased keys are removed and which keys the agents change, and writes this into the plan.
-func (pr *preparer) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision, error) {
+func (pr *preparer) decideKeys(plan *Plan, index *dbfile.Index) (keyDecision, error) {
 	opt := pr.agentOptions()
 	opt.Baselines, opt.Seeded = plan.Gate, plan.Source.Keys
 	opt.OpenPaused = opt.OpenPaused || plan.Source.Kind == FromEmpty // it has no members, and they are waited for
-	d, err := agents.Ghosts(plan.readerOf(index), pr.roster.agentsOf(plan), opt)
+	d, err := plan.decideLeased(plan.readerOf(index), pr.roster.agentsOf(plan), opt)
 	if err != nil {
 		return d, err
 	}
@@ -137,7 +137,7 @@ func (pr *preparer) decideKeys(plan *Plan, index *dbfile.Index) (agents.Decision
 
 // editDatabase turns the checked database into the one that every member starts with, and starts its prediction.
 func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFile, report dbfile.Report,
-	d agents.Decision) error {
+	d keyDecision) error {
 	o := dbfile.PrepareOptions{DropLeases: d.DropLeases, TargetRevision: plan.TargetRevision,
 		TargetVersion: plan.TargetVersion,
 		Token:         plan.Token, Index: p.index, Past: plan.Source.Past,
@@ -145,6 +145,7 @@ func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFil
 	if plan.Format >= pointFormat { // an earlier run must get the same bytes again
 		o.ShortLeases = plan.endedLeases(p.index, d)
 	}
+	d.keepLocks(&o)
 	for _, e := range d.Edits {
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})
 	}
@@ -193,7 +194,7 @@ func (pr *preparer) rebuildFile(ctx context.Context, p *preparedFile, o dbfile.P
 			result.Leases = append(result.Leases, id)
 		}
 	}
-	result.Leases = append(result.Leases, o.ShortLeases...)
+	result.Leases = slices.Concat(result.Leases, o.ShortLeases, leasesOf(o.NewLeases))
 	pr.predict(ctx, p, result.Revision)
 	if result.Checksum, result.Size, err = ChecksumOf(ctx, p.path); err != nil {
 		return nil, fmt.Errorf("read the prepared database: %w", err)

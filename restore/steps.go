@@ -164,7 +164,7 @@ var (
 		kind:    StepAgents,
 		does:    "wait until the agents are back",
 		expects: "every agent registered anew",
-		run:     (*execution).askAgents,
+		run:     (*execution).proveClients,
 	}
 	backupStep = stepDefinition{
 		kind:    StepBackup,

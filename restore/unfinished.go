@@ -56,7 +56,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
 	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
-	if plan.Format > liveFormat || plan.Abandoned || isAtWork {
+	if plan.Format > lockFormat || plan.Abandoned || isAtWork {
 		return nil, nil
 	}
 	if err := r.roster.checkHeldAgents(&plan); err != nil {
@@ -385,7 +385,7 @@ func (r *restoration) endRun(ctx context.Context, plan Plan) error {
 	if plan.mayHold() {
 		continued := r.with(func(c *call) { c.later = new(c.agentOptions()) })
 		release := &execution{parts: continued.parts, plan: &plan, healthyAt: r.Now()}
-		if _, err := release.askAgents(ctx); err != nil {
+		if err := release.askAgents(ctx); err != nil {
 			err = fmt.Errorf("nothing that this command asks for was done; repeat it "+
 				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err)
 			return x.reporter().describeStop(ctx, StepAgents, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/k8s/application"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
@@ -65,6 +66,7 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 
 		Agents: configured, AgentOptions: agentOptions,
 		AgentDeadline: cmp.Or(f.agentDeadline, longest(deadlines)),
+		Commands:      t.applicationCommands(f),
 
 		Connect: t.dialTo,
 		Credentials: restore.Credentials{Username: conn.Username, Password: conn.Password,
@@ -91,6 +93,15 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 		o.Progress = t.progress
 	}
 	return o, nil
+}
+
+// applicationCommands returns the configured commands. --agent-deadline also counts for the probes.
+func (t *target) applicationCommands(f restoreFlags) application.Commands {
+	c := application.Commands{Hook: t.cluster.AfterRestore.Hook(), Probes: t.cluster.Probes()}
+	for i, p := range c.Probes {
+		c.Probes[i].Deadline = cmp.Or(f.agentDeadline, p.Deadline)
+	}
+	return c
 }
 
 // longest returns the longest of the agents' deadlines.

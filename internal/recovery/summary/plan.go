@@ -157,6 +157,9 @@ func (w *Writer) describeAgents(p restore.Plan) {
 	if len(removed) > 0 {
 		w.line("  Leased keys are left out: %s.", join(removed))
 	}
+	if len(p.Commands) > 0 {
+		w.line("  Runs when etcd is healthy: %s.", join(p.Commands))
+	}
 	var warnings groups
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Gate)), func(n string) bool { return p.Gate[n].Detail == "" })
 	fine := 0

@@ -1,0 +1,86 @@
+package restore
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/application"
+	"github.com/requorum/requorum/internal/k8s/locks"
+)
+
+// lockedState has a registration and a lock, under one lease of 90 s.
+type lockedState struct{}
+
+func (lockedState) Keys(string) iter.Seq[*mvccpb.KeyValue] {
+	return slices.Values([]*mvccpb.KeyValue{{Key: []byte("/app/a"), Lease: 0xab}, {Key: []byte("/job/ab"), Lease: 0xab}})
+}
+func (lockedState) Lease(int64) (int64, bool) { return 90, true }
+func (lockedState) Revision() int64           { return 1 }
+
+func TestPlansKeepLocks(t *testing.T) {
+	for name, c := range map[string]struct {
+		locks           *locks.Wait
+		removed, format int
+		wait            float64
+	}{
+		"an earlier plan": {nil, 2, PlanFormat, 0},
+		"a long outage":   {&locks.Wait{DowntimeSeconds: 600}, 2, PlanFormat, 0},
+		"a short outage":  {&locks.Wait{DowntimeSeconds: 35}, 1, lockFormat, 60},
+	} {
+		p := &Plan{Format: PlanFormat, Locks: c.locks}
+		first, err := p.decideLeased(lockedState{}, nil, agents.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		again, err := p.decideLeased(lockedState{}, nil, agents.Options{})
+		if err != nil || !maps.Equal(first.locks, again.locks) {
+			t.Errorf("%s: a continued run keeps %v instead of %v: %v", name, again.locks, first.locks, err)
+		}
+		if len(again.Edits) != c.removed || len(again.Removed) != c.removed || p.Format != c.format ||
+			p.lockWait().Seconds() != c.wait || !slices.Equal(again.DropLeases, []int64{0xab}) {
+			t.Errorf("%s: format %d, a wait of %s, and %+v", name, p.Format, p.lockWait(), again)
+		}
+	}
+}
+
+func TestALiveDrillKeepsLocksThatItsPlanDidNotSee(t *testing.T) {
+	p := &Plan{Live: &liveState{}}
+	if d, err := p.decideLeased(lockedState{}, nil, agents.Options{}); err != nil || len(d.locks) != 1 {
+		t.Errorf("it keeps %v: %v", d.locks, err)
+	}
+}
+
+func TestAServingMemberProvesNoDowntime(t *testing.T) {
+	o := observation{states: map[string]State{"a": {StoppedSeconds: 600}, "b": {StoppedSeconds: 300}, "c": {}}}
+	if got := o.provenDowntime(3); got != 300 {
+		t.Errorf("without a quorum: %d s", got)
+	}
+	o.healthy = []string{"c"}
+	if got := o.provenDowntime(3); got != 0 {
+		t.Errorf("with a member that serves alone: %d s", got)
+	}
+}
+
+func TestCommandsRunOnlyForThisCluster(t *testing.T) {
+	steps := []Step{{Kind: StepAgents}}
+	for name, c := range map[string]struct {
+		plan    Plan
+		sandbox bool
+		want    int
+	}{
+		"a restore":     {Plan{Steps: steps}, false, 1},
+		"a sandbox":     {Plan{Steps: steps}, true, 0},
+		"a copy":        {Plan{Steps: steps, Elsewhere: "dcs"}, false, 0},
+		"a replacement": {Plan{}, false, 0},
+	} {
+		r := call{Options: &Options{Sandbox: c.sandbox, Commands: application.Commands{Hook: &application.Hook{}}}}
+		if got := r.commandsOf(&c.plan).Names(); len(got) != c.want {
+			t.Errorf("%s runs %q", name, got)
+		}
+	}
+}
