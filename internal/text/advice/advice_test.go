@@ -64,7 +64,8 @@ func TestLayoutsOfFollowingCommand(t *testing.T) {
 	for got, want := range map[string]string{
 		o.Sentence():  "requorum -c f restore c; afterwards, only if x: requorum -c f config check",
 		o.List("try"): "try: requorum -c f restore c\n  afterwards: only if x:\n    requorum -c f config check\n",
-		o.Table():     "To continue:\n  requorum -c f restore c\nand afterwards:\n  if:     x\n  requorum -c f config check\n",
+		o.Table(): "To continue:\n  requorum -c f restore c\n" +
+			"and afterwards:\n  if:     x\n  requorum -c f config check\n",
 	} {
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
