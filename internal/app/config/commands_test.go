@@ -38,7 +38,8 @@ func TestCommandsAreStoredOnlyEncrypted(t *testing.T) {
 }
 
 func TestBlankCommandsAreRefused(t *testing.T) {
-	_, err := parseWithCommands("    agents: [{command: {name: a, run: ' '}}]\n    after_restore: {run: a, deadline: 0s}\n")
+	_, err := parseWithCommands("    agents: [{command: {name: a, run: ' '}}]\n" +
+		"    after_restore: {run: a, deadline: 0s}\n")
 	for _, want := range []string{"command.run: it is empty", "after_restore.deadline"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error lacks %q: %v", want, err)
