@@ -67,6 +67,13 @@ func (j *judgement) members() {
 			j.problems = append(j.problems, p)
 		}
 	}
+	for _, m := range j.joining {
+		urls := strings.Join(m.PeerURLs, ", ")
+		p := NewFinding(problem.Warning, MemberDown, "the member at "+urls+" was added, and has not started",
+			"start it, or remove it: etcdctl member remove "+cluster.HexID(m.ID)).About(urls)
+		p.serving = j.Serving() == ServingYes
+		j.problems = append(j.problems, p)
+	}
 	if len(j.ClusterIDs) > 1 {
 		j.add(problem.Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
 			strings.Join(j.ClusterIDs, ", ")),

@@ -74,6 +74,7 @@ type Observation struct {
 
 	proxied bool             // the endpoints hide the members
 	listed  []cluster.Member // the member list, if it was read
+	joining []cluster.Member // the voters without an endpoint that were added, and have never started
 }
 
 // Serving is the result of the question whether a cluster has a quorum, so that it serves its clients.
@@ -331,9 +332,19 @@ func (o *Observation) count(list []cluster.Member) {
 	}
 	if voters > 0 {
 		o.Voters = voters
-		o.Unasked = max(0, voters-len(answered)-silent)
+		withoutEndpoint := max(0, voters-len(answered)-silent)
+		joining := slices.DeleteFunc(slices.Clone(list), func(m cluster.Member) bool {
+			return !isJoining(m) || answered[cluster.HexID(m.ID)]
+		})
+		o.joining = joining[:min(len(joining), withoutEndpoint)]
+		o.Unasked = withoutEndpoint - len(o.joining)
 	}
 	o.Healthy = min(o.Healthy, o.Voters)
+}
+
+// isJoining reports whether a voter was added and has never started. It has no client URL that could be asked.
+func isJoining(m cluster.Member) bool {
+	return !m.IsLearner && m.Name == "" && len(m.PeerURLs) > 0
 }
 
 // label returns the name of the member with an id, or the id.

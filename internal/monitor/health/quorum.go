@@ -111,6 +111,8 @@ func (j *judgement) margin() {
 	found, until := fmt.Sprintf("%d of %d voting members are healthy: ", j.Healthy, j.Voters), ""
 	if missing := j.missing(); len(missing) > 0 {
 		until = " until " + list(missing, "or") + " is back"
+	} else if len(j.joining) > 0 {
+		until = " until the added member has started"
 	}
 	var replace []advice.Choice
 	for _, m := range j.missing() {
