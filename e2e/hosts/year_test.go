@@ -19,6 +19,10 @@ func TestYear(t *testing.T) {
 	if os.Getenv("REQUORUM_INCIDENTS") == "" {
 		t.Skip("make incidents runs it")
 	}
+	t.Run("year", playYear) // so that RUN of make incidents selects it like an incident
+}
+
+func playYear(t *testing.T) {
 	y := newYear(t)
 	for i, step := range []struct {
 		name string
@@ -58,11 +62,18 @@ func (y *year) begin() {
 	h.typeIn(y.t, "export AWS_ACCESS_KEY_ID=incidents AWS_SECRET_ACCESS_KEY=first-secret\n"+
 		"requorum init dcs --encrypt --share-secrets --store '"+s3Store+"'", byService)
 	y.safe = h.read(y.t, packagedKey)
-	h.file(y.t, "/etc/requorum/webhook", y.pager.url, 0o644)
 	h.exec(y.t, "requorum", "keygen", "--signing", "-f", "/etc/requorum/drills.key")
 	y.edit("    capture: 5s", "    drill_signing_key_file: drills.key\n    capture: 1s")
-	y.edit("\nstores:", "\nserve: {watch: 1s}\nnotify: {wait: 1s, to: [{webhook: {url_file: webhook}}]}\nstores:")
-	y.shell("systemctl reload requorum", h)
+	// The twelve planned restarts of this year happen within one hour, and each can change the leader.
+	y.edit("    capture: 1s", "    thresholds: {leader_changes: 17}\n    capture: 1s")
+	y.edit("\nstores:", "\nserve: {watch: 1s}\nstores:")
+	y.switchAlertsOn()
+}
+
+func (y *year) switchAlertsOn() {
+	y.all[0].file(y.t, "/etc/requorum/webhook", y.pager.url, 0o644)
+	y.edit("\nstores:", "\nnotify: {wait: 1s, to: [{webhook: {url_file: webhook}}]}\nstores:")
+	y.shell("systemctl reload requorum", y.all[0])
 }
 
 func (y *year) swapMember() {
@@ -201,6 +212,7 @@ func (y *year) loseMachines() {
 	y.t.Log(y.requorum(restore...).Exits(y.t, command.ExitOK))
 	y.t.Log(y.requorum("init", "dcs").Exits(y.t, command.ExitOK, byService))
 
+	y.switchAlertsOn()
 	y.connect()
 	y.record("/year/new-machines/")
 	y.awaitCapture()
