@@ -109,9 +109,9 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
-incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair` (root; RUN=regexp)
+incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve (root; RUN=regexp)
 	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
-	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestIncidents$$/($(value RUN))' ./e2e/hosts
+	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 
 lab-live-drills: packages servers ## live drills under load, with Patroni 4 behind HAProxy (root; DRILLS=10)
 	REQUORUM_LIVE_DRILLS='$(or $(DRILLS),10)' $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestLiveDrills$$' ./e2e/hosts
