@@ -51,6 +51,8 @@ func TestReadiness(t *testing.T) {
 	}
 	s.run("drills", "quarter").Exits(t, command.ExitOK, "would NOT work", "force-new-cluster")
 	s.configure()
+	s.run("check", "dcs").Exits(t, command.ExitOK, "hosts not tried")
+	s.run("drills", "quarter").Exits(t, command.ExitOK, "hosts not tried")
 	s.run("config", "check").Exits(t, command.ExitOK, "a restore would work")
 	s.run("check", "dcs").Exits(t, command.ExitOK, "hosts proven")
 	s.run("drills", "quarter").Exits(t, command.ExitOK, "a restore of 1 of 1 cluster is proven")
@@ -62,7 +64,7 @@ func TestReadiness(t *testing.T) {
 	s.mustBeReady(command.ExitPartly, "data failed, hosts proven, clients not tried", "1 of 2 encrypted backups", first.ID,
 		"config rotate-key")
 	s.file("age.key", old.String()+"\n"+s.key.String()+"\n")
-	s.run("check", "dcs").Exits(t, command.ExitOK, "data proven")
+	s.run("check", "dcs").Exits(t, command.ExitOK, "data not tried")
 
 	// A machine that only writes, and a cluster that is only backed up.
 	s.replace("identity_file: age.key", "")
@@ -76,6 +78,53 @@ func TestReadiness(t *testing.T) {
 	s.configure()
 	s.AddMember(t)
 	s.run("check", "dcs").Exits(t, checkWarning, "which is not configured", "requorum config update dcs")
+}
+
+// A result is about the members that it has tried, and each failure has advice that config check can follow.
+func TestReadinessAfterChanges(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 3}})
+	s.put(1, 3)
+	s.backup()
+	text := string(read(t, s.dir+"/requorum.yaml"))
+	last := text[strings.LastIndex(text, "{name: "):strings.Index(text, "\nstores:")]
+	s.replace("- "+last, "")
+	r := s.mustBeReady(command.ExitPartly, "data proven, hosts failed, clients not tried")
+	if failed := r.Part(readiness.Hosts).In(readiness.Failed); len(failed) != 1 {
+		t.Errorf("one member is not configured, and the failures are %v", failed)
+	}
+	s.configure()
+	s.run("check", "dcs").Exits(t, command.ExitOK, "data proven", "hosts not tried")
+
+	s.replace("{name: ", fmt.Sprintf("{host: 'ssh://127.0.0.1:%d', name: ", etcdtest.FreePort(t)))
+	if out := s.run("config", "check").Exits(t, command.ExitUsage, "repair that"); strings.Contains(out.Stdout,
+		"--without") {
+		t.Errorf("config check has no such flag:\n%s", out.Stdout)
+	}
+}
+
+// What has changed about the keys and the login since the backup has its own advice.
+func TestReadinessOfSignerAndPassword(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.EnableAuth(t, "then")
+	s.file("password", "then\n")
+	s.cluster = "    username: root\n    password_file: password\n"
+	s.configure()
+	s.run("config", "add-signer", "dcs").Exits(t, command.ExitOK)
+	s.backup()
+	const ready = "data proven, hosts proven, clients not tried"
+	if notes := s.mustBeReady(command.ExitOK, ready).Part(readiness.Data).In(readiness.Note); len(notes) > 0 {
+		t.Errorf("the key file names its signer, and the notes are %v", notes)
+	}
+	s.file("age.key", s.key.String()+"\n")
+	s.mustBeReady(command.ExitOK, ready, "identity_file lacks a signer")
+
+	if _, err := s.Client(t).UserChangePassword(t.Context(), "root", "now"); err != nil {
+		t.Fatal(err)
+	}
+	s.file("password", "now\n")
+	s.run("config", "check").Exits(t, command.ExitPartly, "wrong password", "backup dcs")
 }
 
 // The nodes of a scope are asked, and what makes the loss of etcd worse is a note.
@@ -97,7 +146,7 @@ func TestReadinessOfPatroni(t *testing.T) {
 	s.cluster = "    agents: [{patroni: {scope: main}}]"
 	s.configure()
 	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients proven", "a was the primary",
-		"failsafe_mode: true", "initial-cluster-state: existing")
+		"failsafe_mode: true", "initial-cluster-state: existing", "in its start command")
 	node.on.Store(false)
 	s.mustBeReady(command.ExitPartly, "data proven, hosts proven, clients failed", "did not answer")
 }

@@ -299,6 +299,8 @@ type Flags struct {
 	ClientCA string `json:"client_ca,omitempty"`
 	// InitialState is --initial-cluster-state. Empty means "new", if Complete.
 	InitialState string `json:"initial_cluster_state,omitempty"`
+	// File is where a person changes these settings: etcd's config file, or the file of its unit that has them.
+	File string `json:"file,omitempty"`
 }
 
 // A KeyPair is a certificate and its key, as paths of PEM files.

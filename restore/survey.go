@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -268,14 +269,28 @@ func (s *survey) noteEmptyStarts() {
 		if f != nil && (f.InitialState == "new" || f.InitialState == "" && f.Complete) {
 			s.add(readiness.Hosts, readiness.Finding{Check: "flags", Member: m.Name, State: readiness.Note,
 				What: "if the data dirs are lost, etcd starts empty, and a replica that lags can become the primary. Set " +
-					"initial-cluster-state: existing, or ETCD_INITIAL_CLUSTER_STATE=existing, in the settings of " + f.From})
+					"initial-cluster-state: existing, or ETCD_INITIAL_CLUSTER_STATE=existing, in " + placeOfSettings(m.Service, f)})
 		}
 	}
 }
 
+// placeOfSettings returns where a person changes the settings of a member's etcd.
+func placeOfSettings(service Service, f *Flags) string {
+	switch {
+	case f.File != "":
+		return f.File
+	case service.StaticPod != "":
+		return service.StaticPod
+	case service.Systemd != "":
+		return "the files that `" + safetext.Command("systemctl", "cat", service.Systemd) + "` names"
+	case service.Start != "":
+		return "its start command"
+	}
+	return "the settings of " + f.From
+}
+
 // addChecks adds the checks of the plan, and the findings of the rules.
 func (s *survey) addChecks() {
-	states := map[CheckStatus]readiness.State{CheckOK: readiness.Proven, CheckFailed: readiness.Failed}
 	for _, c := range s.plan.Checks {
 		subject := readiness.Data
 		if c.Member != "" || c.Name == versionCheck {
@@ -283,8 +298,7 @@ func (s *survey) addChecks() {
 		} else if c.Name == postgresCheck {
 			subject = readiness.Clients
 		}
-		s.add(subject, readiness.Finding{Check: c.Name, Member: c.Member, What: c.Detail,
-			State: cmp.Or(states[c.Status], readiness.Note)})
+		s.add(subject, s.findingOf(c))
 	}
 	request := s.requestFor(decide.Restore)
 	for _, f := range decide.Assess(s.g.facts, request).Findings {
@@ -294,16 +308,43 @@ func (s *survey) addChecks() {
 		}
 		found := readiness.Finding{Check: string(f.Rule), State: readiness.Failed,
 			What: "a restore would stop and ask: " + f.What}
-		s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
+		switch {
+		case f.Rule != "unread-voter":
+			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
+		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check
+			s.add(readiness.Hosts, found.Offering(advice.Run("config update", s.Cluster),
+				advice.Run("backup", s.Cluster).OnlyIf("that member has left the cluster")))
+		}
 	}
+}
+
+// findingOf returns a check of the plan as a finding, with the advice for a cluster that still runs.
+func (s *survey) findingOf(c Check) readiness.Finding {
+	states := map[CheckStatus]readiness.State{CheckOK: readiness.Proven, CheckFailed: readiness.Failed}
+	f := readiness.Finding{Check: c.Name, Member: c.Member, What: c.Detail,
+		State: cmp.Or(states[c.Status], readiness.Note)}
+	switch err := s.g.o.errs[c.Member]; {
+	case c.Status != CheckFailed:
+	case c.Name == "host" && err != nil: // the detail offers a flag of restore
+		f.What = err.Error()
+		return f.Offering(advice.CheckConfig().After("repair that"))
+	case c.Name == "credentials":
+		backup := advice.Run("backup", s.Cluster).OnlyIf("the user or the password has changed since the backup")
+		backup.Then = new(advice.CheckConfig())
+		return f.Offering(backup)
+	}
+	return f
 }
 
 // isAboutSignatures reports whether a finding repeats a failed check of the signatures.
 func (s *survey) isAboutSignatures(f decide.Finding) bool {
-	return (f.Rule == "unsigned" || f.Rule == "broken-changes") &&
-		slices.ContainsFunc(s.result.Part(readiness.Data).In(readiness.Failed), func(own readiness.Finding) bool {
-			return own.Check == readiness.SignaturesCheck
-		})
+	return (f.Rule == "unsigned" || f.Rule == "broken-changes") && s.hasFailed(readiness.Data, readiness.SignaturesCheck)
+}
+
+func (s *survey) hasFailed(subject readiness.Subject, check string) bool {
+	return slices.ContainsFunc(s.result.Part(subject).In(readiness.Failed), func(f readiness.Finding) bool {
+		return f.Check == check
+	})
 }
 
 // addHostNeeds adds the TLS files of the members that the source does not contain.

@@ -87,7 +87,7 @@ func (t *target) checkTarget() check.Target {
 		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
 		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture),
 		Create: t.spool().Create, Kubernetes: slices.ContainsFunc(t.cluster.Agents, isKubernetes)}
-	c.Command = t.adviceProgram()
+	c.Command, c.MembersDigest = t.adviceProgram(), t.cluster.MembersDigest()
 	if t.restorable() {
 		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.restorer(ctx, restoreFlags{}) }
 	}

@@ -1,11 +1,18 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -27,7 +34,7 @@ func (t *target) scheduledReadiness(ctx context.Context) *readiness.Result {
 
 func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool) *readiness.Result {
 	r, err := t.checkTarget().Readiness(ctx, check.Attempt{
-		LacksLogin: lacksLogin, Host: hostname(), Needs: t.cluster.Needs(),
+		LacksLogin: lacksLogin, Host: hostname(), Needs: t.cluster.Needs(), Notes: t.noteUnnamedSigners(),
 		Restore: func(ctx context.Context) (restore.Options, error) {
 			o, err := t.restoreOptions(ctx, restoreFlags{yes: true})
 			if lacksLogin && t.cluster.StatefulSet != nil {
@@ -41,6 +48,28 @@ func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool) *readine
 		t.log().Warn("the readiness is not stored everywhere", "cluster", t.cluster.Name, "error", err)
 	}
 	return r
+}
+
+// noteUnnamedSigners notes the signers that config recover would not find in the key file.
+func (t *target) noteUnnamedSigners() (notes []readiness.Finding) {
+	text, err := disk.ReadFile(string(t.cluster.IdentityFile))
+	if err != nil { // the check of the keys reports it
+		return nil
+	}
+	named, _ := config.ReadSigners(nil, &seal.IdentityFile{Text: text}) // a damaged line makes all useless
+	for _, signer := range t.cluster.Signers {
+		if slices.Contains(named, signer) {
+			continue
+		}
+		remedy := "Keep " + string(signer) + " beside the key in its safe place" // an SSH key takes no comment
+		if bytes.Contains(text, []byte("AGE-SECRET-KEY-")) {
+			remedy = fmt.Sprintf("Add the line `%s`, and copy the file to its safe place again",
+				strings.TrimSpace(signer.Comment()))
+		}
+		notes = append(notes, readiness.Finding{Check: "signer", State: readiness.Note,
+			What: "identity_file lacks a signer, so config recover checks its signatures only with --signer. " + remedy})
+	}
+	return notes
 }
 
 // adviceProgram returns how advice calls this program, or "" if its name is enough.

@@ -198,6 +198,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		}
 		return p.configuredPath(o.root, path)
 	}
+	configFile := abs(set["config-file"])
 	if name := set["config-file"]; name != "" {
 		data, err := o.readFile(file(name))
 		if errors.Is(err, fs.ErrNotExist) && file(name) != "" && filepath.IsAbs(abs(name)) {
@@ -227,7 +228,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 			data = cmp.Or(data, name+".etcd")
 		}
 	}
-	f := &restore.Flags{From: o.from, Program: o.program, Complete: o.complete, Name: name,
+	f := &restore.Flags{From: o.from, File: configFile, Program: o.program, Complete: o.complete, Name: name,
 		DataDir: dir(data), WALDir: dir(set["wal-dir"]),
 		ListenPeer: list("listen-peer-urls"), ListenClient: list("listen-client-urls"),
 		AdvertisePeer: list("initial-advertise-peer-urls"), AdvertiseClient: list("advertise-client-urls"),

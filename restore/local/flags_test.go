@@ -38,7 +38,7 @@ peer-transport-security:
 		{"flags and environment", []string{"--name", "flag"}, []string{"ETCD_DATA_DIR=/env", "HOME=/root"},
 			restore.Flags{Name: "flag", DataDir: "/env"}},
 		{"the file wins over all", []string{"--name", "flag", "--config-file", file}, []string{"ETCD_DATA_DIR=/env"},
-			restore.Flags{From: "x, config file " + file, Name: "from-file", DataDir: "/var/lib/file",
+			restore.Flags{From: "x, config file " + file, File: file, Name: "from-file", DataDir: "/var/lib/file",
 				QuotaBytes: 8 << 30,
 				ListenPeer: []string{"https://10.0.0.1:2380", "https://127.0.0.1:2380"},
 				TLSFiles:   []string{"/etc/etcd/server.pem", "/etc/etcd/peer.pem"}}},

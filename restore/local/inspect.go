@@ -150,6 +150,9 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	case runs != nil:
 		s.Flags, reader = runs, user
 	}
+	if s.Flags != nil && s.Flags.File == "" {
+		s.Flags.File = o.findFileWith("ETCD_INITIAL_CLUSTER_STATE", "--initial-cluster-state", "ETCD_NAME", "--name")
+	}
 	if s.Flags != nil && s.Flags != runs {
 		if s.Version = askVersion(ctx, p.programAccount(o), s.Flags.Program); s.Version != "" {
 			s.Problems = append(s.Problems, o.askFlags(ctx, p.programAccount(o))...)

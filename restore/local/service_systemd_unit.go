@@ -96,10 +96,20 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 
 // describeFileOf returns in which file of its service a flag is written, as the end of a sentence, or "".
 func (o startForecast) describeFileOf(flag string) string {
-	written := regexp.MustCompile(`(?m)^\s*([^#;\s].*[\s"'=])?` + regexp.QuoteMeta(flag) + `([\s"'=\\]|$)`)
-	for _, file := range slices.Backward(o.files) {
-		if data, err := disk.ReadFile(file); err == nil && written.Match(data) {
-			return "; " + o.flags.From + " has it from " + file
+	if file := o.findFileWith(flag); file != "" {
+		return "; " + o.flags.From + " has it from " + file
+	}
+	return ""
+}
+
+// findFileWith returns the file of the service that has the first of these flags or variables that any has, or "".
+func (o startForecast) findFileWith(flags ...string) string {
+	for _, flag := range flags {
+		written := regexp.MustCompile(`(?m)^\s*([^#;\s].*[\s"'=])?` + regexp.QuoteMeta(flag) + `([\s"'=\\]|$)`)
+		for _, file := range slices.Backward(o.files) {
+			if data, err := disk.ReadFile(file); err == nil && written.Match(data) {
+				return file
+			}
 		}
 	}
 	return ""

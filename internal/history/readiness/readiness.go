@@ -68,6 +68,10 @@ type Part struct {
 	Time     time.Time `json:"time,omitzero"`  // of the attempt; zero if there was never one
 	Host     string    `json:"host,omitempty"` // that made the attempt
 	Findings []Finding `json:"findings"`
+	// Members is a digest of the configured members that the attempt has tried. Only the hosts have it.
+	Members string `json:"members_digest,omitempty"`
+
+	isOutdated bool // the attempt had an answer, which no longer counts
 }
 
 // In returns the findings with a state.
@@ -167,11 +171,14 @@ func (r *Result) Verdict() string {
 	return "not all of a restore was tried"
 }
 
-// Update takes over the parts of another result that are later. A part that was not tried replaces no answer.
+// Update takes over the parts of another result that are later. A part that was not tried replaces no answer,
+// unless it is a later answer that is outdated.
 func (r *Result) Update(other *Result) {
 	for _, p := range other.Parts {
 		own := r.Part(p.Subject)
-		if p.isAnswered() && !own.isAnswered() || p.Time.After(own.Time) && p.isAnswered() == own.isAnswered() {
+		isBetter := p.isAnswered() && !own.isAnswered()
+		isLater := p.Time.After(own.Time) && p.isAnswered() == own.isAnswered()
+		if isBetter || isLater || p.isOutdated && !p.Time.Before(own.Time) {
 			*own = p
 		}
 	}

@@ -35,18 +35,15 @@ type object struct {
 	stores   []changes.Store
 }
 
-// Save writes a result to the stores, and removes those that it makes unnecessary if it may. The failures of
-// [Glance] are left out, because each reader finds them again for as long as they last.
+// Save writes a result to the stores, and removes those that it makes unnecessary if it may.
 func Save(ctx context.Context, stores []changes.Store, r *Result) error {
-	r = r.Clone()
 	at := r.Part(Data).Time
 	name := []string{keyPrefix, at.Format(timeLayout), catalog.NewID(catalog.KindRun)}
-	for i := range r.Parts {
-		if r.Parts[i] = r.Parts[i].withoutGlance(); r.Parts[i].isAnswered() {
-			name = append(name, string(r.Parts[i].Subject))
+	for _, p := range r.Parts {
+		if p.isAnswered() {
+			name = append(name, string(p.Subject))
 		}
 	}
-	r.judge()
 	text, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("readiness of %s: %w", r.Cluster, err)
@@ -68,18 +65,11 @@ func Save(ctx context.Context, stores []changes.Store, r *Result) error {
 	return errors.Join(errs...)
 }
 
-// withoutGlance returns the part without the failures that a [Glance] finds.
-func (p Part) withoutGlance() Part {
-	p.Findings = slices.DeleteFunc(slices.Clone(p.Findings), func(f Finding) bool {
-		return f.State == Failed && f.IsOfGlance()
-	})
-	p.judge()
-	return p
-}
-
 // Load returns the last answer for each part, so an attempt that has not tried a part replaces no earlier result. It
 // always returns a result. With an error, a newer one can exist.
-func Load(ctx context.Context, stores []changes.Store, cluster string, now time.Time) (*Result, error) {
+//
+// members is the digest of the members that are configured now, or "" if the caller has none to compare.
+func Load(ctx context.Context, stores []changes.Store, cluster, members string, now time.Time) (*Result, error) {
 	r := New(cluster, "", time.Time{})
 	all, err := list(ctx, stores, now)
 	read := map[*object]*Result{}
@@ -95,7 +85,7 @@ func Load(ctx context.Context, stores []changes.Store, cluster string, now time.
 			err = errors.Join(err, readErr)
 		}
 		if stored := read[o]; stored != nil {
-			*r.Part(s) = stored.Part(s).withoutGlance()
+			*r.Part(s) = stored.Part(s).withoutGlance().forMembers(members)
 			r.Need(slices.DeleteFunc(slices.Clone(stored.Needs), func(n string) bool {
 				return slices.Contains(r.Needs, n)
 			})...)
@@ -189,7 +179,7 @@ func (r *Result) UnmarshalJSON(text []byte) error {
 	for _, p := range stored.Parts {
 		if slices.Contains(Subjects, p.Subject) {
 			own := r.Part(p.Subject)
-			own.Time, own.Host = p.Time, p.Host
+			own.Time, own.Host, own.Members = p.Time, p.Host, p.Members
 			r.Add(p.Subject, p.Findings...)
 		}
 	}

@@ -35,13 +35,13 @@ func TestLastResult(t *testing.T) {
 		{attempt(1, Proven, Failed, Failed), "data proven 9h ago, hosts failed 9h ago, clients failed 9h ago"},
 		{attempt(2, Proven, NotTried, NotTried), "data proven 8h ago, hosts failed 9h ago, clients failed 9h ago"},
 		{attempt(3, NotTried, NotTried, NotTried), "data proven 8h ago, hosts failed 9h ago, clients failed 9h ago"},
-		// No client is left that could be asked, and a glance finds its failures again.
-		{withOtherMembers, "data proven 5h ago, hosts proven 5h ago, clients not tried"},
+		// No client is left that could be asked, and the failure of a glance is no proof when it has ended.
+		{withOtherMembers, "data proven 5h ago, hosts not tried, clients not tried; requorum config check tries it"},
 	} {
 		if err := Save(t.Context(), stores, step.saved); err != nil {
 			t.Fatal(err)
 		}
-		if last, err := Load(t.Context(), stores, "dcs", now); err != nil || last.Describe(now) != step.want {
+		if last, err := Load(t.Context(), stores, "dcs", "", now); err != nil || last.Describe(now) != step.want {
 			t.Errorf("after %s: %s, %v; want %s", step.saved.Summary(), last.Describe(now), err, step.want)
 		}
 	}
@@ -57,6 +57,27 @@ func TestLastResult(t *testing.T) {
 	}
 }
 
+func TestResultIsAboutItsMembers(t *testing.T) {
+	for _, state := range []State{Proven, Failed} {
+		stores := []changes.Store{{Name: "main", Store: memory.New(time.Now)}}
+		saved := attempt(0, Proven, state, Proven)
+		saved.Part(Hosts).Members = "old"
+		if err := Save(t.Context(), stores, saved); err != nil {
+			t.Fatal(err)
+		}
+		for members, want := range map[string]State{"old": state, "": state, "new": NotTried} {
+			last, err := Load(t.Context(), stores, "dcs", members, begin)
+			if err != nil || last.Part(Hosts).State != want || last.Ready != (want == Proven) {
+				t.Errorf("%s, and now the members %q: %s, %v", state, members, last.Summary(), err)
+			}
+			quarter := saved.Clone() // as the report of a drill has it
+			if quarter.Update(last); quarter.Part(Hosts).State != want {
+				t.Errorf("%s, and now the members %q: the quarter has %s", state, members, quarter.Summary())
+			}
+		}
+	}
+}
+
 func TestStoredResultIsNotBelieved(t *testing.T) {
 	for text, isValid := range map[string]bool{
 		`{"ready": true, "parts": [{"name": "hosts", "state": "proven"}, {"name": "later"}]}`: true,
@@ -67,7 +88,7 @@ func TestStoredResultIsNotBelieved(t *testing.T) {
 		if _, err := stores[0].Put(t.Context(), key, strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
-		last, err := Load(t.Context(), stores, "dcs", begin)
+		last, err := Load(t.Context(), stores, "dcs", "", begin)
 		if (err == nil) != isValid || last.Ready || last.Summary() != attempt(0).Summary() {
 			t.Errorf("%s: %s, %v", text, last.Summary(), err)
 		}

@@ -26,6 +26,8 @@ type Target struct {
 	Capture     time.Duration     // the interval; 0 without capture
 	MemberNames map[string]string // of the configured members, by their client URLs
 
+	MembersDigest string // changes with the configured members; empty without them
+
 	// Configuration has the configured members, and connects to endpoints.
 	identity.Configuration
 

@@ -23,6 +23,8 @@ type Attempt struct {
 	LacksLogin bool
 	Host       string   // the name of this machine
 	Needs      []string // that the configuration shows; see [readiness.Result]
+
+	Notes []readiness.Finding // about the data, which the configuration shows
 }
 
 // Readiness answers whether a restore would work if the cluster died now, and stores the answer beside the backups. It
@@ -30,6 +32,8 @@ type Attempt struct {
 func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, error) {
 	r := readiness.New(t.Name, a.Host, time.Now())
 	r.Need(a.Needs...)
+	r.Add(readiness.Data, a.Notes...)
+	r.Part(readiness.Hosts).Members = t.MembersDigest
 	repo, err := t.Repository(ctx)
 	var options restore.Options
 	if err == nil {
@@ -82,7 +86,8 @@ func (t Target) Glance(ctx context.Context, repo *repository.Repository, backups
 // LastReadiness returns the stored result, with the failures that a glance shows now. With an error, a newer result
 // can exist.
 func (t Target) LastReadiness(ctx context.Context, g readiness.Glance) (*readiness.Result, error) {
-	r, err := readiness.Load(ctx, g.Repository.Changes().In(storesOf(g.Backups)...).Stores, t.Name, time.Now())
+	stores := g.Repository.Changes().In(storesOf(g.Backups)...).Stores
+	r, err := readiness.Load(ctx, stores, t.Name, t.MembersDigest, time.Now())
 	g.Correct(ctx, r)
 	return r, err
 }

@@ -57,6 +57,16 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
+func TestIndentedList(t *testing.T) {
+	first := CheckConfig().OnlyIf("x")
+	first.Then = new(Run("backup", "c"))
+	want := "      try: only if x:\n        requorum config check\n      afterwards: requorum backup c\n" +
+		"      or: requorum check c\n"
+	if got := Of(first, Run("check", "c")).List("      try"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
 func TestLayoutsOfFollowingCommand(t *testing.T) {
 	restore := Run("restore", "c")
 	restore.Then = new(CheckConfig().OnlyIf("x"))

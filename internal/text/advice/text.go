@@ -45,18 +45,20 @@ func (o *Offer) Sentence() string {
 }
 
 // List returns the choices for a list of problems: the first after a label, and each command below its [Choice.Intro].
+// If the label is indented by more than two spaces, all lines move with it.
 func (o *Offer) List(label string) string {
 	var b strings.Builder
+	margin := strings.TrimPrefix(strings.TrimSuffix(label, strings.TrimLeft(label, " ")), "  ")
 	for _, c := range o.Choices {
 		if intro := c.Intro(); intro != "" {
-			fmt.Fprintf(&b, "%s: %s\n    %s\n", label, intro, c.Command)
+			fmt.Fprintf(&b, "%s: %s\n%s    %s\n", label, intro, margin, c.Command)
 		} else {
 			fmt.Fprintf(&b, "%s: %s\n", label, c.Command)
 		}
 		if c.Then != nil {
-			b.WriteString(Of(*c.Then).List("  afterwards"))
+			b.WriteString(Of(*c.Then).List(margin + "  afterwards"))
 		}
-		label = "  or"
+		label = margin + "  or"
 	}
 	return b.String()
 }

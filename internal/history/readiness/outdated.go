@@ -1,0 +1,35 @@
+package readiness
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// withoutGlance returns a stored part in which the failures of a [Glance] are not tried. Each reader finds these
+// failures again for as long as they last, but only a new attempt proves the part.
+func (p Part) withoutGlance() Part {
+	p.Findings = slices.Clone(p.Findings)
+	for i, f := range p.Findings {
+		if f.State == Failed && f.IsOfGlance() {
+			p.Findings[i], p.isOutdated = tryAgain(f.Check, "it failed at the last attempt"), true
+		}
+	}
+	p.judge()
+	return p
+}
+
+// forMembers returns a stored part for the members with a digest. An answer about other hosts is not tried.
+func (p Part) forMembers(digest string) Part {
+	if p.Subject != Hosts || digest == "" || digest == p.Members || p.State == NotTried && !p.isOutdated {
+		return p
+	}
+	p.Findings = []Finding{tryAgain(MembersCheck, "their configuration has changed since the last attempt")}
+	p.isOutdated = true
+	p.judge()
+	return p
+}
+
+func tryAgain(check, why string) Finding {
+	return Finding{Check: check, State: NotTried, What: why}.Offering(advice.CheckConfig())
+}
