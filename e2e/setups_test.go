@@ -16,6 +16,9 @@ import (
 // etcd with a name, a client port and further flags.
 func inPrivate(t *testing.T, script string) command.Result {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts etcd servers")
+	}
 	need.Programs(t, "ip")
 	if os.Geteuid() != 0 || command.Run(t, command.Options{}, "unshare", "-npf", "--mount-proc", "true").Code != 0 {
 		t.Skip("needs the right to create namespaces")
