@@ -75,6 +75,21 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 	}
 }
 
+// Without a backup, no backup is offered.
+func TestRepairOffersNoMissingBackup(t *testing.T) {
+	s := newSingleSite(t)
+	s.writeRows(1, 30, "one")
+	s.Kill(t)
+	garbage := []byte(strings.Repeat("x", 1<<16))
+	if err := os.WriteFile(filepath.Join(s.Members[0].DataDir, "member", "snap", "db"), garbage, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1")
+	if strings.Contains(r.String(), "--from store") {
+		t.Errorf("there is no backup: %s", r)
+	}
+}
+
 // Two members have started empty, and serve. One answer brings back what only the disk of the third has.
 func TestRepairAfterTwoEmptyStarts(t *testing.T) {
 	t.Parallel()

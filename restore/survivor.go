@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // isAheadOf reports whether the raft log of a candidate goes further than that of the source.
@@ -173,7 +174,6 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		}
 		src.Candidates = append(src.Candidates, c)
 	}
-	others = append(others, advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing("every later write"))
 	src.Gap = dr.describeGap(all)
 	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
@@ -188,8 +188,7 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 			}
 		}
 		if err != nil && kind == "survivor" {
-			offer := advice.Of(slices.Concat(further, others)...)
-			return &advice.Error{Err: fmt.Errorf("%w; for another source give %s", err, offer), Offer: offer}
+			return dr.offerOtherSources(ctx, err, slices.Concat(further, others))
 		}
 		if err != nil {
 			return err
@@ -203,6 +202,20 @@ func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind s
 		return nil
 	}
 	return src
+}
+
+// offerOtherSources adds to the error of a survivor the choices of disks, and that of a backup unless there is none.
+func (dr *diskReader) offerOtherSources(ctx context.Context, err error, choices []advice.Choice) error {
+	backups, unlisted := dr.backupRepository().Snapshots(ctx)
+	if unlisted != nil || slices.ContainsFunc(backups, func(s catalog.Snapshot) bool { return !s.Failed() }) {
+		choices = append(choices,
+			advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing("every later write"))
+	}
+	if len(choices) == 0 {
+		choices = append(choices, advice.Repeat(advice.From("file:FILE")).OnlyIf("you have a snapshot, as FILE"))
+	}
+	offer := advice.Of(choices...)
+	return &advice.Error{Err: fmt.Errorf("%w; for another source give %s", err, offer), Offer: offer}
 }
 
 // reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone

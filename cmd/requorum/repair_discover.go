@@ -31,7 +31,7 @@ func (a *app) discoverUnlessConfigured(ctx context.Context, f repairFlags) (*set
 	if err != nil {
 		return nil, err
 	}
-	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true}
+	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, RepairDir: setup.RepairDir(string(defaults.SpoolDir))}
 	if file, isFile := strings.CutPrefix(f.from, "file:"); isFile {
 		search.Snapshot = file
 	}
@@ -40,6 +40,10 @@ func (a *app) discoverUnlessConfigured(ctx context.Context, f repairFlags) (*set
 		return nil, fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err)
 	}
 	a.printNote("%s", found)
+	if name := found.EarlierName(); name != "" {
+		a.printNote("an earlier repair has called this cluster %s; its backups are used", name)
+		flags.Cluster, a.named = name, name
+	}
 	flags.SpoolDir = string(defaults.SpoolDir)
 	if a.configFile, err = found.WriteForRepair(flags, hostname()); err != nil {
 		return nil, err

@@ -327,6 +327,7 @@ func TestRepairFromSnapshot(t *testing.T) {
 	s.shell("/usr/local/bin/etcdctl --endpoints "+s.all[0].clientURL()+" snapshot save /srv/saved.db; "+stopEtcd, s.all...)
 	s.requorum("repair", "--data-dir", debianData).Exits(t, command.ExitOK, "etcd is started on h1")
 	s.shell(wipeEtcd, s.all...)
+	s.shell("rm -r /var/lib/requorum/repair", s.all...)
 	s.requorum("repair").Exits(t, command.ExitUsage, "--from file:PATH")
 	s.requorum("repair", "--from", "file:/srv/saved.db", "--plan").Exits(t, command.ExitOK, "was not changed")
 	s.requorum("repair", "--from", "file:/srv/saved.db").Exits(t, command.ExitOK)

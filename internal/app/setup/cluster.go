@@ -35,6 +35,8 @@ type Cluster struct {
 	unusable error
 	isDead   bool
 	unread   error // why the agents in the data of a dead cluster are unknown
+	// earlier is what an earlier repair has found about the same data dir, or nil.
+	earlier *config.Cluster
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -106,7 +108,9 @@ func (c *Cluster) String() string {
 	if c.unusable != nil {
 		text += "\nwarning: backups work, but a restore cannot rebuild the members as they run: " + oneLine(c.unusable)
 	}
-	if c.unread != nil {
+	if c.unread != nil && (len(c.scopes) > 0 || c.kubernetes != "") {
+		text += "\nwarning: further programs may use this etcd: " + oneLine(c.unread)
+	} else if c.unread != nil {
 		text += "\nwarning: it is unknown whether Patroni or Kubernetes use this etcd: " + oneLine(c.unread)
 	}
 	if c.kubernetes != "" {

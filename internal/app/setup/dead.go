@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -32,6 +33,7 @@ type Search struct {
 	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here. A
 	// restore compares them with each host that it reaches.
 	AssumesLayout bool
+	RepairDir     string // has what earlier repairs have found; "" to use nothing of it
 }
 
 // errNoServer means that this machine shows no etcd.
@@ -58,14 +60,15 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	if o.Snapshot != "" {
 		files = append(files, o.Snapshot)
 	}
-	c := &Cluster{isDead: true}
+	c := &Cluster{isDead: true, earlier: findEarlier(o.RepairDir, own)}
 	wal := cmp.Or(own.Flags.WALDir, filepath.Join(own.Flags.DataDir, "member", "wal"))
 	if err := c.readMembers(ctx, files, wal); err != nil {
 		return nil, ChoiceError(fmt.Sprintf("etcd does not serve on this machine, and its data does not name the "+
-			"members (%s): run this on another member, or give a snapshot: requorum repair --from file:PATH", oneLine(err)))
+			"members (%s): repair it on the member where an earlier repair ran, or on another one, or give a "+
+			"snapshot: requorum repair --from file:PATH", oneLine(err)))
 	}
 	_, id, _ := dbfile.ReadLogIDs(wal) // or 0
-	here := slices.IndexFunc(c.members, func(m foundMember) bool { return m.ID == id || m.isRunBy(own) })
+	here := slices.IndexFunc(c.members, func(m foundMember) bool { return id != 0 && m.ID == id || m.isRunBy(own) })
 	if here < 0 {
 		return nil, ChoiceError("the data does not list the etcd of this machine: run this on another member")
 	}
@@ -75,7 +78,7 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 		}
 	}
 	c.members[here].runBy(own)
-	c.readAgents(ctx, files, servers)
+	c.readAgents(ctx, files, wal, servers)
 
 	if f.Endpoints = c.members[here].ClientURLs; len(f.Endpoints) == 0 {
 		f.Endpoints = clientURLs(own)
@@ -112,20 +115,23 @@ func chooseServer(servers []local.Server, dataDir string) (local.Server, error) 
 	return servers[0], nil
 }
 
-// readMembers reads the voting members from the first database that lists any, or else from the raft log in wal.
-func (c *Cluster) readMembers(ctx context.Context, files []string, wal string) (failed error) {
+// readMembers reads the voting members from the first database that lists any, or else from the raft log in wal, or
+// else from an earlier repair.
+func (c *Cluster) readMembers(ctx context.Context, files []string, wal string) error {
+	var reasons []string
 	for _, file := range files {
 		listed, err := dbfile.ReadMembers(file)
 		if err == nil && c.setVoters(listed) {
 			return nil
 		}
-		failed = errors.Join(failed, cmp.Or(err, errors.New(file+" is empty")))
+		reasons = append(reasons, cmp.Or(err, errors.New(file+" is empty")).Error())
 	}
 	listed, err := dbfile.ReadLogMembers(ctx, wal)
-	if c.setVoters(listed) {
+	if c.setVoters(listed) || c.recallMembers() {
 		return nil
 	}
-	return errors.Join(failed, err)
+	reasons = append(reasons, cmp.Or(err, errors.New("the raft log lists no voters")).Error())
+	return errors.New(strings.Join(reasons, "; "))
 }
 
 // setVoters makes the voters among the listed members those of the cluster, and reports whether there are any.
@@ -140,24 +146,38 @@ func (c *Cluster) setVoters(listed []dbfile.ListedMember) bool {
 	return len(c.members) > 0
 }
 
-// readAgents finds Patroni, Kubernetes and locks in the first database that is whole.
-func (c *Cluster) readAgents(ctx context.Context, files []string, servers []local.Server) {
+// readAgents finds Patroni, Kubernetes and locks in the first database that is whole. Without one, it takes those
+// of the raft log in wal, and of an earlier repair.
+func (c *Cluster) readAgents(ctx context.Context, files []string, wal string, servers []local.Server) {
 	selected := dbfile.Select(patroni.Selected())
 	selected.Suffixes = append(selected.Suffixes, kubeadm.Marker)
 	for _, file := range files {
 		var report dbfile.Report
-		if report, c.unread = checkFile(ctx, file, selected); c.unread != nil {
-			continue
+		if report, c.unread = checkFile(ctx, file, selected); c.unread == nil {
+			c.locks, c.unread = findLocks(report.Index), c.findAgents(ctx, report.Index, servers)
+			return
 		}
-		c.locks = findLocks(report.Index)
-		c.scopes, c.unread = findScopes(ctx, report.Index)
-		for _, prefix := range kubernetesPrefixes(servers) {
-			for range report.Index.Keys(prefix + kubeadm.Marker) {
-				c.kubernetes = cmp.Or(c.kubernetes, prefix)
-			}
-		}
+	}
+	keys, isComplete, err := dbfile.ReadLogKeys(ctx, wal, selected)
+	if err == nil {
+		err = c.findAgents(ctx, cluster.KeyList(keys), servers)
+	}
+	if err == nil && isComplete {
+		c.unread = nil
 		return
 	}
+	c.recallAgents()
+}
+
+// findAgents finds Patroni and Kubernetes in keys.
+func (c *Cluster) findAgents(ctx context.Context, keys agents.Reader, servers []local.Server) (err error) {
+	for _, prefix := range kubernetesPrefixes(servers) {
+		for range keys.Keys(prefix + kubeadm.Marker) {
+			c.kubernetes = cmp.Or(c.kubernetes, prefix)
+		}
+	}
+	c.scopes, err = findScopes(ctx, keys)
+	return err
 }
 
 func checkFile(ctx context.Context, path string, selected dbfile.Select) (dbfile.Report, error) {
@@ -193,7 +213,7 @@ func (c *Cluster) assumeLayout() {
 // WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
 // file. The error is a [ChoiceError] if a person must complete the file.
 func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
-	dir := filepath.Join(filepath.Dir(f.SpoolDir), "repair")
+	dir := RepairDir(f.SpoolDir)
 	store, file := filepath.Join(dir, "backups"), filepath.Join(dir, f.Cluster+".yaml")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
 		return "", err

@@ -3,12 +3,17 @@ package setup
 import (
 	"os"
 	"path/filepath"
+	"reflect"
+	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
 )
 
 // The data of a dead member names the members, and the scopes that a repair must hold.
@@ -23,6 +28,17 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 	etcdtest.Put(t, client, "/db/main/config", `{"ttl":30,"loop_wait":10}`)
 	etcdtest.Put(t, client, "/db/main/members/a", `{"conn_url":"postgres://127.0.0.1:1/postgres",`+
 		`"api_url":"http://127.0.0.1:2/patroni","state":"running","role":"master"}`, clientv3.WithLease(lease.ID))
+	ended, err := client.Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const former = `{"conn_url":"postgres://127.0.0.1:3/db","api_url":"http://127.0.0.1:4/patroni","state":"running"}`
+	etcdtest.Put(t, client, "/db/main/members/expired", former, clientv3.WithLease(ended.ID))
+	etcdtest.Put(t, client, "/db/removed/members/a", former)
+	_, errRevoke := client.Revoke(t.Context(), ended.ID)
+	if _, err := client.Delete(t.Context(), "/db/removed/", clientv3.WithPrefix()); err != nil || errRevoke != nil {
+		t.Fatal(err, errRevoke)
+	}
 	etcd.Members[0].Stop(t)
 
 	var c Cluster
@@ -30,8 +46,48 @@ func TestDeadDataNamesMembersAndScopes(t *testing.T) {
 	if err := c.readMembers(t.Context(), files, ""); err != nil || len(c.members) != 1 {
 		t.Fatalf("members %+v: %v", c.members, err)
 	}
-	if c.readAgents(t.Context(), files, nil); !c.KnowsAgents() || len(c.scopes) != 1 || c.scopes[0].namespace != "/db" {
+	want := []foundScope{{namespace: "/db", name: "main", rest: []string{"http://127.0.0.1:2"}}}
+	for source, files := range map[string][]string{"database": files, "raft log": files[:1]} {
+		var c Cluster
+		c.readAgents(t.Context(), files, filepath.Join(etcd.Members[0].DataDir, "member/wal"), nil)
+		if !c.KnowsAgents() || !reflect.DeepEqual(c.scopes, want) {
+			t.Errorf("the %s has the scopes %+v: %v", source, c.scopes, c.unread)
+		}
+	}
+}
+
+// If the data names nothing, an earlier repair does, but only one of the same server and data dir.
+func TestEarlierRepairNamesMembersAndScopes(t *testing.T) {
+	dir := t.TempDir()
+	server := func(dataDir, peerURL string) local.Server {
+		return local.Server{Flags: &restore.Flags{Name: "a", DataDir: dataDir, AdvertisePeer: []string{peerURL}}}
+	}
+	first := Cluster{scopes: []foundScope{{namespace: "/service", name: "main", rest: []string{"http://a:8008"}}}}
+	for _, name := range []string{"a", "b"} {
+		m := asFound(config.Member{Name: name, PeerURL: config.URL("http://" + name + ":2380"),
+			ClientURL: config.URL("http://" + name + ":2379")})
+		m.flags, m.service = &restore.Flags{DataDir: "/data"}, restore.Service{Systemd: "etcd"}
+		first.members = append(first.members, m)
+	}
+	first.members[1].host = "ssh://root@b"
+	spool := filepath.Join(dir, "spool")
+	if _, err := first.WriteForRepair(config.Flags{Cluster: "dcs", SpoolDir: spool}, "a"); err != nil {
+		t.Fatal(err)
+	}
+
+	missing := []string{filepath.Join(dir, "db")}
+	c := Cluster{earlier: findEarlier(RepairDir(spool), server("/data", "http://a:2380"))}
+	if err := c.readMembers(t.Context(), missing, dir); err != nil || len(c.members) != 2 || c.EarlierName() != "dcs" {
+		t.Fatalf("members %+v of %q: %v", c.members, c.EarlierName(), err)
+	}
+	if c.readAgents(t.Context(), missing, dir, nil); c.KnowsAgents() || !reflect.DeepEqual(c.scopes, first.scopes) {
 		t.Errorf("scopes %+v: %v", c.scopes, c.unread)
+	}
+	for _, other := range []local.Server{server("/other", "http://a:2380"), server("/data", "http://c:2380")} {
+		c := Cluster{earlier: findEarlier(RepairDir(spool), other)}
+		if err := c.readMembers(t.Context(), missing, dir); err == nil || !strings.Contains(err.Error(), "; ") {
+			t.Errorf("%+v has the members %+v: %v", other.Flags, c.members, err)
+		}
 	}
 }
 
