@@ -115,7 +115,7 @@ func (r Request) putBack(ref, prefix string) advice.Choice {
 		keys = advice.Flag{Name: "--prefix", Value: prefix}
 	}
 	return advice.Choice{Command: r.Command("restore-keys").With(keys, advice.At(ref)),
-		Keeps: "the deleted keys and all later writes, while etcd serves"}
+		Note: "brings the deleted keys back while etcd serves", Keeps: "all later writes"}
 }
 
 // findDeletion finds a source that lacks the keys of an open mass deletion, or that a restore has chosen although it
