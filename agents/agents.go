@@ -176,6 +176,8 @@ type Known struct {
 	Time time.Time
 	// Records returns what the stores have of the programs besides Keys, the oldest first. It can be nil.
 	Records func() []Record
+	// Gone is that of [Restored].
+	Gone [][]string
 	// PatroniNodes is that of [Options].
 	PatroniNodes func(ctx context.Context, machine string) ([]PatroniNode, error)
 }

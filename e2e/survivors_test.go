@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,7 +37,11 @@ func TestSurvivorsWithAuthentication(t *testing.T) {
 		"older than the survivor")
 	s.Members[0].Kill(t)
 	s.run("restore", "dcs", "--plan").Exits(t, command.ExitOK, "> survivor "+names[0], "older than the survivor")
-	s.run("restore", "dcs", "--yes", "--without", names[2]).Exits(t, command.ExitPartly, "replace-member dcs "+names[2])
+	partly := s.run("restore", "dcs", "--yes", "--without", names[2]).Exits(t, command.ExitPartly)
+	if next := offered(t, partly); len(next) != 1 || !strings.HasSuffix(strings.Join(next[0], " "),
+		"replace-member dcs "+names[2]) {
+		t.Errorf("the one next step must add the member: %s", partly)
+	}
 	etcdtest.MustEqual(t, want, unleased(etcdtest.Rows(t, s.Client(t, s.Endpoints()[:2]...))))
 
 	s.run("replace-member", "dcs", "nobody").Exits(t, command.ExitUsage, "nobody", names[0]+", "+names[1])

@@ -249,9 +249,7 @@ func (x *execution) askAgents(ctx context.Context) error {
 		}
 	}
 	done.Fenced = fencedMachines(x.Members, x.plan.memberNames(), x.answers.Fenced)
-	for _, name := range x.AgentOptions.Gone {
-		done.Gone = append(done.Gone, fencedMachines(x.Members, x.plan.memberNames(), []string{name}))
-	}
+	done.Gone = slices.Collect(maps.Values(x.goneMachines(x.plan)))
 	done.Written = map[string]bool{}
 	for _, e := range x.plan.Edits {
 		done.Written[e.Key] = done.Written[e.Key] || e.Action == "write"

@@ -29,6 +29,8 @@ func (x reporter) outcome() (Report, error) {
 		return report, ErrAgents
 	case x.isLive && !x.plan.reverts() && x.plan.Live != nil && x.plan.Live.Failure != "":
 		return report, errors.New(x.plan.Live.Failure)
+	case slices.Equal(report.PartlyKinds, []string{"left_out"}):
+		return report, x.offerAdding(x.plan.Without)
 	case len(report.Partly) > 0:
 		return report, fmt.Errorf("%w: %s", ErrPartly, strings.Join(report.Partly, "; "))
 	}
@@ -63,7 +65,7 @@ func (x reporter) describeLeftOut() (partly []omission) {
 	case len(out) > 0:
 		how := x.addCommands(out)
 		if x.stopsControlPlane() {
-			how += "; a new machine needs kubectl delete node and kubeadm join --control-plane instead"
+			how += newControlPlane
 		}
 		partly = append(partly, omit("left_out", "%s left out; add them later with %s", strings.Join(out, ", "), how))
 	}
@@ -189,7 +191,7 @@ func (x reporter) report(failure error) Report {
 		Backup:  x.backup,
 		Without: p.Without, Discarded: p.Discards, Partly: partly,
 		Notes:       slices.Concat(p.Notes, x.describeWatches(), partly),
-		PartlyKinds: kinds, Started: p.Started,
+		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
 		Ended: now.UTC()}
 	if x.plan.reverts() {
 		r.Kind, r.Effect = PlanRollback, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type remindedAgent struct {
 
 func (a remindedAgent) Gate(ctx context.Context, known agents.Known) (agents.Baseline, error) {
 	known.Recent, known.Time, known.PatroniNodes = a.known.Recent, a.known.Time, a.known.PatroniNodes
+	known.Gone = a.known.Gone
 	return a.Agent.Gate(ctx, known)
 }
 
@@ -37,7 +39,8 @@ func (ro *roster) remindAgents(ctx context.Context, plan *Plan) []agents.Configu
 	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return ro.archive.readRecentFacts(ctx) })
 	all := slices.Clone(ro.Agents)
 	for i, c := range all {
-		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.AgentOptions.PatroniNodes}
+		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.AgentOptions.PatroniNodes,
+			Gone: slices.Collect(maps.Values(ro.goneMachines(plan)))}
 		known.Recent = func() (own []json.RawMessage, complete bool) {
 			facts, complete := read()
 			for _, f := range facts {

@@ -38,9 +38,10 @@ func adviseCopy(nodes []string) string {
 
 // atRisk returns the nodes that may have rows which the last primary lacks: they are silent, cannot be asked, are on an
 // earlier timeline than newest, or were a primary and report no position. answers are those of all nodes. The silent
-// nodes that awaited shows to be current are left out; it can be nil.
-func (b baseline) atRisk(answers []answer, newest position, awaited *silence) (nodes []string) {
+// nodes that awaited shows to be current are left out, and so are those of gone machines. awaited can be nil.
+func (b baseline) atRisk(answers []answer, newest position, awaited *silence, gone machines) (nodes []string) {
 	last, known := b.primary()
+	answers, unasked := gone.without(answers, b.Unasked)
 	for _, w := range answers {
 		behind := w.Timeline > 0 && w.Timeline < max(newest.Timeline, b.Then.Timeline)
 		former := known && w.base != last.URL && w.Timeline == 0 && w.hasPrimaryData()
@@ -48,7 +49,7 @@ func (b baseline) atRisk(answers []answer, newest position, awaited *silence) (n
 			nodes = append(nodes, cmp.Or(w.knownName(), w.base))
 		}
 	}
-	return append(nodes, unmatched(answers, b.Unasked)...)
+	return append(nodes, unasked...)
 }
 
 // warnings returns what the operator must do before etcd opens, because Patroni rewinds a node within seconds.
@@ -57,7 +58,7 @@ func (b baseline) warnings(answers []answer) (all []string) {
 		all = append(all, b.Fork.String()+". Unless Patroni has rewound it already, FIRST stop Patroni and "+
 			"PostgreSQL on "+b.Fork.Mark.Node+", and copy the data directory")
 	}
-	if nodes := b.atRisk(answers, b.Furthest, b.Silence); len(nodes) > 0 {
+	if nodes := b.atRisk(answers, b.Furthest, b.Silence, b.Gone); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
 	} else if unread := b.Silence.describeUnread(); unread != "" {
 		all = append(all, unread)
@@ -67,7 +68,8 @@ func (b baseline) warnings(answers []answer) (all []string) {
 		b.Furthest.Timeline > max(last.Position.Timeline, b.Then.Timeline) {
 		all = append(all, "A node that joined after the backup may be the last primary: start it, or add its URL to `rest`")
 	}
-	if b.Overwrites && (len(b.Unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
+	answers, unasked := b.Gone.without(answers, b.Unasked)
+	if b.Overwrites && (len(unasked) > 0 || slices.ContainsFunc(answers, func(w answer) bool { return w.err != nil })) {
 		all = append(all, "Patroni before 3.0.3 takes the leader key when it wakes from a hang, and the true primary "+
 			"is then rewound. Before you continue, stop or kill Patroni and PostgreSQL on each node that does not answer")
 	}
@@ -133,13 +135,13 @@ func (p *proof) next(v agents.Verdict) string {
 	if v.OK || p.now == nil || v.Unfinished != "" {
 		return ""
 	}
-	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil); {
+	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil, p.done.Gone); {
 	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
 		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If you have no copy "+
 			"of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound "+
 			"it already. Start PostgreSQL on the copy, with another port and archive_mode=off, and compare its newest "+
 			"rows with the primary's", cmp.Or(p.loss(p.now).node, "the node that was further"))
-	case len(p.now.silent()) > 0:
+	case len(p.now.silent()) > 0 && len(nodes) > 0:
 		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +
 			", or see why it cannot be asked: `systemctl status patroni` there"
 		if s.keys["leader"] == nil && s.config.isPaused() {

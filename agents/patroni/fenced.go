@@ -11,15 +11,36 @@ import (
 // isFenced reports whether a node does not answer, and has the address or the name of a machine that stays off.
 func (r *release) isFenced(n contender) bool { return n.err != nil && r.isOn(n.URL, r.done.Fenced) }
 
-// isOnGoneMachine reports whether a node does not answer, and --gone names its machine. No one can log in there.
-func (r *release) isOnGoneMachine(w answer) bool {
-	return w.err != nil && r.isOn(w.base, slices.Concat(r.done.Gone...))
+// machines has the names and addresses of each machine that is gone. No one can log in there.
+type machines [][]string
+
+// nameOf returns the first name of the machine of a node that does not answer, or "" if it is none of them.
+func (m machines) nameOf(w answer) string {
+	for _, machine := range m {
+		if w.err != nil && isOn(w.base, w.knownName(), machine) {
+			return machine[0]
+		}
+	}
+	return ""
+}
+
+// without returns the answers and the names of unasked nodes, except those of the machines.
+func (m machines) without(answers []answer, unasked []string) ([]answer, []string) {
+	isGone := func(name string) bool {
+		return slices.ContainsFunc(slices.Concat(m...), func(gone string) bool { return slotName(gone) == slotName(name) })
+	}
+	return slices.DeleteFunc(slices.Clone(answers), func(w answer) bool { return m.nameOf(w) != "" }),
+		slices.DeleteFunc(unmatched(answers, unasked), isGone)
 }
 
 // isOn reports whether the node with this URL has one of these names or addresses.
 func (r *release) isOn(node string, machine []string) bool {
+	return isOn(node, r.base.Names[node], machine)
+}
+
+func isOn(node, name string, machine []string) bool {
 	u, err := url.Parse(node)
-	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, r.base.Names[node]))
+	return err == nil && (slices.Contains(machine, u.Hostname()) || slices.Contains(machine, name))
 }
 
 // areGivenUp reports whether there are missing nodes, and --gone gives up each of them. It gives up no node that has

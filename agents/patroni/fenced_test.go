@@ -39,9 +39,28 @@ func TestNoAdviceForGoneMachines(t *testing.T) {
 	w.done.Gone = [][]string{{"db1"}}
 	w.again()
 	w.expect(2, "paused", "After a failover, db2 may have rows")
-	p := proof{release: w.r, absent: w.answers()[:2], unasked: []string{"db4"}}
+	w.base.Gone, w.base.Unasked = w.done.Gone, []string{"db1"}
+	if all := strings.Join(w.base.warnings(w.answers()), ". "); !strings.Contains(all, "After a failover, db2 may") {
+		t.Errorf("the plan warns: %s", all)
+	}
+	p := proof{release: w.r, done: w.done, absent: w.answers()[:2], unasked: []string{"db4"}}
 	gone, silent, _ := strings.Cut(p.absenceCheck().Detail, "; ")
 	if !strings.HasPrefix(gone, "gone: db1.") || strings.Contains(silent, "db1") || !strings.Contains(silent, "db2") {
 		t.Errorf("the check is %q", p.absenceCheck().Detail)
+	}
+}
+
+// A later check judges a scope without the nodes of gone machines, and names these once.
+func TestCheckWithoutGoneMachines(t *testing.T) {
+	l := newLab(t, 3, "4.1.4")
+	l.do(func() {
+		l.nodes[2].server.Close()
+		l.etcd.Delete(dir + "members/db3")
+	})
+	done := l.restored()
+	done.Revision, done.Gone = 0, [][]string{{"m3", "127.0.0.1"}}
+	v, err := l.agent(Options{}).Verify(t.Context(), agents.Baseline{}, done)
+	if err != nil || !v.OK || v.Next != "" || !strings.Contains(list(v), "gone: m3.") {
+		t.Errorf("%s, %v; next: %q\n%s", v.Verdict, err, v.Next, list(v))
 	}
 }

@@ -110,6 +110,8 @@ type baseline struct {
 	Fork *gap `json:"fork,omitempty"`
 	// Silence is nil if a node has answered the plan.
 	Silence *silence `json:"silence,omitempty"`
+	// Gone are the machines that the plan gives up. They only shorten its warnings.
+	Gone machines `json:"gone,omitempty"`
 }
 
 // isPaused reports whether the scope was paused when the agents were asked.
@@ -240,6 +242,7 @@ func (a *Scope) Gate(ctx context.Context, where agents.Known) (agents.Baseline, 
 		marks := findMarks(s, where) // before the nodes are asked, so that their answers are later
 		mayBeUsed := s.hasNodes() || s.recallMembers(where)
 		known, answers, leader = a.findNodes(ctx, s, marks)
+		known.Gone = where.Gone
 		if !slices.ContainsFunc(answers, func(w answer) bool { return w.err == nil }) {
 			known.Unused = !mayBeUsed
 			disks := a.readSilentDisks(ctx, answers, where.PatroniNodes)

@@ -31,7 +31,8 @@ import (
 // same position.
 //
 // Members that registered later are asked too. If no agent is expected and none registers for a while, the verdict is
-// UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing.
+// UNKNOWN. After a restore, a replica that neither answers nor is registered is named, and fails nothing. Without a
+// restore, that is true only on a machine that is gone.
 func (a *Scope) Verify(ctx context.Context, base agents.Baseline, done agents.Restored) (agents.Verdict, error) {
 	known, err := parseBaseline(base)
 	if err != nil {
@@ -154,16 +155,17 @@ func (p *proof) whyIncomparable() string {
 // absenceCheck names the nodes that are left out of the checks. Patroni rewinds a node that has other rows than the
 // primary, so it advises a start only if that is excluded, and never on a machine that is gone.
 func (p *proof) absenceCheck() agents.Check {
-	silent := slices.Clone(p.unasked)
-	var gone, details []string
+	_, silent := machines(p.done.Gone).without(nil, p.unasked)
+	gone := slices.DeleteFunc(slices.Clone(p.unasked), func(name string) bool { return slices.Contains(silent, name) })
+	var details []string
 	for _, w := range p.absent {
-		if p.release.isOnGoneMachine(w) {
-			gone = append(gone, cmp.Or(w.knownName(), w.base))
+		if machine := machines(p.done.Gone).nameOf(w); machine != "" {
+			gone = append(gone, cmp.Or(w.knownName(), machine))
 		} else {
 			silent = append(silent, w.label())
 		}
 	}
-	if len(gone) > 0 {
+	if gone = slices.Compact(slices.Sorted(slices.Values(gone))); len(gone) > 0 {
 		details = append(details, "gone: "+strings.Join(gone, ", ")+". If you ever recover such a machine, copy its "+
 			"data directory before Patroni starts there")
 	}
@@ -216,8 +218,12 @@ func (p *proof) addSample(s *sample, err error) {
 	if p.release.ended {
 		p.hurried = nil
 	}
-	if p.release.ended && p.done.Revision > 0 && s.names[string(s.scope.value("leader"))].lock.holds {
-		p.absent, p.unasked = s.removeAbsent(), unmatched(s.answers, p.base.Unasked)
+	switch isLed := p.release.ended && s.names[string(s.scope.value("leader"))].lock.holds; {
+	case isLed && p.done.Revision > 0:
+		p.absent = s.removeAbsent(func(answer) bool { return true })
+		p.unasked = unmatched(s.answers, p.base.Unasked)
+	case isLed:
+		p.absent = s.removeAbsent(func(w answer) bool { return machines(p.done.Gone).nameOf(w) != "" })
 	}
 	for _, w := range s.answers {
 		wrote := w.isPrimary() || w.endsOwnWAL() && s.scope.keys["leader"] == nil

@@ -133,12 +133,11 @@ func (r *release) next(s *sample, h hold) (changes []agents.Change, waits string
 		return nil, waits
 	}
 	changes, waits = r.lead(s, h, nodes)
-	existing := slices.DeleteFunc(slices.Clone(s.answers), r.isOnGoneMachine)
 	awaited := r.base.Silence
 	if r.givesUp || led { // the primary may lack the rows of a silent node
 		awaited = nil
 	}
-	if advice := adviseCopy(r.base.atRisk(existing, r.furthest, awaited)); advice != "" {
+	if advice := adviseCopy(r.base.atRisk(s.answers, r.furthest, awaited, r.done.Gone)); advice != "" {
 		waits += ". " + advice
 	}
 	return changes, waits

@@ -96,10 +96,12 @@ func (s *sample) silent() []answer {
 // isAnswered reports whether any agent has answered.
 func (s *sample) isAnswered() bool { return len(s.silent()) < len(s.answers) }
 
-// removeAbsent removes the nodes from the sample that neither answer nor are registered, and returns them.
-func (s *sample) removeAbsent() []answer {
-	absent := slices.DeleteFunc(s.silent(), func(w answer) bool { return w.name != "" })
-	s.answers = slices.DeleteFunc(s.answers, func(w answer) bool { return w.err != nil && w.name == "" })
+// removeAbsent removes the nodes from the sample that neither answer nor are registered, and may be absent. It returns
+// them.
+func (s *sample) removeAbsent(mayBeAbsent func(answer) bool) []answer {
+	isAbsent := func(w answer) bool { return w.err != nil && w.name == "" && mayBeAbsent(w) }
+	absent := slices.DeleteFunc(s.silent(), func(w answer) bool { return !isAbsent(w) })
+	s.answers = slices.DeleteFunc(s.answers, isAbsent)
 	return absent
 }
 

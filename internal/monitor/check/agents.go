@@ -60,7 +60,8 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 			c.add(health.NewFinding(problem.Warning, health.Agents, "agent "+r.Name+": "+r.Leftover, r.Remedy))
 		}
 	}
-	verdicts, err := agents.Verify(look, configured, bases, agents.Restored{HealthyAt: time.Now(), Live: client})
+	verdicts, err := agents.Verify(look, configured, bases,
+		agents.Restored{HealthyAt: time.Now(), Live: client, Gone: c.gone})
 	if err != nil {
 		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return

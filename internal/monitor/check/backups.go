@@ -69,6 +69,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		t.findDeletion(ctx, repo, finder, h.Line.Line, c)
 	}
 	restores, err := repo.Restores(ctx)
+	c.gone = findGoneMachines(restores)
 	s.Verdicts, s.VerdictsErr = OpenVerdicts(restores, s.Snapshots), err
 	if t.Objectives.DrillAge > 0 {
 		var last *drills.Past

@@ -37,6 +37,7 @@ type Result struct {
 
 	found    []health.Finding
 	statuses []cluster.MemberStatus // of the members, so that those that hang are asked only once
+	gone     [][]string             // see findGoneMachines
 }
 
 // A Member is the state of one member.

@@ -94,12 +94,17 @@ func Suspicion(r catalog.Run) string {
 	return strings.Join(texts, "; ")
 }
 
-// DescribeVerdict returns the verdict on an agent with the checks that failed.
+// DescribeVerdict returns the verdict on an agent with the checks that failed. The name of a check states what
+// should be true, so it is left out beside a good verdict.
 func DescribeVerdict(v agents.Verdict) string {
 	what := "agent " + v.Name + ": " + v.Verdict
 	for _, check := range v.Checks {
-		if !check.OK {
-			what += "; " + check.Name + ": " + check.Detail
+		switch {
+		case check.OK:
+		case v.OK && check.Detail != "":
+			what += "; " + check.Detail
+		default:
+			what += "; not proven: " + check.Name + ": " + check.Detail
 		}
 	}
 	return what

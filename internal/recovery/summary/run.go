@@ -93,7 +93,7 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 		w.line("%s has its old data dirs back%s.", cluster, w.unstarted)
 	case r.Kind == restore.PlanRollback:
 		w.line("%s is rolled back, %s. To undo it: %s %s", cluster, took, w.Undo, r.Run)
-	case len(w.plan.Disks) == 0 || r.Elsewhere != "": // there is nothing to go back to
+	case len(w.plan.Disks) == 0 || r.Elsewhere != "" || len(r.Gone) > 0: // there is nothing to go back to
 		w.line("%s is restored, %s.", cluster, took)
 	default:
 		w.line("%s is restored, %s. To undo it: %s", cluster, took, w.Undo)
