@@ -76,15 +76,20 @@ func TestRepairWithoutTheDatabaseFile(t *testing.T) {
 }
 
 // Without a backup, no backup is offered.
-func TestRepairOffersNoMissingBackup(t *testing.T) {
+func TestRestoreOffersNoMissingBackup(t *testing.T) {
 	s := newSingleSite(t)
 	s.writeRows(1, 30, "one")
+	status, err := s.Client(t).Status(t.Context(), s.Members[0].ClientURL)
+	if err != nil {
+		t.Fatal(err)
+	}
 	s.Kill(t)
 	garbage := []byte(strings.Repeat("x", 1<<16))
 	if err := os.WriteFile(filepath.Join(s.Members[0].DataDir, "member", "snap", "db"), garbage, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := s.run("repair", "--yes").Exits(t, command.ExitVerify, "--from survivor:etcd1")
+	r := s.run("restore", "dcs", "--yes", "--target-version", status.Version).
+		Exits(t, command.ExitVerify, "--from survivor:etcd1")
 	if strings.Contains(r.String(), "--from store") {
 		t.Errorf("there is no backup: %s", r)
 	}
