@@ -112,8 +112,10 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	case c.barred && (r.givesUp || len(c.missing) == 0):
 		waits = strings.Replace(c.doubt, "--accept-unverified", "--accept-unverified "+s.scope.word(), 1)
 	case len(s.scope.members) == 0 && !s.isAnswered():
-		waits = risk + ". Start the nodes, or correct their addresses in rest. If all are gone for good, continue " +
-			"with --accept-unverified " + s.scope.word() + ", which then ends the hold, and leaves the scope paused"
+		waits = risk + ". Start the nodes, or correct their addresses in rest. If the data of all is lost, first " +
+			"restore PostgreSQL on one node from its own backup, and start Patroni on every node; then continue with " +
+			"--accept-unverified " + s.scope.word() + ". While no node runs, that flag only ends the hold: the scope " +
+			"stays paused, and gets no primary"
 	case r.givesUp && c.best == nil && !slices.ContainsFunc(c.missing, r.mayCome):
 		waits = risk + ". No node that answers has data, so none can be promoted"
 	case r.givesUp:

@@ -20,7 +20,7 @@ func TestNewMachinesWithoutData(t *testing.T) {
 	})
 	t.Run("etcd first", func(t *testing.T) {
 		w := newWorld(t, agents.Options{}, nil, nil, nil)
-		w.expect(300, "paused")
+		w.expect(300, "paused", "first restore PostgreSQL on one node")
 		w.again("main")
 		start(w)
 	})
