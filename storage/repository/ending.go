@@ -141,9 +141,10 @@ func (r *Repository) removeEnded(ctx context.Context) {
 	_ = r.each(r.stores, func(_ int, s Named) error { // what is left has no effect
 		for _, prefix := range []string{catalog.HoldsPrefix, catalog.MarksPrefix, catalog.LinesPrefix} {
 			all, _ := listStatements(ctx, s.Store, prefix, "")
+			slices.SortFunc(all, func(a, b statement) int { return a.Modified.Compare(b.Modified) })
 			for _, st := range all {
-				if st.ended {
-					_ = st.remove(ctx, s.Store)
+				if st.ended && errors.Is(st.remove(ctx, s.Store), storage.ErrLocked) {
+					break // the later ones are locked for longer
 				}
 			}
 		}

@@ -39,6 +39,7 @@ type store struct {
 	client       *container.Client
 	name, prefix string
 	retry        storage.RetryOptions
+	policy       knownPolicy
 }
 
 // backslash replaces that character, which the service takes for a slash. No key has a dot after a slash.
@@ -172,6 +173,11 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	}
 	if bloberror.HasCode(err, bloberror.BlobNotFound) {
 		return nil
+	}
+	if bloberror.HasCode(err, bloberror.BlobImmutableDueToPolicy) {
+		if age, isKnown := s.ageOf(ctx, key); isKnown {
+			s.policy.noteRefusal(age)
+		}
 	}
 	return s.wrapError(ctx, "delete", key, err)
 }

@@ -2,7 +2,9 @@ package changes
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -135,6 +137,33 @@ func TestOutline(t *testing.T) {
 		f.must(err)
 		if left := expect(Span{2160, 4989}, Span{4991, 5000}).Streams[0].Objects; len(left) != 6 {
 			t.Errorf("%d objects are left, want one for each hour, one behind the gap, and the newest", len(left))
+		}
+	})
+}
+
+// Azure does not report its locks. Without this, each expiry would join segments that it cannot delete.
+func TestAzureLearnsItsImmutability(t *testing.T) {
+	mock := cloud.Start(t, cloud.Options{Immutable: 30 * day})
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		store, err := inAzure(mock.URL).Open(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range []string{"free", "refused", "young"} {
+			if _, err := store.Put(ctx, key, strings.NewReader("x")); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(11 * day)
+		}
+		if err := store.Delete(ctx, "refused"); !errors.Is(err, storage.ErrLocked) {
+			t.Fatalf("the deletion of an immutable blob: %v", err)
+		}
+		if young, free := objectlock.Is(ctx, store, "young"), objectlock.Is(ctx, store, "free"); !young || free {
+			t.Errorf("a younger blob is locked: %t; one beyond the period: %t", young, free)
+		}
+		if time.Sleep(2 * day); objectlock.Is(ctx, store, "young") {
+			t.Error("an old refusal still counts")
 		}
 	})
 }
