@@ -18,7 +18,13 @@ type KnownMember struct{ PeerURL, ClientURL string }
 
 // MemberIDs asks URLs at the same time, and returns by URL the ids of those that answer as members of a cluster.
 func (c *Client) MemberIDs(ctx context.Context, clusterID uint64, urls []string) map[string]uint64 {
-	ids := map[string]uint64{}
+	ids, _ := c.identify(ctx, clusterID, urls)
+	return ids
+}
+
+// identify is MemberIDs, and also reports whether a URL answers as a member of another cluster.
+func (c *Client) identify(ctx context.Context, clusterID uint64, urls []string) (ids map[string]uint64, isMixed bool) {
+	ids = map[string]uint64{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(urls))) {
@@ -31,15 +37,18 @@ func (c *Client) MemberIDs(ctx context.Context, clusterID uint64, urls []string)
 				return
 			}
 			defer e.conn.Close()
-			if s := c.status(ctx, e); s.Err == nil && s.ClusterID == clusterID {
-				mu.Lock()
-				defer mu.Unlock()
+			s := c.status(ctx, e)
+			mu.Lock()
+			defer mu.Unlock()
+			if s.Err == nil && s.ClusterID == clusterID {
 				ids[name] = s.MemberID
+			} else if s.Err == nil {
+				isMixed = true
 			}
 		})
 	}
 	all.Wait()
-	return ids
+	return ids, isMixed
 }
 
 // mayUse reports whether a URL from the member list is as safe as the endpoints, and means the same place from here.
@@ -74,7 +83,10 @@ func (c *Client) Follow(ctx context.Context) bool {
 		}
 		ctx, cancel := context.WithTimeout(ctx, followTimeout)
 		defer cancel()
-		names = f.endpoints(c.MemberIDs(ctx, clusterID, urls))
+		// With two clusters, the list may be that of a reinstalled member which runs alone.
+		if ids, isMixed := c.identify(ctx, clusterID, urls); !isMixed {
+			names = f.endpoints(ids)
+		}
 	}
 	return len(listed) > 0 && context.Cause(ctx) == nil && c.setEndpoints(names)
 }
