@@ -65,7 +65,8 @@ func (s *survey) run(ctx context.Context) {
 	var err error
 	if s.Sandbox {
 		s.skip("this process knows no host of a member, so it only backs the cluster up",
-			advice.CheckConfig().After("add members or statefulset to the configuration, unless it has them"), readiness.Hosts, readiness.Clients)
+			advice.CheckConfig().After("add members or statefulset to the configuration, unless it has them"),
+			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {
 		_, err = s.planSource(ctx, s.plan, choose) // its obstacles are in the plan and in the facts
@@ -231,7 +232,7 @@ func (s *survey) addAgents(p *preparedFile) {
 		answer := roles.Answer{Asked: true, HasLeader: true}
 		if e, ok := c.Agent.(elector); ok {
 			answer, isAnyElector = e.Readiness(gate, p.index), true
-		} else if gate.Detail == "" && len(gate.Missing) == 0 {
+		} else if len(gate.Missing) == 0 { // only a restore shows whether such a client comes back
 			continue
 		}
 		f := readiness.Finding{Check: c.Name, State: readiness.Proven,
@@ -309,6 +310,10 @@ func (s *survey) addChecks() {
 		found := readiness.Finding{Check: string(f.Rule), State: readiness.Failed,
 			What: "a restore would stop and ask: " + f.What}
 		switch {
+		case f.Rule == "unseen-store": // such as one that was just added
+			found.State = readiness.NotTried
+			s.add(readiness.Data, found.Offering(advice.Run("backup", s.Cluster).OnlyIf("the store is new"),
+				advice.CheckConfig().After("mount the store, or repair the way to it")))
 		case f.Rule != "unread-voter":
 			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
 		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check

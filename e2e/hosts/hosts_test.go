@@ -93,7 +93,8 @@ func (s *site) strangers(t *testing.T, d *desk) {
 	h1, h2 := s.hosts[0], s.hosts[1]
 	d.more = "    endpoints: [" + h1.clientURL() + "]" // the others do not run yet
 	d.configure(t)
-	d.run(t, "config", "check").Exits(t, command.ExitOK)
+	const notReady = "has no mistake, but a restore would not work" // because h2 and h3 are no members
+	d.run(t, "config", "check").Exits(t, command.ExitPartly, notReady)
 	d.knows(t, h1, s.hosts[2])
 	unknown := "ssh-keyscan " + h2.addr
 	d.run(t, "config", "check").Exits(t, command.ExitUsage, "members[1].host", unknown)
@@ -114,7 +115,7 @@ func (s *site) strangers(t *testing.T, d *desk) {
 	d.run(t, "config", "check").Exits(t, command.ExitUsage, "members[2].host", "user guest may not become root by sudo")
 	d.members[2].url = s.hosts[2].ssh("op")
 	d.configure(t)
-	d.run(t, "config", "check").Exits(t, command.ExitOK)
+	d.run(t, "config", "check").Exits(t, command.ExitPartly, notReady)
 	d.more = ""
 	d.configure(t)
 	for _, h := range s.hosts[1:] {
