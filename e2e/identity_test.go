@@ -74,7 +74,8 @@ func TestBackupOfCopiedConfiguration(t *testing.T) {
 	}
 	write(t, lines[0], unmarked)
 	s.run("check", "dcs").Exits(t, 1, s.Members[0].PeerURL, staging.Members[0].PeerURL)
-	s.run("drill", "dcs").Exits(t, command.ExitOK, "warning", s.Members[0].PeerURL, staging.Members[0].PeerURL)
+	s.run("drill", "dcs").Exits(t, command.ExitPartly, "a restore would stop and ask", s.Members[0].PeerURL,
+		staging.Members[0].PeerURL)
 	s.lose()
 	s.run("restore", "dcs", "--yes", "--at", "latest").Exits(t, command.ExitRefused,
 		s.Members[0].PeerURL, staging.Members[0].PeerURL, "--at "+own.ID+" or --other-cluster")

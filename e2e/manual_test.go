@@ -98,7 +98,7 @@ func TestStart(t *testing.T) {
 		`clients +not tried\n`,
 		`dcs: restore proven\n`,
 		`CRITICAL: dcs: 0 of 3 members healthy`,
-		`Restore dcs from the disk of etcd3 \(50 keys\)`,
+		`Restore dcs from the disk of etcd3 \(51 keys\)`, // with the lock
 		`ok  etcd is healthy`,
 		`ok  leased myapp/leader/: reconnected`,
 		`dcs is restored`,
