@@ -110,7 +110,7 @@ func (s *site) checkFirstOffer(c *call, after view) {
 // offeredState returns the state of this site that an offered restore installs, or nil if the ledger cannot tell.
 func (s *site) offeredState(o command.Offer, v view) state {
 	offered := &call{args: o.Args}
-	if offered.name() != "restore" {
+	if offered.name() != "restore" || offered.has("--other-cluster") { // it can have been copied from this site
 		return nil
 	}
 	states := slices.CompactFunc(s.named(offered, v).states, maps.Equal)
