@@ -256,9 +256,9 @@ func (x *execution) askAgents(ctx context.Context) error {
 	}
 	done.Change = changeWith(c)
 	done.Tell = x.reportWaiting()
-	ctx, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline).Add(x.plan.lockWait()))
+	limited, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline).Add(x.plan.lockWait()))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(ctx, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+	if x.verdicts, err = agents.Verify(limited, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
 		return err
 	}
 	unfinished := ""
@@ -270,6 +270,7 @@ func (x *execution) askAgents(ctx context.Context) error {
 	if unfinished != "" {
 		return fmt.Errorf("%w. The run still waits for:%s", ErrAgents, unfinished)
 	}
+	x.endKeeping(ctx)
 	return nil
 }
 
