@@ -84,7 +84,8 @@ func TestUnconfiguredVotersCountForTheLoss(t *testing.T) {
 	s.Members = all[:3]
 	s.configure()
 	s.Members = all
-	if p := s.planned(); !strings.Contains(p.Source.Gap, "only 2 of 5 members") {
+	s.run("restore", "dcs", "--plan").Exits(t, command.ExitRefused, "add etcd4 and etcd5 to members")
+	if p := s.planned("--fenced", "etcd4", "--fenced", "etcd5"); !strings.Contains(p.Source.Gap, "only 2 of 5 members") {
 		t.Errorf("the plan has %+v", p)
 	}
 }

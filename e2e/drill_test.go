@@ -389,7 +389,9 @@ func TestDrillKilled(t *testing.T) {
 	if dirs, _ := s.sandboxes(); len(dirs) == 0 {
 		t.Fatal("no drill was killed before it had taken its sandbox down: nothing was tested")
 	}
-	s.drill(command.ExitOK)
+	if r := s.drill(command.ExitPartly); !r.OK { // partly, because its Patroni scope is not configured
+		t.Errorf("the drill after killed ones fails: %+v", r.Failure)
+	}
 	s.tornDown()
 	if found := s.reports("json"); len(found) != 1 {
 		t.Errorf("killed drills left reports: %q", found)

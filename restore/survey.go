@@ -213,9 +213,22 @@ func (s *survey) addStoredKeys(k storedKeys) {
 
 func (s *survey) addRefusals(subject readiness.Subject, check string, refusals []agents.Refusal) {
 	for _, r := range refusals {
-		s.add(subject, readiness.Finding{Check: check, State: readiness.Failed,
+		state := readiness.Failed
+		if isAboutLeases(r) {
+			state = readiness.Note
+		}
+		s.add(subject, readiness.Finding{Check: check, State: state,
 			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)})
 	}
+}
+
+// isAboutLeases reports whether a refusal only asks what becomes of leased keys. Both answers lead to a restore, and
+// such keys come and go in a healthy cluster.
+func isAboutLeases(r agents.Refusal) bool {
+	keeps := func(f advice.Flag) bool { return f.Name == "--keep-leased" }
+	return r.Offer != nil && slices.ContainsFunc(r.Offer.Choices, func(c advice.Choice) bool {
+		return slices.ContainsFunc(c.Command.Flags, keeps)
+	})
 }
 
 // An elector is an agent whose programs elect a primary.

@@ -28,6 +28,9 @@ const (
 
 var keyPattern = regexp.MustCompile(`^` + keyPrefix + `-([0-9T.]+Z)-\w+((?:-[a-z]+)*)\.json$`)
 
+// IsKey reports whether a key in a store is that of a result.
+func IsKey(key string) bool { return keyPattern.MatchString(key) }
+
 // An object is a stored result, as its key describes it.
 type object struct {
 	key      string

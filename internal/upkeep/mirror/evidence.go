@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -75,7 +76,7 @@ func (c *copier) copyRecords(ctx context.Context, from changes.Store) error {
 		}
 		_, isRecord := catalog.ParseRunKey(o.Key)
 		_, isAcknowledgement := catalog.ParseAcknowledgementKey(o.Key)
-		if (isRecord || isAcknowledgement) && !has[o.Key] {
+		if (isRecord || isAcknowledgement || readiness.IsKey(o.Key)) && !has[o.Key] {
 			group.Go(func() error { return c.copyObject(copying, from, o.Key) })
 		}
 	}
