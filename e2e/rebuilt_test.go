@@ -123,7 +123,8 @@ func TestRebuiltClusterContinuesAfterItsBackup(t *testing.T) {
 	between := old.Time.Add(time.Second).Format(time.RFC3339)
 	firstLineHas(t, s.run("get", "dcs", "/app/01", "--at", between).Exits(t, command.ExitOK).Stderr,
 		"another history, which began at some time before backup "+fresh.ID)
-	firstLineHas(t, s.run("drill", "dcs", "--at", "2").Exits(t, command.ExitOK).Stdout, "more than one history")
+	drill := s.run("drill", "dcs", "--at", "2").Exits(t, command.ExitPartly, "two histories have recent backups")
+	firstLineHas(t, drill.Stdout, "more than one history")
 }
 
 // No history loses a compaction, so the same revision without it is another history.

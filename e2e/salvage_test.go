@@ -93,7 +93,7 @@ func TestSalvageWithoutRowsMustBeNamed(t *testing.T) {
 	want := s.rows()
 	s.losePages("")
 	s.replace("    members:", "    target_version: "+etcdtest.Latest+"\n    members:") // only the database had it
-	s.run("restore", "dcs", "--yes").Exits(t, command.ExitVerify, "too few rows", "give --from survivor:etcd1 or")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitVerify, "too few rows", "--yes --from survivor:etcd1")
 	s.run("restore", "dcs", "--yes", "--from", "survivor:etcd1").Exits(t, command.ExitOK, "too few rows")
 	etcdtest.MustEqual(t, want, s.rows())
 }

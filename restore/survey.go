@@ -215,7 +215,7 @@ func (s *survey) addRefusals(subject readiness.Subject, check string, refusals [
 	for _, r := range refusals {
 		state := readiness.Failed
 		if isAboutLeases(r) {
-			state = readiness.Note
+			state = readiness.NotTried
 		}
 		s.add(subject, readiness.Finding{Check: check, State: state,
 			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)})
