@@ -124,7 +124,7 @@ func (r *Restorer) recoverLive(ctx context.Context, report Report, stopped *Stop
 		return report, stopped
 	}
 	if err != nil && !errors.Is(err, ErrPartly) {
-		return report, fmt.Errorf("%s: %v; then: %w", stopped.Step, stopped.Err, err)
+		return report, fmt.Errorf("%s: %s; then: %w", stopped.Step, stopped.Err.Error(), err)
 	}
 	return report, fmt.Errorf("%w; %s", stopped.Err, outcome)
 }

@@ -20,8 +20,9 @@ func TestHandover(t *testing.T) {
 	for name, c := range map[string]struct{ store, shell, want, refusal string }{
 		"variables": {store: bucket, shell: keys + " AWS_REGION=eu-west-3",
 			want: "{bucket: b, access_key: id, region: eu-west-3, secret_key_file: requorum-main.secret}"},
-		"profile":      {store: "\n    s3:\n      profile: long\n      bucket: b", want: "access_key: id"},
-		"azure":        {store: "{azure: {container: c, account: a}}", shell: "AZURE_STORAGE_KEY=hush", want: "account_key_file"},
+		"profile": {store: "\n    s3:\n      profile: long\n      bucket: b", want: "access_key: id"},
+		"azure": {store: "{azure: {container: c, account: a}}", shell: "AZURE_STORAGE_KEY=hush",
+			want: "account_key_file"},
 		"machine role": {store: bucket, shell: "AWS_REGION=eu-west-3", want: "{bucket: b, region: eu-west-3}"},
 		"session":      {store: bucket, shell: keys + " AWS_SESSION_TOKEN=token", refusal: "temporary"},
 		"saved token":  {store: bucket, shell: "AWS_PROFILE=short", refusal: "temporary"},

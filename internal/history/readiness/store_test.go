@@ -46,7 +46,10 @@ func TestLastResult(t *testing.T) {
 		}
 	}
 	var keys []string
-	for o := range stores[0].List(t.Context(), "", "") {
+	for o, err := range stores[0].List(t.Context(), "", "") {
+		if err != nil {
+			t.Fatal(err)
+		}
 		keys = append(keys, o.Key)
 	}
 	if len(keys) != 1 {

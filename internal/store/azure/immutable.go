@@ -9,8 +9,8 @@ import (
 // policyMemory is how long a refusal counts, because a policy that is not locked can be shortened or removed.
 const policyMemory = 24 * time.Hour
 
-// A knownPolicy is what refused deletions have shown of the container's immutability policy. The service does not report
-// its period, which is the same for all blobs. So each blob that is younger than a refused one is immutable, too.
+// A knownPolicy is what refused deletions have shown of the container's immutability policy. The service does not
+// report its period, which is the same for all blobs. So each blob that is younger than a refused one is immutable.
 type knownPolicy struct {
 	mu      sync.Mutex
 	atLeast time.Duration
