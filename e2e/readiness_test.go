@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -124,7 +125,28 @@ func TestReadinessOfSignerAndPassword(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.file("password", "now\n")
-	s.run("config", "check").Exits(t, command.ExitPartly, "wrong password", "backup dcs")
+	r := s.run("config", "check").Exits(t, command.ExitPartly, "wrong password", "backup dcs")
+	if strings.Contains(r.Stdout, "--at") {
+		t.Errorf("config check offers a flag that it does not have:\n%s", r)
+	}
+}
+
+// The start command names the etcd of before an upgrade, and a second machine signs with a key of its own.
+func TestReadinessNamesWhatToEdit(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, Version: etcdtest.V36}})
+	s.run("config", "add-signer", "dcs").Exits(t, command.ExitOK)
+	s.backup()
+	old := etcdtest.Binary(t, "etcd", etcdtest.V35)
+	s.replace("start: ", "start: "+old+" --name etcd1; ")
+	s.mustBeReady(command.ExitPartly, "data proven, hosts failed, clients not tried", "which is etcd 3.5", "service.start")
+
+	text := read(t, filepath.Join(s.dir, "requorum.yaml"))
+	other := s.file("other.yaml", regexp.MustCompile(`(?m)^ *signing_key_file:.*\n`).ReplaceAllString(string(text), ""))
+	s.run("-c", other, "backup", "dcs").Exits(t, command.ExitOK)
+	s.run("check", "dcs", "-o", "json").Exits(t, checkWarning+1,
+		"took them, add its signer to signers in this configuration",
+		"is yours, add its signer to signers in this configuration")
 }
 
 // The nodes of a scope are asked, and what makes the loss of etcd worse is a note.

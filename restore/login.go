@@ -7,6 +7,9 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 )
 
+// orLaterBackup ends the detail of a wrong password. Only a restore has that flag.
+const orLaterBackup = ", or choose a later backup with --at"
+
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
 // needs one.
 func (pl *planner) checkStoredLogin(src *databaseSource) []Check {
@@ -47,7 +50,7 @@ func failedLogin(err error) Check {
 		c.Detail += "; configure one of them as username, or a certificate with that common name"
 	case errors.Is(err, dbfile.ErrWrongCreds):
 		c.Detail += "; the password was changed after this backup: configure the one of then (it is valid again " +
-			"after the restore), or choose a later backup with --at"
+			"after the restore)" + orLaterBackup
 	case errors.Is(err, dbfile.ErrNotRoot):
 		c.Detail += "; configure a user that had it when the backup was taken"
 	}

@@ -342,11 +342,16 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 	f := readiness.Finding{Check: c.Name, Member: c.Member, What: c.Detail,
 		State: cmp.Or(states[c.Status], readiness.Note)}
 	switch err := s.g.o.errs[c.Member]; {
+	case c.Name == "program": // a restore only warns of another version, which may be meant then
+		f.State = readiness.Failed
+		return f.Offering(advice.Run("config update", s.Cluster).OnlyIf("init has written that command, and etcd runs"),
+			advice.CheckConfig().After("correct it by hand"))
 	case c.Status != CheckFailed:
 	case c.Name == "host" && err != nil: // the detail offers a flag of restore
 		f.What = err.Error()
 		return f.Offering(advice.CheckConfig().After("repair that"))
 	case c.Name == "credentials":
+		f.What = strings.TrimSuffix(c.Detail, orLaterBackup)
 		backup := advice.Run("backup", s.Cluster).OnlyIf("the user or the password has changed since the backup")
 		backup.Then = new(advice.CheckConfig())
 		return f.Offering(backup)

@@ -143,6 +143,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Problems = append(s.Problems, problem("service", "etcd runs as %s, but the status and stop commands do not find "+
 			"it: correct them, or stop etcd by hand", runs.From))
 	}
+	s.Problems = append(s.Problems, p.checkProgram(ctx, o, runs, user)...)
 	var reader account // of the files that s.Flags name
 	switch s.Flags = o.flags; {
 	case runs != nil && o.flags != nil && o.flags.Complete:

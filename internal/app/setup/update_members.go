@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -100,6 +102,22 @@ func (m foundMember) setLayout(to *config.Member) {
 		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod),
 			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
 	}
+	if configured.Stop == seen.Stop && configured.Status == seen.Status { // init has written them
+		to.Service.Start = withProgramOf(seen.Start, to.Service.Start)
+	}
+}
+
+// repeatedStart matches a start command as init writes it: what is before the program, the program, and the rest.
+var repeatedStart = regexp.MustCompile(`(?s)^(cd (?:'[^']*'|\S+) && exec )('/[^']*'|/\S+)( .*)$`)
+
+// withProgramOf returns the configured start command with the etcd program of the one that was seen. Its flags stay,
+// because a person may have edited them.
+func withProgramOf(seen, configured string) string {
+	now, was := repeatedStart.FindStringSubmatch(seen), repeatedStart.FindStringSubmatch(configured)
+	if now == nil || was == nil || !strings.HasPrefix(path.Base(was[2]), "etcd") {
+		return configured
+	}
+	return was[1] + now[2] + was[3]
 }
 
 // haveOneLayout reports whether the members have the same directories, and the same unit or static pod.

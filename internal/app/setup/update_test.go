@@ -95,6 +95,21 @@ func TestUpdate(t *testing.T) {
 	}
 }
 
+func TestStartCommandFollowsTheProgram(t *testing.T) {
+	seen := foundMember{flags: &restore.Flags{DataDir: "/etcd"},
+		service: restore.Service{Start: "cd /x && exec '/new one/etcd' --name a &", Stop: "kill", Status: "pgrep"}}
+	for _, c := range []struct{ start, stop, want string }{
+		{"cd / && exec /old/etcd --name a --edited &", "kill", "cd / && exec '/new one/etcd' --name a --edited &"},
+		{"cd / && exec /old/etcd --name a &", "my-stop", "cd / && exec /old/etcd --name a &"},
+		{"cd / && exec /old/start.sh a &", "kill", "cd / && exec /old/start.sh a &"},
+	} {
+		m := config.Member{Service: config.Service{Start: c.start, Stop: c.stop, Status: "pgrep"}}
+		if seen.setLayout(&m); m.Service.Start != c.want {
+			t.Errorf("%s has become %s, want %s", c.start, m.Service.Start, c.want)
+		}
+	}
+}
+
 func TestNewHostHasTheLoginOfOthers(t *testing.T) {
 	members := []config.Member{{Host: "local"}, {Host: "ssh://admin@h2:2222"}}
 	if got := hostLike(members, []string{"https://[fd00::4]:2380"}); got != "ssh://admin@[fd00::4]:2222" {

@@ -170,7 +170,8 @@ func (g Glance) checkSignatures(ctx context.Context, name string, kept []catalog
 	}
 	if newer := survey.Newer(); len(newer) > 0 {
 		add(Failed, "backup "+newer[len(newer)-1].ID+" has no valid signature, and is newer than the signed ones",
-			backup.After("find out which machine has taken it"))
+			backup.After("find out which machine has taken it; if it is yours, add its signer to signers in this "+
+				"configuration"))
 	} else if n := len(survey.Suspect); n > 0 {
 		add(Note, catalog.Count(n, "backup")+" without a valid signature came after signing began")
 	}

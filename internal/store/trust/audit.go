@@ -165,7 +165,8 @@ func (g *Guard) Audit(ctx context.Context) (found []problem.Problem) {
 		}
 	}
 	add(problem.Critical, newer, "backups without a valid signature are newer than the signed ones",
-		newKeys+"; on a machine of yours that took them: "+AddSigner(g.Cluster))
+		newKeys+"; if a machine of yours took them, add its signer to signers in this configuration; on that machine, "+
+			"this prints it: "+AddSigner(g.Cluster))
 	add(problem.Warning, doubted, "backups are marked as failed without a valid signature",
 		safetext.Command("requorum", "verify", g.Cluster, "--all"))
 	if !g.Requires() || s.Unlisted != nil || s.denied && len(s.signed) == 0 {

@@ -1,0 +1,66 @@
+package local
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/restore"
+)
+
+// checkProgram finds a start command that names a missing etcd, or another one than runs, as after an upgrade into a
+// new directory. runs is nil if no etcd runs. Only a command that cannot work is in the way of a restore, because a
+// person may want to restore with another version.
+func (p *memberDirs) checkProgram(ctx context.Context, o startForecast, runs *restore.Flags,
+	user account) []restore.Problem {
+	if p.member.Service.Start == "" {
+		return nil
+	}
+	runsHere := runs != nil && user.root == "" // a container has programs of its own
+	edit := "install it, or correct its path in service.start"
+	if runsHere {
+		if _, err := os.Stat(runs.Program); err == nil { // it can be deleted while it runs
+			edit = "write " + runs.Program + " in service.start"
+		}
+	}
+	if missing, isDirect := findMissingProgram(p.member.Service.Start); missing != "" && (isDirect || runsHere) {
+		found := problem("program", "the start command names %s, which is missing: %s", missing, edit)
+		found.Warn = !isDirect
+		return []restore.Problem{found}
+	}
+	if !runsHere || o.flags == nil || disk.IsSameFile(o.flags.Program, runs.Program) {
+		return nil
+	}
+	// A copy or a wrapper of the program that runs has its version.
+	named, running := askVersion(ctx, p.programAccount(o), o.flags.Program), askVersion(ctx, user, runs.Program)
+	if named == "" || running == "" || named == running {
+		return nil
+	}
+	found := problem("program", "etcd %s runs, but the start command names %s, which is etcd %s: %s", running,
+		o.flags.Program, named, edit)
+	found.Warn = true
+	return []restore.Problem{found}
+}
+
+// findMissingProgram returns the absolute path by which a command runs etcd, if there is no such file. isDirect
+// reports that no other program runs before, which could install it or find it elsewhere.
+func findMissingProgram(command string) (path string, isDirect bool) {
+	words, _ := splitWords(command)
+	isDirect = true
+	isProgram := true // the next word is one
+	for i, w := range words {
+		if isProgram && isEtcd(w) && filepath.IsAbs(w) && !strings.ContainsAny(w, "$`*?[") {
+			if _, err := os.Stat(w); isMissing(err) {
+				return w, isDirect
+			}
+			break
+		}
+		leadsOn := slices.Contains([]string{"&", ";", "exec", "nohup", "setsid"}, w)
+		changesDir := i < 2 && words[0] == "cd"
+		isProgram, isDirect = leadsOn || w == "--", isDirect && (leadsOn || changesDir)
+	}
+	return "", false
+}

@@ -1,0 +1,48 @@
+package local
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/restore"
+)
+
+func TestProgramOfStartCommand(t *testing.T) {
+	dir := t.TempDir()
+	for name, version := range map[string]string{"etcd-1": "3.5.1", "etcd-2": "3.6.2", "etcd-2-copy": "3.6.2"} {
+		script := "#!/bin/sh\necho etcd Version: " + version + "\n"
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	running := &restore.Flags{Program: dir + "/etcd-2"}
+	for _, c := range []struct {
+		start string
+		runs  *restore.Flags
+		want  string
+		warn  bool
+	}{
+		{"cd / && exec @/etcd-2 --name a &", running, "", false},
+		{"cd / && exec @/etcd-2-copy --name a &", running, "", false},
+		{"cd / && exec @/etcd-1 --name a &", running, "names @/etcd-1, which is etcd 3.5.1: write @/etcd-2 in", true},
+		{"cd / && exec @/etcd-1 --name a &", nil, "", false},
+		{"cd / && exec @/etcd --name a &", running, "names @/etcd, which is missing: write @/etcd-2 in", false},
+		{"cd / && exec @/etcd --name a &", nil, "names @/etcd, which is missing: install it", false},
+		{"@/etcd --name a &", &restore.Flags{Program: dir + "/etcd"}, "which is missing: install it", false},
+		{"runuser -u a -- @/etcd --name a &", running, "names @/etcd, which is missing", true},
+		{"mount @ && @/etcd --name a &", nil, "", false},
+		{"cd @/etcd && ./start.sh --data-dir @/etcd", running, "", false},
+		{"systemctl start etcd", running, "", false},
+	} {
+		start, want := strings.ReplaceAll(c.start, "@", dir), strings.ReplaceAll(c.want, "@", dir)
+		p := &memberDirs{data: dir, member: restore.Member{Service: restore.Service{Start: start}}}
+		o := commands{p}.forecast(t.Context())
+		found := p.checkProgram(t.Context(), o, c.runs, p.programAccount(o))
+		if (len(found) == 0) != (want == "") ||
+			want != "" && (!strings.Contains(found[0].Detail, want) || found[0].Warn != c.warn) {
+			t.Errorf("%s: %+v, want %q", c.start, found, want)
+		}
+	}
+}
