@@ -18,15 +18,15 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// The key of a result is runs/readiness-<time>-<id>-<answered subjects>.json. Every role may write below runs/, and
-// earlier versions ignore keys there that do not begin with a time.
+// The key of a result is runs/readiness-<time>-<id>-<answered subjects>.result. Every role may write below runs/, and
+// earlier versions read each key there that ends with .json as the record of a run.
 const (
 	keyPrefix  = catalog.RunsPrefix + "readiness"
 	timeLayout = "20060102T150405.000Z"
 	maxStored  = 1 << 20 // bytes
 )
 
-var keyPattern = regexp.MustCompile(`^` + keyPrefix + `-([0-9T.]+Z)-\w+((?:-[a-z]+)*)\.json$`)
+var keyPattern = regexp.MustCompile(`^` + keyPrefix + `-([0-9T.]+Z)-\w+((?:-[a-z]+)*)\.result$`)
 
 // IsKey reports whether a key in a store is that of a result.
 func IsKey(key string) bool { return keyPattern.MatchString(key) }
@@ -53,7 +53,7 @@ func Save(ctx context.Context, stores []changes.Store, r *Result) error {
 	}
 	var errs []error
 	for _, s := range stores {
-		if _, err := s.Put(ctx, strings.Join(name, "-")+".json", bytes.NewReader(text)); err != nil {
+		if _, err := s.Put(ctx, strings.Join(name, "-")+".result", bytes.NewReader(text)); err != nil {
 			errs = append(errs, fmt.Errorf("write the readiness of %s to store %s: %w", r.Cluster, s.Name, err))
 			continue
 		}

@@ -87,7 +87,7 @@ func TestStoredResultIsNotBelieved(t *testing.T) {
 		`{"parts": 7}`: false,
 	} {
 		stores := []changes.Store{{Name: "main", Store: memory.New(time.Now)}}
-		key := "runs/readiness-20260301T100000.000Z-r1-hosts.json"
+		key := "runs/readiness-20260301T100000.000Z-r1-hosts.result"
 		if _, err := stores[0].Put(t.Context(), key, strings.NewReader(text)); err != nil {
 			t.Fatal(err)
 		}
