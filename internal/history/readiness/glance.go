@@ -81,9 +81,10 @@ func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
 				strings.TrimSpace(l.Name+" at "+strings.Join(l.PeerURLs, ", "))))
 		}
 	}
+	hasNewMember := len(differences) > 0
 	for _, m := range g.Configured {
 		if !found[m.Name] {
-			differences = append(differences, fmt.Sprintf("%s at %s is configured, and is no member", m.Name,
+			differences = append(differences, fmt.Sprintf("%s was removed, or has never joined (%s)", m.Name,
 				strings.Join(m.PeerURLs, ", ")))
 		}
 	}
@@ -91,7 +92,11 @@ func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
 		return []Finding{{Check: MembersCheck, State: Proven, What: "as the cluster lists them"}}
 	}
 	f := Finding{Check: MembersCheck, State: Failed, What: strings.Join(differences, "; ")}
-	return []Finding{f.Offering(advice.Run("config update", name))}
+	choices := []advice.Choice{advice.Run("config update", name)}
+	if !hasNewMember {
+		choices = append(choices, advice.Run("repair", name).OnlyIf("it is to be a member again"))
+	}
+	return []Finding{f.Offering(choices...)}
 }
 
 // checkKeys checks that the identities fit the recipients of each backup.

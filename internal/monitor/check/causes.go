@@ -16,7 +16,7 @@ import (
 )
 
 // addDisks adds what the hosts have shown to the facts. d is nil if they were not read; then why is the reason.
-func (t Target) addDisks(f *diagnosis.Facts, d *restore.Diagnosis, why error) {
+func (t Target) addDisks(f *diagnosis.Facts, o health.Observation, d *restore.Diagnosis, why error) {
 	if d == nil {
 		if t.ReadsHosts {
 			f.Unseen = append(f.Unseen, "the hosts: "+why.Error())
@@ -31,7 +31,9 @@ func (t Target) addDisks(f *diagnosis.Facts, d *restore.Diagnosis, why error) {
 	})
 	for _, name := range configured {
 		if !slices.ContainsFunc(f.Members, func(m diagnosis.Member) bool { return m.Name == name }) {
-			f.Members = append(f.Members, diagnosis.Member{Name: name, Healthy: slices.Contains(d.Outage.Serving, name)})
+			serves := slices.Contains(d.Outage.Serving, name)
+			isRemoved := !serves && o.IsUnlisted(name) // the client no longer asks such a member
+			f.Members = append(f.Members, diagnosis.Member{Name: name, Healthy: serves, Unlisted: isRemoved})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Outage.Unread)) {

@@ -69,7 +69,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	c.Serving, c.statuses = o.Serving(), o.Statuses
 	c.Facts = o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
-	t.addDisks(&c.Facts, diagnosis, unread)
+	t.addDisks(&c.Facts, o, diagnosis, unread)
 	t.addFreeSpace(ctx, c)
 	problems := health.Judge(c.Cluster, o, t.Thresholds)
 	if diagnosis == nil {

@@ -25,9 +25,14 @@ func (o Observation) Facts(name string) diagnosis.Facts {
 
 // lacks reports whether the member list of a cluster that serves proves that a configured member is not in it.
 func (o Observation) lacks(m Member) bool {
-	mayBe := func(listed cluster.Member) bool { return listed.Name == m.Name || listed.Name == "" }
+	return !m.Answered && m.Name != m.Endpoint && o.IsUnlisted(m.Name)
+}
+
+// IsUnlisted reports whether the member list of a cluster that serves proves that it has no member with this name.
+func (o Observation) IsUnlisted(name string) bool {
+	mayBe := func(listed cluster.Member) bool { return listed.Name == name || listed.Name == "" }
 	isListKnown := o.Healthy > 0 && len(o.ClusterIDs) == 1 && len(o.listed) > 0
-	return isListKnown && !m.Answered && m.Name != m.Endpoint && !slices.ContainsFunc(o.listed, mayBe)
+	return isListKnown && !slices.ContainsFunc(o.listed, mayBe)
 }
 
 // causes adds the causes that the diagnosis finds without a login on a host.
