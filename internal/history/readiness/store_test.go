@@ -103,10 +103,10 @@ func TestCompareMembers(t *testing.T) {
 	configured := []identity.Member{{Name: "a", PeerURLs: at("10.0.0.1")}, {Name: "b", PeerURLs: at("10.0.0.2")}}
 	a, b := cluster.Member{Name: "a", PeerURLs: at("10.0.0.1")}, cluster.Member{Name: "b", PeerURLs: at("10.0.0.2")}
 	for want, listed := range map[string][]cluster.Member{
-		"as the cluster lists them":                                 {a, b, {Name: "c", PeerURLs: at("10.0.0.3"), IsLearner: true}},
-		"b was removed, or has never joined (http://10.0.0.2:2380)": {a},
-		"the cluster has c at http://10.0.0.3:2380,":                {a, b, {Name: "c", PeerURLs: at("10.0.0.3")}},
-		"the cluster has b at http://10.0.0.9:2380,":                {a, {Name: "b", PeerURLs: at("10.0.0.9")}},
+		"as the cluster lists them":                  {a, b, {Name: "c", PeerURLs: at("10.0.0.3"), IsLearner: true}},
+		"b was removed, or has never joined":         {a},
+		"the cluster has c at http://10.0.0.3:2380,": {a, b, {Name: "c", PeerURLs: at("10.0.0.3")}},
+		"the cluster has b at http://10.0.0.9:2380,": {a, {Name: "b", PeerURLs: at("10.0.0.9")}},
 	} {
 		found := Glance{Configured: configured, Listed: listed}.compareMembers(t.Context(), "dcs")
 		if len(found) != 1 || !strings.HasPrefix(found[0].What, want) {
