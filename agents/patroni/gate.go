@@ -100,7 +100,7 @@ type baseline struct {
 	Earlier *hold `json:"earlier,omitempty"`
 	// Unasked are the nodes of which only the name is known.
 	Unasked []string `json:"unasked,omitempty"`
-	// Nameless is a timeline since the backup whose primary the nodes' history does not name, or 0.
+	// Nameless is a timeline since the backup whose primary neither the nodes' history nor a mark names, or 0.
 	Nameless int64 `json:"nameless,omitempty"`
 	// Overwrites reports that a node has a version of Patroni that a reserved leader key does not stop.
 	Overwrites bool `json:"overwrites,omitempty"`
@@ -311,10 +311,6 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark) (
 	known = baseline{Holds: true, Then: s.lastPromotion(), Remembers: now.config != nil, TTL: s.config.ttl(),
 		Keyless: s.config == nil, Settings: digestOf(now.config), Names: map[string]string{}, Marks: marks}
 	known.noticeFork(now.history, answers)
-	known.Nameless = findNameless(now.history, known.Then.Timeline, now.then.Timeline)
-	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
-		known.Then = now.then
-	}
 	if h, held := holdOf(now.config); held {
 		known.Earlier = &h
 	} else {
@@ -328,6 +324,10 @@ func (a *Scope) findNodes(ctx context.Context, s *scope, marks []mark) (
 	nameAgents(ctx, answers, registered)
 	for _, w := range a.askJoined(ctx, answers, now.members) {
 		answers, known.Joined = append(answers, w), append(known.Joined, joinedNode{Name: w.name, URL: w.base})
+	}
+	known.Nameless = known.findNameless(now.history, now.then.Timeline, answers)
+	if now.then.Timeline >= known.Then.Timeline && now.then.Leader != "" {
+		known.Then = now.then
 	}
 	for _, w := range answers {
 		known.Names[w.base] = w.name

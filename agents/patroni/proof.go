@@ -121,7 +121,7 @@ func (p *proof) whyIncomparable() string {
 	replaced := slices.IndexFunc(history, func(c change) bool {
 		return c.Timeline >= p.release.furthest.Timeline && c.Leader != "" && c.Leader != leader
 	})
-	nameless := cmp.Or(p.base.Nameless, findNameless(history, p.base.Then.Timeline, p.release.furthest.Timeline))
+	nameless := cmp.Or(p.base.Nameless, p.base.findNameless(history, p.release.furthest.Timeline, p.now.answers))
 	switch {
 	case p.release.last.GivenUp != "":
 		return p.release.last.GivenUp

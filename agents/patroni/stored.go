@@ -150,6 +150,22 @@ func (b baseline) findUncompared(leader answer, history []change) *mark {
 	return nil
 }
 
+// findNameless returns a timeline after Then and before last whose primary is unknown, or 0. A history has names only
+// for the promotions that its etcd has seen. A mark names the primary of its timeline too, if that node is asked.
+func (b baseline) findNameless(history []change, last int64, answers []answer) int64 {
+	for _, c := range history {
+		began := c.Timeline + 1
+		isNamed := c.Leader != "" || slices.ContainsFunc(b.Marks, func(m mark) bool {
+			return m.Position.Timeline == began &&
+				slices.ContainsFunc(answers, func(w answer) bool { return w.knownName() == m.Node && m.isOf(w.SystemID) })
+		})
+		if b.Then.Timeline > 0 && b.Then.Timeline < began && began < last && !isNamed {
+			return began
+		}
+	}
+	return 0
+}
+
 // String names the node, the size and the time of the loss.
 func (g gap) String() string {
 	m := g.Mark

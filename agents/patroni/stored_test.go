@@ -124,6 +124,38 @@ func TestPlanNamesAFork(t *testing.T) {
 	}
 }
 
+// The history of an etcd that ran empty names only the last primary. The one before may have had more rows, unless a
+// stored state shows that it is one of the nodes.
+func TestStoredStateNamesAPrimary(t *testing.T) {
+	for primary, want := range map[string]string{
+		"": agents.Converged, "db2": agents.NoLoss, "not-asked": agents.Converged,
+	} {
+		t.Run(primary, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, 2, "4.1.4")
+			const rebuilt = `[[1,25110200,"x"],[2,33554592,"x","2026-11-22T08:00:00+00:00","db1"]]`
+			l.do(func() { l.nodes[0].config, l.nodes[0].history = dynamic, rebuilt })
+			restored := agentstest.NewBackup().Put(dir+"leader", "db1", 1).
+				Put(dir+"members/db1", registration("primary", "running", 1, 25110000), 1)
+			var later []agents.Record
+			if primary != "" {
+				later = append(later, agents.Record{Time: storedAt, Put: &mvccpb.KeyValue{
+					Key: []byte(dir + "members/" + primary), Value: []byte(registration("primary", "running", 2, 33554000))}})
+			}
+			base, err := l.agent(Options{}).Gate(t.Context(),
+				agents.Known{Keys: restored.Keys, Records: func() []agents.Record { return later }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			v := (<-l.verify(base, l.restored()).result).Verdict
+			if isUnknown := strings.Contains(list(v), "the primary of timeline 2 is unknown"); v.Verdict != want ||
+				isUnknown != (want == agents.Converged) {
+				t.Errorf("%s, want %s\n%s", v.Verdict, want, list(v))
+			}
+		})
+	}
+}
+
 func TestUnknownLossIsBounded(t *testing.T) {
 	at := position{Timeline: 3, LSN: 0x5000}
 	lost := storedAt.Add(18 * time.Second).Unix()

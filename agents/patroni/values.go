@@ -245,16 +245,6 @@ func replacedLeaders(changes []change, since time.Time) (names []string) {
 	return names
 }
 
-// findNameless returns a timeline between two others whose primary has no name in a history, or 0.
-func findNameless(changes []change, after, before int64) int64 {
-	for _, c := range changes {
-		if began := c.Timeline + 1; after > 0 && after < began && began < before && c.Leader == "" {
-			return began
-		}
-	}
-	return 0
-}
-
 // syncState is the value of sync.
 type syncState struct {
 	Leader      string `json:"leader"`

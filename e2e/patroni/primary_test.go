@@ -117,13 +117,19 @@ func TestReplicaStaysAway(t *testing.T) {
 func lagsAfterBackup(t *testing.T, o labOptions) *lab {
 	t.Helper()
 	l := newLab(t, o)
+	l.lagAfterBackup()
+	return l
+}
+
+// lagAfterBackup brings a new lab into the state of lagsAfterBackup.
+func (l *lab) lagAfterBackup() {
+	l.t.Helper()
 	l.writer.more(50)
 	l.backup()
 	l.switchover("b")
 	l.shutOut("a")
 	l.writer.more(150)
 	l.standing("before")
-	return l
 }
 
 // The default output names the primary before and after, in at most 20 lines.
