@@ -60,13 +60,23 @@ func (l *leaderWatcher) Observe(ctx context.Context) (daemon.Observation, error)
 		}
 	}
 	if p, found := l.problem(ctx); found {
-		o.Problems = append(o.Problems, p)
+		o.Problems = addProblem(o.Problems, p)
 	}
 	decided, undecided := o.Agents != nil && len(l.states) == 0, o.Undecided
 	o.Undecided = func(name string) bool {
 		return name == health.Agents && !decided || undecided != nil && undecided(name)
 	}
 	return o, nil
+}
+
+// addProblem adds a problem, or joins it with one of the same name, because a name has one alert.
+func addProblem(all []problem.Problem, p problem.Problem) []problem.Problem {
+	i := slices.IndexFunc(all, func(other problem.Problem) bool { return other.Name == p.Name })
+	if i < 0 {
+		return append(all, p)
+	}
+	all[i] = health.ByName([]health.Finding{{Problem: all[i]}, {Problem: p}})[0].Problem
+	return all
 }
 
 // problem returns one problem for all agents that are reported.

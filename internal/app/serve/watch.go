@@ -63,6 +63,7 @@ type watcher struct {
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
 	deletions *deletionWatch // nil: none is searched for
+	losses    *lossWatch     // nil without Patroni
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
@@ -84,9 +85,10 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	}
 	thresholds := c.Check.Thresholds
 	thresholds.Reboot = rebootTime
+	losses := c.newLossWatch(configured)
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
-		wentBack: c.wentBack, deletions: c.newDeletionWatch(client),
+		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses,
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -96,7 +98,10 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 			return check.AdviseRelease(ctx, c.Repository, name)
 		})
 	}
-	return w, func() { _ = client.Close() }, nil
+	return w, func() {
+		losses.stop()
+		_ = client.Close()
+	}, nil
 }
 
 // Observe implements [daemon.Watcher].
@@ -130,6 +135,9 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	if w.deletions != nil && len(w.restores) == 0 {
 		found = append(found, w.deletions.update(ctx, o)...)
+	}
+	if w.losses != nil { // nothing is more urgent: the only copy of the rows may be rewound
+		found = slices.Concat(w.losses.update(ctx, w.history), found)
 	}
 	w.detailsValid = detailsValidFor(found)
 	out := daemon.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,

@@ -27,13 +27,18 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
+	t.verifyAgents(ctx, c, configured, t.readRecordsAfterBreak(ctx, c, configured), wait)
+}
+
+// verifyAgents adds the verdicts on agents, which are compared with their records, and the problems that they show.
+func (t Target) verifyAgents(ctx context.Context, c *Result, configured []agents.Configured,
+	records map[string][]agents.Record, wait time.Duration) {
 	client, err := t.Connect(nil)
 	if err != nil {
 		c.add(health.Failure(problem.Unknown, health.Agents, "agents", err))
 		return
 	}
 	defer client.Close()
-	records := t.readRecords(ctx, c, configured)
 	look, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var mu sync.Mutex
@@ -71,8 +76,7 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 		if v.OK {
 			continue
 		}
-		f := health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
-			cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name)
+		f := describeFailed(v)
 		if v.Unfinished != "" {
 			repo, _ := t.Repository(ctx) // checkBackups reports the error
 			f.Advise(AdviseRelease(ctx, repo, t.Name))
@@ -85,34 +89,10 @@ func (t Target) checkAgents(ctx context.Context, c *Result, wait time.Duration) 
 	}
 }
 
-// readRecords returns what the stores have recorded of the agents, if the running cluster does not continue them. The
-// programs have then elected their leaders without knowing how far the last ones were.
-func (t Target) readRecords(ctx context.Context, c *Result, configured []agents.Configured) map[string][]agents.Record {
-	isBreak := func(f health.Finding) bool { return f.Name == health.WentBack || f.Name == health.Rebuilt }
-	isReporter := func(a agents.Configured) bool { _, reports := a.Agent.(agents.Reporter); return reports }
-	if !slices.ContainsFunc(c.found, isBreak) || !slices.ContainsFunc(configured, isReporter) {
-		return nil
-	}
-	repo, err := t.Repository(ctx)
-	if err != nil { // checkBackups reports it
-		return nil
-	}
-	source := agentrecords.Source{Backup: t.history(ctx, repo, c.statuses).Backup, Create: t.Create}
-	if source.Backup.ID == "" {
-		return nil
-	}
-	m, errFacts := repo.Manifest(ctx, source.Backup)
-	if errFacts == nil {
-		source.Facts, errFacts = repo.Facts(ctx, source.Backup, m)
-	}
-	lines, _ := repo.Lines(ctx) // as above
-	source.Captured = repo.Changes().WithQueue().List(ctx, lines, source.Backup.Revision)
-	records, err := source.Read(ctx, configured)
-	if err = errors.Join(errFacts, err); err != nil {
-		c.add(health.NewFinding(problem.Warning, health.Agents, "whether the agents have lost data since backup "+
-			source.Backup.ID+" is unknown: "+err.Error(), ""))
-	}
-	return records
+// describeFailed returns the problem of a verdict that is not OK.
+func describeFailed(v agents.Verdict) health.Finding {
+	return health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
+		cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name)
 }
 
 // AdviseRelease returns the choice for agents that an unfinished run holds. repo can be nil.

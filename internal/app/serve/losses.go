@@ -1,0 +1,96 @@
+package serve
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// lossInterval is how long one search for lost rows watches the nodes, and the time until the next one.
+const lossInterval = 30 * time.Second
+
+// A lossWatch finds rows that Patroni has lost in a cluster which does not continue its backups, by the rules of check.
+// The nodes can take long to elect a primary, so it searches beside the observations until every scope is decided.
+type lossWatch struct {
+	scopes []agents.Configured
+	search func(context.Context, catalog.Snapshot, []agents.Configured) (
+		found []health.Finding, undecided []agents.Configured)
+	pause time.Duration
+
+	backup    string // with which the scopes are compared, or ""
+	cancel    context.CancelFunc
+	searching sync.WaitGroup
+
+	mu   sync.Mutex
+	open []health.Finding
+}
+
+// newLossWatch returns nil if no Patroni scope is configured.
+func (c clusterWork) newLossWatch(configured []agents.Configured) *lossWatch {
+	scopes := slices.DeleteFunc(slices.Clone(configured), func(a agents.Configured) bool {
+		_, isConfigured := a.Agent.(agents.Reporter)
+		return a.Kind != "patroni" || !isConfigured
+	})
+	if len(scopes) == 0 {
+		return nil
+	}
+	return &lossWatch{scopes: scopes, pause: lossInterval,
+		search: func(ctx context.Context, backup catalog.Snapshot, scopes []agents.Configured) (
+			[]health.Finding, []agents.Configured,
+		) {
+			return c.Check.FindLosses(ctx, c.Repository, backup, scopes, lossInterval)
+		}}
+}
+
+// update returns the open problems. They end when the cluster continues its backups again. A search outlasts ctx, until
+// stop is called.
+func (l *lossWatch) update(ctx context.Context, h identity.Continuity) []health.Finding {
+	var backup catalog.Snapshot
+	if isRebuilt := h.New && h.Line.Parent == ""; isRebuilt || h.WentBack != "" {
+		backup = h.Backup
+	}
+	if backup.ID != l.backup {
+		l.stop()
+		if l.backup, l.open = backup.ID, nil; backup.ID != "" {
+			ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
+			l.searching.Go(func() { l.searchUntilDecided(ctx, backup) })
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.open
+}
+
+// searchUntilDecided keeps each loss that it has found, also when the nodes no longer answer.
+func (l *lossWatch) searchUntilDecided(ctx context.Context, backup catalog.Snapshot) {
+	var losses []health.Finding
+	for undecided := l.scopes; ; {
+		var found []health.Finding
+		if found, undecided = l.search(ctx, backup, undecided); ctx.Err() != nil {
+			return
+		}
+		open := slices.Concat(losses, found)
+		losses = slices.DeleteFunc(slices.Clone(open), func(f health.Finding) bool { return f.Subject == "" })
+		l.mu.Lock()
+		l.open = open
+		l.mu.Unlock()
+		if len(undecided) == 0 || clock.Sleep(ctx, l.pause) != nil {
+			return
+		}
+	}
+}
+
+// stop ends the search, and waits for it. l can be nil.
+func (l *lossWatch) stop() {
+	if l != nil && l.cancel != nil {
+		l.cancel()
+		l.searching.Wait()
+	}
+}

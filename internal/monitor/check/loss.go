@@ -1,0 +1,75 @@
+// This file compares agents with what the stores have recorded of them, if the running cluster does not continue its
+// backups. The programs have then elected their leaders without knowing how far the last ones were.
+
+package check
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/agentrecords"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// FindLosses returns the problems that [Run] reports of these agents if they lack data which a backup, or the changes
+// after it, have recorded. It watches them for at most wait. undecided are the agents that may show a loss later.
+func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, backup catalog.Snapshot,
+	configured []agents.Configured, wait time.Duration) (found []health.Finding, undecided []agents.Configured) {
+	var read, verified Result
+	t.verifyAgents(ctx, &verified, configured, t.readRecords(ctx, &read, repo, backup, configured), wait)
+	undecided = slices.Clone(configured)
+	for _, v := range verified.Agents {
+		isLost, areCompared := v.Verdict == agents.DataLossSuspected, len(read.found) == 0
+		if isLost {
+			found = append(found, describeFailed(v))
+		}
+		if isLost || areCompared && v.OK && v.Verdict != agents.Unknown {
+			undecided = slices.DeleteFunc(undecided, func(a agents.Configured) bool { return a.Name == v.Name })
+		}
+	}
+	return append(found, read.found...), undecided
+}
+
+// readRecordsAfterBreak returns the records of the agents, or nil if the cluster continues its backups.
+func (t Target) readRecordsAfterBreak(ctx context.Context, c *Result,
+	configured []agents.Configured) map[string][]agents.Record {
+	isBreak := func(f health.Finding) bool { return f.Name == health.WentBack || f.Name == health.Rebuilt }
+	isReporter := func(a agents.Configured) bool { _, reports := a.Agent.(agents.Reporter); return reports }
+	if !slices.ContainsFunc(c.found, isBreak) || !slices.ContainsFunc(configured, isReporter) {
+		return nil
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil { // checkBackups reports it
+		return nil
+	}
+	backup := t.history(ctx, repo, c.statuses).Backup
+	if backup.ID == "" {
+		return nil
+	}
+	return t.readRecords(ctx, c, repo, backup, configured)
+}
+
+// readRecords returns what a backup and the changes after it have recorded of the agents. It warns of what it cannot
+// read.
+func (t Target) readRecords(ctx context.Context, c *Result, repo *repository.Repository, backup catalog.Snapshot,
+	configured []agents.Configured) map[string][]agents.Record {
+	source := agentrecords.Source{Backup: backup, Create: t.Create}
+	m, errFacts := repo.Manifest(ctx, backup)
+	if errFacts == nil {
+		source.Facts, errFacts = repo.Facts(ctx, backup, m)
+	}
+	lines, _ := repo.Lines(ctx) // a store that does not answer is a problem of its own
+	source.Captured = repo.Changes().WithQueue().List(ctx, lines, backup.Revision)
+	records, err := source.Read(ctx, configured)
+	if err = errors.Join(errFacts, err); err != nil {
+		c.add(health.NewFinding(problem.Warning, health.Agents, "whether the agents have lost data since backup "+
+			backup.ID+" is unknown: "+err.Error(), ""))
+	}
+	return records
+}
