@@ -32,6 +32,7 @@ func (l *lab) startUpstream() {
 // no node is promoted, because a second primary would have its own history.
 func TestStandbyCluster(t *testing.T) {
 	inLab(t)
+	t.Parallel()
 	for name, flags := range map[string][]string{
 		"backup": nil, "empty": {"--empty", "--target-version", etcdtest.Latest},
 	} {
@@ -47,9 +48,13 @@ func TestStandbyCluster(t *testing.T) {
 			l.startWithoutEtcd("a")
 			done := l.restoring(flags...)
 			l.serving()
+			// While WAL arrives, each node of a slow machine finds the others ahead, and Patroni elects no leader.
+			l.writer.rests.Store(true)
 			for _, n := range l.nodes {
 				n.start()
 			}
+			l.reelected()
+			l.writer.rests.Store(false)
 			done("")
 			l.standing("after")
 			l.writer.more(20)

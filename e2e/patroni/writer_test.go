@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,6 +22,7 @@ type writer struct {
 	lab    *lab
 	cancel context.CancelFunc
 	done   chan struct{}
+	rests  atomic.Bool // no row is sent meanwhile
 
 	mu    sync.Mutex
 	acked []int64
@@ -73,7 +75,7 @@ func (w *writer) run(ctx context.Context) {
 		if n == nil {
 			n = w.lab.primary()
 		}
-		if n != nil {
+		if n != nil && !w.rests.Load() {
 			next = w.session(ctx, n, next)
 		}
 		select {
@@ -103,7 +105,7 @@ func (w *writer) session(ctx context.Context, n *node, next int64) int64 {
 		_ = cmd.Wait()
 	}()
 	answers := bufio.NewScanner(out)
-	for ; ctx.Err() == nil; next++ {
+	for ; ctx.Err() == nil && !w.rests.Load(); next++ {
 		if _, err := fmt.Fprintf(in, "INSERT INTO acked VALUES (%d) RETURNING id;\n", next); err != nil {
 			return next + 1
 		}
