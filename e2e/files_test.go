@@ -88,3 +88,51 @@ func TestDrillTriesStoredKeys(t *testing.T) {
 	s.backup()
 	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients not tried", "no Secret can be read")
 }
+
+// A pod of the chart knows only where the manifest of the API server is. Encryption may be switched on later.
+func TestFilesOfAPIServer(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	manifest, keys := filepath.Join(dir, "kube-apiserver.yaml"), filepath.Join(dir, "keys.yaml")
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    files_from: " + manifest})
+	backUp := func(args ...string) command.Result {
+		t.Helper()
+		s.put(1, 1)
+		return s.run(append([]string{"backup", "dcs"}, args...)...)
+	}
+	runAPIServer := func(flags string) {
+		write(t, manifest, []byte("{kind: Pod, spec: {volumes: [{name: v, hostPath: {path: "+dir+"}}], containers: [{"+
+			"volumeMounts: [{name: v, mountPath: /in}], command: [kube-apiserver, --client-ca-file=/in/ca.crt"+flags+"]}]}}"))
+	}
+	backUp().Exits(t, command.ExitOK, "no readable manifest of kube-apiserver")
+
+	write(t, filepath.Join(dir, "ca.crt"), []byte("public"))
+	write(t, filepath.Join(dir, "ca.key"), []byte("private"))
+	runAPIServer(", --encryption-provider-config=/in/keys.yaml") // which the pod has not mounted
+	backUp().Exits(t, command.ExitOK, keys+" is not stored")
+	s.run("config", "check").Exits(t, command.ExitPartly, "lacks "+keys)
+
+	write(t, keys, []byte("the key of the Secrets"))
+	backUp().Exits(t, command.ExitOK)
+	s.run("config", "check").Exits(t, command.ExitOK)
+	s.run("config", "recover", "dcs", "--store", s.storeDir(), "-f", "recovered.yaml").Exits(t, command.ExitOK)
+	recovered := string(read(t, filepath.Join(s.dir, "recovered.yaml")))
+	if strings.Contains(recovered, "files_from") || !strings.Contains(recovered, keys) {
+		t.Errorf("the recovered configuration does not list the files:\n%s", recovered)
+	}
+	s.cluster = fmt.Sprintf("    files: [%s, %s/ca.key]", keys, dir)
+	s.configure()
+	write(t, keys, nil)
+	s.run("restore-files", "dcs", "--yes").Exits(t, command.ExitOK)
+	if got := string(read(t, keys)); got != "the key of the Secrets" {
+		t.Errorf("the restored encryption configuration is %q", got)
+	}
+
+	s.key, s.cluster = nil, "    files_from: "+manifest
+	s.configure()
+	backUp("--unencrypted").Exits(t, command.ExitOK, keys+" is not stored: files are only stored encrypted")
+	runAPIServer("")
+	if r := backUp("--unencrypted").Exits(t, command.ExitOK); strings.Contains(r.Stderr, "not stored") {
+		t.Errorf("without encryption at rest, nothing is missing: %s", r)
+	}
+}

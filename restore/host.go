@@ -72,7 +72,8 @@ type InspectRequest struct {
 	Entry uint64 `json:"entry,omitempty"`
 	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
 	Ask bool `json:"ask,omitempty"`
-	// File and ControlPlane each ask for nothing but the field of [State] with their name.
+	// File and ControlPlane each ask for nothing but the field of [State] with their name. For ControlPlane, a
+	// Member with only Service.StaticPod is enough.
 	File         string `json:"file,omitempty"`
 	ControlPlane bool   `json:"control_plane,omitempty"`
 }

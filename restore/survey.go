@@ -86,8 +86,20 @@ func (s *survey) run(ctx context.Context) {
 	default:
 		s.skip("the state to restore is not decided", advice.CheckConfig(), readiness.Clients)
 	}
+	s.addMissingFiles()
 	s.addChecks()
 	s.addHostNeeds()
+}
+
+// addMissingFiles adds the configured files that the backup lacks. That needs no key.
+func (s *survey) addMissingFiles() {
+	if s.g.src == nil || s.g.src.from.Manifest == nil || len(s.g.src.from.Manifest.MissingFiles) == 0 {
+		return
+	}
+	m := s.g.src.from.Manifest
+	backup := advice.Run("backup", s.Cluster).After("let requorum read them, and encrypt the backups")
+	s.add(readiness.Data, readiness.Finding{Check: "files", State: readiness.Failed, What: fmt.Sprintf(
+		"backup %s lacks %s, which new machines need", m.ID, strings.Join(m.MissingFiles, ", "))}.Offering(backup))
 }
 
 // gatherStored is planSource for a cluster without members.

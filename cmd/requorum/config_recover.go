@@ -138,6 +138,7 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 		t.recoverIdentity(keys, to, files)
 		keyErr = t.recoverSigners(keys, to, files)
 		config.DropListedEndpoints(keys)
+		setup.ListStoredFiles(keys, m)
 		if keys["members"] == nil {
 			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)

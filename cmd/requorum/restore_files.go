@@ -151,12 +151,29 @@ func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
 		safetext.Command(words...), kubeadm.FinalizeCommand)
 }
 
-// collectFiles reads the configured files for a backup: on the members' hosts, this machine first, or here if there are
-// no members. It has its own connections, because serve takes several backups at once.
+// collectFiles reads the files for a backup: those of files, and those that the API server of files_from names.
 func (t *target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
-	paths := setting.Texts(t.cluster.Files)
-	if len(paths) == 0 || len(t.cluster.Recipients) == 0 {
-		return nil, restorefiles.FailAll(paths, errors.New("files are only stored encrypted, and there are no recipients"))
+	manifest := string(t.cluster.FilesFrom)
+	api, err := restorefiles.ReadAPIServer(ctx, local.New(local.Options{}), manifest)
+	var found map[string][]byte
+	var failed map[string]error
+	if listed := setting.Texts(t.cluster.Files); len(t.cluster.Recipients) > 0 {
+		found, failed = t.readFiles(ctx, slices.Concat(listed, api.Shared))
+	} else { // new certificates can be made, but no new key for the Secrets
+		failed = restorefiles.FailAll(slices.Concat(listed, api.EncryptionFiles),
+			errors.New("files are only stored encrypted, and there are no recipients"))
+	}
+	if err != nil {
+		failed[manifest] = err
+	}
+	return found, failed
+}
+
+// readFiles reads files on the members' hosts, this machine first, or here if there are no members. It has its own
+// connections, because serve takes several backups at once.
+func (t *target) readFiles(ctx context.Context, paths []string) (map[string][]byte, map[string]error) {
+	if len(paths) == 0 {
+		return nil, map[string]error{}
 	}
 	remote, err := ssh.New(t.sshOptions(t.cfg))
 	if err != nil {

@@ -13,15 +13,7 @@ configuration: |
       tls: {ca: /run/requorum/etcd/ca.crt, cert: /run/requorum/etcd/tls.crt, key: /run/requorum/etcd/tls.key}
       stores: [main]
       recipients: ["${AGE_RECIPIENT}"]
-      # files: # see kubeadm/kustomization.yaml; add the encryption configuration, if there is one
-      #   - /etc/kubernetes/pki/ca.crt
-      #   - /etc/kubernetes/pki/ca.key
-      #   - /etc/kubernetes/pki/front-proxy-ca.crt
-      #   - /etc/kubernetes/pki/front-proxy-ca.key
-      #   - /etc/kubernetes/pki/etcd/ca.crt
-      #   - /etc/kubernetes/pki/etcd/ca.key
-      #   - /etc/kubernetes/pki/sa.pub
-      #   - /etc/kubernetes/pki/sa.key
+      # files_from: /etc/kubernetes/manifests/kube-apiserver.yaml # see kubeadm/kustomization.yaml
       schedules: {snapshot: "*/15 * * * *", verify: "30 3 * * *"}
       retention: {last: 24, within: 48h, daily: 7, weekly: 5, monthly: 12}
       objectives: {rpo: 30m}

@@ -39,7 +39,7 @@ spec:
       labels:
         app.kubernetes.io/component: serve
         app.kubernetes.io/name: requorum
-      annotations: {requorum.io/configuration: "f8aacdbf9b6431b1"}
+      annotations: {requorum.io/configuration: "59c11c88bcf83575"}
     spec:
       serviceAccountName: requorum
       automountServiceAccountToken: false

@@ -11,6 +11,8 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 )
 
+const encryptionFlag = "encryption-provider-config"
+
 // findComponent returns the pod of a program from the first manifest in dirs that runs it, or nil.
 func findComponent(program string, dirs ...string) *pod {
 	for _, dir := range dirs {
@@ -65,15 +67,20 @@ func (p *memberDirs) inspectControlPlane() *kubeadm.Host {
 	if p.member.Service.StaticPod == "" {
 		return nil
 	}
-	dirs := []string{filepath.Dir(p.member.Service.StaticPod), p.state}
+	return readControlPlane(filepath.Dir(p.member.Service.StaticPod), p.state)
+}
+
+// readControlPlane returns what the static pods in dirs are configured with, or nil if there is no API server.
+func readControlPlane(dirs ...string) *kubeadm.Host {
 	server := findComponent("kube-apiserver", dirs...)
 	if server == nil {
 		return nil
 	}
 	h := &kubeadm.Host{CA: findComponent("kube-controller-manager", dirs...).readFiles("root-ca-file"),
-		ServiceAccount: server.readFiles("service-account-key-file")}
+		ServiceAccount: server.readFiles("service-account-key-file"), Shared: server.sharedFiles(),
+		EncryptionFiles: server.hostPaths(encryptionFlag)}
 	if server.flagValues("etcd-servers") != nil { // otherwise a script has the flags
-		h.Encryption = server.readFiles("encryption-provider-config")
+		h.Encryption = server.readFiles(encryptionFlag)
 	}
 	for _, data := range h.Encryption {
 		if (kube.Keys{}).Add(data) != nil {
@@ -89,20 +96,44 @@ func (s *Server) addControlPlane() {
 		return
 	}
 	server := findComponent("kube-apiserver", filepath.Dir(s.Service.StaticPod))
-	api := &kubeadm.APIServer{Prefixes: server.flagValues("etcd-prefix")}
-	s.APIServer = api
+	s.APIServer = &kubeadm.APIServer{Prefixes: server.flagValues("etcd-prefix"),
+		Files: slices.DeleteFunc(server.sharedFiles(), isAbsent)}
+}
+
+// hostPaths returns the paths on this machine of the files that a flag names. p can be nil.
+func (p *pod) hostPaths(flag string) (paths []string) {
+	for _, value := range p.flagValues(flag) {
+		if path := p.hostPath(&p.Spec.Containers[0], value); filepath.IsAbs(path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// sharedFiles returns the files of an API server that all machines of its control plane share. It includes a named
+// file that this process cannot see, but the key of a CA only if it exists. p can be nil.
+func (p *pod) sharedFiles() (all []string) {
+	add := func(path string) {
+		if !slices.Contains(all, path) {
+			all = append(all, path)
+		}
+	}
 	// kubeadm derives the files of each node from the first five. The API server does not start without the others.
 	for _, flag := range []string{"client-ca-file", "requestheader-client-ca-file", "etcd-cafile",
-		"service-account-key-file", "service-account-signing-key-file", "encryption-provider-config",
+		"service-account-key-file", "service-account-signing-key-file", encryptionFlag,
 		"admission-control-config-file", "audit-policy-file", "audit-webhook-config-file", "authentication-config",
 		"authorization-config", "oidc-ca-file", "token-auth-file"} {
-		for _, value := range server.flagValues(flag) {
-			path := server.hostPath(&server.Spec.Containers[0], value)
-			for _, path := range []string{path, strings.TrimSuffix(path, ".crt") + ".key"} {
-				if _, err := os.Stat(path); !isMissing(err) && filepath.IsAbs(path) && !slices.Contains(api.Files, path) {
-					api.Files = append(api.Files, path)
-				}
+		for _, path := range p.hostPaths(flag) {
+			add(path)
+			if key := strings.TrimSuffix(path, ".crt") + ".key"; !isAbsent(key) {
+				add(key)
 			}
 		}
 	}
+	return all
+}
+
+func isAbsent(path string) bool {
+	_, err := os.Stat(path)
+	return isMissing(err)
 }

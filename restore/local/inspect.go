@@ -24,6 +24,9 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		f, err := files.Inspect(req.File)
 		return restore.State{File: &f}, err
 	}
+	if req.ControlPlane && req.Member.Name == "" {
+		return restore.State{ControlPlane: readControlPlane(filepath.Dir(req.Member.Service.StaticPod))}, nil
+	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {
 		err = p.refuseOtherMachine(ctx, h.cluster)

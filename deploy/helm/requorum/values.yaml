@@ -8,6 +8,7 @@ cluster: etcd # its name in commands and in the store
 # What to back up: one of these, or etcd.endpoints alone.
 statefulSet: "" # its name, in the namespace of the release
 kubeadm: false  # the control plane; the pods run on its nodes, as root without capabilities
+hostPaths: []   # with kubeadm: directories outside of /etc/kubernetes that have files of the API server
 
 etcd:
   endpoints: []  # default: the pods of the StatefulSet, or the nodes of the control plane

@@ -1,5 +1,5 @@
 # Lets the pods read the files of a kubeadm control plane: they run on its nodes, as root without capabilities.
-# Add "components: [kubeadm]" to ../kustomization.yaml, and remove the # before files in ../configuration.yaml.
+# Add "components: [kubeadm]" to ../kustomization.yaml, and remove the # before files_from in ../configuration.yaml.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

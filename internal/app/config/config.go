@@ -60,6 +60,7 @@ type Cluster struct {
 	Recipients    []Recipient  `yaml:"recipients"`
 	IdentityFile  File         `yaml:"identity_file"`
 	Files         []HostPath   `yaml:"files"`
+	FilesFrom     HostPath     `yaml:"files_from"`
 	SigningKey    File         `yaml:"signing_key_file"`
 	Signers       []Signer     `yaml:"signers"`
 	Schedules     Schedules    `yaml:"schedules"`

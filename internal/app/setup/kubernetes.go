@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/k8s/kube"
@@ -106,6 +107,23 @@ func AddKubeadm(top, keys map[string]any, c *kubeadm.Config, backup catalog.Mani
 	if keys["agents"] == nil {
 		keys["agents"] = []any{map[string]any{"kubernetes": map[string]any{"prefix": c.Prefix}}}
 	}
+}
+
+// ListStoredFiles replaces files_from in the keys of a recovered cluster by the files that it led to. A new machine has
+// no API server yet, and restore-files writes only what is listed.
+func ListStoredFiles(keys map[string]any, backup catalog.Manifest) {
+	manifest, ok := keys["files_from"].(string)
+	if !ok || len(backup.Files) == 0 {
+		return
+	}
+	var paths []string
+	for _, file := range slices.Concat(backup.Files, backup.MissingFiles) {
+		if file != manifest {
+			paths = append(paths, strings.ReplaceAll(file, "$", "$$"))
+		}
+	}
+	keys["files"] = paths
+	delete(keys, "files_from")
 }
 
 // isThisMachine reports whether a URL has an IP address of this machine.

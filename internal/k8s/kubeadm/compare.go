@@ -19,6 +19,10 @@ type Host struct {
 	CA             files.Set `json:"ca"`              // that the controller manager publishes
 	ServiceAccount files.Set `json:"service_account"` // that the API server verifies tokens with
 	Encryption     files.Set `json:"encryption"`      // not nil, but empty, if the API server has no keys
+
+	// Shared are the paths of the files that all machines share. EncryptionFiles are those with the keys of Secrets.
+	Shared          []string `json:"shared,omitempty"`
+	EncryptionFiles []string `json:"encryption_files,omitempty"`
 }
 
 // An APIServer is what init needs of the manifest of an API server.

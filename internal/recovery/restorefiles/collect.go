@@ -3,11 +3,13 @@ package restorefiles
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -50,6 +52,24 @@ func Collect(ctx context.Context, members []restore.Member, paths []string,
 		cancel()
 	}
 	return set, failed
+}
+
+// ReadAPIServer returns what the static pod of an API server on a host is configured with. The result is empty after
+// an error, and if manifest is "".
+func ReadAPIServer(ctx context.Context, host restore.Host, manifest string) (kubeadm.Host, error) {
+	if manifest == "" {
+		return kubeadm.Host{}, nil
+	}
+	s, err := host.Inspect(ctx, restore.InspectRequest{ControlPlane: true,
+		Member: restore.Member{Service: restore.Service{StaticPod: manifest}}})
+	if err != nil {
+		return kubeadm.Host{}, err
+	}
+	if s.ControlPlane == nil || len(s.ControlPlane.Shared) == 0 {
+		return kubeadm.Host{}, errors.New("no readable manifest of kube-apiserver names files here, so the " +
+			"certificates and keys of Kubernetes are unknown")
+	}
+	return *s.ControlPlane, nil
 }
 
 func inspect(ctx context.Context, m restore.Placed, path string) (files.File, error) {

@@ -64,6 +64,9 @@ volumes:
   {{- end }}
   {{- if .Values.kubeadm }}
   - {name: kubernetes, hostPath: {path: /etc/kubernetes, type: Directory}}
+  {{- range $i, $path := .Values.hostPaths }}
+  - {name: host-{{ $i }}, hostPath: {path: {{ quote $path }}}}
+  {{- end }}
   {{- end }}
 {{- end }}
 
@@ -93,5 +96,8 @@ volumeMounts:
   {{- end }}
   {{- if .Values.kubeadm }}
   - {name: kubernetes, mountPath: /etc/kubernetes, readOnly: true}
+  {{- range $i, $path := .Values.hostPaths }}
+  - {name: host-{{ $i }}, mountPath: {{ quote $path }}, readOnly: true}
+  {{- end }}
   {{- end }}
 {{- end }}

@@ -49,13 +49,7 @@
   {{- if $v.etcd.flags }}{{ $_ := set $cluster.statefulset "flags" $v.etcd.flags }}{{ end }}
 {{- else if $v.kubeadm }}
   {{- $_ := set $cluster "agents" (list (dict "kubernetes" dict)) }}
-  {{- if $v.recipients }}
-    {{- $files := list }}
-    {{- range list "ca.crt" "ca.key" "front-proxy-ca.crt" "front-proxy-ca.key" "etcd/ca.crt" "etcd/ca.key" "sa.pub" "sa.key" }}
-      {{- $files = append $files (print "/etc/kubernetes/pki/" .) }}
-    {{- end }}
-    {{- $_ := set $cluster "files" $files }}
-  {{- end }}
+  {{- $_ := set $cluster "files_from" "/etc/kubernetes/manifests/kube-apiserver.yaml" }}
 {{- end }}
 
 {{- $file := dict "clusters" (dict $v.cluster (mergeOverwrite $cluster $v.settings)) "spool_dir" "/var/lib/requorum/spool" }}
