@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,23 +26,28 @@ func (n KeyName) String() string { return fmt.Sprintf("%s key %q", n.Provider, n
 // ErrKMS means that only the KMS plugin of the API server can decrypt a value.
 var ErrKMS = errors.New("it is encrypted by a KMS plugin")
 
-// KeyOf returns the key that a stored value names. encrypted is false for a plain value.
+// likelyName matches the name of a key before its data. Only a configuration shows where a name with colons ends, but
+// k3s and RKE2 end theirs with a time.
+var likelyName = regexp.MustCompile(`^([^:]*T\d\d:\d\d:\d\d(?:Z|[+-]\d\d:\d\d)|[^:]*):`)
+
+// KeyOf returns the key that a stored value most likely names. encrypted is false for a plain value.
 func KeyOf(value []byte) (name KeyName, encrypted bool) {
-	name, _, encrypted = cutKeyName(value)
-	return name, encrypted
+	provider, rest := cutProvider(value)
+	found := likelyName.FindSubmatch(rest)
+	if found == nil {
+		return KeyName{}, false
+	}
+	return KeyName{provider, string(found[1])}, true
 }
 
-// cutKeyName splits k8s:enc:PROVIDER:VERSION:NAME:DATA.
-func cutKeyName(value []byte) (name KeyName, data []byte, ok bool) {
-	rest, ok := bytes.CutPrefix(value, []byte(encryptedPrefix))
-	if !ok {
-		return KeyName{}, nil, false
+// cutProvider splits k8s:enc:PROVIDER:VERSION:NAME:DATA before NAME. Both results are empty for a plain value.
+func cutProvider(value []byte) (provider string, rest []byte) {
+	if rest, ok := bytes.CutPrefix(value, []byte(encryptedPrefix)); ok {
+		if parts := bytes.SplitN(rest, []byte(":"), 3); len(parts) == 3 {
+			return string(parts[0]), parts[2]
+		}
 	}
-	parts := bytes.SplitN(rest, []byte(":"), 4)
-	if len(parts) < 4 {
-		return KeyName{}, nil, false
-	}
-	return KeyName{string(parts[0]), string(parts[2])}, parts[3], true
+	return "", nil
 }
 
 // Keys are the keys of encryption configurations. A name can have several secrets, because each group of resources has
@@ -82,24 +88,41 @@ func (k Keys) Add(configuration []byte) error {
 	return nil
 }
 
-// Decrypt returns the plain form of the value of an etcd key. It returns a value that is not encrypted as it is.
-func (k Keys) Decrypt(etcdKey, value []byte) ([]byte, error) {
-	name, data, encrypted := cutKeyName(value)
-	switch {
-	case !encrypted:
-		return value, nil
-	case name.Provider == "kms":
-		return nil, ErrKMS
-	case k[name] == nil:
-		return nil, fmt.Errorf("it needs %s", name)
-	}
-	for _, secret := range k[name] {
-		// aescbc has no integrity check, so the form of the result must show that the key is right.
-		if plain := decrypt(name.Provider, secret, etcdKey, data); isPlainObject(plain) {
-			return plain, nil
+// Matching returns the names with which a stored value begins, as an API server matches them. The longest is first.
+func (k Keys) Matching(value []byte) (names []KeyName) {
+	provider, rest := cutProvider(value)
+	for name := range k {
+		if name.Provider == provider && bytes.HasPrefix(rest, []byte(name.Name+":")) {
+			names = append(names, name)
 		}
 	}
-	return nil, fmt.Errorf("it needs another secret for %s", name)
+	slices.SortFunc(names, func(a, b KeyName) int { return len(b.Name) - len(a.Name) })
+	return names
+}
+
+// Decrypt returns the plain form of the value of an etcd key. It returns a value that is not encrypted as it is.
+func (k Keys) Decrypt(etcdKey, value []byte) ([]byte, error) {
+	likely, encrypted := KeyOf(value)
+	if !encrypted {
+		return value, nil
+	}
+	if likely.Provider == "kms" {
+		return nil, ErrKMS
+	}
+	names := k.Matching(value)
+	if len(names) == 0 {
+		return nil, fmt.Errorf("it needs %s", likely)
+	}
+	_, rest := cutProvider(value)
+	for _, name := range names {
+		for _, secret := range k[name] {
+			// aescbc has no integrity check, so the form of the result must show that the key is right.
+			if plain := decrypt(name.Provider, secret, etcdKey, rest[len(name.Name)+1:]); isPlainObject(plain) {
+				return plain, nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("it needs another secret for %s", names[0])
 }
 
 // decrypt returns nil if data cannot be decrypted.

@@ -53,6 +53,23 @@ func TestDecrypt(t *testing.T) {
 	}
 }
 
+// The name of a key can have colons, and can begin with the name of another key.
+func TestKeyNamesWithColons(t *testing.T) {
+	const ofK3s = "aescbckey-2026-02-12T22:10:00Z"
+	key, sample := readEncrypted(t, "aescbc")
+	for _, name := range []string{ofK3s, "team:a"} {
+		value := bytes.Replace(sample, []byte(":k1:"), []byte(":"+name+":"), 1)
+		keys := Keys{{"aescbc", "team"}: {[]byte(strings.ToUpper(sampleSecret))}}
+		if _, err := keys.Decrypt(key, value); err == nil || name == ofK3s && !strings.Contains(err.Error(), ofK3s) {
+			t.Errorf("without the key %s: %v", name, err)
+		}
+		keys[KeyName{"aescbc", name}] = [][]byte{[]byte(sampleSecret)}
+		if plain, err := keys.Decrypt(key, value); !bytes.Contains(plain, []byte("sample")) {
+			t.Errorf("with the key %s: got %q, %v", name, plain, err)
+		}
+	}
+}
+
 func FuzzDecrypt(f *testing.F) {
 	for provider := range sampleResources {
 		key, value := readEncrypted(f, provider)

@@ -100,7 +100,7 @@ func (s *State) Try(keys kube.Keys) (t Trial) {
 		name, _ := kube.KeyOf(value)
 		switch {
 		case err != nil:
-		case keys[name] == nil:
+		case len(keys.Matching(value)) == 0:
 			err = fmt.Errorf("it needs %s", name)
 		case name.Provider == "kms":
 			t.KMS++
