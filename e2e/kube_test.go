@@ -95,10 +95,42 @@ func (a *recorder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		path, a.created = path+"/"+o.Metadata.Name, append(a.created, o.Metadata.Name)
 		a.objects[path] = strings.Replace(string(body), `"metadata":{`, `"metadata":{"uid":"new-`+o.Metadata.Name+`",`, 1)
 	}
+	if r.Method == http.MethodPatch && a.objects[path] != "" {
+		var o, patch map[string]any
+		_, _ = json.Unmarshal([]byte(a.objects[path]), &o), json.NewDecoder(r.Body).Decode(&patch)
+		text, _ := json.Marshal(merge(o, patch))
+		a.objects[path] = string(text)
+	}
 	if a.objects[path] == "" {
 		w.WriteHeader(http.StatusNotFound)
 	}
 	_, _ = io.WriteString(w, a.objects[path])
+}
+
+// merge applies a JSON merge patch.
+func merge(o, patch map[string]any) map[string]any {
+	if o == nil {
+		o = map[string]any{}
+	}
+	for name, value := range patch {
+		own, _ := o[name].(map[string]any)
+		if inner, isObject := value.(map[string]any); isObject {
+			value = merge(own, inner)
+		}
+		if o[name] = value; value == nil {
+			delete(o, name)
+		}
+	}
+	return o
+}
+
+// serve serves the API, and returns the flags with which kube undelete writes to it.
+func (a *recorder) serve(s *site) []string {
+	server := httptest.NewServer(a)
+	s.t.Cleanup(server.Close)
+	return []string{"--yes", "--timeout", "0s", "--kubeconfig",
+		s.file("kubeconfig", "{current-context: c, contexts: [{name: c, context: {cluster: c}}], "+
+			"clusters: [{name: c, cluster: {server: '"+server.URL+"'}}]}")}
 }
 
 // Undelete refuses another cluster, starts no workload without its Secret, and continues with owners first.
@@ -122,11 +154,7 @@ func TestKubeUndelete(t *testing.T) {
 
 	const system = "/api/v1/namespaces/kube-system"
 	api := &recorder{objects: map[string]string{system: `{"metadata":{"uid":"other"}}`}, rejects: "db"}
-	server := httptest.NewServer(api)
-	defer server.Close()
-	undelete := []string{"kube", "undelete", "dcs", "ns/shop", "--yes", "--timeout", "0s", "--kubeconfig",
-		s.file("kubeconfig", "{current-context: c, contexts: [{name: c, context: {cluster: c}}], "+
-			"clusters: [{name: c, cluster: {server: '"+server.URL+"'}}]}")}
+	undelete := append([]string{"kube", "undelete", "dcs", "ns/shop"}, api.serve(s)...)
 	locked := func(f func()) { api.Lock(); defer api.Unlock(); f() }
 	s.run(undelete...).Exits(t, command.ExitRefused, "another uid", "--other-cluster")
 	locked(func() { api.objects[system] = object("") })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/files"
@@ -19,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -37,6 +39,7 @@ func newKubeCommand(a *app) *cobra.Command {
 type kubeCall struct {
 	*target
 	reader *objects.Reader
+	places safetycopy.Places
 	words  []string // KIND[/NAME], or KIND and NAME
 
 	from                sourceFlags
@@ -46,7 +49,8 @@ type kubeCall struct {
 	prefix              string
 	encryption          []string
 	form                objects.Form
-	skipped             int // objects that cannot be read
+	undo                string // the ID of what an overwrite has saved
+	skipped             int    // objects that cannot be read
 }
 
 // define adds the shared flags to a command, and lets it call run. It needs the arguments that are named.
@@ -55,7 +59,7 @@ func (k *kubeCall) define(a *app, cmd *cobra.Command, run func(context.Context) 
 		if len(args) < len(needs) {
 			return a.missingArgument(cmd, needs[len(args)])
 		}
-		for _, name := range []string{"namespace", "selector", "context", "kubeconfig", "to"} {
+		for _, name := range []string{"namespace", "selector", "context", "kubeconfig", "to", "undo"} {
 			if f := cmd.Flag(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 				return usage("--%s is empty", name)
 			}
@@ -97,11 +101,20 @@ func (k *kubeCall) addSelectors(cmd *cobra.Command) {
 
 func (k *kubeCall) addForm(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&k.form.Clean, "clean", false, "without status, uid and owners, for kubectl apply")
+	k.addShowSecrets(cmd)
+}
+
+func (k *kubeCall) addShowSecrets(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&k.form.Secrets, "show-secrets", false, "print the data of Secrets")
 }
 
-func (k *kubeCall) openReader(ctx context.Context) error {
-	repo, err := k.repository(ctx)
+func (k *kubeCall) openReader(ctx context.Context) (err error) {
+	k.places.Take = backup.TakeOptions{Cluster: k.cluster.Name, Spool: k.spool(), Command: k.command(),
+		Version: version, Host: hostname(), User: username()}
+	if k.places.Stores, err = k.repositoryOptions(ctx); err != nil {
+		return err
+	}
+	repo, err := k.places.Containing(ctx, k.undo)
 	if err != nil {
 		return err
 	}

@@ -1,16 +1,24 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/internal/recovery/undelete"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -18,6 +26,7 @@ type undeleteFlags struct {
 	at                        string
 	skip                      []string
 	yes, dryRun, otherCluster bool
+	overwrite                 bool
 	timeout                   time.Duration
 }
 
@@ -28,13 +37,31 @@ func newKubeUndeleteCommand(a *app) *cobra.Command {
 		Use:   "undelete CLUSTER KIND/NAME",
 		Short: "Create a deleted object again, with all that was deleted with it",
 		Long: `Finds the last state before the deletion began, shows the plan, asks, creates the objects through the API
-server of your kubeconfig, and waits until the workloads are ready. Objects that exist stay as they are.
-Exit code 3 means that some are not back or not ready: the same command continues.`,
+server of your kubeconfig, and waits until the workloads are ready. release/NAME undoes helm uninstall.
+Objects that exist stay as they are. --overwrite puts changed ones back: it shows the difference, saves
+their present version for 30 days, and prints the command that undoes it. Exit code 3 means that some
+objects are not back or not ready.`,
+		Example: `  requorum kube undelete dcs namespace/shop
+  requorum kube undelete dcs release/web -n shop
+  requorum kube undelete dcs configmap/conf -n shop --overwrite`,
 	}
-	k.define(a, cmd, func(ctx context.Context) error { return k.undelete(ctx, f) }, "CLUSTER", "KIND/NAME")
+	k.define(a, cmd, func(ctx context.Context) error { return k.undelete(ctx, f) }, "CLUSTER")
+	checkArgs := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 1 && !cmd.Flag("undo").Changed:
+			return a.missingArgument(cmd, "KIND/NAME")
+		case k.undo != "" && (len(args) > 1 || f.at != ""):
+			return usage("--undo puts back all that was saved: without KIND/NAME and --at")
+		}
+		return checkArgs(cmd, args)
+	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "", "`REVISION`, moment or ID of a backup (default just before the deletion)")
-	flags.StringArrayVar(&f.skip, "skip", nil, "do not create `KIND[/NAME]`; may be repeated")
+	flags.StringArrayVar(&f.skip, "skip", nil, "do not write `KIND[/NAME]`; may be repeated")
+	flags.BoolVar(&f.overwrite, "overwrite", false, "also put changed objects back as they were")
+	flags.StringVar(&k.undo, "undo", "", "undo the --overwrite that saved its objects under this `ID`")
+	k.addShowSecrets(cmd)
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show the plan")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "allow the API server of another cluster")
@@ -50,29 +77,81 @@ func (k *kubeCall) undelete(ctx context.Context, f undeleteFlags) error {
 	if err != nil {
 		return err
 	}
-	out := k.prose(k.out)
+	var out io.Writer = k.out
 	if k.json() {
-		out = k.prose(k.err)
+		out = k.err
 	}
-	plan.Show(out)
+	plan.Show(k.prose(out))
+	plan.ShowDifferences(out)
 	if !f.yes && !f.dryRun && plan.Writes() > 0 {
 		if confirmed, err := k.askName(ctx); err != nil || !confirmed {
-			return errors.Join(err, errors.New("not confirmed: nothing was created"))
+			return errors.Join(err, errors.New("not confirmed: nothing was written"))
 		}
 	}
+	result := map[string]any{"dry_run": f.dryRun, "state": pointJSON(plan.Point), "objects": plan.Steps,
+		"warnings": plan.Doubts}
 	if f.dryRun {
 		fmt.Fprintf(out, "This would write %s.\n", catalog.Count(plan.Writes(), "object"))
-	} else if err = plan.Apply(ctx); err == nil {
-		waits := func(what string) { k.printNote("waiting up to %s for %s", f.timeout, what) }
-		if err = plan.Await(ctx, f.timeout, waits); err == nil {
-			err = plan.Report(out)
+	} else {
+		saved, saveErr := plan.Save(ctx, k.reader, k.places)
+		if saveErr != nil {
+			return fmt.Errorf("nothing was written, because the present objects cannot be saved first: %w", saveErr)
 		}
+		if saved != "" { // before the writes, so that no interruption hides it
+			undo := k.undoCommand(saved)
+			result["saved"], result["undo"] = saved, undo
+			fmt.Fprintf(out, "To undo the overwrite:\n  %s\n", undo)
+		}
+		err = k.applyUndelete(ctx, plan, f.timeout, k.prose(out))
 	}
-	if k.json() && ctx.Err() == nil {
-		return k.printResult(map[string]any{"ok": err == nil, "dry_run": f.dryRun, "state": pointJSON(plan.Point),
-			"objects": plan.Steps, "warnings": plan.Doubts}, err)
+	if offer := plan.Offer(); offer != nil && err == nil {
+		k.printInstead(offer.Choices...)
+	} else if offer != nil {
+		err = &advice.Error{Err: err, Offer: offer}
+	}
+	if result["ok"] = err == nil; k.json() && ctx.Err() == nil {
+		return k.printResult(result, err)
 	}
 	return err
+}
+
+func (k *kubeCall) applyUndelete(ctx context.Context, plan *undelete.Plan, timeout time.Duration, out io.Writer) error {
+	if err := plan.Apply(ctx); err != nil {
+		return err
+	}
+	waits := func(what string) { k.printNote("waiting up to %s for %s", timeout, what) }
+	if err := plan.Await(ctx, timeout, waits); err != nil {
+		return err
+	}
+	return plan.Report(out)
+}
+
+// undoCommand returns the command that puts saved objects back.
+func (k *kubeCall) undoCommand(id string) string {
+	undo := advice.Run("kube undelete", k.cluster.Name).With(advice.Flag{Name: "--undo", Value: id}).
+		With(k.accessFlags()...)
+	if k.cluster.CannotSign() { // so the saved objects have no signature
+		undo = undo.With(advice.Switch(trust.Flag))
+	}
+	return k.spell(undo.Command)
+}
+
+// accessFlags returns the given flags that another undelete needs for the same stores and API server.
+func (k *kubeCall) accessFlags() (flags []advice.Flag) {
+	kept := []string{"store", "path", "identity-file", "signer", "allow-unsigned", "spool-dir", "allow-tmpfs-spool",
+		"etcd-prefix", "encryption-config", "kubeconfig", "context", "other-cluster", "timeout", "yes"}
+	k.flags.Visit(func(f *pflag.Flag) {
+		switch list, isList := f.Value.(pflag.SliceValue); {
+		case !slices.Contains(kept, f.Name):
+		case isList:
+			flags = append(flags, advice.Each("--"+f.Name, list.GetSlice()...)...)
+		case f.Value.Type() != "bool":
+			flags = append(flags, advice.Flag{Name: "--" + f.Name, Value: f.Value.String()})
+		case f.Value.String() == "true":
+			flags = append(flags, advice.Switch("--"+f.Name))
+		}
+	})
+	return flags
 }
 
 func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete.Plan, error) {
@@ -80,7 +159,7 @@ func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete
 	if err != nil {
 		return nil, err
 	}
-	past, err := k.findPast(ctx, f.at)
+	past, err := k.findPast(ctx, f)
 	if err == nil && !f.otherCluster {
 		err = undelete.RefuseForeign(ctx, k.reader, api, past)
 	}
@@ -102,26 +181,46 @@ func (k *kubeCall) planUndelete(ctx context.Context, f undeleteFlags) (*undelete
 		}
 	}
 	past.Cluster = k.cluster.Name
-	return undelete.NewPlan(ctx, k.reader, api, past, skip)
+	return undelete.NewPlan(ctx, k.reader, api, past,
+		undelete.Options{Skip: skip, Overwrite: f.overwrite || k.undo != "", Form: k.form, Access: k.accessFlags()})
 }
 
-func (k *kubeCall) findPast(ctx context.Context, at string) (past undelete.Past, err error) {
+// findPast returns what the arguments name, in the state from which it returns.
+func (k *kubeCall) findPast(ctx context.Context, f undeleteFlags) (past undelete.Past, err error) {
 	var points []state.Point
-	if at != "" {
+	if at := cmp.Or(k.undo, f.at); at != "" {
 		p, err := k.resolve(ctx, k.reader.Finder, state.Request{At: at, Writes: true})
 		if err != nil {
 			return past, err
 		}
 		points = append(points, p)
 	}
+	if k.undo != "" {
+		return undelete.Saved(ctx, k.reader, points[0])
+	}
+	find := func(t undelete.Target) (undelete.Past, error) {
+		if f.at != "" {
+			return undelete.At(ctx, k.reader, t, points[0])
+		}
+		return undelete.Find(ctx, k.reader, t)
+	}
+	var noRelease error
+	if name, ok := strings.CutPrefix(strings.Join(k.words, "/"), "release/"); ok && name != "" {
+		scope, err := k.query(ctx, nil)
+		if err != nil {
+			return past, err
+		}
+		past, noRelease = find(undelete.ReleaseTarget(helm.Release{Namespace: scope.Namespace, Name: name}))
+		if !errors.Is(noRelease, catalog.ErrNothingToRestore) { // otherwise, a custom kind can have this name
+			return past, noRelease
+		}
+	}
 	q, err := k.query(ctx, k.words, points...)
 	switch {
 	case err != nil:
-		return past, err
+		return past, cmp.Or(noRelease, err)
 	case q.Name == "" || len(q.Kinds) != 1:
 		return past, usage("expected one KIND/NAME; namespace/NAME with --at brings back all that a namespace lacks")
-	case at != "":
-		return undelete.At(ctx, k.reader, q, points[0])
 	}
-	return undelete.Find(ctx, k.reader, q)
+	return find(undelete.Target{Query: q, OrChange: f.overwrite})
 }

@@ -50,7 +50,6 @@ func (r *Reader) Diff(ctx context.Context, from, to state.Point, q Query, f Form
 // compare returns the diff of two versions, or "" if they look the same, or the labels of neither match.
 func (r *Reader) compare(ctx context.Context, id ID, pair keydiff.Difference, q Query, f Form) (_ string, err error) {
 	var sides [2]kubeapi.Object
-	var texts [2]string
 	names, matches := [2]string{"/dev/null", "/dev/null"}, false
 	for i, k := range []*keydiff.Key{pair.Before, pair.After} {
 		if k != nil && err == nil {
@@ -59,6 +58,16 @@ func (r *Reader) compare(ctx context.Context, id ID, pair keydiff.Difference, q 
 			names[i], matches = fmt.Sprintf("%s@%d", path.Join(id.Namespace, id.Ref()), s.Revision), matches || s.matches(q)
 		}
 	}
+	if err != nil || !matches {
+		return "", err
+	}
+	return f.Compare(id, names, sides)
+}
+
+// Compare returns the unified diff of two versions of an object, which have names. A missing version is nil.
+func (f Form) Compare(id ID, names [2]string, sides [2]kubeapi.Object) (_ string, err error) {
+	var texts [2]string
+	sides = [2]kubeapi.Object{sides[0].Clone(), sides[1].Clone()}
 	f.hide(id, sides[1], sides[0])
 	f.hide(id, sides[0], sides[0])
 	for i, o := range sides {
@@ -66,7 +75,7 @@ func (r *Reader) compare(ctx context.Context, id ID, pair keydiff.Difference, q 
 			texts[i], err = o.YAML()
 		}
 	}
-	if err != nil || !matches {
+	if err != nil {
 		return "", err
 	}
 	return string(diff.Diff(names[0], []byte(texts[0]), names[1], []byte(texts[1]))), nil

@@ -14,6 +14,10 @@ const TokenType = "kubernetes.io/service-account-token"
 const (
 	AccountUID  = "kubernetes.io/service-account.uid" // of a token Secret
 	LastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+	// Undeleting is set by the first write of an undelete to an object, and removed by its last.
+	Undeleting = "requorum.io/undeleting"
+	// RolloutNumber is written by the controller of a Deployment, with its status.
+	RolloutNumber = "deployment.kubernetes.io/revision"
 )
 
 // Renew removes from an object what ties it to its earlier life, so that it can be created again.
@@ -74,7 +78,7 @@ func (f Form) hide(id ID, o, earlier kubeapi.Object) {
 	}
 	for name, value := range o.Part("data") {
 		text := "(hidden without --show-secrets)"
-		if was := earlier.Text("data", name); was != "" && was != fmt.Sprint(value) {
+		if was := earlier.Field("data", name); was != nil && fmt.Sprint(was) != fmt.Sprint(value) {
 			text = "(changed; hidden without --show-secrets)"
 		}
 		o.Set(text, "data", name)

@@ -17,7 +17,7 @@ const (
 	Created  = "created"
 	Changed  = "changed"
 	Status   = "status"   // nothing else has changed
-	Deleting = "deleting" // it stays until its finalizers are done
+	Deleting = "deleting" // it stays until its finalizers are done, or Helm has uninstalled its release
 	Deleted  = "deleted"
 )
 
@@ -27,6 +27,7 @@ type Change struct {
 	What          string
 	Revision      int64
 	After, Before time.Time
+	IsOwn         bool // undelete has written it, to an object that existed
 }
 
 // Changes yields the changes of selected objects, the oldest first. An error is yielded last. A change whose earlier
@@ -48,7 +49,8 @@ func (r *Reader) Changes(ctx context.Context, parts []state.Part, q Query,
 				if !ok || !q.Selects(id) || !keep(id) {
 					continue
 				}
-				c := Change{ID: id, What: l.describe(ctx, id, k), Revision: k.ModRevision}
+				c := Change{ID: id, Revision: k.ModRevision}
+				c.What, c.IsOwn = l.describe(ctx, id, k)
 				if l.last[k.Key] = k; k.Deleted {
 					delete(l.last, k.Key)
 				}
@@ -73,11 +75,11 @@ type log struct {
 	hasBase bool      // last also has the state before the changes, as far as it can be read
 }
 
-// describe returns what a write has done, or "" if the labels do not match.
-func (l *log) describe(ctx context.Context, id ID, k keydiff.Key) string {
-	what := map[bool]string{true: Deleted, false: Created}[k.Deleted]
+// describe returns what a write has done, or "" if the labels do not match. For isOwn, see [Change].
+func (l *log) describe(ctx context.Context, id ID, k keydiff.Key) (what string, isOwn bool) {
+	what = map[bool]string{true: Deleted, false: Created}[k.Deleted]
 	if k.Version.Version <= 1 && l.q.Labels == nil {
-		return what
+		return what, false
 	}
 	var before, after Stored
 	if k.Version.Version != 1 {
@@ -89,16 +91,16 @@ func (l *log) describe(ctx context.Context, id ID, k keydiff.Key) string {
 	switch {
 	case (k.Deleted || !after.matches(l.q)) &&
 		(before.Revision > 0 && !before.matches(l.q) || before.Revision == 0 && !k.Deleted):
-		return ""
+		return "", false
 	case k.Version.Version <= 1:
-		return what
-	case after.Terminating && !before.Terminating:
-		return Deleting
+		return what, false
+	case after.IsGoing() && !before.IsGoing():
+		return Deleting, false
 	}
 	if a, b := before.essence(), after.essence(); a != nil && reflect.DeepEqual(a, b) {
-		return Status
+		return Status, false
 	}
-	return Changed
+	return Changed, before.Annotations[Undeleting] != after.Annotations[Undeleting]
 }
 
 // readEarlier returns the version before a write, or the zero value.
@@ -140,5 +142,8 @@ func (s Stored) essence() kubeapi.Object {
 	o, _ := s.Decode()
 	o.Remove("status")
 	o.Part("metadata").Remove("managedFields", "resourceVersion", "generation")
+	if o.Annotations().Remove(RolloutNumber); len(o.Annotations()) == 0 {
+		o.Part("metadata").Remove("annotations")
+	}
 	return o
 }

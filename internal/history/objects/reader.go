@@ -2,6 +2,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/keydiff"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/storage/catalog"
@@ -152,6 +154,14 @@ func (s Stored) Decode() (kubeapi.Object, error) {
 	return o.Set(strconv.FormatInt(s.Revision, 10), "metadata", "resourceVersion"), nil
 }
 
+// APIVersion returns the apiVersion, also if the type is unknown. It is empty if the object cannot be read.
+func (s Stored) APIVersion() string { return kube.APIVersion(s.plain) }
+
+// IsGoing reports whether the deletion of the object has begun, or the uninstall of the release that it records.
+func (s Stored) IsGoing() bool {
+	return s.Terminating || s.Dir == Secrets && helm.IsUninstalled(s.Labels)
+}
+
 // List yields the selected objects at a point, in the order of their keys. An error is yielded last. Objects that
 // cannot be read match all labels.
 func (r *Reader) List(ctx context.Context, p state.Point, q Query) iter.Seq2[Stored, error] {
@@ -174,6 +184,33 @@ func (r *Reader) List(ctx context.Context, p state.Point, q Query) iter.Seq2[Sto
 		}
 	}
 }
+
+// ListAll yields all objects at a point, also those of OpenShift's own kinds. These have the IDs of custom resources.
+// An error is yielded last.
+func (r *Reader) ListAll(ctx context.Context, p state.Point) iter.Seq2[Stored, error] {
+	return func(yield func(Stored, error) bool) {
+		for s, err := range r.List(ctx, p, Query{}) {
+			if !yield(s, err) || err != nil {
+				return
+			}
+		}
+		if r.Prefix == kube.OpenShiftPrefix {
+			return
+		}
+		openShift := *r
+		openShift.Prefix = kube.OpenShiftPrefix
+		for s, err := range openShift.List(ctx, p, Query{}) {
+			group, _, _ := strings.Cut(s.APIVersion(), "/")
+			s.Dir = path.Join(cmp.Or(group, "openshift.io"), s.Dir)
+			if !yield(s, err) {
+				return
+			}
+		}
+	}
+}
+
+// KeyOf returns the key of an object in etcd.
+func (r *Reader) KeyOf(id ID) string { return r.Prefix + path.Join(id.Dir, id.Namespace, id.Name) }
 
 // Get returns the first selected object at a point, or the zero value.
 func (r *Reader) Get(ctx context.Context, p state.Point, q Query) (Stored, error) {

@@ -88,7 +88,7 @@ func (f *Finder) Resolve(ctx context.Context, r Request) (p Point, err error) {
 		}
 	}
 	if err == nil && p.Partial() {
-		p.Note = JoinNotes("it has ONLY the keys that restore-keys changed, with revisions of its own", p.Note)
+		p.Note = JoinNotes("it has ONLY the keys that one command changed, with revisions of its own", p.Note)
 		if r.Replaces {
 			return Point{}, p.RefusePartial()
 		}

@@ -140,8 +140,8 @@ func (s *Source) Partial() bool { return s.Manifest != nil && s.Manifest.Partial
 
 // RefusePartial returns the error for a partial source where the state of a whole cluster is needed.
 func (s *Source) RefusePartial() error {
-	return badRef("backup %s has only the keys that restore-keys changed: put them back with restore-keys --undo %[1]s",
-		s.ID)
+	return badRef("backup %s has only the keys that one command changed: put them back with restore-keys --undo %[1]s, "+
+		"or objects of Kubernetes with kube undelete --undo %[1]s", s.ID)
 }
 
 // contains reports whether the source is known to contain the state at a revision.

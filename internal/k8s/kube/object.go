@@ -15,8 +15,11 @@ import (
 // DefaultPrefix is the default of an API server's --etcd-prefix.
 const DefaultPrefix = "/registry/"
 
+// OpenShiftPrefix has the kinds that OpenShift adds, such as routes. Those of Kubernetes are below /kubernetes.io/.
+const OpenShiftPrefix = "/openshift.io/"
+
 // KnownPrefixes returns the prefixes of Kubernetes and of OpenShift.
-func KnownPrefixes() []string { return []string{DefaultPrefix, "/kubernetes.io/", "/openshift.io/"} }
+func KnownPrefixes() []string { return []string{DefaultPrefix, "/kubernetes.io/", OpenShiftPrefix} }
 
 // The beginnings of stored values. JSON has none.
 const (
@@ -27,7 +30,9 @@ const (
 
 // The numbers of fields in the generated.proto files of k8s.io/apimachinery and k8s.io/api, which never change.
 const (
+	envelopeType    = 1
 	envelopeObject  = 2
+	typeAPIVersion  = 1
 	objectMetadata  = 1
 	objectStatus    = 3
 	metaUID         = 5
@@ -100,6 +105,17 @@ func ReadMetadata(value []byte) (m Metadata, err error) {
 	m.UID, m.Created = object.Metadata.UID, object.Metadata.CreationTimestamp
 	m.Terminating = object.Metadata.DeletionTimestamp != ""
 	return m, nil
+}
+
+// APIVersion returns the apiVersion of a stored object in protobuf or JSON, or "".
+func APIVersion(value []byte) string {
+	if envelope, ok := bytes.CutPrefix(value, []byte(protobufPrefix)); ok {
+		kind, _ := ParseMessage(envelope, envelopeType) // empty on error
+		return string(kind.Field(typeAPIVersion).Bytes)
+	}
+	var object struct{ APIVersion string }
+	_ = json.Unmarshal(value, &object) // empty on error
+	return object.APIVersion
 }
 
 // PodIP returns the address of a stored pod, or "".

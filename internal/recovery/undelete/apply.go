@@ -14,13 +14,15 @@ import (
 
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
-// mark is the annotation of an object that was created here, and still lacks its owners, its status, its field
-// managers, its default account or a field. Its value is the old uid. Only such an object is changed.
-const mark = "requorum.io/undeleting"
+// mark is the annotation of an object that was written here, and still lacks its owners, its status, its field
+// managers, its default account or a field. Its value is the old uid. Without --overwrite, only such an
+// object is changed.
+const mark = objects.Undeleting
 
 // retryTime is how long errors are waited out: a definition that is not served yet, or a webhook that starts.
 const retryTime = 30 * time.Second
@@ -28,8 +30,8 @@ const retryTime = 30 * time.Second
 // errWait is an obstacle that may pass.
 var errWait = errors.New("not yet")
 
-// Apply creates the objects. What fails is the Problem of its step. No workload or custom resource is created while
-// data or a network policy is missing, because it would start without.
+// Apply writes the objects; [Plan.Save] comes first. What fails is the Problem of its step. No workload or custom
+// resource is written while data or a network policy is missing, because it would start without.
 func (p *Plan) Apply(ctx context.Context) error {
 	for end := time.Now().Add(retryTime); ; {
 		failed, again := map[*Step]error{}, false
@@ -38,7 +40,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 			if s.Problem != "" && s.isNeeded() {
 				blocking = cmp.Or(blocking, s)
 			}
-			if s.done || s.Action != Create && s.Action != Bind {
+			if s.done || !s.writes() {
 				continue
 			}
 			if blocking != nil && (rank(s.Dir) >= len(order) || rank(blocking.Dir) <= rank(objects.Namespaces)) {
@@ -56,10 +58,16 @@ func (p *Plan) Apply(ctx context.Context) error {
 		for _, s := range p.Steps {
 			if err := cmp.Or(failed[s], p.finish(ctx, s)); err != nil {
 				s.Problem = err.Error()
+				p.explainWebhook(ctx, s)
 			}
 		}
 		return context.Cause(ctx)
 	}
+}
+
+// writes reports whether the action writes the object.
+func (s *Step) writes() bool {
+	return slices.Contains([]string{Create, Bind, Overwrite, Revive}, s.Action)
 }
 
 // isNeeded reports whether workloads wait for the object. Without its volume, a claim keeps them waiting by itself.
@@ -74,10 +82,13 @@ func mayPass(s *Step, err error) bool {
 		code == http.StatusForbidden && s.Dir == objects.Pods // its account is about to be created
 }
 
-// write creates or binds an object.
+// write takes the action of a step.
 func (p *Plan) write(ctx context.Context, s *Step) error {
-	if s.Action == Bind {
+	switch s.Action {
+	case Bind:
 		return p.bind(ctx, s)
+	case Overwrite, Revive:
+		return p.overwrite(ctx, s)
 	}
 	if s.volume != nil && !s.volume.done {
 		return fmt.Errorf("it waits for %s", s.volume.ID)
@@ -164,13 +175,23 @@ func (s *Step) status() any {
 }
 
 // managers returns the field managers if one of them uses server-side apply, which would conflict with requorum.
+// Helm can change to it with any upgrade.
 func (s *Step) managers() any {
-	if slices.ContainsFunc(s.past.Parts("metadata", "managedFields"), func(m kubeapi.Object) bool {
-		return m.Text("operation") == "Apply" && m.Text("subresource") == ""
-	}) {
+	if len(appliedFields(s.past)) > 0 || s.past.Annotations().Text(helm.NameAnnotation) != "" {
 		return s.past.Field("metadata", "managedFields")
 	}
 	return nil
+}
+
+// appliedFields returns the fields of each manager that uses server-side apply.
+func appliedFields(o kubeapi.Object) map[string]kubeapi.Object {
+	fields := map[string]kubeapi.Object{}
+	for _, m := range o.Parts("metadata", "managedFields") {
+		if m.Text("operation") == "Apply" && m.Text("subresource") == "" {
+			fields[m.Text("manager")] = m.Part("fieldsV1")
+		}
+	}
+	return fields
 }
 
 // findOwners returns the references of an object with the present uids. It leaves out owners that do not exist, because
@@ -241,7 +262,7 @@ func (p *Plan) finish(ctx context.Context, s *Step) error {
 	sent := map[string]any(s.fresh.Clone())
 	if s.hasStatus {
 		sent["status"] = s.status()
-	} else if !contains(s.live["status"], s.status()) {
+	} else if s.Action != Overwrite && !contains(s.live["status"], s.status()) {
 		s.Note = "it keeps its present status; the old one is shown by " + p.getCommand(s)
 	}
 	if dropped := findDropped(map[string]any(s.live), sent, ""); s.IsCustom() && dropped != nil { // it stays marked

@@ -1,6 +1,6 @@
-// Package undelete creates a deleted object of Kubernetes again, with all that was deleted with it. It writes only
-// through the API server, and keeps no record: each call compares the past state with what exists, so a second call
-// continues.
+// Package undelete creates a deleted object of Kubernetes again, with all that was deleted with it, and puts changed
+// objects back. It writes only through the API server, and keeps no record: each call compares the past state with what
+// exists, so a second call continues.
 package undelete
 
 import (
@@ -13,30 +13,77 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/helm"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
 // A Past is an object in the state from which it returns.
 type Past struct {
 	state.Point
-	Cluster string // its name in commands; the caller sets it
-	Root    objects.Stored
-	// Deletion is the beginning of the deletion. It is zero if a person has named the state.
+	Cluster string         // its name in commands; the caller sets it
+	Root    objects.Stored // of a release, its newest record
+	// Deletion is the beginning of the deletion, or the last change. It is zero if a person has named the state.
 	Deletion objects.Change
 	Doubts   []string // why another deletion may be meant
 
-	going objects.Stored // what was being deleted in this state, and takes the root with it
+	release helm.Release   // zero unless a release was asked for
+	going   objects.Stored // what was being deleted in this state, and takes the root with it
+}
+
+// subject returns what was asked for, as in a command.
+func (p Past) subject() string {
+	switch {
+	case p.release != helm.Release{}:
+		return p.release.String()
+	case p.Partial():
+		return "what " + p.ID + " has saved"
+	}
+	return p.Root.ID.String()
+}
+
+// A Target is what a person asks for: the one object that its query selects, or a release.
+type Target struct {
+	objects.Query
+	// OrChange lets [Find] take the last change of an object that was not deleted.
+	OrChange bool
+
+	release helm.Release
+}
+
+func (t Target) isRelease() bool { return t.release != helm.Release{} }
+
+func (t Target) String() string {
+	if t.isRelease() {
+		return fmt.Sprintf("release/%s in namespace %s", t.release.Name, t.release.Namespace)
+	}
+	return t.Query.String()
+}
+
+// get returns the object at a point, or the zero value.
+func (t Target) get(ctx context.Context, r *objects.Reader, p state.Point) (objects.Stored, error) {
+	if t.isRelease() {
+		return t.getNewestRecord(ctx, r, p)
+	}
+	return r.Get(ctx, p, t.Query)
+}
+
+// takesChanges reports whether a change can name the state. That of a container says nothing about its contents.
+func (t Target) takesChanges() bool {
+	return t.OrChange && t.Kinds[0].Dir != objects.Namespaces && t.Kinds[0].Dir != objects.Definitions
 }
 
 // windows are searched one after the other, because most mistakes are noticed soon.
 var windows = []string{"1h ago", "24h ago", "7d ago"}
 
 // At returns the object that q names in a state that a person has named.
-func At(ctx context.Context, r *objects.Reader, q objects.Query, p state.Point) (Past, error) {
-	root, err := r.Get(ctx, p, q)
+func At(ctx context.Context, r *objects.Reader, q Target, p state.Point) (Past, error) {
+	if p.Partial() {
+		return Past{}, p.RefusePartial()
+	}
+	root, err := q.get(ctx, r, p)
 	going := root
 	for _, id := range containersOf(root.ID) {
-		if err == nil && !going.Terminating {
+		if err == nil && !going.IsGoing() {
 			going, err = r.Get(ctx, p, objects.Only(id))
 		}
 	}
@@ -46,11 +93,11 @@ func At(ctx context.Context, r *objects.Reader, q objects.Query, p state.Point) 
 		err = fmt.Errorf("%w: there is no %s at revision %d", catalog.ErrNothingToRestore, q, p.Revision)
 	case root.Unread != nil:
 		err = fmt.Errorf("read %s: %w", root.ID, root.Unread)
-	case going.Terminating:
+	case going.IsGoing():
 		err = fmt.Errorf("%w: the deletion of %s had begun before revision %d: leave --at out, or name an earlier state",
 			catalog.ErrNothingToRestore, going.ID, p.Revision)
 	}
-	return Past{Point: p, Root: root, going: going}, err
+	return Past{Point: p, Root: root, release: q.release, going: going}, err
 }
 
 // containersOf returns the namespace and the definition of an object, if it has these. It is deleted with each.
@@ -65,8 +112,8 @@ func containersOf(id objects.ID) (all []objects.ID) {
 }
 
 // Find returns the last state before the last deletion of the object that q names began. If only an earlier state is
-// known, the error is an [agents.Refusal].
-func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error) {
+// known, the error is an [agents.Refusal]. With OrChange, a change counts if its window has no deletion.
+func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 	var last int64
 	var doubts []string
 	if _, err := r.Live(ctx); err != nil {
@@ -90,6 +137,7 @@ func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error)
 			} else if deletion.Revision > 0 {
 				past, err := before(ctx, r, q, deletion)
 				past.Doubts = append(doubts, describeEarlier(ctx, r, q, parts[max(0, i-1):i+1], past.Revision)...)
+				past.Doubts = append(past.Doubts, describeUninstalled(ctx, r, past, parts[max(0, i-1):i+1])...)
 				return past, err
 			}
 			if part.IsGap() && part.NextLine == "" && doubts == nil {
@@ -97,17 +145,53 @@ func Find(ctx context.Context, r *objects.Reader, q objects.Query) (Past, error)
 					"in them is lost", part.First, part.Last)}
 			}
 		}
+		if change, err := findChange(ctx, r, q, parts); err != nil {
+			return Past{}, err
+		} else if change.Revision > 0 {
+			past, err := before(ctx, r, q, change)
+			past.Doubts = doubts
+			return past, err
+		}
 		if last = first - 1; last < 1 {
 			break
 		}
 	}
 	return Past{}, fmt.Errorf("%w: no deletion of %s is known in the last seven days; %s", catalog.ErrNothingToRestore, q,
-		state.JoinNotes(append(doubts, "--at names a state in which it existed, and kube log shows all namespaces")...))
+		state.JoinNotes(append(doubts, q.describeOtherWays())...))
+}
+
+// describeOtherWays returns what a person can try if no deletion is known.
+func (t Target) describeOtherWays() string {
+	const at = "--at names a state in which it existed, and kube log shows all namespaces"
+	switch dir := t.Kinds[0].Dir; {
+	case dir == objects.Namespaces:
+		return "release/NAME undoes helm uninstall; " + at
+	case t.isRelease(), t.OrChange, dir == objects.Definitions:
+		return at
+	}
+	return "--overwrite undoes its last change; " + at
+}
+
+// findChange returns the last change of more than the status, or the zero value. An overwrite is no change, so that the
+// same command does not bring the mistake back.
+func findChange(ctx context.Context, r *objects.Reader, q Target, parts []state.Part) (last objects.Change, _ error) {
+	if !q.takesChanges() {
+		return last, nil
+	}
+	for c, err := range r.Changes(ctx, parts, q.Query, func(objects.ID) bool { return true }) {
+		if err != nil {
+			return last, err
+		}
+		if c.What == objects.Changed && !c.IsOwn {
+			last = c
+		}
+	}
+	return last, nil
 }
 
 // describeEarlier returns a doubt if the parts have another deletion up to a revision. What was deleted last may then
 // be an empty replacement.
-func describeEarlier(ctx context.Context, r *objects.Reader, q objects.Query, parts []state.Part, last int64) []string {
+func describeEarlier(ctx context.Context, r *objects.Reader, q Target, parts []state.Part, last int64) []string {
 	for _, part := range slices.Backward(parts) {
 		if part.Last = min(part.Last, last); part.IsGap() || part.First > part.Last {
 			continue
@@ -121,26 +205,28 @@ func describeEarlier(ctx context.Context, r *objects.Reader, q objects.Query, pa
 }
 
 // findDeletion returns the last deletion in a part of the history, or the zero value. For a gap, it has no What.
-func findDeletion(ctx context.Context, r *objects.Reader, q objects.Query, part state.Part) (
-	last objects.Change, _ error) {
+func findDeletion(ctx context.Context, r *objects.Reader, q Target, part state.Part) (last objects.Change, _ error) {
 	if part.IsGap() {
 		p, err := resolve(ctx, r, part.First-1)
 		if err != nil {
 			return last, context.Cause(ctx) // nothing is known before the gap
 		}
-		earlier, err := r.Get(ctx, p, q)
-		if err != nil || earlier.Revision == 0 {
+		earlier, err := q.get(ctx, r, p)
+		if err != nil || earlier.Revision == 0 || q.isRelease() && earlier.IsGoing() {
 			return last, err
 		}
 		if p, err = resolve(ctx, r, part.Last); err == nil && p.Exact() {
-			if later, err := r.Get(ctx, p, q); err != nil || later.UID == earlier.UID && !later.Terminating {
+			if later, err := q.get(ctx, r, p); err != nil || q.continues(earlier, later) {
 				return last, err
 			}
 		}
 		return objects.Change{Revision: part.First}, nil
 	}
+	if q.isRelease() {
+		return q.findUninstall(ctx, r, part)
+	}
 	isTerminating := false
-	for c, err := range r.Changes(ctx, []state.Part{part}, q, func(objects.ID) bool { return true }) {
+	for c, err := range r.Changes(ctx, []state.Part{part}, q.Query, func(objects.ID) bool { return true }) {
 		if err != nil {
 			return last, err
 		}
@@ -152,15 +238,21 @@ func findDeletion(ctx context.Context, r *objects.Reader, q objects.Query, part 
 	return last, nil
 }
 
+// continues reports whether a later version shows that there was no deletion since an earlier one.
+func (t Target) continues(earlier, later objects.Stored) bool {
+	isUpgrade := t.isRelease() && t.versionOf(later.ID) > t.versionOf(earlier.ID)
+	return (later.UID == earlier.UID || isUpgrade) && !later.IsGoing()
+}
+
 // before returns the last state before a deletion in which neither the object nor a container was terminating.
-func before(ctx context.Context, r *objects.Reader, q objects.Query, deletion objects.Change) (Past, error) {
+func before(ctx context.Context, r *objects.Reader, q Target, deletion objects.Change) (Past, error) {
 	for { // the revision falls in each round
 		p, err := resolve(ctx, r, deletion.Revision-1)
 		if err != nil {
 			return Past{}, err
 		}
 		past, err := At(ctx, r, q, p)
-		if past.going.Terminating {
+		if past.going.IsGoing() {
 			deletion = objects.Change{What: objects.Deleting, Revision: past.going.Revision}
 			continue
 		}

@@ -26,9 +26,7 @@ type API interface {
 // object that is never deleted, and that the caller may read.
 func RefuseForeign(ctx context.Context, r *objects.Reader, api API, past Past) error {
 	why := "you may not read namespace/kube-system, which shows that"
-	for _, id := range []objects.ID{{Dir: objects.Namespaces, Name: "kube-system"},
-		{Dir: objects.ConfigMaps, Namespace: "kube-public", Name: "cluster-info"},
-		{Dir: objects.Namespaces, Name: cmp.Or(past.Root.Namespace, "default")}} {
+	for _, id := range landmarks(past.Root.ID) {
 		live, err := api.Get(ctx, pathOf(id, "v1"))
 		if code := kubeapi.Code(err); err != nil && code != http.StatusForbidden {
 			return fmt.Errorf("ask the API server %s: %w", api.Server(), err)
@@ -53,6 +51,16 @@ func RefuseForeign(ctx context.Context, r *objects.Reader, api API, past Past) e
 	}.Offering(advice.Repeat(advice.Switch("--other-cluster")).OnlyIf("the objects belong into " + api.Server()))
 }
 
+// landmarks returns objects whose uids identify the cluster of an object, the best first.
+func landmarks(id objects.ID) []objects.ID {
+	all := []objects.ID{{Dir: objects.Namespaces, Name: "kube-system"},
+		{Dir: objects.ConfigMaps, Namespace: "kube-public", Name: "cluster-info"}}
+	if id.Namespace != "kube-system" {
+		all = append(all, objects.ID{Dir: objects.Namespaces, Name: cmp.Or(id.Namespace, "default")})
+	}
+	return all
+}
+
 // describeCopy returns what shows that a cluster with the same uids is a copy, or "". A restore raises the revision by
 // a billion.
 func describeCopy(ctx context.Context, r *objects.Reader, api API, past Past) string {
@@ -60,8 +68,10 @@ func describeCopy(ctx context.Context, r *objects.Reader, api API, past Past) st
 	own := past.Last
 	if live, err := r.Live(ctx); err == nil {
 		own = live.Last
-	} else if p, err := r.Resolve(ctx, state.Request{}); err == nil {
+	} else if p, err := r.Resolve(ctx, state.Request{}); err == nil && !p.Partial() {
 		own = p.Revision
+	} else if past.Partial() { // its revisions are not those of the cluster
+		return ""
 	}
 	list, _ := api.Get(ctx, kubeapi.Path("v1", objects.Accounts, past.Root.Namespace, "")+"?limit=1") // else it is unknown
 	other, err := strconv.ParseInt(list.Text("metadata", "resourceVersion"), 10, 64)

@@ -12,15 +12,18 @@ import (
 
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // What a plan does with an object.
 const (
-	Create = "create"
-	Bind   = "bind"   // a released volume to its claim
-	Exists = "exists" // it stays as it is
-	Leave  = "leave"  // a controller creates it
-	Skip   = "skip"   // it does not return
+	Create    = "create"
+	Bind      = "bind"      // a released volume to its claim
+	Exists    = "exists"    // it stays as it is
+	Leave     = "leave"     // a controller creates it
+	Skip      = "skip"      // it does not return
+	Overwrite = "overwrite" // its present contents are saved, and replaced
+	Revive    = "revive"    // the record of a release that Helm has kept as uninstalled
 )
 
 // A Step is the plan for one object, and its result.
@@ -30,14 +33,18 @@ type Step struct {
 	Note    string // what does not come back, or ""
 	Problem string // why the result is not complete, or ""
 
+	apiVersion   string         // as it is stored; also known if only the type cannot be read
 	past         kubeapi.Object // nil if it cannot be read
 	fresh        kubeapi.Object // what is created
 	live         kubeapi.Object // nil if it does not exist
 	volume       *Step          // that binds the volume of a claim
 	done         bool
-	hasStatus    bool   // this call has written it
-	isUnfinished bool   // an earlier call has left it marked
-	shown        string // the Note in the plan
+	hasStatus    bool     // this call has written it
+	isUnfinished bool     // an earlier call has left it marked
+	shown        string   // the Note in the plan
+	hasChanged   bool     // it exists, and --overwrite would put it back
+	diff         string   // what Overwrite changes
+	webhook      *webhook // that has kept it from being written
 }
 
 func (s *Step) path() string { return pathOf(s.ID, s.past.Text("apiVersion")) }
@@ -47,44 +54,55 @@ type Plan struct {
 	Past
 	Steps []*Step // in the order of their creation
 
-	api    API
-	ids    map[string]objects.ID // of all objects in the past state, by uid
-	steps  map[objects.ID]*Step
-	unread []objects.ID // beside the root; their owners are unknown
+	options Options
+	api     API
+	ids     map[string]objects.ID // of all objects in the past state, by uid
+	steps   map[objects.ID]*Step
+	unread  []objects.ID // beside the root; their owners are unknown
 }
 
-// NewPlan compares what belongs to an object in the past with what exists now. It changes nothing. The objects that
-// skip selects do not return.
-func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []objects.Query) (*Plan, error) {
-	p := &Plan{Past: past, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
+// Options are the choices of a person.
+type Options struct {
+	Skip      []objects.Query // these objects do not return
+	Overwrite bool            // changed objects are put back
+	Form      objects.Form    // of the differences
+	Access    []advice.Flag   // that other commands need for the same stores and API server
+}
+
+// NewPlan compares what belongs to an object in the past with what exists now. It changes nothing.
+func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, o Options) (*Plan, error) {
+	p := &Plan{Past: past, options: o, api: api, ids: map[string]objects.ID{}, steps: map[objects.ID]*Step{}}
 	belongs, err := p.findMembers(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	volumes := map[string]objects.Stored{}
-	for s, err := range r.List(ctx, past.Point, objects.Query{}) {
-		switch {
-		case err != nil:
+	for s, err := range r.ListAll(ctx, past.Point) {
+		if err != nil {
 			return nil, err
-		case belongs[s.ID]:
+		}
+		if belongs[s.ID] {
 			p.add(s)
-		case s.Dir == objects.Volumes:
+		}
+		if s.Dir == objects.Volumes {
 			volumes[s.Name] = s
 		}
 	}
 	p.addEarlierClaims(ctx, volumes)
-	for _, q := range skip {
+	for _, q := range o.Skip {
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(p.steps)), q.Selects) {
-			return nil, fmt.Errorf("--skip: %s has no %s", past.Root.ID, q)
+			return nil, fmt.Errorf("--skip: %s has no %s", past.subject(), q)
 		}
 	}
 	for _, s := range p.Steps {
 		if s.past != nil {
 			s.Action, s.Note = p.decide(s)
 		} else if slices.Contains(p.unread, s.ID) && s.ID != p.Root.ID {
-			s.Problem = "it may belong to " + p.Root.Ref() + ": " + s.Problem
+			s.Problem = "it may belong to " + p.subject() + ": " + s.Problem
+		} else {
+			p.planUnknownType(ctx, s)
 		}
-		if slices.ContainsFunc(skip, func(q objects.Query) bool { return q.Selects(s.ID) }) {
+		if slices.ContainsFunc(o.Skip, func(q objects.Query) bool { return q.Selects(s.ID) }) {
 			s.Action, s.Note, s.Problem = Skip, "as --skip asks", ""
 		}
 		if err := p.readLive(ctx, s); err != nil {
@@ -103,6 +121,14 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 		}
 	}
 	p.planAddresses(ctx)
+	if err := p.planRecords(ctx); err != nil {
+		return nil, err
+	}
+	for _, s := range p.Steps {
+		if err := p.planChange(s); err != nil {
+			return nil, err
+		}
+	}
 	slices.SortStableFunc(p.Steps, func(a, b *Step) int {
 		return cmp.Or(cmp.Compare(p.depth(a, maxDepth), p.depth(b, maxDepth)), cmp.Compare(rank(a.Dir), rank(b.Dir)))
 	})
@@ -112,72 +138,35 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, skip []
 // returns reports whether the object is to exist in the end because of this plan, or an earlier one.
 func (s *Step) returns() bool { return s.Action != Skip && s.Action != Leave }
 
-// findMembers returns what Kubernetes deletes with the root: the contents of a namespace, the objects of a definition,
-// the Endpoints of a Service, the tokens of an account, and all that these own. The claims of a workload count,
-// so that it gets no empty ones. An object that cannot be read counts unless it exists and has other owners.
-func (p *Plan) findMembers(ctx context.Context, r *objects.Reader) (map[objects.ID]bool, error) {
-	uids, below := map[objects.ID]string{}, map[any][]objects.ID{} // by the uid of an owner, or the ID of a container
-	var claims []objects.ID
-	for s, err := range r.List(ctx, p.Point, objects.Query{}) {
-		if err != nil {
-			return nil, err
-		}
-		if s.IsNoise() {
-			continue
-		}
-		if p.ids[s.UID], uids[s.ID] = s.ID, s.UID; s.Unread != nil && p.Root.Dir != objects.Namespaces &&
-			cmp.Or(p.Root.Namespace, s.Namespace) == s.Namespace {
-			p.unread = append(p.unread, s.ID)
-		}
-		var above []any
-		for _, id := range containersOf(s.ID) {
-			above = append(above, id)
-		}
-		if s.Dir == objects.Claims {
-			claims = append(claims, s.ID)
-		}
-		if s.Dir == objects.Endpoints {
-			above = append(above, objects.ID{Dir: objects.Services, Namespace: s.Namespace, Name: s.Name})
-		}
-		if uid := s.Annotations[objects.AccountUID]; uid != "" {
-			above = append(above, uid)
-		}
-		for _, uid := range s.Owners {
-			above = append(above, uid)
-		}
-		for _, key := range above {
-			below[key] = append(below[key], s.ID)
-		}
-	}
-	root, _ := p.Root.Decode() // its step reports the error
-	belongs := map[objects.ID]bool{}
-	below[p.Root.ID] = append(below[p.Root.ID], claimsOf(p.Root.ID, root, claims)...)
-	for queue := []objects.ID{p.Root.ID}; len(queue) > 0; queue = queue[1:] {
-		if id := queue[0]; !belongs[id] {
-			belongs[id], queue = true, append(append(queue, below[id]...), below[uids[id]]...)
-		}
-	}
-	for _, id := range p.unread {
-		live, _ := p.api.Get(ctx, pathOf(id, "v1")) // only kinds of v1 are found without their version
-		if live == nil || slices.ContainsFunc(live.Owners(), func(owner kubeapi.Object) bool {
-			return belongs[p.ids[owner.Text("uid")]]
-		}) {
-			belongs[id] = true
-		}
-	}
-	return belongs, nil
-}
-
+// add returns the step for an object. It is new unless the plan has one.
 func (p *Plan) add(stored objects.Stored) *Step {
-	s := &Step{ID: stored.ID}
+	if s := p.steps[stored.ID]; s != nil {
+		return s
+	}
+	s := &Step{ID: stored.ID, apiVersion: stored.APIVersion()}
 	var err error
 	if s.past, err = stored.Decode(); err != nil {
 		s.Action, s.Problem = Skip, err.Error()
+	}
+	if p.Partial() { // an overwrite has left the owners in place, and has not saved them
+		s.past.Part("metadata").Remove("ownerReferences")
 	}
 	s.fresh = s.past.Clone()
 	objects.Renew(s.ID, s.fresh)
 	p.Steps, p.steps[s.ID] = append(p.Steps, s), s
 	return s
+}
+
+// planUnknownType plans an object that cannot be decoded, such as a route of OpenShift. It is no problem if it exists.
+func (p *Plan) planUnknownType(ctx context.Context, s *Step) {
+	if s.apiVersion == "" {
+		return
+	}
+	if live, _ := p.api.Get(ctx, pathOf(s.ID, s.apiVersion)); live != nil && !live.IsTerminating() {
+		s.Note, s.Problem = "it exists, and cannot be compared: "+s.Problem, ""
+	} else {
+		s.Problem += ": create it from your manifests, or give it up with --skip " + s.Kind()
+	}
 }
 
 // hasData reports whether a controller would create the object with other contents, such as a new password.
@@ -289,7 +278,7 @@ func (p *Plan) keep(s *Step) {
 		}
 		if differs || slices.Contains(missing, "data") || slices.Contains(missing, "binaryData") ||
 			s.Dir == objects.Accounts {
-			s.Note, s.Problem = "", s.Note+"; to get that back, delete the new one and repeat this"
+			s.Note, s.Problem = "", s.Note+"; "+s.describeWayBack()
 		}
 	}
 }
@@ -302,7 +291,7 @@ func (p *Plan) getCommand(s *Step) string {
 // findMissing returns the fields of the past object that the existing one does not contain.
 func (s *Step) findMissing() (fields []string) {
 	want, have := s.fresh.Clone(), maps.Collect(maps.All(s.live))
-	want.Annotations().Remove(mark, objects.LastApplied, "deployment.kubernetes.io/revision")
+	want.Annotations().Remove(mark, objects.LastApplied, objects.RolloutNumber)
 	for _, field := range []string{"labels", "annotations"} {
 		want[field], have[field] = want.Field("metadata", field), s.live.Field("metadata", field)
 	}
@@ -326,8 +315,8 @@ const policies = "networkpolicies"
 
 // order lists the kinds that others need. Workloads and custom kinds follow them.
 var order = []string{objects.Definitions, objects.Namespaces, objects.Accounts, objects.Volumes, objects.Claims,
-	objects.Secrets, objects.ConfigMaps, policies, "limitranges", "roles", "rolebindings", objects.Endpoints,
-	objects.Services}
+	objects.Secrets, objects.ConfigMaps, policies, "limitranges", "priorityclasses", "clusterroles",
+	"clusterrolebindings", "roles", "rolebindings", objects.Endpoints, objects.Services}
 
 func rank(dir string) int {
 	if i := slices.Index(order, dir); i >= 0 {
@@ -335,6 +324,9 @@ func rank(dir string) int {
 	}
 	if dir == "resourcequotas" { // a new quota admits nothing until its controller has counted
 		return len(order) + 1
+	}
+	if slices.Contains(webhookKinds, dir) { // a webhook would reject what its own pods need
+		return len(order) + 2
 	}
 	return len(order)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/requorum/requorum/internal/history/objects"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/helm"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -23,7 +25,7 @@ var ErrPartly = errors.New("partly done")
 // Writes returns the number of objects that the plan creates or changes.
 func (p *Plan) Writes() (n int) {
 	for _, s := range p.Steps {
-		if s.Action == Create || s.Action == Bind || s.isUnfinished {
+		if s.writes() || s.isUnfinished {
 			n++
 		}
 	}
@@ -33,10 +35,16 @@ func (p *Plan) Writes() (n int) {
 // Show writes the plan. Objects that need no attention are only counted.
 func (p *Plan) Show(w io.Writer) {
 	when := fmt.Sprint("at revision ", p.Revision)
-	if at := p.Deletion.Before; !at.IsZero() {
+	switch at := p.Deletion.Before; {
+	case p.Partial():
+		when = "before the overwrite of " + p.Backup.Time.Format(time.RFC3339)
+	case at.IsZero():
+	case p.Deletion.What == objects.Changed:
+		when += ", before its last change by " + at.Format(time.RFC3339)
+	default:
 		when += ", before its deletion by " + at.Format(time.RFC3339)
 	}
-	safetext.Linef(w, "Undelete %s on %s, as it was %s", p.Root.ID, p.api.Server(), when)
+	safetext.Linef(w, "Undelete %s on %s, as it was %s", p.subject(), p.api.Server(), when)
 	counts := map[string]map[string]int{Exists: {}, Leave: {}}
 	for _, s := range p.Steps {
 		if s.shown = s.Note; counts[s.Action] != nil && s.Note+s.Problem == "" {
@@ -57,6 +65,37 @@ func (p *Plan) Show(w io.Writer) {
 	for _, doubt := range p.Doubts {
 		safetext.Linef(w, "  warning: %s", doubt)
 	}
+}
+
+// ShowDifferences writes what the plan overwrites, as diffs from the present to the past.
+func (p *Plan) ShowDifferences(w io.Writer) {
+	for _, s := range p.Steps {
+		fmt.Fprint(w, safetext.Text(s.diff))
+	}
+}
+
+// Offer returns the commands that bring back what this plan cannot, or nil.
+func (p *Plan) Offer() *advice.Offer {
+	for _, s := range p.Steps {
+		if s.webhook != nil {
+			return advice.Of(p.offerWithout(*s.webhook))
+		}
+	}
+	if p.countChanged() == 0 {
+		return nil
+	}
+	return advice.Of(advice.Repeat(advice.Switch("--overwrite"), advice.At(p.Ref())).
+		Noting("shows the differences, saves the changed objects, and puts them back as they were"))
+}
+
+// countChanged returns the number of objects that only --overwrite puts back.
+func (p *Plan) countChanged() (n int) {
+	for _, s := range p.Steps {
+		if s.hasChanged {
+			n++
+		}
+	}
+	return n
 }
 
 func (p *Plan) showStep(w io.Writer, word string, s *Step, note string) {
@@ -84,6 +123,9 @@ func (p *Plan) Report(w io.Writer) error {
 	if len(p.Doubts) > 0 {
 		remark = fmt.Sprintf(" as of revision %d, but see the warnings above", p.Revision)
 	}
+	if n := p.countChanged(); n > 0 {
+		remark = ", but changes of " + catalog.Count(n, "object") + " stay: see above"
+	}
 	if i := slices.IndexFunc(p.Steps, func(s *Step) bool { return strings.Contains(s.Note, "was DELETED") }); i >= 0 {
 		remark = ", but without the data of " + p.Steps[i].Ref() + ": see the remarks above"
 	}
@@ -91,15 +133,17 @@ func (p *Plan) Report(w io.Writer) error {
 	case problems > 0:
 		return fmt.Errorf("%w: %s not back or not ready; when the cause is removed, repeat the command with --at %s",
 			ErrPartly, catalog.Count(problems, "object"), p.Ref())
+	case p.Partial():
+		safetext.Linef(w, "The overwrite is undone%s.", remark)
 	case root.Action == Leave:
 		return fmt.Errorf("%w: %s is left to its %s; if that was deleted, undelete it", ErrPartly, root.ID,
 			cmp.Or(root.controller(), "controller"))
-	case root.Action == Skip:
+	case root.Action == Skip && p.release == helm.Release{}:
 		return fmt.Errorf("%w: %s was not created: %s", ErrPartly, root.ID, root.Note)
 	case p.Writes() == 0:
-		safetext.Linef(w, "Nothing of %s was missing%s.", root.ID, remark)
+		safetext.Linef(w, "Nothing of %s was missing%s.", p.subject(), remark)
 	default:
-		safetext.Linef(w, "%s is back%s.", root.ID, remark)
+		safetext.Linef(w, "%s is back%s.", p.subject(), remark)
 	}
 	return nil
 }
@@ -107,5 +151,5 @@ func (p *Plan) Report(w io.Writer) error {
 // MarshalJSON implements [json.Marshaler].
 func (s *Step) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]string{"kind": s.Kind(), "namespace": s.Namespace, "name": s.Name,
-		"action": s.Action, "note": s.Note, "problem": s.Problem})
+		"action": s.Action, "note": s.Note, "problem": s.Problem, "diff": s.diff})
 }

@@ -34,7 +34,7 @@ func (p *Plan) planVolume(ctx context.Context, claim *Step, volume objects.Store
 		claim.fresh.Part("spec").Remove("volumeName")
 		claim.Note = gone + "; it gets a new volume"
 	case live == nil:
-		if s := p.add(volume); s.past != nil {
+		if s := p.add(volume); s.past != nil && s.Action != Skip {
 			s.Action, claim.volume = Create, s
 		}
 		if !retains(past) {

@@ -21,6 +21,8 @@ import (
 type Places struct {
 	Stores repository.Options
 	Take   backup.TakeOptions // without Repository
+	// Decrypted means that the database has values in plain that the cluster stores encrypted.
+	Decrypted bool
 }
 
 // spoolStore returns the directory of the store in a spool.
@@ -38,7 +40,7 @@ func inSpool(spool string, o repository.Options) (*repository.Repository, error)
 
 // Store is [Store] in the stores or, if none accepts the database, in the spool. Without recipients, it encrypts to the
 // identities, because a configuration that only restores can lack the recipients. If there are no identities either and
-// the stores have encrypted backups, the database stays in the spool.
+// the stores have encrypted backups or values, the database stays in the spool.
 func (p Places) Store(ctx context.Context, db *os.File, reason string) (result backup.Result, err error) {
 	if len(p.Stores.Recipients) == 0 && p.Stores.Identities != nil {
 		identities, _ := p.Stores.Identities() // unreadable ones count as none
@@ -67,10 +69,13 @@ func (p Places) Store(ctx context.Context, db *os.File, reason string) (result b
 	return result, nil
 }
 
-// refusePlain returns an error if the stores have encrypted backups, and a new one would not be encrypted.
+// refusePlain returns an error if the stores have encrypted backups or values, and a new backup would be plain.
 func (p Places) refusePlain(ctx context.Context) error {
 	if len(p.Stores.Recipients) > 0 {
 		return nil
+	}
+	if p.Decrypted {
+		return errors.New("it has values that are encrypted at rest, and the configuration has no recipients")
 	}
 	snaps, _ := p.Take.Repository.Snapshots(ctx) // storing reports a store that does not answer
 	if slices.ContainsFunc(snaps, func(s catalog.Snapshot) bool { return s.Encrypted }) {

@@ -1,0 +1,2 @@
+mode: blue
+password: hunter2

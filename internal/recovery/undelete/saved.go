@@ -1,0 +1,86 @@
+package undelete
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/objects"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Before an overwrite, the present objects are saved as a partial database, in JSON under their own keys. The undo is
+// an overwrite with this state.
+const (
+	revisionLandmarks = 2 // what identifies the cluster
+	revisionSaved     = 3
+)
+
+// Save stores the present version of all that the plan overwrites. It returns the ID for [Saved], or "" if the plan
+// overwrites nothing.
+func (p *Plan) Save(ctx context.Context, r *objects.Reader, to safetycopy.Places) (string, error) {
+	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return s.Action != Overwrite })
+	if len(steps) == 0 {
+		return "", nil
+	}
+	slices.SortFunc(steps, func(a, b *Step) int { return strings.Compare(r.KeyOf(a.ID), r.KeyOf(b.ID)) })
+	file, err := r.Temp()
+	if err != nil {
+		return "", err
+	}
+	err = dbfile.WriteHistory(file, func(yield func(*mvccpb.Event, error) bool) {
+		for _, id := range landmarks(steps[0].ID) { // the first is the root of the undo
+			isSaved := p.steps[id] != nil && p.steps[id].Action == Overwrite
+			live, _ := p.api.Get(ctx, pathOf(id, "v1")) // without it, the undo asks for --other-cluster
+			if live != nil && !isSaved && !yield(putEvent(r.KeyOf(id), live, revisionLandmarks)) {
+				return
+			}
+		}
+		for _, s := range steps {
+			if !yield(putEvent(r.KeyOf(s.ID), s.live, revisionSaved)) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return "", err
+	}
+	to.Take.Saved.Partial, to.Decrypted = true, len(r.Keys) > 0
+	count := catalog.Count(len(steps), "object")
+	result, err := to.Store(ctx, file, count+" before kube undelete --overwrite")
+	if err != nil {
+		return "", err
+	}
+	for _, warning := range result.Warnings {
+		r.Say("warning: %s", warning)
+	}
+	r.Say("saved the present version of %s as %s in %s", count, result.ID, result.Stores[0])
+	return result.ID, nil
+}
+
+func putEvent(key string, o kubeapi.Object, revision int64) (*mvccpb.Event, error) {
+	value, err := json.Marshal(o)
+	kv := &mvccpb.KeyValue{Key: []byte(key), Value: value, CreateRevision: revision, ModRevision: revision, Version: 1}
+	return &mvccpb.Event{Kv: kv}, err
+}
+
+// Saved returns the objects that [Plan.Save] has stored at a point.
+func Saved(ctx context.Context, r *objects.Reader, p state.Point) (Past, error) {
+	if p.Partial() {
+		for s, err := range r.List(ctx, p, objects.Query{}) {
+			if err != nil || s.Revision == revisionSaved {
+				return Past{Point: p, Root: s}, err
+			}
+		}
+	}
+	return Past{}, fmt.Errorf("%w: --undo needs the ID that --overwrite printed, which requorum list also shows; "+
+		"for other states, give KIND/NAME and --at", catalog.ErrReference)
+}
