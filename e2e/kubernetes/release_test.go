@@ -72,7 +72,7 @@ func TestReleases(t *testing.T) {
 		r.do(undeleteNow+"release/web -n $NS").Exits(t, command.ExitOK, "Nothing of release/web -n shop was missing.")
 		r.do("! kubectl -n $NS get cm other && helm rollback web 1 -n $NS").Exits(t, command.ExitOK)
 		r.upgrades(4)
-		r.do(undeleteNow+"release/web -n $NS").Exits(t, command.ExitOK, "to its revision 4", "it has changed since")
+		r.do(undeleteNow+"release/web -n $NS").Exits(t, command.ExitPartly, "to its revision 4", "--overwrite")
 		r.has("red", 4)
 		r.do(undeleteNow+"release/shop -n $NS").Exits(t, command.ExitNothing, "no deletion of release/shop")
 	})

@@ -251,9 +251,11 @@ func (r *Reader) decrypt(ctx context.Context, k keydiff.Key) ([]byte, error) {
 	if r.loaded == nil {
 		r.loaded = map[string]bool{}
 	}
-	for i, snap := range r.Snaps {
-		isEarlier := func(j int) bool { return j < 0 || r.Snaps[j].Revision < k.ModRevision }
-		if r.loaded[snap.ID] || i+1 < len(r.Snaps) && isEarlier(i-1) == isEarlier(i+1) {
+	isSaved := func(s catalog.Snapshot) bool { return s.SavedFor != "" } // by a command, and without files
+	snaps := slices.DeleteFunc(slices.Clone(r.Snaps), isSaved)
+	for i, snap := range snaps {
+		isEarlier := func(j int) bool { return j < 0 || snaps[j].Revision < k.ModRevision }
+		if r.loaded[snap.ID] || i+1 < len(snaps) && isEarlier(i-1) == isEarlier(i+1) {
 			continue
 		}
 		keys, err := r.KeysOf(ctx, snap)
