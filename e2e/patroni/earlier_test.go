@@ -51,11 +51,7 @@ func TestFinishesEarlierRun(t *testing.T) {
 			l := newLab(t, labOptions{twoNodes: true})
 			present := l.program
 			l.program = earlier
-			l.writer.more(50)
-			l.backup()
-			l.switchover("b")
-			l.shutOut("a")
-			l.writer.more(150)
+			l.lagAfterBackup()
 			settings := l.get("config")
 			flags := test.leave(l)
 			l.program = present
@@ -74,19 +70,58 @@ func leavePaused(l *lab) []string {
 	return []string{"--open-paused"}
 }
 
-// leaveHeld kills a restore that waits in synchronous mode for the PostgreSQL of the primary.
+// leaveHeld kills a restore that waits in synchronous mode for the PostgreSQL of the replica. That of the primary has
+// recovered, and runs without having replayed a commit.
 func leaveHeld(l *lab) []string {
+	repair := l.killInEarlierHold("a", "b")
+	repair()
+	return []string{"--open-paused"}
+}
+
+// killInEarlierHold kills a restore after a power failure, when PostgreSQL runs on one node and has failed to start on
+// the other.
+func (l *lab) killInEarlierHold(failing, running string) (repair func()) {
+	l.t.Helper()
 	l.loseAll()
-	repair := l.node("b").obstruct()
+	repair = l.node(failing).obstruct()
 	begun := l.begin("restore", "dcs", "--yes", "--open-paused")
 	l.serving()
 	l.node("a").start()
 	l.node("b").start()
-	l.fenced()
+	l.until("PostgreSQL to start on "+running+", and to fail on "+failing, func() bool {
+		up, _ := l.node(running).ask("/patroni")
+		down, _ := l.node(failing).ask("/patroni")
+		return !up.Pause && up.State == "running" && down.Role == "replica" && down.State == "start failed"
+	})
 	begun.Kill(l.t)
-	timer := time.AfterFunc(15*time.Second, repair) // that hold does not record the primary, and a start hides it
-	l.t.Cleanup(func() { timer.Stop() })
-	return []string{"--open-paused"}
+	return repair
+}
+
+// The hold of the earlier program does not record the primary. If its crash recovery fails there, it starts as a
+// replica, and nothing shows any more that it has led. No node is promoted before the flag that the restore names.
+func TestEarlierHoldHidesThePrimary(t *testing.T) {
+	inLab(t)
+	t.Parallel()
+	earlier := command.AtCommit(t, racingCommit)
+	l := newLab(t, labOptions{twoNodes: true})
+	present := l.program
+	l.program = earlier
+	l.lagAfterBackup()
+	repair := l.killInEarlierHold("b", "a")
+	l.program = present
+	repair()
+	l.until("PostgreSQL to start on b", func() bool { r, _ := l.node("b").ask("/patroni"); return r.State == "running" })
+	l.requorum("restore", "dcs", "--yes", "--open-paused", "--agent-deadline", "30s").Exits(t, command.ExitAgents,
+		"none of the nodes that answer was the primary", "--accept-unverified /service/main")
+	l.alone("a", "b")
+	done := l.restoring("--open-paused", "--accept-unverified", "/service/main")
+	l.reelected()
+	l.letIn("a")
+	if r := done(agents.Converged); !r.Resumed {
+		t.Error("the command has begun a new run")
+	}
+	l.writer.more(20)
+	l.accounted("b")
 }
 
 // leavePlanned kills a restore whose plan has no pause. Then the primary's PostgreSQL goes down, so that it would lose
