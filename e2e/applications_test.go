@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,6 +70,34 @@ func TestRestoreKeepsLocks(t *testing.T) {
 	s.restore("--drop-leased", "job/")
 	if left := s.keysBelow("job/"); len(left) > 0 {
 		t.Errorf("--drop-leased has left %v", left)
+	}
+}
+
+// A lock that is taken after the backup of a live drill has one holder afterwards, also if that holder is cut off.
+func TestLiveDrillKeepsLocks(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    live_drills: allowed"})
+	s.fill(5, 10)
+	drill, point := s.haltAfter("rehearse", "drill", "dcs", "--live", "--confirm", "dcs")
+	holder := s.startEtcdctl("lock", "--ttl", "900", "job")
+	holder.WaitStdout(t, "job/")
+	holder.Kill(t)
+	held := s.keysBelow("job/")[0]
+	point.Release()
+	drill.Wait(t).Exits(t, command.ExitOK)
+	session, err := concurrency.NewSession(s.Client(t), concurrency.WithContext(t.Context()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := concurrency.NewMutex(session, "job").TryLock(t.Context()); !errors.Is(err, concurrency.ErrLocked) {
+		t.Errorf("a second client that tries the lock gets %v", err)
+	}
+	kept := s.keysBelow("job/")
+	if len(kept) != 1 || kept[0].CreateRevision != held.CreateRevision || kept[0].Lease == held.Lease {
+		t.Fatalf("the lock was %v, and is %v", held, kept)
+	}
+	if got, err := s.Client(t).TimeToLive(t.Context(), clientv3.LeaseID(kept[0].Lease)); err != nil || got.TTL < 600 {
+		t.Errorf("its lease is %+v: %v", got, err)
 	}
 }
 

@@ -53,6 +53,50 @@ func exchangeBackupsAndRuns(t *testing.T, releasedProgram string) {
 	}
 }
 
+// A released version would finish a live drill without its later writes, and a restore without its locks.
+func TestReleasedVersionsRefuseNewerPlans(t *testing.T) {
+	t.Parallel()
+	var programs []string
+	for _, commit := range command.Releases() {
+		programs = append(programs, command.AtCommit(t, commit))
+	}
+	for format, test := range map[string]struct {
+		run   []string
+		locks int
+	}{
+		"format 7": {run: []string{"drill", "dcs", "--live", "--confirm", "dcs"}},
+		"format 8": {run: []string{"restore", "dcs", "--yes", "--replace-healthy", "dcs"}, locks: 1},
+	} {
+		t.Run(format, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    live_drills: allowed"})
+			s.fill(5, 10)
+			for range test.locks {
+				holder := s.startEtcdctl("lock", "--ttl", "900", "job")
+				holder.WaitStdout(t, "job/")
+				holder.Kill(t)
+			}
+			s.backup()
+			want := s.rows()
+			s.killed("stop", test.run...)
+			for _, program := range programs {
+				released := s.in(t)
+				released.program = program
+				for _, verb := range []string{"restore", "rollback"} {
+					released.run(verb, "dcs", "--yes").Exits(t, command.ExitError, "newer requorum ("+format+")")
+				}
+			}
+			if r := s.restore(); !r.Resumed {
+				t.Errorf("the run was not continued: %+v", r)
+			}
+			etcdtest.MustEqual(t, want, s.rows())
+			if kept := s.keysBelow("job/"); len(kept) != test.locks {
+				t.Errorf("the locks are %v", kept)
+			}
+		})
+	}
+}
+
 // One version signs a backup and the changes after it. The other accepts the signatures, and restores every write.
 func TestReleasedSignaturesAndChanges(t *testing.T) {
 	t.Parallel()
