@@ -102,6 +102,14 @@ func TestReleases(t *testing.T) {
 		r.has("green", 2)
 		r.upgrades(3)
 	})
+	t.Run("a volume of the chart, and a change after the undelete", func(t *testing.T) {
+		r := release{a, t, "volume"}
+		r.do(`helm install web $CHART -n $NS --create-namespace --set volume=true
+			kubectl -n $NS wait pvc/data --for 'jsonpath={.status.phase}=Bound'; kubectl delete ns $NS`)
+		r.do(undeleteNow+"ns/$NS").Exits(t, command.ExitOK, "bind    persistentvolume/data")
+		r.do(`for mode in good wrong; do kubectl -n $NS patch cm conf -p "data: {mode: $mode}"; done`)
+		r.do(undeleteNow+"cm/conf -n $NS --overwrite").Exits(t, command.ExitOK, "+  mode: good")
+	})
 	t.Run("overwrite", func(t *testing.T) {
 		r := a.install(t, "edited")
 		before := r.revision()

@@ -44,7 +44,7 @@ func (p Past) subject() string {
 // A Target is what a person asks for: the one object that its query selects, or a release.
 type Target struct {
 	objects.Query
-	// OrChange lets [Find] take the last change of an object that was not deleted.
+	// OrChange lets [Find] take the last change of an object, if no deletion follows it.
 	OrChange bool
 
 	release helm.Release
@@ -112,7 +112,7 @@ func containersOf(id objects.ID) (all []objects.ID) {
 }
 
 // Find returns the last state before the last deletion of the object that q names began. If only an earlier state is
-// known, the error is an [agents.Refusal]. With OrChange, a change counts if its window has no deletion.
+// known, the error is an [agents.Refusal]. With OrChange, a later change counts instead.
 func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 	var last int64
 	var doubts []string
@@ -132,6 +132,13 @@ func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 			return Past{}, err
 		}
 		for i, part := range slices.Backward(parts) {
+			if change, err := findChange(ctx, r, q, part); err != nil {
+				return Past{}, err
+			} else if change.Revision > 0 {
+				past, err := before(ctx, r, q, change)
+				past.Doubts = doubts
+				return past, err
+			}
 			if deletion, err := findDeletion(ctx, r, q, part); err != nil {
 				return Past{}, err
 			} else if deletion.Revision > 0 {
@@ -144,13 +151,6 @@ func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 				doubts = []string{fmt.Sprintf("revisions %d to %d are in no backup: a version that was created and deleted "+
 					"in them is lost", part.First, part.Last)}
 			}
-		}
-		if change, err := findChange(ctx, r, q, parts); err != nil {
-			return Past{}, err
-		} else if change.Revision > 0 {
-			past, err := before(ctx, r, q, change)
-			past.Doubts = doubts
-			return past, err
 		}
 		if last = first - 1; last < 1 {
 			break
@@ -172,18 +172,20 @@ func (t Target) describeOtherWays() string {
 	return "--overwrite undoes its last change; " + at
 }
 
-// findChange returns the last change of more than the status, or the zero value. An overwrite is no change, so that the
-// same command does not bring the mistake back.
-func findChange(ctx context.Context, r *objects.Reader, q Target, parts []state.Part) (last objects.Change, _ error) {
-	if !q.takesChanges() {
+// findChange returns the last change of more than the status, or the zero value if a deletion follows it. An overwrite
+// is no change, so that the same command does not bring the mistake back.
+func findChange(ctx context.Context, r *objects.Reader, q Target, part state.Part) (last objects.Change, _ error) {
+	if !q.takesChanges() || part.IsGap() {
 		return last, nil
 	}
-	for c, err := range r.Changes(ctx, parts, q.Query, func(objects.ID) bool { return true }) {
+	for c, err := range r.Changes(ctx, []state.Part{part}, q.Query, func(objects.ID) bool { return true }) {
 		if err != nil {
 			return last, err
 		}
 		if c.What == objects.Changed && !c.IsOwn {
 			last = c
+		} else if c.What == objects.Deleted {
+			last = objects.Change{}
 		}
 	}
 	return last, nil

@@ -113,6 +113,8 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, o Optio
 		if s.live != nil && !p.isDoomed(s) && !p.lacksSettings(s) {
 			p.keep(s)
 		}
+	}
+	for _, s := range p.Steps { // after keep, because a volume of a release has a step already
 		if v, bound := volumes[s.past.Text("spec", "volumeName")]; bound && s.Dir == objects.Claims && s.returns() &&
 			(s.Action != Exists || s.live.UID() != s.past.UID()) {
 			if err := p.planVolume(ctx, s, v); err != nil {

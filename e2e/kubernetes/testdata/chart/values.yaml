@@ -1,2 +1,3 @@
 mode: blue
 password: hunter2
+volume: false
