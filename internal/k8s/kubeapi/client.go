@@ -16,10 +16,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/json"
+	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // for auth-provider in a kubeconfig, as kubectl has it
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 )
+
+// ErrNoLogin means that there is neither a kubeconfig nor the token of a pod.
+var ErrNoLogin = errors.New("no kubeconfig names an API server: give --kubeconfig, or set KUBECONFIG")
 
 // A Login is kubectl's --kubeconfig and --context. Empty values have kubectl's defaults.
 type Login struct{ Kubeconfig, Context string }
@@ -60,7 +64,7 @@ func (l Login) Connect() (*Client, error) {
 	quiet()
 	config, err := l.load().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
-		return nil, errors.New("no kubeconfig names an API server: give --kubeconfig, or set KUBECONFIG")
+		return nil, ErrNoLogin
 	} else if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", err)
 	}
