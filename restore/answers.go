@@ -21,13 +21,14 @@ type Answers struct {
 	PatroniSync      string   `json:"patroni_sync,omitempty"`
 	OpenPaused       bool     `json:"open_paused,omitempty"`
 	AcceptUnverified []string `json:"accept_unverified,omitempty"`
+	SetPassword      bool     `json:"set_password,omitempty"`
 }
 
 // answersOf returns the answers in the options of a call.
 func answersOf(o *Options) Answers {
 	a := o.AgentOptions
 	return Answers{Fenced: o.Fenced, KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync,
-		OpenPaused: a.OpenPaused, AcceptUnverified: a.AcceptUnverified}
+		OpenPaused: a.OpenPaused, AcceptUnverified: a.AcceptUnverified, SetPassword: o.SetPassword}
 }
 
 // or returns the answers, and those of b that a lacks.
@@ -45,6 +46,7 @@ func (a Answers) or(b Answers) Answers {
 		PatroniSync:      cmp.Or(a.PatroniSync, b.PatroniSync),
 		OpenPaused:       a.OpenPaused || b.OpenPaused,
 		AcceptUnverified: first(a.AcceptUnverified, b.AcceptUnverified),
+		SetPassword:      a.SetPassword || b.SetPassword,
 	}
 }
 
@@ -73,6 +75,9 @@ func (r *call) repeatFlags() (flags []advice.Flag) {
 	}
 	if a.OpenPaused {
 		flags = append(flags, advice.Switch("--open-paused"))
+	}
+	if a.SetPassword {
+		flags = append(flags, advice.Switch(passwordFlag))
 	}
 	add("--keep-leased", a.KeepLeased...)
 	add("--drop-leased", a.DropLeased...)

@@ -7,8 +7,10 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 )
 
-// orLaterBackup ends the detail of a wrong password. Only a restore has that flag.
-const orLaterBackup = ", or choose a later backup with --at"
+const passwordFlag = "--set-password"
+
+// orLaterBackup ends the detail of a wrong password. Only a restore has these flags.
+const orLaterBackup = ", or choose a later backup with --at, or keep the configured one with restore " + passwordFlag
 
 // checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
 // needs one.
@@ -32,6 +34,12 @@ func (pl *planner) checkLogin(p *preparedFile, report dbfile.Report) Check {
 		user, certificate = pl.Credentials.CommonName, true
 	}
 	err := dbfile.CheckLogin(p.path, user, pl.Credentials.Password, certificate)
+	if errors.Is(err, dbfile.ErrWrongCreds) && pl.answers.SetPassword {
+		if err = dbfile.CheckLogin(p.path, user, "", true); err == nil { // which checks only its role
+			c.Status, c.Detail = CheckWarning, "user "+user+" gets the configured password instead of that in the source"
+			return c
+		}
+	}
 	if err == nil {
 		c.Detail = fmt.Sprintf("user %s may log in to the restored cluster, with the root role", user)
 		return c

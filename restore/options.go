@@ -31,6 +31,7 @@ type Options struct {
 	Fenced         []string // members that are surely powered off
 	ReplaceHealthy string   // the cluster's name; set after [New] to a member's for [Restorer.ReplaceMember]
 	OtherCluster   bool     // another cluster's data may be installed
+	SetPassword    bool     // the user of Credentials gets its password in the restored cluster
 	DiscardBackups bool     // with FromEmpty: backups that exist and cannot be read are given up
 	DiscardWrites  bool     // a rollback may give up what clients wrote since, and Prune what no backup has
 	WithoutHold    bool     // a rollback may open etcd on the old data dirs, which hold no agents

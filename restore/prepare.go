@@ -145,6 +145,9 @@ func (pr *preparer) editDatabase(ctx context.Context, plan *Plan, p *preparedFil
 	if plan.Format >= pointFormat { // an earlier run must get the same bytes again
 		o.ShortLeases = plan.endedLeases(p.index, d)
 	}
+	if pr.answers.SetPassword {
+		o.Login = dbfile.Login{User: pr.Credentials.Username, Password: pr.Credentials.Password}
+	}
 	d.keepLocks(&o)
 	for _, e := range d.Edits {
 		o.Edits = append(o.Edits, dbfile.Edit{Key: []byte(e.Key), Value: e.Value, Delete: e.Value == nil})

@@ -55,6 +55,8 @@ command that continues. --yes does not override that. After an interruption, the
 		"build a cluster of its own with this `NAME`, on other members, from the backups of CLUSTER "+
 			"or, with --from survivor:MEMBER, from the disk of one of its members")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "install data of another cluster")
+	flags.BoolVar(&f.setPassword, "set-password", false,
+		"give the configured user the configured password, instead of that in the backup")
 	addGone(flags, &f.gone)
 	f.emptyFlags.add(cmd)
 	f.add(cmd)

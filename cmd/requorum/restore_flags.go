@@ -23,6 +23,7 @@ type restoreFlags struct {
 	fenced, gone      []string
 	replaceHealthy    string
 	otherCluster      bool
+	setPassword       bool
 	controlPlane      kubeadm.Answers
 	discardWrites     bool
 	withoutHold       bool

@@ -60,7 +60,7 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 
 		At: f.at, From: f.from, Without: f.without, Fenced: f.fenced, ControlPlane: f.controlPlane,
 		ReplaceHealthy: f.replaceHealthy, OtherCluster: f.otherCluster, DiscardWrites: f.discardWrites,
-		WithoutHold:    f.withoutHold,
+		WithoutHold: f.withoutHold, SetPassword: f.setPassword,
 		DiscardBackups: f.discardBackups, Resume: f.resume, TakeOver: f.takeOver,
 		TargetVersion: cmp.Or(f.targetVersion, string(t.cluster.TargetVersion)),
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 )
@@ -73,6 +74,33 @@ func CheckLogin(path string, user, password string, certificate bool) error {
 		return fmt.Errorf("user %s: %w", user, ErrNotRoot)
 	}
 	return nil
+}
+
+// A Login is a user with a password.
+type Login struct{ User, Password string }
+
+// setPassword gives the user the password. It changes nothing if the user has it already, or does not exist.
+func (l Login) setPassword(tx *bolt.Tx) (err error) {
+	users := tx.Bucket(schema.AuthUsers.Name())
+	if l.User == "" || users == nil || users.Get([]byte(l.User)) == nil {
+		return nil
+	}
+	var u authpb.User
+	if err := proto.Unmarshal(users.Get([]byte(l.User)), &u); err != nil {
+		return fmt.Errorf("user %s in the database: %w", l.User, err)
+	}
+	if !u.GetOptions().GetNoPassword() && bcrypt.CompareHashAndPassword(u.Password, []byte(l.Password)) == nil {
+		return nil
+	}
+	if u.Password, err = bcrypt.GenerateFromPassword([]byte(l.Password), bcrypt.DefaultCost); err != nil {
+		return fmt.Errorf("set the password of user %s: %w", l.User, err)
+	}
+	u.Options = &authpb.UserAddOptions{}
+	row, err := proto.Marshal(&u)
+	if err != nil {
+		return err
+	}
+	return users.Put([]byte(l.User), row)
 }
 
 // Access is who may do what in a database.

@@ -69,6 +69,9 @@ type PrepareOptions struct {
 	// TargetVersion is the version of the servers that will start on the file, such as "3.5.35". The minimum is 3.4.
 	TargetVersion string
 
+	// Login, unless it is zero, is a user of the file and the password that it gets.
+	Login Login
+
 	Members []Member
 	Token   string // initial cluster token
 
@@ -112,7 +115,7 @@ type PrepareResult struct {
 // It writes a new file with the live keys only, as after a compaction and a defragmentation by etcd, and without a
 // trailer. It applies the edits and drops the leases. It removes alarms, marks of a downgrade and the old membership.
 // It sets the revision, the storage version, and the index and term at which the raft logs of the new cluster begin,
-// above those of the file. Authentication does not change. A CORRUPT alarm gives ErrCorruptAlarm.
+// above those of the file. Authentication changes only by o.Login. A CORRUPT alarm gives ErrCorruptAlarm.
 //
 // If Prepare fails, the file is unchanged. Prepare needs disk space for the new file, which is path + PartSuffix at
 // first; only a killed process leaves this file behind. Stage syncs the complete file, not Prepare.
@@ -164,6 +167,7 @@ func Prepare(ctx context.Context, path string, o PrepareOptions) (_ PrepareResul
 			func(tx *bolt.Tx) error { return writeMembership(tx, cluster, result.OpenedRevision) },
 			func(tx *bolt.Tx) error { return writeVoters(tx, cluster, o.TargetVersion) },
 			result.hashRest,
+			o.Login.setPassword, // after the hash, because its salt differs each time
 		} {
 			if err := step(tx); err != nil {
 				return err
