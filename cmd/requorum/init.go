@@ -26,6 +26,7 @@ type initFlags struct {
 	encrypt, unencrypted bool
 	shareSecrets, cron   bool
 	pods                 *config.StatefulSet
+	hasServerCert        bool // the certificate was taken from the pods, and is etcd's own
 	dataDir              string
 }
 
@@ -108,7 +109,7 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 	asked.StatefulSet = f.pods
 	found, err := a.inspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
 	if err != nil {
-		return err
+		return f.askForClientCert(err)
 	}
 	a.printNote("%s", found)
 	if err := a.askForInit(ctx, &f); err != nil {

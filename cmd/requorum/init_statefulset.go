@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/hosts/statefulset"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/internal/sys/disk"
@@ -61,6 +63,10 @@ func (a *app) readStatefulSet(ctx context.Context, f *initFlags) (undo func(), e
 		if found, err = pods.Open().Credentials(ctx); err != nil {
 			return undo, err
 		}
+		f.hasServerCert = found.IsServers
+	} else if f.ca == "" {
+		all, _ := pods.Open().Credentials(ctx) // without the right to read Secrets, the system's CAs count
+		found.CA = all.CA
 	}
 	if len(found.RootPassword) > 0 {
 		f.username, f.password = "root", strings.TrimSuffix(string(found.RootPassword), "\n")
@@ -83,4 +89,15 @@ func (a *app) readStatefulSet(ctx context.Context, f *initFlags) (undo func(), e
 		written = append(written, *file.flag)
 	}
 	return undo, nil
+}
+
+// askForClientCert explains an error of etcd that comes from its own certificate, which init has tried as a client's.
+func (f *initFlags) askForClientCert(err error) error {
+	isDenied := errors.Is(err, cluster.ErrAuth) && f.password == ""
+	if !f.hasServerCert || !isDenied && !errors.Is(err, cluster.ErrTLS) {
+		return err
+	}
+	return usage("the pods have only etcd's own certificate, and it does not work for a client: %v\nGive that of a "+
+		"client with the root role, with --cert FILE --key FILE. Kamaji has it in a Secret whose name ends in "+
+		"root-client-certs", err)
 }

@@ -11,11 +11,12 @@ import (
 
 // StatefulSet is the StatefulSet whose pods are the members.
 type StatefulSet struct {
-	Name       string   `yaml:"name" required:"true"`
-	Image      string   `yaml:"image" default:"requorum:latest"`
-	Kubeconfig Path     `yaml:"kubeconfig" default:"(as kubectl)"`
-	Context    string   `yaml:"context" default:"(as kubectl)"`
-	Flags      []string `yaml:"flags"`
+	Name        string   `yaml:"name" required:"true"`
+	Image       string   `yaml:"image" default:"requorum:latest"`
+	PullSecrets []string `yaml:"image_pull_secrets"`
+	Kubeconfig  Path     `yaml:"kubeconfig" default:"(as kubectl)"`
+	Context     string   `yaml:"context" default:"(as kubectl)"`
+	Flags       []string `yaml:"flags"`
 
 	once sync.Once
 	set  *statefulset.Set
@@ -26,7 +27,7 @@ func (s *StatefulSet) Open() *statefulset.Set {
 	s.once.Do(func() {
 		namespace, name, _ := strings.Cut(s.Name, "/")
 		s.set = statefulset.New(statefulset.Options{Namespace: namespace, Name: name, Image: s.Image, Flags: s.Flags,
-			Login: kubeapi.Login{Kubeconfig: string(s.Kubeconfig), Context: s.Context}})
+			PullSecrets: s.PullSecrets, Login: kubeapi.Login{Kubeconfig: string(s.Kubeconfig), Context: s.Context}})
 	})
 	return s.set
 }

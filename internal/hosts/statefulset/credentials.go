@@ -11,7 +11,11 @@ import (
 )
 
 // Credentials are what the pods have for etcd. What they lack, or do not take from a Secret, is empty.
-type Credentials struct{ CA, Cert, Key, RootPassword []byte }
+type Credentials struct {
+	CA, Cert, Key, RootPassword []byte
+	// IsServers reports that Cert is etcd's own certificate, which may have no rights as a client.
+	IsServers bool
+}
 
 // Credentials reads the Secrets of the pods.
 func (s *Set) Credentials(ctx context.Context) (c Credentials, _ error) {
@@ -36,6 +40,7 @@ func (s *Set) Credentials(ctx context.Context) (c Credentials, _ error) {
 		c.CA = file(set["trusted-ca-file"])
 		c.Cert = file(cmp.Or(set["client-cert-file"], set["cert-file"]))
 		c.Key = file(cmp.Or(set["client-key-file"], set["key-file"]))
+		c.IsServers = len(c.Cert) > 0 && set["client-cert-file"] == ""
 	}
 	reference := findNamed(t.container.Parts("env"), "ETCD_ROOT_PASSWORD").Part("valueFrom", "secretKeyRef")
 	c.RootPassword = append(read(reference.Text("name"), reference.Text("key")), file(t.env["ETCD_ROOT_PASSWORD_FILE"])...)

@@ -51,7 +51,13 @@ func (t template) helper(member kubeapi.Object) kubeapi.Object {
 		"tolerations", "runtimeClassName", "hostUsers"} {
 		spec[field] = t.spec.Clone()[field]
 	}
-	spec.Set(t.spec.Field("affinity", "nodeAffinity"), "affinity", "nodeAffinity").
+	secrets, _ := spec["imagePullSecrets"].([]any)
+	for _, name := range t.PullSecrets {
+		if findNamed(t.spec.Parts("imagePullSecrets"), name) == nil {
+			secrets = append(secrets, map[string]any{"name": name})
+		}
+	}
+	spec.Set(secrets, "imagePullSecrets").Set(t.spec.Field("affinity", "nodeAffinity"), "affinity", "nodeAffinity").
 		Set("OnRootMismatch", "securityContext", "fsGroupChangePolicy") // else the kubelet touches every file
 	return kubeapi.Object{"apiVersion": "v1", "kind": "Pod", "spec": map[string]any(spec), "metadata": map[string]any{
 		"generateName": "requorum-" + t.pod + "-",
@@ -72,7 +78,8 @@ func (h *Host) connect(ctx context.Context) (*hostrpc.Link, error) {
 	err = t.until(ctx, path, "start the helper pod "+name, func(pod kubeapi.Object) (bool, error) {
 		status := describeStatus(pod)
 		if pod == nil || hasEnded(pod) || strings.Contains(status, "Image") {
-			return false, fmt.Errorf("it is %s; statefulset.image must be an image of this requorum, and is %s", status, t.Image)
+			return false, fmt.Errorf("it is %s; statefulset.image must be an image of this requorum, and is %s; a "+
+				"private registry needs statefulset.image_pull_secrets", status, t.Image)
 		}
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -100,15 +100,17 @@ func (t template) patch(ctx context.Context, pod, metadata kubeapi.Object) error
 
 // hold keeps the name of the pod. If there is no pod, one that no scheduler knows takes it.
 func (t template) hold(ctx context.Context) error {
+	note := map[string]any{scaleNote: t.note}
 	return t.until(ctx, t.pathOf("pods", t.pod), "hold pod "+t.pod, func(pod kubeapi.Object) (_ bool, err error) {
 		switch {
 		case isHeld(pod), pod.IsTerminating(): // the latter takes no finalizer, but is soon gone
 			return isHeld(pod), nil
 		case pod != nil:
-			return true, t.patch(ctx, pod, kubeapi.Object{"finalizers": append(finalizersOf(pod), finalizer)})
+			return true, t.patch(ctx, pod, kubeapi.Object{"finalizers": append(finalizersOf(pod), finalizer),
+				"annotations": note})
 		}
 		blank := t.helper(nil).Set("requorum-holds-this-name", "spec", "schedulerName").
-			Set(map[string]any{"name": t.pod, "finalizers": []string{finalizer}}, "metadata")
+			Set(map[string]any{"name": t.pod, "finalizers": []string{finalizer}, "annotations": note}, "metadata")
 		blank.Part("spec").Remove("nodeName")
 		_, err = t.api.Create(ctx, t.pathOf("pods", ""), blank)
 		return true, err
@@ -153,7 +155,7 @@ func (t template) release(ctx context.Context, start bool) error {
 			return false, t.api.Delete(ctx, t.pathOf("pods", t.pod), pod.UID())
 		case isHeld(pod):
 			others := slices.DeleteFunc(finalizersOf(pod), func(f string) bool { return f == finalizer })
-			return false, t.patch(ctx, pod, kubeapi.Object{"finalizers": others})
+			return false, t.patch(ctx, pod, kubeapi.Object{"finalizers": others}.Set(nil, "annotations", scaleNote))
 		case pod == nil && v.object.Number("spec", "replicas") > 0:
 			_, err = t.api.Create(ctx, t.pathOf("pods", ""), v.template(t.pod).memberPod())
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// scaleNote is the annotation of a StatefulSet during a run. It has a [scale].
+	// scaleNote is the annotation of a StatefulSet during a run, and of its held pods. It has a [scale].
 	scaleNote = "requorum.io/scaled-from"
 	retention = "persistentVolumeClaimRetentionPolicy"
 )
@@ -21,8 +21,28 @@ type scale struct {
 	WhenScaled string `json:"whenScaled,omitempty"`
 }
 
+// findNote returns the note of a run, or "". An operator can erase it from the set. The set has no replicas only while
+// all its pods are held, so the first pod has a copy then.
+func (v view) findNote(ctx context.Context) (string, error) {
+	if note := v.object.Annotations().Text(scaleNote); note != "" {
+		return note, nil
+	}
+	if note := v.written.Load(); note != nil {
+		return *note, nil
+	}
+	first := v.podName(v.object.Number("spec", "ordinals", "start"))
+	pod, err := v.api.Get(ctx, v.pathOf("pods", first))
+	if err != nil {
+		return "", fmt.Errorf("read pod %s: %w", first, err)
+	}
+	if !isHeld(pod) {
+		return "", nil
+	}
+	return pod.Annotations().Text(scaleNote), nil
+}
+
 func (v view) saved() (s scale) {
-	_ = json.Unmarshal([]byte(v.object.Annotations().Text(scaleNote)), &s) // without the note, nothing is saved
+	_ = json.Unmarshal([]byte(v.note), &s) // without the note, nothing is saved
 	return s
 }
 
@@ -58,7 +78,11 @@ func (s *Set) protect(ctx context.Context) error {
 func (v view) keepVolumes(ctx context.Context, replicas int64) error {
 	note, _ := json.Marshal(cmp.Or(v.saved(),
 		scale{v.object.Number("spec", "replicas"), v.object.Text("spec", retention, "whenScaled")})) // it is plain
-	return v.rescale(ctx, scale{replicas, "Retain"}, string(note))
+	if err := v.rescale(ctx, scale{replicas, "Retain"}, string(note)); err != nil {
+		return err
+	}
+	v.written.Store(new(string(note)))
+	return nil
 }
 
 // scaleUp puts the noted replicas back. With start, it also raises a set that had none. It takes no pod away.
@@ -84,11 +108,16 @@ func (s *Set) unprotect(ctx context.Context) error {
 	s.scaling.Lock()
 	defer s.scaling.Unlock()
 	v, err := s.read(ctx)
-	if err != nil || v.object.Annotations()[scaleNote] == nil {
+	if err != nil || v.note == "" {
 		return err
 	}
 	to := v.saved()
-	return v.rescale(ctx, scale{max(v.object.Number("spec", "replicas"), to.Replicas), to.WhenScaled}, nil)
+	to.Replicas = max(to.Replicas, v.object.Number("spec", "replicas"))
+	if err := v.rescale(ctx, to, nil); err != nil {
+		return err
+	}
+	s.written.Store(nil)
+	return nil
 }
 
 func (v view) rescale(ctx context.Context, to scale, note any) error {

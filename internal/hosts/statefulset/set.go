@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/internal/k8s/kube"
@@ -23,6 +24,7 @@ type Options struct {
 	Namespace, Name string
 	Login           kubeapi.Login
 	Image           string   // of requorum, in this version
+	PullSecrets     []string // for Image, besides those of the template
 	Flags           []string // of etcd, which replace those of the template
 }
 
@@ -31,7 +33,8 @@ type Set struct {
 	Options
 	connect func() (*kubeapi.Client, error)
 	scaling sync.Mutex
-	hosts   sync.Map // *Host by the name of its pod
+	written atomic.Pointer[string] // the note that this process has written last, until the run ends
+	hosts   sync.Map               // *Host by the name of its pod
 }
 
 // New returns a StatefulSet. Nothing is read or sent yet.
@@ -59,6 +62,7 @@ type view struct {
 	*Set
 	api    *kubeapi.Client
 	object kubeapi.Object
+	note   string // the scale from before a run, or ""
 }
 
 func (s *Set) read(ctx context.Context) (v view, err error) {
@@ -74,7 +78,8 @@ func (s *Set) read(ctx context.Context) (v view, err error) {
 		return v, fmt.Errorf("there is no StatefulSet %s on %s: install it again, or correct its name or the context", s,
 			v.api.Server())
 	}
-	return v, nil
+	v.note, err = v.findNote(ctx)
+	return v, err
 }
 
 // pods returns the names of the members' pods, however the set is scaled during a run.

@@ -77,3 +77,13 @@ func TestScriptThatRestoresByItself(t *testing.T) {
 		t.Errorf("the problems are %v", found)
 	}
 }
+
+func TestHelperHasBothPullSecrets(t *testing.T) {
+	pod := templateOf(t, "args: []")
+	pod.spec["imagePullSecrets"] = []any{map[string]any{"name": "etcd"}}
+	pod.PullSecrets = []string{"etcd", "requorum"}
+	got := pod.helper(nil).Parts("spec", "imagePullSecrets")
+	if len(got) != 2 || got[0].Text("name") != "etcd" || got[1].Text("name") != "requorum" {
+		t.Errorf("the helper pulls with %v", got)
+	}
+}
