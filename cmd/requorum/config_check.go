@@ -123,7 +123,7 @@ func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known conf
 			continue
 		}
 		t := &target{app: a, cfg: cfg, cluster: cl}
-		r := t.readiness(ctx)
+		r := t.restorersReadiness(ctx)
 		if results = append(results, r); !a.json() && ctx.Err() == nil {
 			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
 			r.Write(a.prose(a.out), t.adviceProgram())

@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/store/seal"
@@ -21,7 +23,15 @@ const serviceUser = "requorum"
 
 // readiness answers whether a restore would work today, and stores the answer.
 func (t *target) readiness(ctx context.Context) *readiness.Result {
-	return t.attemptReadiness(ctx, username() == serviceUser)
+	return t.attemptReadiness(ctx, username() == serviceUser, nil)
+}
+
+// restorersReadiness is readiness for the user who would restore. A login on Kubernetes must lead to the members.
+func (t *target) restorersReadiness(ctx context.Context) *readiness.Result {
+	if err := t.withPods().noPods; err != nil && !errors.Is(err, kubeapi.ErrNoLogin) {
+		return t.attemptReadiness(ctx, false, err)
+	}
+	return t.readiness(ctx)
 }
 
 // scheduledReadiness is readiness for serve. It leaves the hosts when it is done, and starts no helper pods.
@@ -29,11 +39,12 @@ func (t *target) scheduledReadiness(ctx context.Context) *readiness.Result {
 	own := t.withLog(t.log())
 	own.ssh = nil
 	defer own.closeSSH()
-	return own.attemptReadiness(ctx, true)
+	return own.attemptReadiness(ctx, true, nil)
 }
 
-func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool) *readiness.Result {
+func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool, noMembers error) *readiness.Result {
 	r, err := t.checkTarget().Readiness(ctx, check.Attempt{
+		NoMembers:  noMembers,
 		LacksLogin: lacksLogin, Host: hostname(), Needs: t.cluster.Needs(), Notes: t.noteUnnamedSigners(),
 		Restore: func(ctx context.Context) (restore.Options, error) {
 			o, err := t.restoreOptions(ctx, restoreFlags{yes: true})

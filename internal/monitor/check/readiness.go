@@ -25,6 +25,8 @@ type Attempt struct {
 	Needs      []string // that the configuration shows; see [readiness.Result]
 
 	Notes []readiness.Finding // about the data, which the configuration shows
+	// NoMembers is why a restore by this process could not find the members, although it has a login. It can be nil.
+	NoMembers error
 }
 
 // Readiness answers whether a restore would work if the cluster died now, and stores the answer beside the backups. It
@@ -34,6 +36,10 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, er
 	r.Need(a.Needs...)
 	r.Add(readiness.Data, a.Notes...)
 	r.Part(readiness.Hosts).Members = t.MembersDigest
+	if a.NoMembers != nil {
+		r.Add(readiness.Hosts, readiness.Finding{Check: "statefulset", State: readiness.Failed,
+			What: a.NoMembers.Error()}.Offering(advice.CheckConfig().After("repair that")))
+	}
 	repo, err := t.Repository(ctx)
 	var options restore.Options
 	if err == nil {
