@@ -9,12 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 func newKeygenCommand(a *app) *cobra.Command {
-	var to string
+	var to, identity string
 	var signing bool
 	cmd := &cobra.Command{
 		Use:   "keygen",
@@ -23,15 +24,19 @@ func newKeygenCommand(a *app) *cobra.Command {
 public half, for "recipients" in the configuration. Keep a copy of the identity where a disaster of this machine
 and of the store cannot reach it: without it the backups cannot be read by anybody.
 
-With --signing it is an ed25519 key that signs the reports of drills, for drill_signing_key_file: the secret half
-in FILE, the public half, which auditors check them with, in FILE.pub, both as openssl has them.`,
+With --signing it is an ed25519 key that signs backups or the reports of drills, for signing_key_file or
+drill_signing_key_file: the secret half in FILE, the public half in FILE.pub, both as openssl has them. It prints
+the public half, for "signers". Commands without a configuration take the signers from --identity-file.`,
 		Args: a.exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if signing {
 				if !cmd.Flags().Changed("file") {
 					to = "requorum-drills.key"
 				}
-				return a.signingKey(to)
+				return a.signingKey(to, identity)
+			}
+			if identity != "" {
+				return usage("--identity-file needs --signing; -f FILE names the file for a new identity")
 			}
 			key, err := seal.NewKey()
 			if err != nil {
@@ -50,7 +55,8 @@ in FILE, the public half, which auditors check them with, in FILE.pub, both as o
 	}
 	cmd.Flags().StringVarP(&to, "file", "f", "requorum.key",
 		"`FILE` for the identity, or for the signing key (default then requorum-drills.key)")
-	cmd.Flags().BoolVar(&signing, "signing", false, "make a key that signs the reports of drills")
+	cmd.Flags().BoolVar(&signing, "signing", false, "make a key that signs backups, or the reports of drills")
+	cmd.Flags().StringVar(&identity, "identity-file", "", "with --signing: name the new signer in this identity `FILE`")
 	return cmd
 }
 
@@ -61,8 +67,13 @@ func identityFile(key seal.Key) []byte {
 		key.Identity)
 }
 
-// signingKey makes a key that signs reports.
-func (a *app) signingKey(to string) error {
+// signingKey makes a key that signs. Unless identity is "", that file names its public half.
+func (a *app) signingKey(to, identity string) error {
+	if identity != "" {
+		if _, err := seal.ReadIdentities(identity); err != nil {
+			return usage("--identity-file: %v", err)
+		}
+	}
 	signer, err := drills.NewSigner()
 	if err != nil {
 		return err
@@ -80,6 +91,9 @@ func (a *app) signingKey(to string) error {
 	}
 	if err := disk.WriteNew(to+".pub", public); err != nil {
 		return errors.Join(err, os.Remove(to))
+	}
+	if identity != "" {
+		a.recordSigner(identity, config.Signer(signer.Public().String()))
 	}
 	if a.json() {
 		return a.printJSON(map[string]string{"public_key": signer.Public().String(), "file": to,
