@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-// The commands of docs/kubeadm.md. The machines of the lab do not pass kubeadm's checks.
+// The commands of docs/emergency/kubernetes.md. The machines of the lab do not pass kubeadm's checks.
 const (
 	recoverConfig = "requorum config recover dcs --store " + shared + "/store --identity-file " + shared + "/requorum.key"
 	kubeadmInit   = "kubeadm init --config /etc/kubernetes/requorum-kubeadm.yaml"
@@ -67,7 +67,7 @@ func TestAllMachinesReplaced(t *testing.T) {
 const backUpFromPod = `cd ` + shared + `; mkdir store; requorum keygen -f requorum.key; cd deploy
 	sed -i 's/deployment.yaml/cronjob.yaml/; $a components: [kubeadm]' kustomization.yaml
 	sed -i 's|\[https://10.0.0.1.*|[https://10.77.0.11:2379]|; s|s3: .*|file: {path: "${STORE}"}|
-		s/# \(files\|  - \)/\1/' configuration.yaml
+		s/# files_from/files_from/' configuration.yaml
 	sed -i 's|^  timeZone|  suspend: true\n&|
 		s|^\( *\)volumeMounts:|&\n\1  - {name: store, mountPath: /store}|
 		s|^\( *\)volumes:|&\n\1  - {name: store, hostPath: {path: ` + shared + `/store}}|' cronjob.yaml

@@ -75,59 +75,7 @@ func (n *node) killAfter(t *testing.T, step, args string) {
 		until grep -q '^%s ' log; do kill -0 $pid || { cat log; exit 1; }; sleep 0.02; done; kill -KILL $pid`, args, step))
 }
 
-func (l *lab) shareChart(t *testing.T) {
-	t.Helper()
-	l.share(t, os.Getenv("REQUORUM_LAB_HELM"), "helm")
-	l.share(t, "../../deploy", "deploy")
-}
-
-const (
-	helm      = shared + "/helm "
-	chart     = shared + "/deploy/helm/requorum"
-	plainURL  = "http://etcd-1.etcd.db.svc.cluster.local:2379"
-	needStore = `printf -- '---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: store}, spec: {
-		storageClassName: store, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}' |
-		tr -d '\t' | kubectl create -f -`
-)
-
-func TestHelm(t *testing.T) {
-	p := newPodsLab(t, needStore, "etcd-plain.yaml", plainURL)
-	p.lab.shareChart(t)
-	p.sh(t, `mkdir made; cd made; ../..`+shared+`/deploy/helm/manifests.sh `+helm+`.
-		for f in *; do diff $f `+shared+`/deploy/kubernetes/$f; done`)
-	p.sh(t, toolVariable+"="+plainURL+" setsid "+shared+"/tool >client.log 2>&1 &")
-	p.await(t, p.etcdctl+"get /clients/one | grep .")
-	p.sh(t, `requorum keygen -f requorum.key; kubectl create secret generic key --from-file requorum.key
-		`+helm+`install requorum `+chart+` --wait --set statefulSet=etcd,storeClaim=store,restore.enabled=true \
-			--set "identitySecret=key,recipients={$(grep -o 'age1\w*' requorum.key)}" \
-			--set-json 'settings.agents=[{"leased": {"prefix": "/clients/", "count": 1}}]'
-		`+helm+`test requorum --logs
-		kubectl auth can-i --as system:serviceaccount:db:requorum --list | { ! grep -E 'pods|statefulsets'; }
-		kubectl scale deploy/requorum-restore --replicas 1; kubectl rollout status deploy/requorum-restore`)
-	const requorum = "kubectl exec deploy/requorum-restore -- /requorum "
-	p.put(t, 20)
-	p.await(t, "kubectl exec deploy/requorum -- /requorum get etcd --store /backups --identity-file "+
-		"/run/requorum/identity/requorum.key --spool-dir /var/lib/requorum/spool /rows/20")
-	p.wipe(t)
-	p.await(t, "[ -z \"$("+p.etcdctl+"get /rows/1 || echo down)\" ]") // the pods have formed an empty cluster
-	advice := p.sh(t, requorum+"check etcd --wait 1s | grep -o 'restore etcd --at .*healthy etcd' | tail -1")
-	r := p.run(t, "bash", "-c", requorum+advice+" --yes -v")
-	t.Log(r.Exits(t, command.ExitOK, "RECONNECTED"))
-	p.isWhole(t, "Delete")
-}
-
-func TestHelmForKubeadm(t *testing.T) {
-	l := newLab(t, 1, 0)
-	l.shareChart(t)
-	l.cp[0].sh(t, setUpPods+"\n"+needStore+`
-		kubectl label --overwrite ns db pod-security.kubernetes.io/enforce=privileged; chown 0 /var/volumes/store
-		requorum keygen -f requorum.key; kubectl -n kube-system wait --for create pod/etcd-cp1 --timeout 2m
-		`+helm+`install requorum `+chart+` --wait --set kubeadm=true,storeClaim=store \
-			--set "recipients={$(grep -o 'age1\w*' requorum.key)}"
-		`+helm+`test requorum --logs
-		test -f /var/lib/requorum-*-requorum/capture-etcd.json
-		requorum show etcd latest --store /var/volumes/store | grep sa.key`)
-}
+const plainURL = "http://etcd-1.etcd.db.svc.cluster.local:2379"
 
 func TestStatefulSet(t *testing.T) {
 	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
@@ -222,6 +170,15 @@ func TestStatefulSetWithScripts(t *testing.T) {
 		for d in /var/volumes/etcd*; do touch $d/strict; done`)
 	p.put(t, 5)
 	p.requorum(t, "init", "dcs", "--statefulset", "etcd", "--store", "store", "--unencrypted").Exits(t, command.ExitOK)
+	t.Run("the chart finds the password", func(t *testing.T) {
+		p.lab.shareChart(t)
+		p.sh(t, needStore+"\n"+makeKeys+`
+			kubectl create secret generic client --from-file={cert.pem=tls.crt,key.pem=tls.key,ca.crt=tls.crt}`)
+		p.run(t, "bash", "-ec", install+" --set statefulSet=etcd").Exits(t, 1, "set etcd.tlsSecret")
+		p.sh(t, install+" --set statefulSet=etcd,etcd.tlsSecret=client,etcd.tlsKeys.cert=cert.pem,etcd.tlsKeys.key=key.pem")
+		p.helmTest(t).Exits(t, command.ExitOK, "data      proven", "hosts     not tried")
+		p.sh(t, helm+"uninstall requorum")
+	})
 	hasIDs := func(t *testing.T) {
 		t.Helper()
 		p.isWhole(t, "Retain")
@@ -264,5 +221,13 @@ func TestStatefulSetWithScripts(t *testing.T) {
 		p.await(t, "kubectl get pod etcd-1 | grep '0/1 *Running'")
 		t.Log(p.requorum(t, "restore", "dcs", "--yes").Exits(t, command.ExitOK, "survivor"))
 		hasIDs(t)
+	})
+	t.Run("the pods have only the certificate of the server", func(t *testing.T) { // as those of Kamaji
+		p.sh(t, `kubectl patch sts etcd -p '{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}'
+			kubectl set env sts/etcd ETCD_ROOT_PASSWORD-; mkdir other`)
+		const init = "cd other; requorum init dcs --statefulset etcd --store store --unencrypted"
+		p.run(t, "bash", "-c", init).Exits(t, command.ExitUsage, "--cert FILE --key FILE")
+		p.sh(t, `[ -z "$(ls other)" ]; `+init+
+			" --cert ../tls.crt --key ../tls.key --username root --password-file ../requorum.password")
 	})
 }

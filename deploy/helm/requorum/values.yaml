@@ -1,7 +1,7 @@
 # All Secrets and claims must exist, in the namespace of the release.
 
 image: requorum:latest # `make image` builds it
-imagePullSecrets: []
+imagePullSecrets: [] # such as [{name: registry}]; the helper pods of a restore use them, too
 
 cluster: etcd # its name in commands and in the store
 
@@ -9,13 +9,15 @@ cluster: etcd # its name in commands and in the store
 statefulSet: "" # its name, in the namespace of the release
 kubeadm: false  # the control plane; the pods run on its nodes, as root without capabilities
 hostPaths: []   # with kubeadm: directories outside of /etc/kubernetes that have files of the API server
+clusterDomain: cluster.local
 
 etcd:
   endpoints: []  # default: the pods of the StatefulSet, or the nodes of the control plane
   flags: []      # of etcd, that the template of the StatefulSet does not show
-  tlsSecret: ""  # with ca.crt, tls.crt and tls.key
+  tlsSecret: ""  # with etcd's CA, and the certificate of a client
+  tlsKeys: {ca: ca.crt, cert: tls.crt, key: tls.key} # their names in it
   username: root # counts only with a password
-  passwordSecret: ""
+  passwordSecret: "" # default: the one with ETCD_ROOT_PASSWORD of the StatefulSet; Argo CD needs the value
   passwordKey: etcd-root-password
 
 # Where to store backups: one of these.
@@ -25,8 +27,11 @@ storeClaim: "" # a PersistentVolumeClaim, best on other disks than etcd's
 # One of recipients and unencrypted.
 recipients: []     # public age keys, from `requorum keygen`
 unencrypted: false
-identitySecret: "" # with requorum.key; verification and restores in the cluster need it
-signingSecret: ""  # with requorum-signing.key; list its public key in settings.signers
+identitySecret: "" # with requorum.key; verification, drills and restores in the cluster need it
+signingSecret: ""  # with requorum-signing.key, from `requorum keygen --signing`
+signers: []        # its public key, and those of other machines that take backups
+
+drill: "0 9 1 */3 *" # when a restore is rehearsed, with identitySecret or unencrypted; "" for never
 
 # More keys of the cluster in the configuration, such as agents.
 settings:
@@ -59,6 +64,7 @@ serve:
 
 cronJob: "" # a schedule such as "*/15 * * * *": only take backups, and run no service
 networkPolicy: false
+egressPorts: [] # that it allows besides DNS, etcd and HTTPS, such as [9000] for MinIO
 
 monitoring:
   serviceMonitor: false # needs serve
@@ -67,7 +73,8 @@ monitoring:
   dashboard: false # a ConfigMap for the sidecar of Grafana
   labels: {}
 
-# A Role for restores of the StatefulSet, and a Deployment that has it. That has no pod until you scale it.
+# A Role for restores of the StatefulSet, and a suspended CronJob that has it. You create a Job from that to restore.
 restore:
   enabled: false
+  annotations: {} # of its account RELEASE-restore, over those of serviceAccount
   subjects: [] # people who get the Role too, such as [{kind: Group, name: on-call}]

@@ -23,7 +23,9 @@ metadata:
 
 {{- /* The Secrets that are mounted below /run/requorum, by directory. Every command checks the whole configuration. */}}
 {{- define "requorum.secrets" -}}
-{{- range $dir, $name := dict "etcd" .etcd.tlsSecret "password" .etcd.passwordSecret "identity" .identitySecret "signing" .signingSecret "serve" .serve.tlsSecret "token" .serve.tokenSecret }}
+{{- $v := .Values }}
+{{- $password := (include "requorum.login" . | fromJson).secret }}
+{{- range $dir, $name := dict "etcd" $v.etcd.tlsSecret "password" $password "identity" $v.identitySecret "signing" $v.signingSecret "serve" $v.serve.tlsSecret "token" $v.serve.tokenSecret }}
 {{- if $name }}
 {{ $dir }}: {{ $name | quote }}
 {{- end }}
@@ -39,6 +41,15 @@ imagePullSecrets: {{ toJson . }}
 {{- if .Values.kubeadm }}
 nodeSelector: {node-role.kubernetes.io/control-plane: ""}
 tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+{{- end }}
+{{- if and .Values.storeClaim (not .keepsQueue) }}
+affinity: # a ReadWriteOnce claim is only on the node of the service, while that runs
+  podAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          topologyKey: kubernetes.io/hostname
+          labelSelector: {matchLabels: {{ include "requorum.labels" (list . "serve") }}}
 {{- end }}
 securityContext:
   runAsNonRoot: {{ not .Values.kubeadm }}
@@ -56,7 +67,7 @@ volumes:
   {{- else }}
   - {name: spool, emptyDir: {sizeLimit: {{ .Values.spoolSize }}}} # on the node's disk, not in memory
   {{- end }}
-  {{- range $dir, $name := include "requorum.secrets" .Values | fromYaml }}
+  {{- range $dir, $name := include "requorum.secrets" . | fromYaml }}
   - {name: {{ $dir }}, secret: {secretName: {{ $name | quote }}, defaultMode: 0440}}
   {{- end }}
   {{- with .Values.storeClaim }}
@@ -88,7 +99,7 @@ securityContext:
 volumeMounts:
   - {name: configuration, mountPath: /etc/requorum, readOnly: true}
   - {name: spool, mountPath: /var/lib/requorum/spool}
-  {{- range $dir, $name := include "requorum.secrets" .Values | fromYaml }}
+  {{- range $dir, $name := include "requorum.secrets" . | fromYaml }}
   - {name: {{ $dir }}, mountPath: /run/requorum/{{ $dir }}, readOnly: true}
   {{- end }}
   {{- if .Values.storeClaim }}

@@ -11,5 +11,5 @@ spec:
       ports: [{port: 9379}]
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
-    - ports: [{port: 2379}, {port: 443}{{ if .Values.restore.enabled }}, {port: 6443}{{ end }}]
+    - ports: [{port: 2379}, {port: 443}{{ if .Values.restore.enabled }}, {port: 6443}{{ end }}{{ range .Values.egressPorts }}, {port: {{ int . }}}{{ end }}]
 {{- end }}

@@ -21,9 +21,23 @@ subjects: {{ append .Values.restore.subjects (dict "kind" "ServiceAccount" "name
 apiVersion: v1
 kind: ServiceAccount
 {{ include "requorum.metadata" (list . "-restore") }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
+  annotations: {{ merge (dict) (.Values.restore.annotations | default dict) .Values.serviceAccount.annotations | toJson }}
 ---
-# It has no pod until a person scales it, to run commands in it.
+# It never runs by itself. A person creates a Job from it, to run commands in that. Argo CD and Flux leave the Job alone.
+apiVersion: batch/v1
+kind: CronJob
+{{ include "requorum.metadata" (list . "-restore") }}
+spec:
+  suspend: true
+  schedule: "@yearly"
+  jobTemplate:
+    spec:
+      ttlSecondsAfterFinished: 0
+      template:
+        {{- include "requorum.restorePod" . | nindent 8 }}
+          restartPolicy: OnFailure
+---
+# The same pod, for runbooks that scale this Deployment.
 apiVersion: apps/v1
 kind: Deployment
 {{ include "requorum.metadata" (list . "-restore") }}
@@ -31,14 +45,18 @@ spec:
   replicas: 0
   selector: {matchLabels: {{ include "requorum.labels" (list . "restore") }}}
   template:
-    metadata:
-      labels:
-        {{- include "requorum.podLabels" (list . "restore") | nindent 8 }}
-    spec:
-      serviceAccountName: {{ $name }}
-      {{- include "requorum.pod" . | nindent 6 }}
-      containers:
-        - name: restore
-          args: [host-agent, wait, --idle, 24h]
-          {{- include "requorum.container" . | nindent 10 }}
+    {{- include "requorum.restorePod" . | nindent 4 }}
+{{- end }}
+
+{{- define "requorum.restorePod" -}}
+metadata:
+  labels:
+    {{- include "requorum.podLabels" (list . "restore") | nindent 4 }}
+spec:
+  serviceAccountName: {{ .Release.Name }}-restore
+  {{- include "requorum.pod" . | nindent 2 }}
+  containers:
+    - name: restore
+      args: [host-agent, wait, --idle, 24h]
+      {{- include "requorum.container" . | nindent 6 }}
 {{- end }}

@@ -1,22 +1,34 @@
-# helm test takes a backup, and reads it back. Without the private key, only the stored bytes are compared.
+{{- $v := .Values }}
+{{- $verify := list "verify" $v.cluster }}
+{{- if or $v.unencrypted $v.identitySecret }}{{ $verify = append $verify "--deep" }}{{ end }}
+{{- $steps := list (dict "name" "backup" "args" (list "backup" $v.cluster)) (dict "name" "verify" "args" $verify) }}
+{{- $steps = append $steps (dict "name" "restore" "args" (list "config" "check") "restores" $v.restore.enabled) }}
+{{- range $i, $step := $steps }}
+---
+# helm test takes a backup, reads it back, and asks whether a restore would work. Each step has a pod of its own,
+# because Helm shows no log of an init container.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ .Release.Name }}-test
-  namespace: {{ .Release.Namespace }}
+  name: {{ $.Release.Name }}-test-{{ .name }}
+  namespace: {{ $.Release.Namespace }}
   labels:
-    {{- include "requorum.podLabels" (list . "test") | nindent 4 }}
-  annotations: {helm.sh/hook: test}
+    {{- include "requorum.podLabels" (list $ "test") | nindent 4 }}
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-weight: {{ quote $i }}
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   restartPolicy: Never
-  serviceAccountName: {{ include "requorum.account" . }}
+  {{- if .restores }}
+  serviceAccountName: {{ $.Release.Name }}-restore
+  {{- else }}
+  serviceAccountName: {{ include "requorum.account" $ }}
   automountServiceAccountToken: false
-  {{- include "requorum.pod" . | nindent 2 }}
-  initContainers:
-    - name: backup
-      args: [-c, /etc/requorum/requorum.yaml, backup, {{ quote .Values.cluster }}]
-      {{- include "requorum.container" . | nindent 6 }}
+  {{- end }}
+  {{- include "requorum.pod" $ | nindent 2 }}
   containers:
-    - name: verify
-      args: [-c, /etc/requorum/requorum.yaml, verify, {{ quote .Values.cluster }}{{ if or .Values.unencrypted .Values.identitySecret }}, --deep{{ end }}]
-      {{- include "requorum.container" . | nindent 6 }}
+    - name: {{ .name }}
+      args: {{ concat (list "-c" "/etc/requorum/requorum.yaml") .args | toJson }}
+      {{- include "requorum.container" $ | nindent 6 }}
+{{- end }}
