@@ -99,7 +99,7 @@ func TestHelmForKubeadm(t *testing.T) {
 	n.helmTest(t).Exits(t, 1, "data      FAILED", "lacks /etc/secrets/keys.yaml")
 	n.sh(t, install+" --set 'kubeadm=true,hostPaths={/etc/secrets}'")
 	n.helmTest(t).Exits(t, command.ExitOK, "data      proven")
-	t.Log(n.run(t, "bash", "-c", inService+"drill etcd -v").Exits(t, command.ExitOK, "decrypt"))
+	n.run(t, "bash", "-c", inService+"drill etcd -o json").Exits(t, command.ExitOK, "the keys in backup")
 	n.sh(t, `test -f /var/lib/requorum-*-requorum/capture-etcd.json
 		mv /etc/secrets/keys.yaml lost.yaml
 		requorum config recover etcd --store /var/volumes/store --identity-file requorum.key
