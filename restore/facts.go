@@ -137,6 +137,18 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 	stores.Earlier = ga.archive.findUnlike(ctx, earlier, *stores.Latest)
 }
 
+// addAmbiguity adds the states that --at can mean.
+func (ga *gatherer) addAmbiguity(ctx context.Context, g *groundwork, e *state.AmbiguityError) {
+	g.facts.Ambiguity = &decide.Ambiguity{What: e.What, Risk: e.Risk}
+	for _, r := range e.Readings {
+		reading := decide.Reading{Choice: r.Choice}
+		if r.Backup != nil {
+			reading.Backup = new(ga.describeAlternative(ctx, g, *r.Backup))
+		}
+		g.facts.Ambiguity.Readings = append(g.facts.Ambiguity.Readings, reading)
+	}
+}
+
 // addCompetingDisks adds the disks that a restore can choose, and what the stores know of them.
 func (g *groundwork) addCompetingDisks(disks []lineage.Disk) {
 	g.facts.Disks, g.facts.DisksCompete = disks, true

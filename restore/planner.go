@@ -205,6 +205,10 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 		}
 	}
 	g.src, err = choose(g)
+	if ambiguity, ok := errors.AsType[*state.AmbiguityError](err); ok {
+		pl.gatherer.addAmbiguity(ctx, g, ambiguity)
+		err = nil // package decide words the refusal
+	}
 	refusals, err := agents.SplitRefusals(err)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,8 @@ import (
 )
 
 // fixedSeeds are the stories of an ordinary test run.
-var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269", "10007"}, "1", "5", "6"), ",")
+var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269", "10007", "14026"},
+	"1", "5", "6"), ",")
 
 // program is the requorum that runs.
 var program string

@@ -22,6 +22,7 @@ type Facts struct {
 	// Acknowledged is the revision up to which a person has called deletions intended, or 0.
 	Acknowledged int64
 
+	Ambiguity  *Ambiguity  // if --at names no single source
 	Source     *Source     // what the command would install
 	Comparison *Comparison // once its database is open
 

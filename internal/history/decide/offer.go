@@ -210,14 +210,22 @@ func (c candidate) choice() advice.Choice {
 		choice.Keeps = fmt.Sprintf("%s (revision %d)", c.name, c.revision)
 		choice.Loses = fmt.Sprint("what was written after revision ", c.revision)
 	}
-	var conditions []string
 	if c.undo != nil {
-		conditions = append(conditions, "the keys were deleted on purpose, or the clients can start without them")
+		choice.If = "the keys were deleted on purpose, or the clients can start without them"
 		choice.Loses += ", and the deleted keys until you put them back"
 		choice.Then = &advice.Choice{Command: *c.undo, If: "the deletion was a mistake",
 			Note: "puts the deleted keys back"}
 	} else if c.isShrunk {
-		conditions, choice.Loses = append(conditions, "the keys were deleted on purpose"), "the deleted keys"
+		choice.If, choice.Loses = "the keys were deleted on purpose", "the deleted keys"
+	}
+	return c.withWaivers(choice)
+}
+
+// withWaivers returns a choice of this state with the flags that untrusted data needs, and with their conditions.
+func (c candidate) withWaivers(choice advice.Choice) advice.Choice {
+	var conditions []string
+	if choice.If != "" {
+		conditions = append(conditions, choice.If)
 	}
 	if c.isForeign {
 		conditions, choice.Command = append(conditions, foreignCondition), choice.Command.With(otherCluster.flag())

@@ -51,6 +51,7 @@ func by(answers ...answer) []answer { return answers }
 // policy is the table of all rules, in the order in which their findings are printed.
 var policy = []rule{
 	// Which state is restored. A person who names it has answered the question.
+	{"ambiguous-state", inRestore, OtherHistory, Refuse, nil, findAmbiguousState},
 	{"unsigned", inRestore, WrongState, Refuse, by(atState, fromCopy, allowUnsigned), findUnsigned},
 	{"two-lines", inRestore, OtherHistory, Refuse, by(atState, atLatest, beforeKey, fromCopy), findRivalLines},
 	{"unseen-backup", inRestore, OtherHistory, Refuse, by(atState, beforeKey, fromCopy), findUnseenBackups},

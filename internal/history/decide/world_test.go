@@ -19,6 +19,11 @@ func (f Facts) backups() (all []lineage.Backup) {
 			all = append(all, *b)
 		}
 	}
+	if f.Ambiguity != nil {
+		for _, reading := range f.Ambiguity.Readings {
+			all = append(all, *reading.Backup)
+		}
+	}
 	return slices.Concat(all, s.Earlier, s.Others, s.Unseen)
 }
 
@@ -29,6 +34,8 @@ func (f Facts) forRequest(r Request) Facts {
 	switch {
 	case isDisk:
 		f.Source = f.sourceOnDisk(f.disk(member))
+	case f.Ambiguity != nil && !strings.Contains(r.value("--at"), "@"):
+		return f
 	case r.gives(atState):
 		id, revision, hasRevision := strings.Cut(r.value("--at"), "@")
 		b := lineage.Backup{ID: id}
@@ -45,6 +52,7 @@ func (f Facts) forRequest(r Request) Facts {
 	case f.Stores.Latest != nil:
 		f.Source = sourceInStore(*f.Stores.Latest)
 	}
+	f.Ambiguity = nil
 	return f
 }
 

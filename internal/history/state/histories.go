@@ -31,10 +31,8 @@ func (f *Finder) nameHistory(ctx context.Context, r Request, p Point, revision i
 	if p.Kind != KindStore {
 		own = offerLive(p.Source, revision)
 	}
-	return Point{}, agents.Refusal{
-		What: what,
-		Risk: "the same revision means another state in each history",
-	}.Offering(slices.Insert(others, 0, own)...)
+	return Point{}, f.refuseAmbiguous(what, "the same revision means another state in each history",
+		slices.Insert(others, 0, own)...)
 }
 
 // otherHistories returns how a person names a revision in each history that has it, except a line, which can be "".
@@ -130,10 +128,8 @@ func (f *Finder) nameLaterHistory(ctx context.Context, r Request, p Point, at ti
 		what := fmt.Sprintf("revision %d of backup %s is nearer to this moment, and of another history, line %s",
 			later.Revision, later.ID, later.Line)
 		if r.Replaces || r.Writes {
-			return Point{}, agents.Refusal{
-				What: what,
-				Risk: "the same moment means another state in each history",
-			}.Offering(p.Offer(), later.Offer())
+			return Point{}, f.refuseAmbiguous(what, "the same moment means another state in each history",
+				p.Offer(), later.Offer())
 		}
 		p.Note = JoinNotes(what+": --at "+later.Ref(), p.Note)
 		break
