@@ -143,7 +143,9 @@ func (c comparison) findKnown(ctx context.Context, whole dbfile.Report) (knownSt
 	if err != nil {
 		return knownState{}, err
 	}
-	if c.src.Kind != "survivor" {
+	if c.src.Kind == "survivor" {
+		disks = c.history.replacedLast(disks, c.src.from, c.own.Revision)
+	} else {
 		disks, _ = lineage.MostAgreedFirst(disks)
 	}
 	if len(disks) > 0 && disks[0].IsUnusable() {

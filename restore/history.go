@@ -185,7 +185,12 @@ func (h *storedHistory) endOf(line string) int64 {
 // descendsFrom reports whether a backup is of the cluster of a disk, or of a cluster that restores have made from it.
 // Only then do their revisions show which is earlier.
 func (h *storedHistory) descendsFrom(m catalog.Manifest, s lineage.Disk) bool {
-	ids, line := []string{"", m.ClusterID}, m.Line // a disk without a readable log has no id
+	id := s.Log.ClusterID // a disk without a readable log has no id
+	return id == "" || id == m.ClusterID || slices.Contains(h.ancestry(m.Line), id)
+}
+
+// ancestry returns the cluster id of a line, and those of the clusters from which restores have made it.
+func (h *storedHistory) ancestry(line string) (ids []string) {
 	for _, l := range slices.Backward(h.lines) {
 		if l.Line == line {
 			if ids = append(ids, l.ClusterID); l.Run != "" {
@@ -193,7 +198,22 @@ func (h *storedHistory) descendsFrom(m catalog.Manifest, s lineage.Disk) bool {
 			}
 		}
 	}
-	return slices.Contains(ids, s.Log.ClusterID)
+	return ids
+}
+
+// replacedLast returns ranked disks with those at the end that a restore has left behind on its way to a source, which
+// has reached a revision. Their raft logs can be longer than the source's, and are still older.
+func (h *storedHistory) replacedLast(disks []lineage.Disk, src *state.Source, revision int64) []lineage.Disk {
+	var others, replaced []lineage.Disk
+	for _, d := range disks {
+		id := d.Log.ClusterID
+		if id != src.ClusterID && slices.Contains(h.ancestry(src.Line), id) && d.MaxRevision() < revision {
+			replaced = append(replaced, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return append(others, replaced...)
 }
 
 // newestBackup returns the last good backup in the line of the source or that in the current line, whichever has the

@@ -18,7 +18,7 @@ import (
 
 // fixedSeeds are the stories of an ordinary test run.
 var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269", "10007", "14026"},
-	"1", "5", "6"), ",")
+	"1", "5", "6", "15220"), ",")
 
 // program is the requorum that runs.
 var program string

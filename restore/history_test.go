@@ -1,0 +1,36 @@
+package restore
+
+import (
+	"testing"
+
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A restore has left m3 out, whose raft log is longer than that of the restored m1.
+func TestReplacedDisksComeLast(t *testing.T) {
+	h := &storedHistory{lines: []catalog.Line{
+		{Line: "l1", ClusterID: "old"},
+		{Line: "l2", ClusterID: "restored", Parent: "l1", Run: "r1"},
+	}}
+	source := &state.Source{ClusterID: "restored", Line: "l2"}
+	own := lineage.Disk{Name: "m1", Revision: 1000, Log: lineage.Log{ClusterID: "restored"}}
+	for name, c := range map[string]struct {
+		clusterID string
+		revision  int64
+		first     string
+	}{
+		"of the replaced cluster":  {"old", 5, "m1"},
+		"ahead of the source":      {"old", 2000, "m3"},
+		"with an unknown revision": {"old", 0, "m3"},
+		"of an unknown cluster":    {"other", 5, "m3"},
+		"of the restored cluster":  {"restored", 5, "m3"},
+	} {
+		other := lineage.Disk{Name: "m3", Revision: c.revision, Log: lineage.Log{ClusterID: c.clusterID}}
+		disks := h.replacedLast([]lineage.Disk{other, own}, source, own.Revision)
+		if len(disks) != 2 || disks[0].Name != c.first {
+			t.Errorf("beside a disk %s: %+v, want %s first", name, disks, c.first)
+		}
+	}
+}
