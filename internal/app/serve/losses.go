@@ -8,9 +8,9 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // lossInterval is how long one search for lost rows watches the nodes, and the time until the next one.
@@ -20,11 +20,10 @@ const lossInterval = 30 * time.Second
 // The nodes can take long to elect a primary, so it searches beside the observations until every scope is decided.
 type lossWatch struct {
 	scopes []agents.Configured
-	search func(context.Context, catalog.Snapshot, []agents.Configured) (
-		found []health.Finding, undecided []agents.Configured)
-	pause time.Duration
+	search func(context.Context, []agents.Configured) (found []health.Finding, undecided []agents.Configured)
+	pause  time.Duration
 
-	backup    string // with which the scopes are compared, or ""
+	backup    string // the last one before the break, or ""
 	cancel    context.CancelFunc
 	searching sync.WaitGroup
 
@@ -42,25 +41,19 @@ func (c clusterWork) newLossWatch(configured []agents.Configured) *lossWatch {
 		return nil
 	}
 	return &lossWatch{scopes: scopes, pause: lossInterval,
-		search: func(ctx context.Context, backup catalog.Snapshot, scopes []agents.Configured) (
-			[]health.Finding, []agents.Configured,
-		) {
-			return c.Check.FindLosses(ctx, c.Repository, backup, scopes, lossInterval)
+		search: func(ctx context.Context, scopes []agents.Configured) ([]health.Finding, []agents.Configured) {
+			return c.Check.FindLosses(ctx, c.Repository, scopes, lossInterval)
 		}}
 }
 
 // update returns the open problems. They end when the cluster continues its backups again. A search outlasts ctx, until
 // stop is called.
 func (l *lossWatch) update(ctx context.Context, h identity.Continuity) []health.Finding {
-	var backup catalog.Snapshot
-	if isRebuilt := h.New && h.Line.Parent == ""; isRebuilt || h.WentBack != "" {
-		backup = h.Backup
-	}
-	if backup.ID != l.backup {
+	if backup := check.BeforeBreak(h); backup.ID != l.backup {
 		l.stop()
 		if l.backup, l.open = backup.ID, nil; backup.ID != "" {
 			ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
-			l.searching.Go(func() { l.searchUntilDecided(ctx, backup) })
+			l.searching.Go(func() { l.searchUntilDecided(ctx) })
 		}
 	}
 	l.mu.Lock()
@@ -69,11 +62,11 @@ func (l *lossWatch) update(ctx context.Context, h identity.Continuity) []health.
 }
 
 // searchUntilDecided keeps each loss that it has found, also when the nodes no longer answer.
-func (l *lossWatch) searchUntilDecided(ctx context.Context, backup catalog.Snapshot) {
+func (l *lossWatch) searchUntilDecided(ctx context.Context) {
 	var losses []health.Finding
 	for undecided := l.scopes; ; {
 		var found []health.Finding
-		if found, undecided = l.search(ctx, backup, undecided); ctx.Err() != nil {
+		if found, undecided = l.search(ctx, undecided); ctx.Err() != nil {
 			return
 		}
 		open := slices.Concat(losses, found)

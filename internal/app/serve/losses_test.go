@@ -27,7 +27,7 @@ func TestLossWatch(t *testing.T) {
 		}
 		searches := 0
 		l := &lossWatch{scopes: scopes, pause: time.Minute,
-			search: func(context.Context, catalog.Snapshot, []agents.Configured) ([]health.Finding, []agents.Configured) {
+			search: func(context.Context, []agents.Configured) ([]health.Finding, []agents.Configured) {
 				round := rounds[searches%len(rounds)]
 				searches++
 				return round.found, round.undecided

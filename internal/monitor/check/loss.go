@@ -11,16 +11,33 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/agentrecords"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// FindLosses returns the problems that [Run] reports of these agents if they lack data which a backup, or the changes
-// after it, have recorded. It watches them for at most wait. undecided are the agents that may show a loss later.
-func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, backup catalog.Snapshot,
-	configured []agents.Configured, wait time.Duration) (found []health.Finding, undecided []agents.Configured) {
+// BeforeBreak returns the last backup of a cluster that went back or was rebuilt, and otherwise the zero value.
+func BeforeBreak(h identity.Continuity) catalog.Snapshot {
+	if isRebuilt := h.New && h.Line.Parent == ""; isRebuilt || h.WentBack != "" {
+		return h.Backup
+	}
+	return catalog.Snapshot{}
+}
+
+// FindLosses returns the problems that [Run] reports of these agents if they lack data which the stores have recorded.
+// It watches them for at most wait. undecided are the agents that may show a loss later.
+func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, configured []agents.Configured,
+	wait time.Duration) (found []health.Finding, undecided []agents.Configured) {
+	// The cluster of a restore looks rebuilt until the run opens its line, which it does before it ends its hold.
+	if holds, _ := repo.Holds(ctx); len(holds) > 0 { // a store that does not answer is a problem of its own
+		return nil, configured
+	}
+	backup := BeforeBreak(t.history(ctx, repo, nil))
+	if backup.ID == "" {
+		return nil, configured
+	}
 	var read, verified Result
 	t.verifyAgents(ctx, &verified, configured, t.readRecords(ctx, &read, repo, backup, configured), wait)
 	undecided = slices.Clone(configured)
@@ -64,7 +81,7 @@ func (t Target) readRecords(ctx context.Context, c *Result, repo *repository.Rep
 	if errFacts == nil {
 		source.Facts, errFacts = repo.Facts(ctx, backup, m)
 	}
-	lines, _ := repo.Lines(ctx) // a store that does not answer is a problem of its own
+	lines, _ := repo.Lines(ctx) // a store that does not answer is reported with the backups
 	source.Captured = repo.Changes().WithQueue().List(ctx, lines, backup.Revision)
 	records, err := source.Read(ctx, configured)
 	if err = errors.Join(errFacts, err); err != nil {
