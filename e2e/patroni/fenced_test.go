@@ -40,7 +40,7 @@ func TestPrimaryOnFencedMachine(t *testing.T) {
 func TestRepairWithPrimaryGone(t *testing.T) {
 	inLab(t)
 	t.Parallel()
-	l := newLab(t, labOptions{})
+	l := newLab(t, labOptions{restHost: "127.0.0.2"}) // --gone is refused if several nodes have a member's address
 	l.writer.more(20)
 	l.backup()
 	l.lose()

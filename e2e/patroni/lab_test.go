@@ -1,6 +1,7 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -71,6 +72,7 @@ type lab struct {
 	version   string // of Patroni, as its agents report it
 	etcd      *etcdtest.Cluster
 	nodes     []*node
+	restHost  string
 	restCerts *etcdtest.Certs // nil: REST without TLS
 	http      *http.Client
 	writer    *writer
@@ -92,6 +94,7 @@ type labOptions struct {
 	later    []string          // nodes that are started by join, not by newLab
 	tags     map[string]string // of the named nodes, such as "nostream: true"
 	archive  bool              // replicas can restore WAL from an archive
+	restHost string            // of every node's REST API; "" means 127.0.0.1, which etcd has too
 	apiV2    bool              // Patroni has its keys in the v2 store of etcd, which no snapshot contains
 	restTLS  bool
 	auth     bool // with TLS
@@ -125,7 +128,8 @@ func newLab(t *testing.T, o labOptions) *lab {
 		t.Fatal(err)
 	}
 	l := &lab{t: t, dir: dir, namespace: "/service", patroni: patroni.program, discover: o.discover, apiV2: o.apiV2,
-		program: program, senderTimeout: o.senderTimeout, http: &http.Client{Timeout: 3 * time.Second}}
+		program: program, senderTimeout: o.senderTimeout, http: &http.Client{Timeout: 3 * time.Second},
+		restHost: cmp.Or(o.restHost, "127.0.0.1")}
 	if commit := os.Getenv("REQUORUM_LAB_WITH"); commit != "" {
 		l.program = command.AtCommit(t, commit)
 	}

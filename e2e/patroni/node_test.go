@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -39,7 +40,9 @@ type node struct {
 	program  *etcdtest.Program
 }
 
-func (n *node) restURL() string { return fmt.Sprintf("%s://127.0.0.1:%d", n.lab.restScheme(), n.rest) }
+func (n *node) restAddress() string { return net.JoinHostPort(n.lab.restHost, strconv.Itoa(n.rest)) }
+
+func (n *node) restURL() string { return n.lab.restScheme() + "://" + n.restAddress() }
 func (n *node) dataDir() string { return filepath.Join(n.dir, "pg") }
 func (n *node) log() string     { return filepath.Join(n.dir, "patroni.log") }
 
@@ -53,7 +56,7 @@ func (n *node) configure() {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("scope: main\nnamespace: %s\nname: %s", n.lab.namespace, n.name)
-	line("restapi:\n  listen: 127.0.0.1:%d\n  connect_address: 127.0.0.1:%d", n.rest, n.rest)
+	line("restapi:\n  listen: %[1]s\n  connect_address: %[1]s", n.restAddress())
 	if c := n.lab.restCerts; c != nil {
 		line("  certfile: %s\n  keyfile: %s\n  cafile: %s\n  verify_client: required", c.Server.Cert, c.Server.Key,
 			c.CA)
