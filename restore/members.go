@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -27,8 +28,8 @@ type Member struct {
 	Service   Service `json:"service"`
 }
 
-// A Service is how a member's etcd is started and stopped: a systemd unit, a static pod, or commands of one's own.
-// Exactly one of Systemd, StaticPod and Start is set.
+// A Service is how a member's etcd is started and stopped: a systemd unit, a static pod, a container of Docker, or
+// commands of one's own. Exactly one of Systemd, StaticPod, Docker and Start is set.
 //
 // A systemd unit is started and stopped through systemctl. Starts are forbidden by a drop-in below /etc/systemd/system,
 // which also works after a reboot and for every caller: the unit then fails its assertion.
@@ -36,6 +37,9 @@ type Member struct {
 // A static pod is started by the kubelet, which watches the directory of its manifest. The manifest is moved into the
 // member's state directory until the exchange is done; those of kube-apiserver, kube-controller-manager and
 // kube-scheduler in the same directory go with it, and come back by [ActResume], once etcd is proven.
+//
+// A container is started and stopped through docker. Starts are forbidden by a file in the data dir, at which etcd
+// ends, so that it also binds a restart policy and a container that Compose creates anew.
 //
 // Commands are run by /bin/sh -c, each in a session of its own, without a terminal, and without requorum's standard
 // streams.
@@ -50,6 +54,7 @@ type Member struct {
 type Service struct {
 	Systemd   string `json:"systemd,omitempty"`    // the unit, with or without .service
 	StaticPod string `json:"static_pod,omitempty"` // path of the manifest in the directory that the kubelet watches
+	Docker    string `json:"docker,omitempty"`     // the name of the container
 
 	Start   string `json:"start,omitempty"`
 	Stop    string `json:"stop,omitempty"`
@@ -131,20 +136,21 @@ func (v Service) check(s setting.Section, key string) {
 	commands := map[string]string{"start": v.Start, "stop": v.Stop, "status": v.Status}
 	hasCommands := v.Start != "" || v.Stop != "" || v.Status != ""
 	kinds := 0
-	for _, set := range []bool{v.Systemd != "", v.StaticPod != "", hasCommands} {
+	for _, set := range []bool{v.Systemd != "", v.StaticPod != "", v.Docker != "", hasCommands} {
 		if set {
 			kinds++
 		}
 	}
 	inhibits := v.Inhibit != "" || v.Allow != ""
-	isEmpty := !slices.ContainsFunc([]string{"systemd", "static_pod", "start", "stop", "status", "inhibit", "allow"},
+	isEmpty := !slices.ContainsFunc(
+		[]string{"systemd", "static_pod", "docker", "start", "stop", "status", "inhibit", "allow"},
 		func(name string) bool { return s.Written(key + "." + name) }) // else an error was reported there
 	switch {
 	case kinds > 1:
 		s.Add(key, "more than one way to start and stop etcd",
-			"write one of systemd, static_pod, or start, stop and status")
+			"write one of systemd, static_pod, docker, or start, stop and status")
 	case kinds == 0 && s.Written(key) && isEmpty:
-		s.Add(key, "no way to start and stop etcd", "write systemd, static_pod, or start, stop and status")
+		s.Add(key, "no way to start and stop etcd", "write systemd, static_pod, docker, or start, stop and status")
 	case kinds == 0 && inhibits:
 		s.Warn(key, "inhibit and allow, but no way to start and stop etcd: it cannot be restored",
 			"write start, stop and status as well")
@@ -158,7 +164,7 @@ func (v Service) check(s setting.Section, key string) {
 	}
 	if kinds == 1 && !hasCommands && inhibits {
 		s.Add(key, "inhibit and allow belong to start, stop and status",
-			"remove them: systemd and static pods are inhibited in their own way")
+			"remove them: units, static pods and containers are inhibited in their own way")
 	}
 	s.In(key).Both("inhibit", "allow")
 	if strings.Trim(v.Systemd, unitLetters) != "" || strings.HasPrefix(v.Systemd, "-") {
@@ -166,6 +172,9 @@ func (v Service) check(s setting.Section, key string) {
 			"write it as systemctl takes it, such as etcd or etcd@main.service")
 	} else if slices.Contains(otherUnits, path.Ext(v.Systemd)) {
 		s.Add(key+".systemd", setting.Quote(v.Systemd)+" is no service", "name the unit that runs etcd itself")
+	}
+	if v.Docker != "" && !docker.NamePattern.MatchString(v.Docker) {
+		s.Add(key+".docker", setting.Quote(v.Docker)+" is no name of a container", "write it as docker ps shows it")
 	}
 	if strings.HasPrefix(path.Base(v.StaticPod), ".") && v.StaticPod != "" {
 		s.Add(key+".static_pod", setting.Quote(v.StaticPod)+" is hidden, so the kubelet does not run it",
@@ -195,7 +204,7 @@ func checkMembers(placed []Placed) error {
 		for name, value := range map[string]string{
 			"": "service", ".systemd": m.Service.Systemd, ".static_pod": m.Service.StaticPod, ".start": m.Service.Start,
 			".stop": m.Service.Stop, ".status": m.Service.Status, ".inhibit": m.Service.Inhibit,
-			".allow": m.Service.Allow,
+			".allow": m.Service.Allow, ".docker": m.Service.Docker,
 		} {
 			f.written[key+".service"+name] = value != ""
 		}

@@ -81,7 +81,7 @@ func (x restarter) keepDown(ctx context.Context) error {
 	return errors.Join(err, x.applyTo(ctx, slices.DeleteFunc(members, hasEtcd), ActStop))
 }
 
-func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd == "" }
+func isPod(m Placed) bool { return m.Service.Start+m.Service.Systemd+m.Service.Docker == "" }
 
 // watchJoin waits until the joining members have been started and serve. It returns errOthersLeft if those that have
 // served before, or have joined them, are no longer a quorum by themselves.

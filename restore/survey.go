@@ -307,6 +307,8 @@ func placeOfSettings(service Service, f *Flags) string {
 		return f.File
 	case service.StaticPod != "":
 		return service.StaticPod
+	case service.Docker != "":
+		return "the Compose file or the command that creates container " + service.Docker
 	case service.Systemd != "":
 		return "the files that `" + safetext.Command("systemctl", "cat", service.Systemd) + "` names"
 	case service.Start != "":

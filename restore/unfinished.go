@@ -56,7 +56,7 @@ func (u *outdatedRun) mark(plan *Plan) {
 func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
 	plan := last.Plan
 	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
-	if plan.Format > lockFormat || plan.Abandoned || isAtWork {
+	if plan.Format > newestFormat || plan.Abandoned || isAtWork {
 		return nil, nil
 	}
 	if err := r.roster.checkHeldAgents(&plan); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/hosts/statefulset"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -56,6 +57,7 @@ func newHostAgentCommand(a *app) *cobra.Command {
 			},
 		},
 		newDescribeCommand(a, "servers", "Describe the etcd servers on this machine, for init", local.Installed),
+		newDescribeCommand(a, "containers", "Describe the containers with etcd, for init", setup.Containers),
 		newDescribeNodesCommand(a))
 	return cmd
 }

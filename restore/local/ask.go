@@ -35,6 +35,12 @@ func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *
 	} else if flags == nil {
 		flags = &restore.Flags{}
 	}
+	if d, ok := p.service().(dockerContainer); ok {
+		var err error
+		if flags, err = d.listeners(ctx, *flags); err != nil {
+			return &restore.HostAnswer{Quorum: restore.QuorumUnknown, Detail: err.Error()}
+		}
+	}
 	urls := localURLs(flags.ListenClient)
 	if len(urls) == 0 {
 		urls = localURLs([]string{p.member.ClientURL})

@@ -169,7 +169,8 @@ type settingsOrigin struct {
 	prepared bool // another command runs first, which may write the config file
 	defaults bool // the working directory is known for sure, so even etcd's own data dir is
 	// where a path of a container is on this machine, empty if nowhere; nil: root applies
-	host func(path string) string
+	host      func(path string) string
+	keepsDirs bool // host is only for files
 }
 
 // flagsOf converts settings to paths and addresses of this machine. The error is about a file with which etcd
@@ -193,7 +194,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		return path
 	}
 	dir := func(path string) string {
-		if path = abs(path); path != "" && o.host != nil {
+		if path = abs(path); path != "" && o.host != nil && !o.keepsDirs {
 			path = o.host(path)
 		}
 		return p.configuredPath(o.root, path)

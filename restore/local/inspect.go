@@ -188,6 +188,9 @@ func problem(check, format string, args ...any) restore.Problem {
 func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem) {
 	add := func(check, format string, args ...any) { problems = append(problems, problem(check, format, args...)) }
 	beside := filepath.Dir(p.unitDir())
+	if _, err := os.Lstat(beside); isMissing(err) { // the data dir of a container is created again
+		beside = filepath.Dir(beside)
+	}
 	var err error
 	if s.FreeBytes, err = disk.Free(beside); err != nil {
 		add("disk space", "%v", err)
@@ -196,7 +199,7 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	if err := unix.Stat(beside, &st); err == nil {
 		s.Device = fmt.Sprint(st.Dev)
 		if boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil { // cloned machines share all else
-			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, filepath.Base(p.unitDir()))
+			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, strings.TrimPrefix(p.unitDir(), beside))
 		}
 	}
 	dirs := []string{beside, filepath.Dir(p.state)}

@@ -10,9 +10,10 @@ import (
 )
 
 // Installed returns the etcd servers of this machine: those of [Servers], and with PID 0 those that a systemd unit with
-// "etcd" in its name or a static pod would start. It only reads.
+// "etcd" in its name, a static pod or a container would start. It only reads.
 func Installed(ctx context.Context) ([]Server, error) {
-	servers, err := Servers(ctx)
+	running, stopped := findContainers(ctx)
+	servers, err := serversBeside(ctx, running)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +32,7 @@ func Installed(ctx context.Context) ([]Server, error) {
 			servers[i].Service = service
 		}
 	}
-	return servers, ctx.Err()
+	return append(servers, stopped...), ctx.Err()
 }
 
 // findServices returns the units and manifests that may start etcd.

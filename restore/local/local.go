@@ -9,13 +9,14 @@
 //	D.requorum/NAME.yaml.held  a static pod's manifest, until it is moved back
 //	D.requorum/working         locked while a request works on the place
 //	D.requorum/start.log, …    what the service's commands printed last
+//	D/proxy                    forbids starts of a container
 //	D.staged-RUN.db            a database that is arriving from another machine
 //	D.staged-RUN               the new data dir before the exchange
 //	D.before-RUN               the old one after it
 //
-// A data dir that is a mount point, or that has other files than the member's, keeps its place: D/member is exchanged
-// inside it. A WAL dir outside what is exchanged has its own .staged-RUN and .before-RUN beside it. In a pod
-// whose volume is D, the state is in D/.requorum.
+// A data dir that is a mount point, that is a container's, or that has other files than the member's, keeps its place:
+// D/member is exchanged inside it. A WAL dir outside what is exchanged has its own .staged-RUN and .before-RUN beside
+// it. In a pod whose volume is D, the state is in D/.requorum.
 package local
 
 import (
@@ -26,6 +27,7 @@ import (
 	"os/user"
 	"time"
 
+	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/restore"
 )
@@ -35,6 +37,7 @@ type Host struct {
 	now     func() time.Time
 	child   func(restore.Member) Child
 	cluster []restore.Member
+	engine  *docker.Engine
 }
 
 var _ restore.Host = (*Host)(nil)
@@ -51,13 +54,13 @@ func New(o Options) *Host {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Host{now: o.Now, child: o.Child}
+	return &Host{now: o.Now, child: o.Child, engine: docker.Local()}
 }
 
 // Among returns this machine as the host of the members of a cluster that have no other host. It does not inspect one
 // that the addresses of the members show to be elsewhere.
 func Among(cluster []restore.Member) *Host {
-	return &Host{now: time.Now, cluster: cluster}
+	return &Host{now: time.Now, cluster: cluster, engine: docker.Local()}
 }
 
 // Owner returns the calling process as the owner of locks.
@@ -73,9 +76,13 @@ func Owner(token string) restore.Owner {
 // openDirs returns the directories of a member, with what runs it.
 func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 	p, err := newMemberDirs(m, run)
+	if isMissing(err) && m.Service.Docker != "" {
+		return nil, dockerContainer{&memberDirs{member: m, engine: h.engine}, m.Service.Docker}.explainMissingDir(err)
+	}
 	if err != nil {
 		return nil, err
 	}
+	p.engine = h.engine
 	if h.child != nil { // a drill keeps nothing
 		p.child = h.child(m)
 		return p, nil

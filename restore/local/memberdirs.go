@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
 )
@@ -25,6 +26,7 @@ type memberDirs struct {
 	inner  bool   // the data dir stays, and only its member directory is exchanged
 	state  string // directory of lock, journals and marker
 	child  Child  // in the place of the service, or nil
+	engine *docker.Engine
 }
 
 func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
@@ -64,8 +66,8 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 }
 
 // keepsDataDir reports whether only the member directory in the data dir is exchanged. This is the case if the data dir
-// is a mount point or has other files, such as the configuration of etcd on k3s and RKE2. A run does not change its
-// choice.
+// is a mount point, a container's, or has other files, such as the configuration of etcd on k3s and RKE2. A run does
+// not change its choice.
 func (p *memberDirs) keepsDataDir() (bool, error) {
 	if p.run != "" {
 		if j, err := p.journal(p.run); err != nil {
@@ -73,6 +75,9 @@ func (p *memberDirs) keepsDataDir() (bool, error) {
 		} else if j != nil && len(j.Here.Units) > 0 {
 			return j.Here.Units[0].Live == filepath.Join(p.data, "member"), nil
 		}
+	}
+	if p.inDocker() {
+		return true, nil
 	}
 	if mount, err := isMountPoint(p.data); mount || err != nil {
 		return mount, err
@@ -88,12 +93,23 @@ func (p *memberDirs) otherFiles(dataDir string) (others []fs.DirEntry, err error
 		return nil, nil // the checks report what is wrong with it
 	}
 	for _, e := range entries {
-		isOwn := p.member.Service.Pod != nil && slices.Contains([]string{podState, idFile, joinFile}, e.Name())
-		if e.Name() != "member" && !isOwn && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
+		if e.Name() != "member" && !p.isServiceFile(e.Name()) && !disk.IsInside(p.wal, filepath.Join(p.data, e.Name())) {
 			others = append(others, e)
 		}
 	}
 	return others, err
+}
+
+// isServiceFile reports whether an entry of the data dir is written by a restore or by the start script of an image.
+func (p *memberDirs) isServiceFile(name string) bool {
+	switch {
+	case p.member.Service.Pod != nil:
+		return slices.Contains([]string{podState, idFile, joinFile}, name)
+	case p.inDocker():
+		return slices.Contains([]string{guardFile, idFile, joinFile}, name) ||
+			strings.HasPrefix(name, "member.before-") || strings.HasPrefix(name, "member.staged-")
+	}
+	return false
 }
 
 // linkOtherFiles links the other files of the old data dir into the new one, such as a configuration that etcd reads at

@@ -62,7 +62,11 @@ func (p *memberDirs) compareWithMember(f *restore.Flags, ports []restore.Port) (
 	if len(f.AdvertisePeer) == 0 {
 		advertised = append(advertised, defaultPeerURL)
 	}
-	for configured, listens := range map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient} {
+	urls := map[string][]string{m.PeerURL: f.ListenPeer, m.ClientURL: f.ListenClient}
+	if p.inDocker() { // it can be published at any port
+		delete(urls, m.ClientURL)
+	}
+	for configured, listens := range urls {
 		isServed := slices.ContainsFunc(ports, func(port restore.Port) bool { return port.URL == configured })
 		switch {
 		case len(listens) == 0, slices.ContainsFunc(listens, func(u string) bool { return samePort(u, configured) }):

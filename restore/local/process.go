@@ -50,18 +50,21 @@ func (p *memberDirs) findUse(ctx context.Context) (placeUse, error) {
 	if err != nil {
 		return placeUse{}, err
 	}
-	u, err := p.findProcesses(ctx)
-	u.serviceStatus = s
-	return u, err
+	return p.findProcesses(ctx, s)
 }
 
-// findProcesses asks the process table and the ports.
-func (p *memberDirs) findProcesses(ctx context.Context) (u placeUse, err error) {
-	if s, ok := p.service().(sharedPod); ok {
-		return placeUse{processes: s.processes()}, nil
+// findProcesses adds what the process table and the ports show to the status of the service.
+func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u placeUse, err error) {
+	u.serviceStatus = s
+	if pod, ok := p.service().(sharedPod); ok {
+		u.processes = pod.processes()
+		return u, nil
 	}
 	if u.processes, err = p.processes(); err != nil {
 		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
+	}
+	if s.hasOwnPorts {
+		return u, nil
 	}
 	if u.ports, err = listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
 		return u, fmt.Errorf("%s: look who listens on its ports: %w", p.member.Name, err)

@@ -25,8 +25,8 @@ type Server struct {
 	PID int
 	// With paths of this machine; DataDir is empty if it is unknown where the data dir of a container is.
 	Flags *restore.Flags
-	// Service is what runs it: a systemd unit, a static pod or, for a process that this user has started by hand,
-	// commands that repeat its command line. The zero value means unknown.
+	// Service is what runs it: a systemd unit, a static pod, a container or, for a process that this user has started
+	// by hand, commands that repeat its command line. The zero value means unknown.
 	Service restore.Service
 	// Fleeting lists, for a person, the paths that a restore needs and that a reboot or the end of a process removes.
 	Fleeting string
@@ -42,19 +42,32 @@ var manifests = []string{"/etc/kubernetes/manifests/*.yaml", "/var/lib/rancher/r
 //
 // The server of another user than root and the caller counts only if that user owns its data dir, and if it listens at
 // the URLs that it advertises. A unit, a static pod or a container of root may advertise other addresses, except those
-// at which another server listens.
+// at which another server listens. The containers of the user's Docker engine count, wherever that runs.
 func Servers(ctx context.Context) ([]Server, error) {
-	found, err := findPrograms(func(argv []string) string {
+	containers, _ := findContainers(ctx)
+	return serversBeside(ctx, containers)
+}
+
+func findServerProcesses() ([]restore.Process, error) {
+	return findPrograms(func(argv []string) string {
 		if isEtcd(argv[0]) && etcdflags.IsServer(argv[1:]) {
 			return "is etcd"
 		}
 		return ""
 	})
+}
+
+// serversBeside returns the servers that run in none of the containers, and then the containers.
+func serversBeside(ctx context.Context, containers []Server) ([]Server, error) {
+	found, err := findServerProcesses()
 	if err != nil {
 		return nil, fmt.Errorf("look for etcd: %w", err)
 	}
 	var all []foundServer
 	for _, candidate := range found {
+		if slices.ContainsFunc(containers, func(s Server) bool { return s.PID == candidate.PID }) {
+			continue
+		}
 		if proc, ok := readProcess(candidate.PID, ownsServerDirs); ok {
 			all = append(all, foundServer{serverOf(ctx, proc), proc})
 		}
@@ -68,7 +81,7 @@ func Servers(ctx context.Context) ([]Server, error) {
 			servers = append(servers, s.Server)
 		}
 	}
-	return servers, ctx.Err()
+	return append(servers, containers...), ctx.Err()
 }
 
 // A foundServer is a server with its process.

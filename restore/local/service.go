@@ -37,6 +37,8 @@ type serviceStatus struct {
 	open string
 	// inactive is the time since the service manager saw etcd end, or 0 if that is unknown.
 	inactive time.Duration
+	// hasOwnPorts reports that etcd has a network of its own, so that the ports of this machine show nothing about it.
+	hasOwnPorts bool
 }
 
 // startForecast is how etcd would be started.
@@ -87,6 +89,8 @@ func (p *memberDirs) service() service {
 		return systemd{p, unitName(s.Systemd)}
 	case s.StaticPod != "":
 		return staticPod{p, filepath.Clean(s.StaticPod)}
+	case s.Docker != "":
+		return dockerContainer{p, s.Docker}
 	}
 	return commands{p}
 }

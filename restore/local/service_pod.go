@@ -45,6 +45,11 @@ func (p sharedPod) apply(_ context.Context, a restore.Action) error {
 	if a != restore.ActStart {
 		return nil
 	}
+	return p.updateScriptFiles(p.KeepsID)
+}
+
+// updateScriptFiles makes the files of start scripts describe a new member. keepsID also creates a missing idFile.
+func (p *memberDirs) updateScriptFiles(keepsID bool) error {
 	if j, err := p.ownJournal(); err != nil || j.Here.StartBegun.IsZero() {
 		return err
 	}
@@ -59,7 +64,7 @@ func (p sharedPod) apply(_ context.Context, a restore.Action) error {
 		}
 	}
 	path := filepath.Join(p.data, idFile)
-	if _, err := os.Stat(path); isMissing(err) && !p.KeepsID {
+	if _, err := os.Stat(path); isMissing(err) && !keepsID {
 		return nil
 	}
 	_, id, err := dbfile.ReadLogIDs(p.wal)

@@ -34,7 +34,7 @@ func (s staticPod) awaitEnd(ctx context.Context) error {
 	patience := max(podTimeout, s.member.Service.Timeout)
 	sent := map[int]syscall.Signal{}
 	for begun := time.Now(); ; {
-		u, err := s.findProcesses(ctx)
+		u, err := s.findProcesses(ctx, serviceStatus{})
 		if err != nil {
 			return err
 		}

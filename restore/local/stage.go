@@ -66,6 +66,11 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 
 // buildUnits builds the staged units and records them in here.
 func (p *memberDirs) buildUnits(ctx context.Context, req restore.StageRequest, db io.Reader, here *restore.Here) error {
+	if d, ok := p.service().(dockerContainer); ok {
+		if err := d.makeDataDir(ctx); err != nil {
+			return err
+		}
+	}
 	units := p.units()
 	data := units[0].Staged + ".part" // a whole data dir, of which the unit may be the inner part
 	unit := data

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	gossh "golang.org/x/crypto/ssh"
+
+	"github.com/requorum/requorum/internal/hosts/docker"
 )
 
 // A Tunnel connects to addresses that only the members' machines reach. It forwards connections through a login on a
-// machine that is itself behind jump hosts or a ProxyCommand. It neither copies a program there nor runs one. It is
-// safe for concurrent use.
+// machine that is itself behind jump hosts or a ProxyCommand. It copies no program there, and runs only docker, to find
+// a container. It is safe for concurrent use.
 type Tunnel struct {
 	options Options
 
@@ -65,6 +67,9 @@ var errDirect = errors.New("the machine is reached directly")
 // are behind jump hosts or a ProxyCommand. The first connection counts. The error is ECONNREFUSED if a machine reports
 // that nothing listens there.
 func (t *Tunnel) Dial(ctx context.Context, addr string, urls ...string) (net.Conn, error) {
+	if name, inside, ok := docker.SplitTarget(addr); ok && len(urls) == 1 {
+		return t.dialContainer(ctx, name, inside, urls[0])
+	}
 	return t.dial(ctx, addr, urls, func(s settings) bool { return s.indirect() })
 }
 

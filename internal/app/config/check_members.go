@@ -22,7 +22,7 @@ func (m Member) Restored() restore.Member {
 	return restore.Member{
 		Name: m.Name, Host: string(m.Host), PeerURL: string(m.PeerURL), ClientURL: string(m.ClientURL),
 		DataDir: string(m.DataDir), WALDir: string(m.WALDir),
-		Service: restore.Service{Systemd: s.Systemd, StaticPod: string(s.StaticPod),
+		Service: restore.Service{Systemd: s.Systemd, StaticPod: string(s.StaticPod), Docker: s.Docker,
 			Start: s.Start, Stop: s.Stop, Status: s.Status, Inhibit: s.Inhibit, Allow: s.Allow},
 	}
 }

@@ -152,10 +152,12 @@ type Member struct {
 }
 
 // Service is how a member's etcd is started and stopped: exactly one of Systemd (a unit), StaticPod (its
-// manifest) or the three commands, which may come with Inhibit and Allow. Commands run by /bin/sh -c.
+// manifest), Docker (a container) or the three commands, which may come with Inhibit and Allow. Commands run by
+// /bin/sh -c.
 type Service struct {
 	Systemd   string   `yaml:"systemd"`
 	StaticPod HostPath `yaml:"static_pod"`
+	Docker    string   `yaml:"docker"`
 	Start     string   `yaml:"start"`
 	Stop      string   `yaml:"stop"`
 	Status    string   `yaml:"status"`

@@ -2,10 +2,15 @@ package config
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/url"
 	"slices"
+	"syscall"
+	"time"
 
+	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -13,19 +18,47 @@ import (
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
 // EtcdDialer returns the dialer for etcd. It connects directly or, if a member is behind jump hosts, from the member's
-// own machine.
+// own machine. It asks Docker for the present address of a container.
 func (c *Cluster) EtcdDialer(through *ssh.Tunnel) Dialer {
 	if c.StatefulSet != nil {
 		return c.StatefulSet.Open().Dial
 	}
+	engine := docker.Local()
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		for _, m := range c.Members {
-			if u, err := url.Parse(string(m.ClientURL)); err == nil && !m.Host.Local() && u.Host == addr {
+			switch u, err := url.Parse(string(m.ClientURL)); {
+			case err != nil || u.Host != addr:
+			case m.Service.Docker != "" && m.Host.Local():
+				return engine.Dial(ctx, m.Service.Docker, addr)
+			case m.Service.Docker != "":
+				return m.dialRemoteContainer(ctx, through, u)
+			case !m.Host.Local():
 				return through.Dial(ctx, addr, string(m.Host))
 			}
 		}
+		if name := docker.Named(addr); name != "" {
+			return engine.Dial(ctx, name, addr)
+		}
 		return through.Dial(ctx, addr)
 	}
+}
+
+// directTimeout is how long the address of a container on another machine is tried before its host is asked.
+const directTimeout = 2 * time.Second
+
+// dialRemoteContainer connects to the client URL of a member in a container on another machine. It logs in there only
+// if the URL leads nowhere from here, because a service has no login.
+func (m Member) dialRemoteContainer(ctx context.Context, through *ssh.Tunnel, u *url.URL) (net.Conn, error) {
+	isUnspecified := net.ParseIP(u.Hostname()).IsUnspecified()
+	if !loopback.Host(u.Hostname()) && !isUnspecified && docker.Named(u.Host) == "" {
+		direct, cancel := context.WithTimeout(ctx, directTimeout)
+		conn, err := through.Dial(direct, u.Host, string(m.Host))
+		cancel()
+		if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+			return conn, err
+		}
+	}
+	return through.Dial(ctx, docker.Target(m.Service.Docker, u.Host), string(m.Host))
 }
 
 // AgentDialer returns the dialer for agents if members are behind jump hosts, or else nil. It connects from the machine

@@ -86,8 +86,9 @@ func (m Member) Values() []KeyValue {
 		{"name", m.Name}, {"host", string(m.Host)}, {"local_on", m.LocalOn},
 		{"peer_url", string(m.PeerURL)}, {"client_url", string(m.ClientURL)},
 		{"data_dir", string(m.DataDir)}, {"wal_dir", string(m.WALDir)},
-		{"service.systemd", s.Systemd}, {"service.static_pod", string(s.StaticPod)}, {"service.start", s.Start},
-		{"service.stop", s.Stop}, {"service.status", s.Status}, {"service.inhibit", s.Inhibit}, {"service.allow", s.Allow},
+		{"service.systemd", s.Systemd}, {"service.static_pod", string(s.StaticPod)}, {"service.docker", s.Docker},
+		{"service.start", s.Start}, {"service.stop", s.Stop}, {"service.status", s.Status},
+		{"service.inhibit", s.Inhibit}, {"service.allow", s.Allow},
 	}
 }
 

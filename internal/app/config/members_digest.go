@@ -16,8 +16,9 @@ func (c *Cluster) MembersDigest() string {
 	var lines []string
 	for _, m := range c.Members {
 		s := m.Service
-		lines = append(lines, fmt.Sprintf("%q", []string{m.Name, string(m.PeerURL), string(m.ClientURL),
-			string(m.DataDir), string(m.WALDir), s.Systemd, string(s.StaticPod), s.Start, s.Stop, s.Status}))
+		line := fmt.Sprintf("%q", []string{m.Name, string(m.PeerURL), string(m.ClientURL),
+			string(m.DataDir), string(m.WALDir), s.Systemd, string(s.StaticPod), s.Start, s.Stop, s.Status})
+		lines = append(lines, line+s.Docker) // outside of the list, so that stored digests stay the same
 	}
 	slices.Sort(lines)
 	sum := sha256.Sum256([]byte(strings.Join(lines, "\n")))

@@ -37,6 +37,8 @@ type Cluster struct {
 	unread   error // why the agents in the data of a dead cluster are unknown
 	// earlier is what an earlier repair has found about the same data dir, or nil.
 	earlier *config.Cluster
+	// unreached are client URLs of members that belong to another network.
+	unreached []string
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -48,8 +50,9 @@ type foundMember struct {
 	service restore.Service
 	problem error
 	// fleeting is [local.Server.Fleeting].
-	fleeting string
-	files    []string // of its control plane
+	fleeting  string
+	files     []string // of its control plane
+	container Container
 }
 
 // runBy records the server of the member.
@@ -62,7 +65,7 @@ func (m *foundMember) runBy(s local.Server) {
 
 // complete reports whether a restore could rebuild the member.
 func (m foundMember) complete() bool {
-	return m.flags != nil && m.flags.DataDir != "" && m.service != restore.Service{}
+	return m.flags != nil && m.flags.DataDir != "" && m.service != restore.Service{} && m.container.Obstacle == ""
 }
 
 func (c *Cluster) complete() bool {
@@ -99,6 +102,10 @@ func (c *Cluster) String() string {
 		if m.problem != nil {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
+		}
+		if m.container.Obstacle != "" {
+			text += fmt.Sprintf("\nwarning: backups work, but a restore cannot rebuild %s: %s", m.Name,
+				safetext.Line(m.container.Obstacle))
 		}
 		if m.fleeting != "" {
 			text += fmt.Sprintf("\nwarning: %s uses paths that a reboot or the end of a process removes, and a restore "+
@@ -143,35 +150,29 @@ func (e ChoiceError) Error() string { return string(e) }
 // Inspect finds the etcd servers on this machine and asks their cluster, or the one that the flags name, for its
 // members. Then it inspects the machines of the other members. If no etcd serves here, its data names them.
 func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
-	servers, err := local.Servers(ctx)
+	here, err := thisMachine(ctx, local.Servers)
 	if err != nil {
 		return nil, err
 	}
 	named := len(f.Endpoints) > 0
-	if !named {
-		first := slices.IndexFunc(servers, func(s local.Server) bool {
+	var containers []string // that the endpoints lead to
+	if named && f.StatefulSet == nil {
+		containers, f.Endpoints = here.findContainers(f.Endpoints)
+	} else if !named {
+		first := slices.IndexFunc(here.servers, func(s local.Server) bool {
 			return o.DataDir == "" || disk.IsSameFile(s.Flags.DataDir, o.DataDir)
 		})
 		if first < 0 {
 			return inspectDead(ctx, f, o)
 		}
-		f.Endpoints = clientURLs(servers[first])
+		f.Endpoints, containers = here.endpointsOf(here.servers[first]), containerOfServer(here.servers[first])
 	}
-	var found *Cluster
-	var cfg *config.Config
-	for _, way := range connectionOptions(f, servers) {
-		if len(way.Stores) == 0 {
-			way.Stores = []string{"file:///"} // it is not opened
-		}
-		if cfg, err = config.FromFlags(way); err != nil {
-			continue
-		}
-		found = &Cluster{reached: way}
-		if err = found.ask(ctx, cfg, servers, o); err == nil {
-			break
-		}
+	if err := here.refuseClosed(containers); err != nil {
+		return nil, err
 	}
-	if !named && (errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)) {
+	found, cfg, err := connect(ctx, f, here.around(containers), containers, o)
+	isHere := len(containers) == 0 || here.containers[containers[0]].Engine.Elsewhere == ""
+	if !named && isHere && (errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)) {
 		return inspectDead(ctx, f, o)
 	}
 	if err != nil {
@@ -185,19 +186,39 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 		return nil, ChoiceError("etcd's certificates are in its container, and have other paths on this machine: name " +
 			"them with --ca, --cert and --key")
 	}
-	others := slices.DeleteFunc(servers, func(s local.Server) bool {
-		at := slices.IndexFunc(found.members, func(m foundMember) bool { return m.isRunBy(s) })
-		if at >= 0 {
-			found.members[at].runBy(s)
-		}
-		return at >= 0
-	})
-	if !named && o.DataDir == "" && len(others) > 0 {
+	for i := range found.members {
+		here.around(containers).assign(&found.members[i])
+	}
+	if others := here.unassigned(found.members); !named && o.DataDir == "" && len(others) > 0 {
 		return nil, ChoiceError(fmt.Sprintf(
 			"several etcd clusters run on this machine: name one with --endpoints %s or --endpoints %s",
-			safetext.Command(f.Endpoints[0]), safetext.Command(clientURLs(others[0])[0])))
+			safetext.Command(here.endpointOf(here.servers[0])), safetext.Command(here.endpointOf(others[0]))))
+	}
+	if err := found.assignStopped(ctx, containers); err != nil {
+		return nil, err
 	}
 	return found, found.inspectOthers(ctx, cfg, o)
+}
+
+// connect asks the cluster of the flags in each way, until one works. containers are those of its endpoints.
+func connect(ctx context.Context, f config.Flags, here machine, containers []string, o Options) (found *Cluster,
+	cfg *config.Config, err error) {
+	for _, way := range connectionOptions(f, here.withClientURLs()) {
+		if len(way.Stores) == 0 {
+			way.Stores = []string{"file:///"} // it is not opened
+		}
+		if cfg, err = config.FromFlags(way); err != nil {
+			continue
+		}
+		for _, only := range cfg.Clusters {
+			only.Members = here.asMembers(containers)
+		}
+		found = &Cluster{reached: way}
+		if err = found.ask(ctx, cfg, here.servers, o); err == nil {
+			break
+		}
+	}
+	return found, cfg, err
 }
 
 // inspectOthers finds out how the members on other machines run.
@@ -206,9 +227,10 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 	if err != nil {
 		return err
 	}
+	c.noteMissingContainers()
 	var others []string
 	for _, m := range c.members {
-		if host := SSHHost("", m.PeerURLs); m.flags == nil && host != "" {
+		if host := SSHHost("", m.PeerURLs); m.flags == nil && m.problem == nil && host != "" {
 			others = append(others, m.Name+" ("+strings.TrimPrefix(host, "ssh://")+")")
 		}
 	}
@@ -286,6 +308,19 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 	return ways
 }
 
+// findUnreached finds the client URLs that do not answer, if the cluster was reached at another address.
+func (c *Cluster) findUnreached(ctx context.Context, client *cluster.Client, id uint64) {
+	var urls []string
+	for _, m := range c.members {
+		if slices.ContainsFunc(c.reached.Endpoints, m.isAt) {
+			return
+		}
+		urls = append(urls, m.ClientURLs...)
+	}
+	answers := client.MemberIDs(ctx, id, urls)
+	c.unreached = slices.DeleteFunc(urls, func(u string) bool { return answers[u] != 0 })
+}
+
 // ask asks for members, and for the keys of agents.
 func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
 	client, err := o.Dial(cfg)
@@ -293,7 +328,7 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 		return err
 	}
 	defer client.Close()
-	_, members, err := client.CurrentMembers(ctx)
+	id, members, err := client.CurrentMembers(ctx)
 	if err != nil {
 		return err
 	}
@@ -303,6 +338,9 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 		}
 	}
 	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
+	if c.reached.StatefulSet == nil {
+		c.findUnreached(ctx, client, id)
+	}
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
 		return err
 	}

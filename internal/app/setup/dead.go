@@ -48,14 +48,20 @@ func (c *Cluster) KnowsAgents() bool { return c.unread == nil }
 
 // inspectDead finds the etcd that is installed on this machine, and the other members in its data.
 func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
-	servers, err := local.Installed(ctx)
+	all, err := thisMachine(ctx, local.Installed)
 	if err != nil {
 		return nil, err
+	}
+	servers := all.servers
+	if o.DataDir == "" {
+		servers = all.choosable()
 	}
 	own, err := chooseServer(servers, absolute(o.DataDir))
 	if err != nil {
 		return nil, err
 	}
+	near := all.around(containerOfServer(own))
+	servers = near.withClientURLs()
 	files := []string{filepath.Join(own.Flags.DataDir, "member", "snap", "db")}
 	if o.Snapshot != "" {
 		files = append(files, o.Snapshot)
@@ -72,16 +78,17 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	if here < 0 {
 		return nil, ChoiceError("the data does not list the etcd of this machine: run this on another member")
 	}
-	for i, m := range c.members {
-		if at := slices.IndexFunc(servers, m.isRunBy); at >= 0 {
-			c.members[i].runBy(servers[at])
+	for i := range c.members {
+		if i == here {
+			near.assignTo(&c.members[i], own)
+		} else {
+			near.assign(&c.members[i])
 		}
 	}
-	c.members[here].runBy(own)
 	c.readAgents(ctx, files, wal, servers)
 
-	if f.Endpoints = c.members[here].ClientURLs; len(f.Endpoints) == 0 {
-		f.Endpoints = clientURLs(own)
+	if f.Endpoints = c.members[here].ClientURLs; len(f.Endpoints) == 0 || own.Service.Docker != "" {
+		f.Endpoints = near.endpointsOf(own)
 	}
 	f.Stores = []string{"file:///"} // it is not opened
 	ways := connectionOptions(f, servers)

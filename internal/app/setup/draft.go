@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
 )
@@ -61,7 +62,7 @@ func (d Draft) Text() string {
 		line("    endpoints: %s", inlineList(d.Endpoints))
 	}
 	if tls := inlineMap("ca", absolute(d.TLS.CA), "cert", absolute(d.TLS.Cert), "key", absolute(d.TLS.Key),
-		"server_name", d.TLS.ServerName); tls != "{}" {
+		"server_name", d.serverName()); tls != "{}" {
 		line("    tls: %s", tls)
 	}
 	if d.Username != "" {
@@ -133,11 +134,26 @@ func (d Draft) writeAgents(line func(string, ...any)) {
 func (d Draft) allEndpoints() []string {
 	all := slices.Clone(d.Endpoints)
 	for _, m := range d.found.members {
-		if len(m.ClientURLs) > 0 && !slices.ContainsFunc(all, m.isAt) {
+		switch c := m.container; {
+		case c.isInside() && m.host == "": // its client URL needs the member
+			all = append(slices.DeleteFunc(all, func(e string) bool { return e == c.ClientURL }), c.Endpoint)
+		case len(m.ClientURLs) == 0 || slices.Contains(d.found.unreached, m.ClientURLs[0]):
+		case !slices.ContainsFunc(all, m.isAt):
 			all = append(all, m.ClientURLs[0])
 		}
 	}
 	return all
+}
+
+// serverName returns the name in the certificate of etcd if [Draft.allEndpoints] do not have it, or "".
+func (d Draft) serverName() string {
+	for _, m := range d.found.members {
+		u, err := url.Parse(m.container.ClientURL)
+		if err == nil && u.Scheme == "https" && !d.Complete() && m.container.Endpoint != m.container.ClientURL {
+			return cmp.Or(d.TLS.ServerName, u.Hostname())
+		}
+	}
+	return d.TLS.ServerName
 }
 
 // reachedAsListed reports whether the endpoints are client URLs of the members, which are the default.
@@ -192,6 +208,9 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 		if m.problem != nil {
 			line("    %s    # %s", comment, oneLine(m.problem))
 		}
+		if m.container.Obstacle != "" {
+			line("    %s    # %s", comment, safetext.Line(m.container.Obstacle))
+		}
 		if m.host != "" || m.flags == nil {
 			line("    %s    host: %s", comment, known(cmp.Or(m.host, SSHHost("root", m.PeerURLs))))
 		} else if host := d.hostFromElsewhere(m); host != "" {
@@ -212,7 +231,8 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			}
 			line("    %s    service: {systemd: ?}", comment)
 		case s.Start == "":
-			line("    %s    service: %s", comment, inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod))
+			line("    %s    service: %s", comment,
+				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))
 		default:
 			line("    %s    service: # it was started by hand: these commands repeat that", comment)
 			line("    %s      start: %s", comment, setting.Scalar(s.Start))
@@ -226,7 +246,7 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 // the other members. It returns "" if the peer URL does not show that.
 func (d Draft) hostFromElsewhere(m foundMember) string {
 	peer, err := url.Parse(first(m.PeerURLs))
-	if err != nil || d.isForRepair || d.Host == "" || loopback.Host(peer.Hostname()) {
+	if err != nil || d.isForRepair || d.Host == "" || loopback.Host(peer.Hostname()) || m.container.isInside() {
 		return ""
 	}
 	if net.ParseIP(peer.Hostname()) != nil && !loopback.IsOwnAddress(peer.Hostname()) {

@@ -25,7 +25,7 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []
 	var wg sync.WaitGroup
 	for i := range members {
 		m := &members[i]
-		if m.flags != nil || SSHHost("root", m.PeerURLs) == "" {
+		if m.flags != nil || m.problem != nil || SSHHost("root", m.PeerURLs) == "" {
 			continue
 		}
 		wg.Go(func() {
@@ -43,9 +43,9 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 	var failed error
 	for _, user := range slices.Compact([]string{user, "root", ""}) {
 		m.host = SSHHost(user, m.PeerURLs)
-		servers, err := askServers(ctx, hosts, m.host)
+		there, err := askServers(ctx, hosts, m.host)
 		if err == nil {
-			return m.findAmong(servers)
+			return m.findOn(there)
 		}
 		failed = errors.Join(failed, err)
 	}
@@ -54,28 +54,37 @@ func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMem
 }
 
 // askServers returns the etcd servers that run on a host.
-func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (servers []local.Server, err error) {
+func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (there machine, err error) {
 	host, err := hosts.Host(name)
 	if err != nil {
-		return nil, err
+		return there, err
 	}
-	line, err := host.Output(ctx, "servers")
-	if err != nil {
-		return nil, err
+	if err := askHost(ctx, host, "servers", &there.servers); err != nil {
+		return there, err
 	}
-	if err := json.Unmarshal(line, &servers); err != nil {
-		return nil, fmt.Errorf("%s: unexpected output: %w", name, err)
+	if slices.ContainsFunc(there.servers, func(s local.Server) bool { return s.Service.Docker != "" }) {
+		err = askHost(ctx, host, "containers", &there.containers)
 	}
-	return servers, nil
+	return there, err
 }
 
-// findAmong records which of the servers on its host the member is.
-func (m *foundMember) findAmong(servers []local.Server) error {
-	at := slices.IndexFunc(servers, m.isRunBy)
-	if at < 0 {
+// askHost runs a command of host-agent, and decodes its answer.
+func askHost[T any](ctx context.Context, host *ssh.Host, command string, answer *T) error {
+	line, err := host.Output(ctx, command)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(line, answer); err != nil {
+		return fmt.Errorf("%s: unexpected output: %w", host, err)
+	}
+	return nil
+}
+
+// findOn records which of the servers on its host the member is. containers are those that are configured.
+func (m *foundMember) findOn(there machine, containers ...string) error {
+	if !there.around(containers).assign(m) {
 		return fmt.Errorf("%s: no etcd with the peer URL %s runs there", m.host, first(m.PeerURLs))
 	}
-	m.runBy(servers[at])
 	return nil
 }
 

@@ -73,6 +73,9 @@ func (s *Service) FindObstacle(ctx context.Context, cfg *config.Config, cl *conf
 	if cl.StatefulSet != nil {
 		return errors.New("it gets no access to the API of Kubernetes: use the Helm chart")
 	}
+	if err := refuseDockerAddress(ctx, cl); err != nil {
+		return err
+	}
 	for _, dir := range directories(cfg, cl) {
 		if isHidden(dir) || isBelow(dir, "/usr", "/boot", "/etc") {
 			return fmt.Errorf("its unit lets it write nothing to %s: name a directory in /srv, /mnt or /var/lib in %s",

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
 )
@@ -198,16 +199,14 @@ func (m foundMember) configuredIn(members []config.Member) int {
 
 // inspect finds out how each voter runs.
 func (o UpdateOptions) inspect(ctx context.Context, voters []foundMember) error {
-	here, err := local.Servers(ctx)
+	here, err := thisMachine(ctx, local.Servers)
 	if err != nil {
 		return err
 	}
 	var all sync.WaitGroup
 	for i := range voters {
 		m := &voters[i]
-		if at := slices.IndexFunc(here, m.isRunBy); at >= 0 {
-			m.runBy(here[at])
-		} else if m.Name != "" {
+		if !here.around(containersOn(restore.HostLocal, o.members())).assign(m) && m.Name != "" {
 			all.Go(func() { m.problem = o.inspectHost(ctx, m) })
 		}
 	}
@@ -237,9 +236,9 @@ func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
 	}
 	var errs []error
 	for _, m.host = range slices.Compact(hosts) {
-		servers, err := askServers(ctx, o.Hosts, m.host)
+		there, err := askServers(ctx, o.Hosts, m.host)
 		if err == nil {
-			err = m.findAmong(servers)
+			err = m.findOn(there, containersOn(m.host, o.members())...)
 		}
 		if err == nil {
 			return nil

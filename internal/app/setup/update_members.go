@@ -45,7 +45,7 @@ func indexOfMember(members []config.Member, name string) int {
 // describeVoter returns a voter as a member. What could not be seen stays as configured, and a new member gets the
 // layout that all others have.
 func (u *Update) describeVoter(v foundMember, was []config.Member, s survey) (config.Member, error) {
-	why := "its service is neither a unit nor a static pod"
+	why := "its service is no unit, static pod or container"
 	if v.problem != nil {
 		why = oneLine(v.problem)
 	}
@@ -99,7 +99,7 @@ func (m foundMember) setLayout(to *config.Member) {
 	seen, configured := m.service, to.Service
 	isSameUnit := seen.Systemd != "" && seen.Systemd == strings.TrimSuffix(configured.Systemd, ".service")
 	if configured == (config.Service{}) || configured.Start == "" && seen.Start == "" && !isSameUnit {
-		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod),
+		to.Service = config.Service{Systemd: seen.Systemd, StaticPod: config.HostPath(seen.StaticPod), Docker: seen.Docker,
 			Start: seen.Start, Stop: seen.Stop, Status: seen.Status}
 	}
 	if configured.Stop == seen.Stop && configured.Status == seen.Status { // init has written them
@@ -123,7 +123,7 @@ func withProgramOf(seen, configured string) string {
 // haveOneLayout reports whether the members have the same directories, and the same unit or static pod.
 func haveOneLayout(members []config.Member) bool {
 	model := members[0]
-	return model.Service.Start == "" && !slices.ContainsFunc(members, func(m config.Member) bool {
+	return model.Service.Start+model.Service.Docker == "" && !slices.ContainsFunc(members, func(m config.Member) bool {
 		return m.DataDir != model.DataDir || m.WALDir != model.WALDir || m.Service != model.Service
 	})
 }

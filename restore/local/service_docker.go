@@ -1,0 +1,255 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/restore"
+)
+
+// dockerContainer is a container of the Docker engine on this machine.
+//
+// Docker cannot forbid starts: Compose creates a container anew, whatever was done to the old one. So the data dir
+// forbids them, by guardFile. The data dir itself stays, and only its member directory is exchanged.
+type dockerContainer struct {
+	*memberDirs
+	name string
+}
+
+// guardFile makes etcd 3.4 to 3.7 end before it opens anything: a data dir must not have this name beside member, and
+// without member, etcd would need it as a directory.
+const (
+	guardFile = "proxy"
+	guardText = "requorum forbids starts during a restore: etcd does not start beside this file.\n" +
+		"Do not remove it. Repeat the restore, or run requorum rollback.\n"
+)
+
+// createAdvice is how a person gets a container back without starting an empty member.
+const createAdvice = "create it without starting it: docker compose up --no-start, or docker create"
+
+// inDocker reports whether the member runs in a container.
+func (p *memberDirs) inDocker() bool { return p.member.Service.Docker != "" }
+
+func (d dockerContainer) guardPath() string { return filepath.Join(d.data, guardFile) }
+
+// bound limits a call of docker.
+func (d dockerContainer) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, d.timeout(), fmt.Errorf("it did not end within %s", d.timeout()))
+}
+
+// inspect returns the container. It refuses an engine elsewhere, whose container would not use these directories.
+func (d dockerContainer) inspect(ctx context.Context) (docker.Container, docker.Place, error) {
+	place, err := d.engine.Locate(ctx)
+	if err == nil {
+		err = place.RefuseElsewhere()
+	}
+	if err != nil {
+		return docker.Container{}, place, err
+	}
+	c, err := d.engine.Inspect(ctx, d.name)
+	return c, place, err
+}
+
+// explainMissingDir returns why the data dir cannot be found, if Docker shows that better than err.
+func (d dockerContainer) explainMissingDir(err error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
+	defer cancel()
+	switch _, place, cause := d.inspect(ctx); {
+	case errors.Is(cause, docker.ErrMissing):
+		return fmt.Errorf("%s: container %s and its volume are gone: %s", d.member.Name, d.name, createAdvice)
+	case place.Elsewhere != "":
+		return fmt.Errorf("%s: %w", d.member.Name, cause)
+	}
+	return err
+}
+
+func (d dockerContainer) status(ctx context.Context) (s serviceStatus, err error) {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	if _, err := os.Lstat(d.guardPath()); isMissing(err) {
+		s.open = d.guardPath() + " is gone"
+	}
+	c, _, err := d.inspect(ctx)
+	if errors.Is(err, docker.ErrMissing) {
+		s.output, s.hasOwnPorts = "container "+d.name+" does not exist", true
+		return s, nil
+	} else if err != nil {
+		return s, fmt.Errorf("%s: %w", d.member.Name, err)
+	}
+	s.active, s.waits, s.exits, s.output = c.State.Running, c.State.Restarting, c.Crashes(), c.DescribeState()
+	s.hasOwnPorts = c.HostConfig.NetworkMode != "host"
+	if !s.active && !c.State.FinishedAt.IsZero() {
+		s.inactive = max(0, time.Since(c.State.FinishedAt))
+	}
+	return s, nil
+}
+
+func (d dockerContainer) apply(ctx context.Context, a restore.Action) (err error) {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	switch a {
+	case restore.ActInhibit:
+		err = d.inhibit(ctx)
+	case restore.ActStop:
+		err = d.stop(ctx)
+	case restore.ActAllow:
+		err = d.allow()
+	case restore.ActStart:
+		err = d.start(ctx)
+	}
+	if errors.Is(err, docker.ErrMissing) {
+		return d.hostError(restore.HostCommand, createAdvice+"; then run the same command again", "%s: %v", a, err)
+	} else if err != nil {
+		return d.hostError(restore.HostCommand, "repair that, and run the same command again", "%s: %v", a, err)
+	}
+	return nil
+}
+
+func (d dockerContainer) inhibit(ctx context.Context) error {
+	if err := d.makeDataDir(ctx); err != nil {
+		return err
+	}
+	// Not by writeFile: a temporary file that a crash leaves would count as another program's.
+	guard, err := os.OpenFile(d.guardPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err == nil {
+		_, _ = guard.WriteString(guardText) // an empty file does as well, as on a full disk
+		err = guard.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return dbfile.Sync(d.data)
+}
+
+func (d dockerContainer) stop(ctx context.Context) error {
+	_, _, err := d.inspect(ctx)
+	if errors.Is(err, docker.ErrMissing) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return d.engine.Stop(ctx, d.name)
+}
+
+func (d dockerContainer) allow() error {
+	if err := os.Remove(d.guardPath()); isMissing(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return dbfile.Sync(d.data)
+}
+
+func (d dockerContainer) start(ctx context.Context) error {
+	c, _, err := d.inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if d.run != "" {
+		if err := d.updateScriptFiles(false); err != nil {
+			return err
+		}
+	}
+	return d.engine.Start(ctx, c)
+}
+
+// makeDataDir creates a data dir that was lost, for the user of the container.
+func (d dockerContainer) makeDataDir(ctx context.Context) error {
+	if _, err := os.Lstat(d.data); !isMissing(err) {
+		return err
+	}
+	part := d.data + ".requorum-new"
+	if err := os.Mkdir(part, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := d.copyOwner(ctx, part, d.data); err != nil {
+		return err
+	}
+	return rename(part, d.data)
+}
+
+func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	c, place, err := d.inspect(ctx)
+	if errors.Is(err, docker.ErrMissing) {
+		o.problem("service", "container %s does not exist: correct service.docker of member %s, or %s", d.name,
+			d.member.Name, createAdvice)
+		return o
+	}
+	var volumes docker.Volumes
+	if err == nil {
+		volumes, err = d.engine.Volumes(ctx, c)
+	}
+	if err != nil {
+		o.problem("service", "%v", err)
+		return o
+	}
+	o, unreachable := d.readContainer(c, volumes, findEtcdIn(c))
+	switch {
+	case unreachable != nil:
+		o.problem("data dir", "%v", unreachable)
+	case !volumes.Contains(d.data):
+		o.problem("data dir", "%s is in no volume of container %s: correct data_dir, which is a path on the host; "+
+			"docker inspect %[2]s shows its mounts", d.data, d.name)
+	}
+	if err := c.RefuseFleeting(); err != nil {
+		o.problem("service", "%v", err)
+	}
+	if _, err := os.Lstat(d.guardPath()); err == nil && !d.isInhibited() {
+		o.warn("service", "etcd does not start beside %s, which an unfinished restore has left: a restore removes it",
+			d.guardPath())
+	}
+	// A script of root may change to the user of the data dir.
+	if uid, gid, ok := d.engine.User(ctx, c); ok && uid != 0 && !place.ShiftsUsers {
+		o.owner = &owner{uid, gid}
+	}
+	if o.owner.lacksAccess(d.data) {
+		o.problem("owner", "%s belongs to another user than that of container %s, who may not write there: chown "+
+			"%d:%d %[1]s", d.data, d.name, o.owner.uid, o.owner.gid)
+	}
+	return o
+}
+
+func (p *memberDirs) isInhibited() bool {
+	by, err := p.readInhibition()
+	return by != "" || err != nil
+}
+
+// listeners returns a copy of etcd's settings with the URLs at which this machine reaches them.
+func (d dockerContainer) listeners(ctx context.Context, f restore.Flags) (*restore.Flags, error) {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	c, _, err := d.inspect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	network, err := d.engine.Network(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	reach := func(urls ...string) (all []string) {
+		for _, raw := range urls {
+			if u, err := url.Parse(raw); err == nil && network.Address(u.Host) != "" {
+				all = append(all, u.Scheme+"://"+network.Address(u.Host))
+			}
+		}
+		return all
+	}
+	if network.IsHost {
+		return &f, nil
+	}
+	f.ListenClient, f.ListenPeer = reach(d.member.ClientURL), reach(d.member.PeerURL)
+	if f.MetricsURLs = reach(f.MetricsURLs...); len(f.ListenClient) == 0 {
+		return nil, fmt.Errorf("container %s has no address", d.name)
+	}
+	return &f, nil
+}

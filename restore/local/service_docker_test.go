@@ -1,0 +1,79 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/restore"
+)
+
+// The starts of a container are forbidden only as long as every etcd ends at guardFile, and leaves the data dir alone.
+func TestGuardFileEndsEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd servers")
+	}
+	for _, version := range etcdtest.UsualVersions() {
+		for name, want := range map[string][]string{"member": {"member", guardFile}, "lost": {guardFile}} {
+			t.Run(version+" "+name, func(t *testing.T) {
+				dir := t.TempDir()
+				if name == "member" {
+					if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+						t.Fatal(err)
+					}
+				}
+				service := dockerContainer{memberDirs: &memberDirs{data: dir}}
+				if err := service.apply(t.Context(), restore.ActInhibit); err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				out, err := exec.CommandContext(ctx, etcdtest.Binary(t, "etcd", version), "--data-dir", dir,
+					"--listen-client-urls=http://127.0.0.1:0", "--advertise-client-urls=http://127.0.0.1:0",
+					"--listen-peer-urls=http://127.0.0.2:0").CombinedOutput()
+				if exit, _ := errors.AsType[*exec.ExitError](err); exit == nil || !exit.Exited() ||
+					!strings.Contains(string(out), guardFile) {
+					t.Errorf("etcd has not ended at the file: %v\n%s", err, out)
+				}
+				found, _ := filepath.Glob(filepath.Join(dir, "*"))
+				inner, _ := filepath.Glob(filepath.Join(dir, "*", "*"))
+				if len(found) != len(want) || len(inner) > 0 {
+					t.Errorf("the data dir has %v and %v, want %v", found, inner, want)
+				}
+				err = service.apply(t.Context(), restore.ActAllow)
+				if _, statErr := os.Stat(service.guardPath()); err != nil || !isMissing(statErr) {
+					t.Errorf("starts are not allowed again: %v, %v", err, statErr)
+				}
+			})
+		}
+	}
+}
+
+func TestCommandOfContainer(t *testing.T) {
+	for _, c := range []struct {
+		words              []string
+		args               string
+		isServer, complete bool
+	}{
+		{[]string{"/usr/local/bin/etcd", "--name", "a"}, "--name a", true, true},
+		{[]string{"/entrypoint.sh", "etcd", "--name", "a"}, "--name a", true, false},
+		{[]string{"sh", "-c", "chown etcd /d; exec etcd \\\n --name a 2>&1"}, "--name a", true, false},
+		{[]string{"etcd", "gateway", "start"}, "gateway start", false, true},
+		{[]string{"etcdctl", "--endpoints", "etcd:2379"}, "", false, false},
+		{[]string{"ping", "etcd"}, "", false, false},
+	} {
+		container := docker.Container{Path: c.words[0], Args: c.words[1:]}
+		args, _, complete := commandOfContainer(container)
+		if !slices.Equal(args, strings.Fields(c.args)) || complete != c.complete || mayStartEtcd(container) != c.isServer {
+			t.Errorf("%q: arguments %q, complete %v, a server %v", c.words, args, complete, mayStartEtcd(container))
+		}
+	}
+}
