@@ -19,6 +19,13 @@ HELM_VERSION  := 4.2.0
 HELM          := $(CACHE)/helm-$(HELM_VERSION)/bin/helm
 RUN           := .
 
+# What lab-docker runs: Debian's engine, which is only unpacked, and Compose from conda-forge.
+ENGINE_PACKAGES := docker.io containerd runc tini busybox-static
+ENGINE          := $(CACHE)/docker-1
+COMPOSE_VERSION := 2.40.1
+COMPOSE         := $(CACHE)/compose-$(COMPOSE_VERSION)/bin/docker-compose
+IN_DOCKER       := REQUORUM_LAB=docker REQUORUM_LAB_ENGINE=$(ENGINE) REQUORUM_LAB_COMPOSE=$(COMPOSE)
+
 FUZZTIME  := 10s
 SOAK      := 4m
 ROUNDS    := 1000
@@ -34,7 +41,7 @@ WITH      :=
 SHRINK    := yes
 
 .PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories incidents kubernetes manifests
-.PHONY: lab lab-danger lab-live-drills lab-kubernetes lab-stores lab-release
+.PHONY: lab lab-danger lab-docker lab-live-drills lab-kubernetes lab-stores lab-release
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -60,6 +67,13 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
 	REQUORUM_LAB=kubernetes REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
 	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
+
+lab-docker: packages $(ENGINE) $(COMPOSE) ## etcd in a real Docker engine with Compose (root, Debian, micromamba; RUN=regexp)
+	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 60m -run '$(value RUN)' ./e2e/docker
+
+$(COMPOSE):
+	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Compose from conda-forge"; exit 1; }
+	micromamba create -y -q -p $(CACHE)/compose-$(COMPOSE_VERSION) --override-channels -c conda-forge docker-compose=$(COMPOSE_VERSION)
 
 kubernetes: # fails if this machine cannot run or install lab-kubernetes
 	@e2e/kubernetes/lab.sh possible
@@ -109,9 +123,10 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
-incidents: packages servers deb ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve (root; RUN=regexp)
+incidents: packages servers deb $(ENGINE) $(COMPOSE) ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve; outages in Docker (root, micromamba; RUN=regexp)
 	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
+	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
 
 lab-live-drills: packages servers ## live drills under load, with Patroni 4 behind HAProxy (root; DRILLS=10)
 	REQUORUM_LIVE_DRILLS='$(or $(DRILLS),10)' $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestLiveDrills$$' ./e2e/hosts
@@ -123,7 +138,8 @@ lab-release: packages servers lint-workflow release $(RUNTIMES) ## install, run 
 
 $(RUNTIMES): UNPACKED := $(RUNTIME_PACKAGES)
 $(NODE): UNPACKED := $(NODE_PACKAGES)
-$(RUNTIMES) $(NODE):
+$(ENGINE): UNPACKED := $(ENGINE_PACKAGES)
+$(RUNTIMES) $(NODE) $(ENGINE):
 	rm -rf $@.part && mkdir -p $@.part
 	apt-get update -qq
 	cd $@.part && apt-get download $(UNPACKED) && for p in *.deb; do dpkg -x "$$p" .; done && rm *.deb

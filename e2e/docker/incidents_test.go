@@ -1,0 +1,113 @@
+package docker
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/halt"
+)
+
+var three = []string{"etcd1", "etcd2", "etcd3"}
+
+// Ordinary outages end with requorum repair. `make incidents` runs this, too.
+func TestIncidents(t *testing.T) {
+	t.Run("Docker, a lost volume", func(t *testing.T) {
+		s := newSite(t).up("apisix.yaml", "etcd")
+		s.sh(initCommand)
+		s.sh("docker compose down -v")
+		s.try("requorum repair dcs --yes 2>&1 | tr -s '\n ' ' '").Exits(t, 0, "docker compose up --no-start")
+		s.sh("docker compose up --no-start; requorum repair dcs --yes")
+		s.has("hello", "etcd")
+		s.sh("stat -c %u /var/lib/docker/volumes/app_data/_data/data/{.,member/snap/db}", "1001\n1001\n")
+	})
+	t.Run("Docker, a lost volume and an empty start", func(t *testing.T) {
+		s := newSite(t).up("apisix.yaml", "etcd")
+		s.sh(initCommand)
+		s.sh("docker compose down -v; docker compose up -d")
+		s.until("etcdctl endpoint health")
+		offers := command.Offers(s.try("requorum repair dcs --yes").Exits(t, command.ExitRefused).Stderr)
+		if len(offers) == 0 {
+			t.Fatal("repair offers no command")
+		}
+		s.sh("requorum restore dcs --at latest --replace-healthy dcs --yes")
+		s.has("hello", "etcd")
+	})
+	t.Run("Docker, one of three volumes", func(t *testing.T) {
+		s := newSite(t).up("three.yaml", "etcd1")
+		s.sh(initCommand)
+		s.sh("docker compose rm -sf etcd2; docker volume rm app_data2; docker compose up -d")
+		s.put("etcd1", "later")
+		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
+		s.sh("requorum repair dcs --yes", "replace-member")
+		s.has("later", three...)
+	})
+	t.Run("Docker, a lost quorum", func(t *testing.T) {
+		s := newSite(t).up("three.yaml", "etcd1")
+		s.sh(initCommand)
+		s.put("etcd1", "later")
+		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up --no-start")
+		s.sh("requorum repair dcs --yes", "etcd1")
+		s.has("later", three...)
+	})
+	t.Run("Docker, stopped containers without a configuration", func(t *testing.T) {
+		s := newSite(t).up("three.yaml", "etcd1")
+		s.sh("docker compose kill")
+		s.sh("requorum repair --yes")
+		s.has("hello", three...)
+	})
+}
+
+// In the middle of a restore, no start and no new container runs etcd. Afterwards the same command ends the restore.
+func TestStartsAreForbidden(t *testing.T) {
+	const restore = "exec requorum restore dcs --at latest --replace-healthy dcs --yes"
+	for _, c := range []struct{ step, then, value string }{
+		{"stop", "requorum rollback dcs --yes", "later"},
+		{"exchange", restore, "hello"},
+	} {
+		t.Run(c.step, func(t *testing.T) {
+			s := newSite(t).up("three.yaml", "etcd1")
+			s.sh(initCommand)
+			s.put("etcd1", "later")
+			var states []string
+			for _, volume := range []string{"app_data1", "app_data2", "app_data3"} {
+				states = append(states, filepath.Join("/var/lib/docker/volumes", volume, "_data.requorum"))
+			}
+			point := halt.AfterStep(t, states, c.step)
+			run := s.start(restore)
+			point.Await(t, run.Ended(), run.Stderr.String)
+			run.Kill(t)
+			point.Release()
+
+			const files = "find /var/lib/docker/volumes/app_data?/_data -type f -printf '%p %s %T@\n' | sort"
+			before := s.start(files).Wait(t).Stdout
+			s.sh("docker compose up -d etcd1; docker compose up -d --force-recreate etcd2 etcd3")
+			for _, name := range three {
+				s.until("docker inspect -f '{{.RestartCount}}' app-" + name + "-1 | grep -qv '^[01]$'")
+			}
+			if after := s.start(files).Wait(t).Stdout; after != before || before == "" {
+				t.Fatalf("a member has run on its data:\n%s\nbefore:\n%s", after, before)
+			}
+			refusedByReleases(s)
+			s.sh(c.then)
+			s.has(c.value, three...)
+			s.sh("! ls /var/lib/docker/volumes/app_data?/_data/proxy")
+		})
+	}
+}
+
+// refusedByReleases checks that released programs leave an unfinished run alone, also with commands as the service.
+func refusedByReleases(s site) {
+	s.Helper()
+	s.sh(`sed -E -e 's/\{docker: (.*)\}/{start: docker start \1, stop: docker stop \1, status: docker top \1}/' \
+		-e '/sign|capture/d' requorum.yaml >released.yaml`)
+	for _, commit := range command.Releases() {
+		for _, words := range []string{"restore dcs --yes", "rollback dcs --yes"} {
+			if r := s.try(command.AtCommit(s, commit) + " -c released.yaml " + words); r.Code == 0 {
+				s.Fatalf("%s has touched the run: %s", commit, r)
+			} else {
+				r.Exits(s, r.Code, "newer requorum")
+			}
+		}
+	}
+}
