@@ -20,7 +20,7 @@ HELM          := $(CACHE)/helm-$(HELM_VERSION)/bin/helm
 RUN           := .
 
 # What lab-docker runs: Debian's engine, which is only unpacked, and Compose from conda-forge.
-ENGINE_PACKAGES := docker.io containerd runc tini busybox-static
+ENGINE_PACKAGES := docker.io containerd runc tini busybox-static iptables libxtables12 libnftnl11 libmnl0
 ENGINE          := $(CACHE)/docker-1
 COMPOSE_VERSION := 2.40.1
 COMPOSE         := $(CACHE)/compose-$(COMPOSE_VERSION)/bin/docker-compose

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -26,11 +27,8 @@ func TestIncidents(t *testing.T) {
 		s.sh(initCommand)
 		s.sh("docker compose down -v; docker compose up -d")
 		s.until("etcdctl endpoint health")
-		offers := command.Offers(s.try("requorum repair dcs --yes").Exits(t, command.ExitRefused).Stderr)
-		if len(offers) == 0 {
-			t.Fatal("repair offers no command")
-		}
-		s.sh("requorum restore dcs --at latest --replace-healthy dcs --yes")
+		r := s.try("requorum repair dcs --yes").Exits(t, command.ExitRefused, "was started empty")
+		s.sh(regexp.MustCompile(`requorum restore .*`).FindString(r.Stdout+r.Stderr) + " --yes")
 		s.has("hello", "etcd")
 	})
 	t.Run("Docker, one of three volumes", func(t *testing.T) {

@@ -71,7 +71,13 @@ start_engine() {
 		done
 		exec "$engine/usr/sbin/runc" --rootless=true "\$@"
 	END
-	chmod +x "$dir/bin/runc"
+	cat >"$dir/bin/iptables" <<-END
+		#!/bin/sh
+		# Docker needs it inside each container, for the names of its networks.
+		export LD_LIBRARY_PATH="$(echo "$engine"/usr/lib/*-linux-gnu)"
+		XTABLES_LIBDIR=\$LD_LIBRARY_PATH/xtables exec "$engine/usr/sbin/xtables-nft-multi" iptables "\$@"
+	END
+	chmod +x "$dir"/bin/{runc,iptables}
 	cat >"$dir/containerd.toml" <<-END
 		version = 2
 		disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.grpc.v1.cri"]
