@@ -128,16 +128,29 @@ func TestCallPaths(t *testing.T) {
 	}
 }
 
-// README repeats a few figures. They are those of docs/measured.md, which has machine, method and command.
+// README repeats a few figures. They are those of docs/reference/figures.md, which has machine, method and command.
 func TestFigures(t *testing.T) {
 	all := pages(t)
+	measured := all["../docs/reference/figures.md"]
 	found := regexp.MustCompile(`[\d.]+ s\b|\d+ of \d+`).FindAllString(all["../README.md"], -1)
 	if len(found) == 0 {
 		t.Fatal("README.md has no figures")
 	}
 	for _, figure := range found {
-		if !regexp.MustCompile(`[ *]` + regexp.QuoteMeta(figure) + `[ *]`).MatchString(all["../docs/measured.md"]) {
-			t.Errorf("README.md has %s, docs/measured.md has not", figure)
+		if !regexp.MustCompile(`[ *]` + regexp.QuoteMeta(figure) + `[ *]`).MatchString(measured) {
+			t.Errorf("README.md has %s, docs/reference/figures.md has not", figure)
+		}
+	}
+}
+
+// Released programs, their alert rules and their service print the names of these pages. The tests of the alert rules
+// check the headings of alerts.md.
+func TestPrintedPagesExist(t *testing.T) {
+	all := pages(t)
+	for _, page := range []string{"alerts.md", "configuration.md", "reference/configuration.md", "format.md", "serve.md",
+		"without-requorum.md"} {
+		if all["../docs/"+page] == "" {
+			t.Errorf("docs/%s is missing", page)
 		}
 	}
 }
@@ -160,7 +173,7 @@ func TestMessages(t *testing.T) {
 	messages := regexp.MustCompile(`(?m)^\| (?:.* reports|.* begins with|message about .*?) \|.*\n\| ---.*\n((?:\|.*\n)+)`)
 	variable := regexp.MustCompile("; | or |[`…]|\\b(?:dcs|cluster|main|m1|m2|[A-Z]+|\\d+)\\b")
 	all, found := pages(t), 0
-	for _, page := range []string{"restore.md", "patroni.md", "hosts.md"} {
+	for _, page := range []string{"emergency/restore.md", "emergency/patroni.md", "setup/hosts.md"} {
 		for _, table := range messages.FindAllStringSubmatch(all["../docs/"+page], -1) {
 			for row := range strings.Lines(table[1]) {
 				message, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")

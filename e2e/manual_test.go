@@ -88,10 +88,10 @@ func TestReadme(t *testing.T) {
 		`\ngreeting\nhello\n`)
 }
 
-// docs/start.md leads from nothing to a restored cluster of three members, and leaves nothing behind.
+// docs/setup/start.md leads from nothing to a restored cluster of three members, and leaves nothing behind.
 func TestStart(t *testing.T) {
 	t.Parallel()
-	shown, home := follow(t, "docs/start.md", "requorum check dcs")
+	shown, home := follow(t, "docs/setup/start.md", "requorum check dcs")
 	shows(t, shown,
 		`requorum.yaml: ok, 1 cluster, 1 store, every endpoint, host and store answers`,
 		`dcs: backup b\w+ at revision 4\d: 4[01] keys, .*, encrypted\n`,
@@ -110,8 +110,8 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// A backup does not need the program that took it: the commands in docs/format.md restore it with age, zstd, jq and
-// etcdutl. Only names, addresses and paths are replaced by those of this cluster.
+// A backup does not need the program that took it: the commands in docs/reference/format.md restore it with age,
+// zstd, jq and etcdutl. Only names, addresses and paths are replaced by those of this cluster.
 func TestWithoutRequorum(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "age", "zstd", "sha256sum", "jq")
@@ -151,7 +151,7 @@ func TestWithoutRequorum(t *testing.T) {
 		t.Fatalf("manifests %q, %v", manifests, err)
 	}
 	write(t, filepath.Join(home, "manifest.json"), read(t, manifests[0]))
-	_, section, _ := strings.Cut(string(read(t, "../docs/format.md")), "\n## Without requorum\n")
+	_, section, _ := strings.Cut(string(read(t, "../docs/reference/format.md")), "\n## Without requorum\n")
 	steps := commands(section)
 	if len(steps) != 5 {
 		t.Fatalf("the page has %d blocks of commands, want 5: find, decrypt, token, restore each member, remove "+

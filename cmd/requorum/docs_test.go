@@ -145,12 +145,15 @@ var (
 
 // Every command in the manual exists, with its flags.
 func TestCommandsOfTheManual(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range append(pages, "../../README.md", "../../docs/alerts.md") {
+		if page == reference { // it has synopses, and TestReferenceIsWhole checks it
+			continue
+		}
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 // Package bench measures requorum against etcd's own tools on one machine, with real etcd servers and the requorum
 // binary. Every number is a ratio to its baseline in the same run, taken in alternating pairs. Results are in
-// docs/measured.md.
+// docs/reference/figures.md.
 //
 //	make bench                                        # Tools and Capture on this disk and a slow one; random histories
 //	make bench-fast BENCH=.                           # all benchmarks, on this disk

@@ -100,7 +100,7 @@ func TestReleaseFiles(t *testing.T) {
 func checkShare(t *testing.T, share string) {
 	t.Helper()
 	for _, want := range []string{"man/man1/requorum.1.gz", "bash-completion/completions/requorum", "zsh/*/_requorum",
-		"fish/vendor_completions.d/requorum.fish", "doc/requorum/README.md", "doc/requorum/serve.md",
+		"fish/vendor_completions.d/requorum.fish", "doc/requorum/README.md", "doc/requorum/setup/serve.md",
 		"doc/requorum/examples/requorum.yaml", "doc/requorum/reference/configuration.md"} {
 		if found, _ := filepath.Glob(filepath.Join(share, want)); len(found) != 1 {
 			t.Errorf("%s lacks %s", share, want)
@@ -143,7 +143,7 @@ func TestReleaseStart(t *testing.T) {
 	script := "trap 'echo \"$BASH_COMMAND\" >>~/failed' ERR\n" +
 		"export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m\n"
 	for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(
-		h.read(t, "/usr/share/doc/requorum/start.md"), -1) {
+		h.read(t, "/usr/share/doc/requorum/setup/start.md"), -1) {
 		script += block[1]
 	}
 	h.file(t, "/srv/tour", script+"touch ~/done\n", 0o644)

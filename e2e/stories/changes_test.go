@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// This file reads captured changes as docs/format.md describes them, without requorum's code.
+// This file reads captured changes as docs/reference/format.md describes them, without requorum's code.
 
 const timeLayout = "20060102T150405Z"
 

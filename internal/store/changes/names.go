@@ -1,5 +1,5 @@
 // Package changes manages the captured changes of a cluster in its stores: their format, which backups they continue,
-// and their retention. DESIGN.md has the rules, and docs/format.md the bytes.
+// and their retention. DESIGN.md has the rules, and docs/reference/format.md the bytes.
 //
 // A [Stream] is what one watch has seen of one history. A segment has the revisions of one interval. An [Object] is one
 // or more segments, one after the other. A [Chain] is a checked local copy of consecutive revisions.
