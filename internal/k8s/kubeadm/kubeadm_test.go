@@ -40,7 +40,8 @@ func TestRefusals(t *testing.T) {
 	}
 	vault := files.Set{"/e": []byte("{kind: EncryptionConfiguration, resources: [providers: [kms: {name: vault}]]}")}
 	s := newState(t, "kube-root-ca.crt", "ca.crt", string(keys("old")["/key"]))
-	other := Host{keys("new"), keys("new"), files.Set{}}
+	other := Host{CA: keys("new"), ServiceAccount: keys("new"), Encryption: files.Set{}}
+	rotating := Host{CA: keys("new", "old"), ServiceAccount: keys("new", "old"), Encryption: vault}
 	for name, c := range map[string]struct {
 		host    Host
 		stored  files.Set
@@ -48,7 +49,7 @@ func TestRefusals(t *testing.T) {
 		want    string
 	}{
 		"unknown":       {stored: keys("old")},
-		"in a rotation": {host: Host{keys("new", "old"), keys("new", "old"), vault}, stored: keys("old")},
+		"in a rotation": {host: rotating, stored: keys("old")},
 		"all differ":    {host: other, stored: keys("old"), want: caFlag + serviceAccountFlag + keysFlag},
 		"without files": {host: other, want: caFlag + keysFlag},
 		"one answer":    {other, keys("old"), Answers{OtherCA: true}, serviceAccountFlag + keysFlag},
