@@ -65,7 +65,8 @@ func (s *survey) run(ctx context.Context) {
 	var err error
 	if s.Sandbox {
 		s.skip("this process knows no host of a member, so it only backs the cluster up",
-			advice.CheckConfig().After("add members or statefulset to the configuration, unless it has them"),
+			advice.CheckConfig().After("repeat init, which adds the members or names the obstacle; in the Helm chart, "+
+				"set statefulSet and restore.enabled"),
 			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {

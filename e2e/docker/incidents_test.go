@@ -3,6 +3,7 @@ package docker
 import (
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
@@ -21,6 +22,12 @@ func TestIncidents(t *testing.T) {
 		s.sh("docker compose up --no-start; requorum repair dcs --yes")
 		s.has("hello", "etcd")
 		s.sh("stat -c %u /var/lib/docker/volumes/app_data/_data/data/{.,member/snap/db}", "1001\n1001\n")
+	})
+	t.Run("Docker, a lost bind mount with its parent", func(t *testing.T) {
+		s := newSite(t).up("milvus.yaml", "etcd")
+		s.sh(initCommand)
+		s.sh("docker compose down; rm -r volumes; docker compose up --no-start; requorum repair dcs --yes")
+		s.has("hello", "etcd")
 	})
 	t.Run("Docker, a lost volume and an empty start", func(t *testing.T) {
 		s := newSite(t).up("apisix.yaml", "etcd")
@@ -45,6 +52,18 @@ func TestIncidents(t *testing.T) {
 		s.sh(initCommand)
 		s.put("etcd1", "later")
 		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up --no-start")
+		s.sh("requorum repair dcs --yes", "etcd1")
+		s.has("later", three...)
+	})
+	t.Run("Docker, a lost quorum with containers that keep restarting", func(t *testing.T) {
+		s := newSite(t).up("three.yaml", "etcd1")
+		s.sh(initCommand)
+		s.put("etcd1", "later")
+		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up -d")
+		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
+		if r := s.try("requorum check dcs").Exits(t, 2, "quorum is lost"); strings.Contains(r.Stdout, "--replace-healthy") {
+			t.Errorf("check does not know that the containers have ended: %s", r)
+		}
 		s.sh("requorum repair dcs --yes", "etcd1")
 		s.has("later", three...)
 	})

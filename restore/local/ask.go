@@ -21,10 +21,15 @@ import (
 const askTimeout = 4 * time.Second
 
 // askQuorum asks the member's running etcd whether it has a quorum, at its listen addresses and with its own
-// certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet reports that.
+// certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet or Docker reports that.
 func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *restore.HostAnswer {
 	if pod := p.member.Service.Pod; pod != nil && pod.Active && !pod.Runs {
 		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: "no etcd runs in " + pod.Status}
+	}
+	if d, ok := p.service().(dockerContainer); ok {
+		if answer := d.answerIfEnded(ctx); answer != nil {
+			return answer
+		}
 	}
 	if len(running) == 0 {
 		return nil

@@ -187,10 +187,7 @@ func problem(check, format string, args ...any) restore.Problem {
 // inspectPlaces finds the free space where the member's dirs are staged, and what keeps them from being exchanged.
 func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem) {
 	add := func(check, format string, args ...any) { problems = append(problems, problem(check, format, args...)) }
-	beside := filepath.Dir(p.unitDir())
-	if _, err := os.Lstat(beside); isMissing(err) { // the data dir of a container is created again
-		beside = filepath.Dir(beside)
-	}
+	beside := nearestDir(filepath.Dir(p.unitDir())) // the directories of a container are created again
 	var err error
 	if s.FreeBytes, err = disk.Free(beside); err != nil {
 		add("disk space", "%v", err)
@@ -202,7 +199,7 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 			s.DirID = fmt.Sprintf("%s %d %d %s", bytes.TrimSpace(boot), st.Dev, st.Ino, strings.TrimPrefix(p.unitDir(), beside))
 		}
 	}
-	dirs := []string{beside, filepath.Dir(p.state)}
+	dirs := []string{beside, nearestDir(filepath.Dir(p.state))}
 	if p.apart {
 		beside := filepath.Dir(p.wal)
 		dirs = append(dirs, beside)

@@ -76,9 +76,6 @@ func Owner(token string) restore.Owner {
 // openDirs returns the directories of a member, with what runs it.
 func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 	p, err := newMemberDirs(m, run)
-	if isMissing(err) && m.Service.Docker != "" {
-		return nil, dockerContainer{&memberDirs{member: m, engine: h.engine}, m.Service.Docker}.explainMissingDir(err)
-	}
 	if err != nil {
 		return nil, err
 	}

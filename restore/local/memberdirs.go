@@ -35,7 +35,12 @@ func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {
 	}
 	p := &memberDirs{member: m, run: run}
 	var err error
-	if p.data, err = resolveLinks(m.DataDir); err != nil {
+	if p.inDocker() { // the directories of a volume or a bind mount can all be gone
+		p.data, err = resolveLinksBelow("/", m.DataDir)
+	} else {
+		p.data, err = resolveLinks(m.DataDir)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: data_dir %s: %w", m.Name, m.DataDir, err)
 	}
 	p.state = p.data + ".requorum"
@@ -219,6 +224,14 @@ func resolveLinksBelow(dataDir, path string) (string, error) {
 	}
 	parent, err := resolveLinksBelow(dataDir, filepath.Dir(path))
 	return filepath.Join(parent, filepath.Base(path)), err
+}
+
+// nearestDir returns a directory, or the first one above it that exists.
+func nearestDir(dir string) string {
+	for _, err := os.Lstat(dir); isMissing(err) && dir != filepath.Dir(dir); _, err = os.Lstat(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return dir
 }
 
 // writeFile replaces a file durably and atomically.

@@ -58,19 +58,6 @@ func (d dockerContainer) inspect(ctx context.Context) (docker.Container, docker.
 	return c, place, err
 }
 
-// explainMissingDir returns why the data dir cannot be found, if Docker shows that better than err.
-func (d dockerContainer) explainMissingDir(err error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
-	defer cancel()
-	switch _, place, cause := d.inspect(ctx); {
-	case errors.Is(cause, docker.ErrMissing):
-		return fmt.Errorf("%s: container %s and its volume are gone: %s", d.member.Name, d.name, createAdvice)
-	case place.Elsewhere != "":
-		return fmt.Errorf("%s: %w", d.member.Name, cause)
-	}
-	return err
-}
-
 func (d dockerContainer) status(ctx context.Context) (s serviceStatus, err error) {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
@@ -101,7 +88,7 @@ func (d dockerContainer) apply(ctx context.Context, a restore.Action) (err error
 	case restore.ActStop:
 		err = d.stop(ctx)
 	case restore.ActAllow:
-		err = d.allow()
+		err = d.allow(ctx)
 	case restore.ActStart:
 		err = d.start(ctx)
 	}
@@ -139,10 +126,23 @@ func (d dockerContainer) stop(ctx context.Context) error {
 	return d.engine.Stop(ctx, d.name)
 }
 
-func (d dockerContainer) allow() error {
-	if err := os.Remove(d.guardPath()); isMissing(err) {
+// allow first stops a container that was started beside the guard. Its etcd can only end, but it would count as
+// running, and come back only after Docker's delay.
+func (d dockerContainer) allow(ctx context.Context) error {
+	guard, err := os.Lstat(d.guardPath())
+	if isMissing(err) {
 		return nil
 	} else if err != nil {
+		return err
+	}
+	c, _, err := d.inspect(ctx)
+	if err == nil && c.State.Running && c.State.StartedAt.After(guard.ModTime()) {
+		err = d.engine.Stop(ctx, d.name)
+	}
+	if err != nil && !errors.Is(err, docker.ErrMissing) {
+		return err
+	}
+	if err := os.Remove(d.guardPath()); err != nil {
 		return err
 	}
 	return dbfile.Sync(d.data)
@@ -159,6 +159,19 @@ func (d dockerContainer) start(ctx context.Context) error {
 		}
 	}
 	return d.engine.Start(ctx, c)
+}
+
+// makeParents creates the directories above a data dir that were lost with it, as Docker would for a bind mount.
+func (d dockerContainer) makeParents(ctx context.Context) error {
+	if _, err := os.Lstat(filepath.Dir(d.data)); !isMissing(err) {
+		return err
+	}
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	if _, _, err := d.inspect(ctx); err != nil { // a volume comes back with its container
+		return err
+	}
+	return os.MkdirAll(filepath.Dir(d.data), 0o755)
 }
 
 // makeDataDir creates a data dir that was lost, for the user of the container.
@@ -201,6 +214,10 @@ func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
 		o.problem("data dir", "%s is in no volume of container %s: correct data_dir, which is a path on the host; "+
 			"docker inspect %[2]s shows its mounts", d.data, d.name)
 	}
+	if _, err := os.Lstat(filepath.Dir(d.data)); isMissing(err) {
+		o.warn("data dir", "%s is missing, and will be created: if its disk is only not mounted, mount it first",
+			filepath.Dir(d.data))
+	}
 	if err := c.RefuseFleeting(); err != nil {
 		o.problem("service", "%v", err)
 	}
@@ -222,6 +239,14 @@ func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
 func (p *memberDirs) isInhibited() bool {
 	by, err := p.readInhibition()
 	return by != "" || err != nil
+}
+
+// answerIfEnded returns that the member has no quorum while Docker waits to restart it, or nil.
+func (d dockerContainer) answerIfEnded(ctx context.Context) *restore.HostAnswer {
+	if s, err := d.status(ctx); err == nil && s.waits {
+		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: s.output}
+	}
+	return nil
 }
 
 // listeners returns a copy of etcd's settings with the URLs at which this machine reaches them.
