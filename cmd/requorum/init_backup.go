@@ -196,7 +196,7 @@ func (a *app) repeatInit(name string, f initFlags) string {
 func (a *app) printNextSteps(result initialized, f initFlags, isUnfinished bool) {
 	a.printNote("\nNext:")
 	if !result.Restore {
-		a.printNote("  a restore needs the members: repair what the warnings name and repeat init, or complete them in %s",
+		a.printNote("  complete members in %s, or repair what the warnings name and repeat init: a restore needs them",
 			a.configFile)
 	}
 	command := a.commandPrefix()
