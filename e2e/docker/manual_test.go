@@ -15,11 +15,6 @@ func TestManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	example, err := filepath.Abs("../../deploy/compose")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.sh("mkdir deploy; cp -r " + example + " deploy")
 	script := "unset COMPOSE_PROJECT_NAME\n"
 	var shown []string
 	for _, block := range regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
@@ -29,8 +24,9 @@ func TestManual(t *testing.T) {
 			shown = append(shown, strings.FieldsFunc(block[2], func(r rune) bool { return r == '\n' || r == '…' })...)
 		}
 	}
-	s.write("page", script)
-	out := s.sh("echo dcs | TERM=dumb script -qec 'bash -e page' /dev/null")
+	// The answer cannot be typed ahead, because docker compose exec would read it.
+	s.write("page", strings.Replace(script, "requorum restore dcs\n", "requorum restore dcs --yes\n", 1))
+	out := s.sh("TERM=dumb timeout 5m script -qec 'bash -e page' /dev/null")
 	for _, want := range shown {
 		_, rest, found := strings.Cut(out, strings.TrimSpace(want))
 		if !found {
