@@ -132,7 +132,8 @@ func TestCallPaths(t *testing.T) {
 func TestFigures(t *testing.T) {
 	all := pages(t)
 	measured := all["../docs/reference/figures.md"]
-	found := regexp.MustCompile(`[\d.]+ s\b|\d+ of \d+`).FindAllString(all["../README.md"], -1)
+	prose := fence.ReplaceAllString(all["../README.md"], "") // the times in an output are no figures
+	found := regexp.MustCompile(`[\d.]+ s\b|\d+ of \d+`).FindAllString(prose, -1)
 	if len(found) == 0 {
 		t.Fatal("README.md has no figures")
 	}
@@ -173,7 +174,7 @@ func TestMessages(t *testing.T) {
 	messages := regexp.MustCompile(`(?m)^\| (?:.* reports|.* begins with|message about .*?) \|.*\n\| ---.*\n((?:\|.*\n)+)`)
 	variable := regexp.MustCompile("; | or |[`…]|\\b(?:dcs|cluster|main|m1|m2|[A-Z]+|\\d+)\\b")
 	all, found := pages(t), 0
-	for _, page := range []string{"emergency/restore.md", "emergency/patroni.md", "setup/hosts.md"} {
+	for _, page := range []string{"emergency/restore.md", "emergency/patroni.md", "reference/hosts.md"} {
 		for _, table := range messages.FindAllStringSubmatch(all["../docs/"+page], -1) {
 			for row := range strings.Lines(table[1]) {
 				message, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
