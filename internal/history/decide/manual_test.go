@@ -23,7 +23,7 @@ dcs is the cluster, m1 a member, b1 a backup, l1 a [line](../concepts.md) and r1
 stands for the same command with these flags.
 
 [Patroni](../emergency/patroni.md), [Kubernetes](../emergency/kubernetes.md) and
-[leased keys](../setup/applications.md) have further refusals.
+[leased keys](restore.md#further-refusals) have further refusals.
 `
 
 // The manual's page of refusals has every rule, with the first paragraph of its scenario and its first example.
