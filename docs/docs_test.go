@@ -174,7 +174,8 @@ func TestMessages(t *testing.T) {
 	messages := regexp.MustCompile(`(?m)^\| (?:.* reports|.* begins with|message about .*?) \|.*\n\| ---.*\n((?:\|.*\n)+)`)
 	variable := regexp.MustCompile("; | or |[`…]|\\b(?:dcs|cluster|main|m1|m2|[A-Z]+|\\d+)\\b")
 	all, found := pages(t), 0
-	for _, page := range []string{"reference/restore.md", "emergency/patroni.md", "reference/hosts.md"} {
+	for _, page := range []string{"reference/restore.md", "emergency/patroni.md", "reference/patroni.md",
+		"reference/hosts.md"} {
 		for _, table := range messages.FindAllStringSubmatch(all["../docs/"+page], -1) {
 			for row := range strings.Lines(table[1]) {
 				message, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " | ")
