@@ -20,7 +20,7 @@ Start here:
   requorum restore CLUSTER --plan  show what a restore would do
   requorum restore CLUSTER         do it
 
-Five words are requorum's own:
+The most common of requorum's own words (docs/concepts.md has all):
   agent     a client of etcd that must come back after a restore, such as a Patroni cluster
   hold      the time after a restore in which Patroni may promote only the last primary
   line      one unbroken history of a cluster; each restore begins a new one
@@ -42,6 +42,9 @@ const exitHelp = `Exit codes:
 // softBreak matches a line break inside a paragraph.
 var softBreak = regexp.MustCompile(`(\S)\n(\S)`)
 
+// localFlags matches the section of cobra's template that lists the flags of a command.
+var localFlags = regexp.MustCompile(`Flags:\n\{\{\.LocalFlags[^}]*\}\}`)
+
 // formatHelp makes the help of all commands fit the screen.
 func formatHelp(root *cobra.Command) {
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", safetext.Width))
@@ -53,6 +56,9 @@ func formatHelp(root *cobra.Command) {
 			lines[i] = strings.ReplaceAll(safetext.Wrap(line), "\n  ", "\n")
 		}
 		cmd.Long = strings.Join(lines, "\n")
+		if cmd.Name() == "restore" && cmd.Parent() == root {
+			cmd.SetUsageTemplate(localFlags.ReplaceAllLiteralString(usage, describeGroups(cmd.LocalFlags(), restoreFlagGroups)))
+		}
 		show(cmd, args)
 	})
 }

@@ -19,7 +19,7 @@ var dateLayouts = []string{time.UnixDate, "Mon Jan 2 03:04:05 PM MST 2006", "Mon
 	"Mon 2 Jan 2006 03:04:05 PM MST", "Mon 2 Jan 2006 15:04:05 MST"}
 
 // ParseTime reads a moment as people type it, and as requorum, PostgreSQL, Patroni and journalctl print it; see
-// docs/emergency/keys.md. A moment without a zone is in the zone of now. It is an error if daylight saving skips or
+// docs/reference/states.md. A moment without a zone is in the zone of now. It is an error if daylight saving skips or
 // repeats it.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
