@@ -98,9 +98,11 @@ func TestReleases(t *testing.T) {
 		r.do("helm uninstall web -n $NS; helm install web $CHART -n $NS --set password=new")
 		r.do(undeleteNow+"release/web -n $NS").Exits(t, command.ExitPartly, "installed anew", "--overwrite")
 		r.has("blue", 1)
-		r.do(undeleteNow+"release/web -n $NS --overwrite").Exits(t, command.ExitOK)
+		done := r.do(undeleteNow+"release/web -n $NS --overwrite").Exits(t, command.ExitOK)
 		r.has("green", 2)
-		r.upgrades(3)
+		r.do(undoLine.FindString(done.Stdout)).Exits(t, command.ExitOK, "remove  secret/sh.helm.release.v1.web.v2")
+		r.has("blue", 1)
+		r.upgrades(2)
 	})
 	t.Run("a volume of the chart, and a change after the undelete", func(t *testing.T) {
 		r := release{a, t, "volume"}
@@ -108,7 +110,9 @@ func TestReleases(t *testing.T) {
 			kubectl -n $NS wait pvc/data --for 'jsonpath={.status.phase}=Bound'; kubectl delete ns $NS`)
 		r.do(undeleteNow+"ns/$NS").Exits(t, command.ExitOK, "bind    persistentvolume/data")
 		r.do(`for mode in good wrong; do kubectl -n $NS patch cm conf -p "data: {mode: $mode}"; done`)
-		r.do(undeleteNow+"cm/conf -n $NS --overwrite").Exits(t, command.ExitOK, "+  mode: good")
+		asked := r.do(undeleteNow + "cm/conf -n $NS")
+		first := regexp.MustCompile(`requorum kube undelete .*--overwrite.*`).FindString(asked.Stdout + asked.Stderr)
+		r.do(first).Exits(t, command.ExitOK, "+  mode: good")
 	})
 	t.Run("overwrite", func(t *testing.T) {
 		r := a.install(t, "edited")

@@ -67,7 +67,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 
 // writes reports whether the action writes the object.
 func (s *Step) writes() bool {
-	return slices.Contains([]string{Create, Bind, Overwrite, Revive}, s.Action)
+	return slices.Contains([]string{Create, Bind, Overwrite, Revive, Remove}, s.Action)
 }
 
 // isNeeded reports whether workloads wait for the object. Without its volume, a claim keeps them waiting by itself.
@@ -89,6 +89,8 @@ func (p *Plan) write(ctx context.Context, s *Step) error {
 		return p.bind(ctx, s)
 	case Overwrite, Revive:
 		return p.overwrite(ctx, s)
+	case Remove:
+		return p.remove(ctx, s)
 	}
 	if s.volume != nil && !s.volume.done {
 		return fmt.Errorf("it waits for %s", s.volume.ID)

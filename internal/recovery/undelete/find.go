@@ -28,6 +28,7 @@ type Past struct {
 
 	release helm.Release   // zero unless a release was asked for
 	going   objects.Stored // what was being deleted in this state, and takes the root with it
+	later   objects.Change // the last change of an object that was created again after Deletion, or zero
 }
 
 // subject returns what was asked for, as in a command.
@@ -67,9 +68,9 @@ func (t Target) get(ctx context.Context, r *objects.Reader, p state.Point) (obje
 	return r.Get(ctx, p, t.Query)
 }
 
-// takesChanges reports whether a change can name the state. That of a container says nothing about its contents.
-func (t Target) takesChanges() bool {
-	return t.OrChange && t.Kinds[0].Dir != objects.Namespaces && t.Kinds[0].Dir != objects.Definitions
+// hasChanges reports whether a change can name a state. That of a container says nothing about its contents.
+func (t Target) hasChanges() bool {
+	return !t.isRelease() && t.Kinds[0].Dir != objects.Namespaces && t.Kinds[0].Dir != objects.Definitions
 }
 
 // windows are searched one after the other, because most mistakes are noticed soon.
@@ -116,6 +117,7 @@ func containersOf(id objects.ID) (all []objects.ID) {
 func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 	var last int64
 	var doubts []string
+	var later objects.Change
 	if _, err := r.Live(ctx); err != nil {
 		doubts = []string{"etcd cannot be read, so a recent deletion may be missed"}
 	}
@@ -134,15 +136,18 @@ func Find(ctx context.Context, r *objects.Reader, q Target) (Past, error) {
 		for i, part := range slices.Backward(parts) {
 			if change, err := findChange(ctx, r, q, part); err != nil {
 				return Past{}, err
-			} else if change.Revision > 0 {
+			} else if change.Revision > 0 && q.OrChange {
 				past, err := before(ctx, r, q, change)
 				past.Doubts = doubts
 				return past, err
+			} else if later.Revision == 0 {
+				later = change
 			}
 			if deletion, err := findDeletion(ctx, r, q, part); err != nil {
 				return Past{}, err
 			} else if deletion.Revision > 0 {
 				past, err := before(ctx, r, q, deletion)
+				past.later = later
 				past.Doubts = append(doubts, describeEarlier(ctx, r, q, parts[max(0, i-1):i+1], past.Revision)...)
 				past.Doubts = append(past.Doubts, describeUninstalled(ctx, r, past, parts[max(0, i-1):i+1])...)
 				return past, err
@@ -175,7 +180,7 @@ func (t Target) describeOtherWays() string {
 // findChange returns the last change of more than the status, or the zero value if a deletion follows it. An overwrite
 // is no change, so that the same command does not bring the mistake back.
 func findChange(ctx context.Context, r *objects.Reader, q Target, part state.Part) (last objects.Change, _ error) {
-	if !q.takesChanges() || part.IsGap() {
+	if !q.hasChanges() || part.IsGap() {
 		return last, nil
 	}
 	for c, err := range r.Changes(ctx, []state.Part{part}, q.Query, func(objects.ID) bool { return true }) {

@@ -19,6 +19,7 @@ type API interface {
 	Get(ctx context.Context, path string) (kubeapi.Object, error)
 	Create(ctx context.Context, path string, o kubeapi.Object) (kubeapi.Object, error)
 	Patch(ctx context.Context, path string, patch kubeapi.Object) (kubeapi.Object, error)
+	Delete(ctx context.Context, path, uid string) error
 	Server() string
 }
 

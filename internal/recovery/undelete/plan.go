@@ -24,6 +24,7 @@ const (
 	Skip      = "skip"      // it does not return
 	Overwrite = "overwrite" // its present contents are saved, and replaced
 	Revive    = "revive"    // the record of a release that Helm has kept as uninstalled
+	Remove    = "remove"    // the record of a release that an overwrite has added, when that is undone
 )
 
 // A Step is the plan for one object, and its result.
@@ -130,6 +131,9 @@ func NewPlan(ctx context.Context, r *objects.Reader, api API, past Past, o Optio
 		if err := p.planChange(s); err != nil {
 			return nil, err
 		}
+	}
+	if err := p.planRemovals(ctx, r); err != nil {
+		return nil, err
 	}
 	slices.SortStableFunc(p.Steps, func(a, b *Step) int {
 		return cmp.Or(cmp.Compare(p.depth(a, maxDepth), p.depth(b, maxDepth)), cmp.Compare(rank(a.Dir), rank(b.Dir)))

@@ -41,7 +41,7 @@ var renamed = []string{objects.Pods, objects.Jobs, "replicasets", "controllerrev
 func (p *Plan) Await(ctx context.Context, limit time.Duration, waits func(what string)) error {
 	all := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool {
 		isKept := slices.Contains([]string{"deployments", "statefulsets", "daemonsets"}, s.Dir) // by an operator
-		return s.Problem != "" || s.Action == Skip || s.Action == Leave && !isKept
+		return s.Problem != "" || s.Action == Skip || s.Action == Remove || s.Action == Leave && !isKept
 	})
 	isReady := func(s *Step) bool {
 		live, err := p.api.Get(ctx, s.path())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -22,6 +23,7 @@ import (
 const (
 	revisionLandmarks = 2 // what identifies the cluster
 	revisionSaved     = 3
+	revisionAdded     = 4 // the records that the overwrite adds to the history of a release
 )
 
 // Save stores the present version of all that the plan overwrites. It returns the ID for [Saved], or "" if the plan
@@ -49,6 +51,12 @@ func (p *Plan) Save(ctx context.Context, r *objects.Reader, to safetycopy.Places
 				return
 			}
 		}
+		for _, s := range p.Steps {
+			_, version := recordOf(s.ID)
+			if version > 0 && s.Action == Create && !yield(putEvent(r.KeyOf(s.ID), s.fresh, revisionAdded)) {
+				return
+			}
+		}
 	})
 	if err != nil {
 		return "", err
@@ -70,6 +78,42 @@ func putEvent(key string, o kubeapi.Object, revision int64) (*mvccpb.Event, erro
 	value, err := json.Marshal(o)
 	kv := &mvccpb.KeyValue{Key: []byte(key), Value: value, CreateRevision: revision, ModRevision: revision, Version: 1}
 	return &mvccpb.Event{Kv: kv}, err
+}
+
+// planRemovals lets an undo remove the records that the overwrite has added. Helm would take them for the newest ones.
+func (p *Plan) planRemovals(ctx context.Context, r *objects.Reader) error {
+	if !p.Partial() {
+		return nil
+	}
+	for stored, err := range r.ListAll(ctx, p.Point) {
+		if err != nil {
+			return err
+		}
+		if stored.Revision != revisionAdded {
+			continue
+		}
+		s := p.add(stored)
+		s.live, err = p.api.Get(ctx, s.path())
+		switch {
+		case err != nil:
+			return fmt.Errorf("ask %s for %s: %w", p.api.Server(), s.ID, err)
+		case s.live == nil:
+			s.Action, s.Note = Skip, "it is already gone"
+		case reflect.DeepEqual(s.live["data"], s.past["data"]):
+			s.Action = Remove
+		default:
+			s.Action, s.Problem = Skip, "Helm has used this record since the overwrite: use helm rollback instead"
+		}
+	}
+	return nil
+}
+
+func (p *Plan) remove(ctx context.Context, s *Step) error {
+	err := p.api.Delete(ctx, s.path(), s.live.UID())
+	if err == nil {
+		s.live = nil
+	}
+	return err
 }
 
 // Saved returns the objects that [Plan.Save] has stored at a point.

@@ -84,8 +84,15 @@ func (p *Plan) Offer() *advice.Offer {
 	if p.countChanged() == 0 {
 		return nil
 	}
-	return advice.Of(advice.Repeat(advice.Switch("--overwrite"), advice.At(p.Ref())).
-		Noting("shows the differences, saves the changed objects, and puts them back as they were"))
+	const note = "shows the differences, saves the changed objects, and puts them back as they were"
+	overwrite := advice.Repeat(advice.Switch("--overwrite")).Noting(note)
+	if p.later.Revision == 0 {
+		return advice.Of(overwrite.With(advice.At(p.Ref())))
+	}
+	return advice.Of(
+		overwrite.OnlyIf("the last change, by "+p.later.Before.Format(time.RFC3339)+", was the mistake"),
+		overwrite.With(advice.At(p.Ref())).OnlyIf("the deletion before it was the mistake").
+			Losing("all changes since that deletion"))
 }
 
 // countChanged returns the number of objects that only --overwrite puts back.
