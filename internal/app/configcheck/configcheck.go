@@ -4,7 +4,10 @@ package configcheck
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/check"
@@ -72,7 +75,7 @@ func Run(ctx context.Context, cfg *config.Config, known config.Problems, o Optio
 			if !problems.Within("stores") {
 				c.describeProtection(ctx, o.Say)
 			}
-			if key := string(cl.IdentityFile); key != "" && disk.IsInMemory(key) {
+			if key := string(cl.IdentityFile); key != "" && disk.IsInMemory(key) && !isSupplied(key) {
 				o.Warn("%s is in memory (tmpfs), so a reboot deletes the key of the backups: keep a copy", key)
 			}
 		}
@@ -104,4 +107,9 @@ func (o Options) probe(ctx context.Context, cfg *config.Config, known config.Pro
 		}
 	}
 	return config.RunProbes(ctx, probes...)
+}
+
+// isSupplied reports whether a file is on a read-only mount, as a Secret in a pod is. Then it is a copy.
+func isSupplied(path string) bool {
+	return errors.Is(unix.Access(filepath.Dir(path), unix.W_OK), unix.EROFS)
 }

@@ -53,7 +53,8 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 		return p, nil
 	}
 	if b, ok := lastBetween(survey.Own(f.Snaps), p, ref.Moment); ok {
-		f.say("warning: the signed backup %s is newer, and is passed over because of its line or verdict", b.ID)
+		f.say("warning: the signed backup %s is newer, but is passed over: it is of another history, or has failed a "+
+			"verification", b.ID)
 	}
 	b, ok := lastBetween(survey.Suspect, p, ref.Moment)
 	if !ok {
