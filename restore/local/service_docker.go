@@ -135,12 +135,11 @@ func (d dockerContainer) allow(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	c, _, err := d.inspect(ctx)
-	if err == nil && c.State.Running && c.State.StartedAt.After(guard.ModTime()) {
-		err = d.engine.Stop(ctx, d.name)
-	}
-	if err != nil && !errors.Is(err, docker.ErrMissing) {
-		return err
+	// If Docker does not answer, the start that follows reports that.
+	if c, _, err := d.inspect(ctx); err == nil && c.State.Running && c.State.StartedAt.After(guard.ModTime()) {
+		if err := d.engine.Stop(ctx, d.name); err != nil {
+			return err
+		}
 	}
 	if err := os.Remove(d.guardPath()); err != nil {
 		return err

@@ -30,7 +30,8 @@ func TestGuardFileEndsEtcd(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				service := dockerContainer{memberDirs: &memberDirs{data: dir}}
+				absent := docker.New(func(context.Context, ...string) ([]byte, error) { return nil, exec.ErrNotFound })
+				service := dockerContainer{memberDirs: &memberDirs{data: dir, engine: absent}}
 				if err := service.apply(t.Context(), restore.ActInhibit); err != nil {
 					t.Fatal(err)
 				}
