@@ -48,7 +48,9 @@ func removeSpool(dir, run string) error {
 func Sweep(dir string, log *slog.Logger, keep ...string) {
 	parts, _ := filepath.Glob(spoolFile(dir, "*", "part")) // earlier versions leave them without a lock
 	for _, part := range parts {
-		_ = os.Remove(part) // the next sweep tries again
+		if !strings.HasSuffix(part, ".db"+dbfile.PartSuffix) { // a run may be writing this one, so its lock decides
+			_ = os.Remove(part) // the next sweep tries again
+		}
 	}
 	flock.Sweep(dir, "restore-*.lock", func(lock string) {
 		run := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(lock), "restore-"), ".lock")

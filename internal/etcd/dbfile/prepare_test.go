@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
@@ -64,6 +65,21 @@ func leasedSnapshot(t testing.TB) (path string, revision int64) {
 	path = tempFile(t, "snapshot")
 	s.snapshot(t, path)
 	return path, revision
+}
+
+// Another process removes the new file while its keys are written.
+func TestPrepareNoticesRemovedFile(t *testing.T) {
+	path, revision := leasedSnapshot(t)
+	remove := sync.OnceFunc(func() {
+		if err := os.Remove(path + PartSuffix); err != nil {
+			t.Error(err)
+		}
+	})
+	_, err := Prepare(t.Context(), path, PrepareOptions{TargetRevision: revision + 1000, TargetVersion: "3.7.0",
+		Members: threeMembers, Token: "t", Advance: func(int64) { remove() }})
+	if !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Prepare has returned %v, and so a database without keys", err)
+	}
 }
 
 func TestPrepareRefuses(t *testing.T) {

@@ -70,6 +70,11 @@ func buildFrom(
 	if err := loadKeys(ctx, p, buckets, path, options, o, keepRow); err != nil {
 		return err
 	}
+	// If the file was removed meanwhile, bbolt must not create another one: that would lack all keys.
+	create := options.OpenFile
+	options.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
+		return create(name, flag&^os.O_CREATE, mode)
+	}
 	options.InitialMmapSize = int(p.pages) * p.pageSize // growing the map later would copy the data in memory
 	db, err := bolt.Open(path, 0o600, options)
 	if err != nil {
