@@ -151,8 +151,9 @@ func (s systemd) inhibit(ctx context.Context) error {
 	if load := p.get("LoadState"); load != "loaded" {
 		return s.hostError(restore.HostCommand, "see systemctl status "+s.unit, "unit %s is %s", s.unit, load)
 	}
-	file := dropIn(p)
+	file, isCurrent := dropIn(p), isDropInLoaded(p)
 	if _, err := os.Stat(file); isMissing(err) {
+		isCurrent = false // systemd may have an earlier one, and would report the unit as changed
 		err = os.Mkdir(filepath.Dir(file), 0o755)
 		if err == nil {
 			err = dbfile.Sync(systemUnits)
@@ -168,7 +169,7 @@ func (s systemd) inhibit(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("%s: forbid starts of %s: %w", s.member.Name, s.unit, err)
 	}
-	if isDropInLoaded(p) {
+	if isCurrent {
 		return nil
 	}
 	if _, err := s.systemctl(ctx, s.timeout(), "daemon-reload"); err != nil {
