@@ -34,3 +34,14 @@ func TestReplacedDisksComeLast(t *testing.T) {
 		}
 	}
 }
+
+// A live drill was planned at revision 10, and has added the writes up to 20 to its source.
+func TestStoredRevisionsOfTheSourceAreNotLater(t *testing.T) {
+	plan := &Plan{Highest: 10, Source: Source{Line: "l1", Revision: 20}}
+	for revision, want := range map[int64]string{19: "", 20: "", 21: "backup b1"} {
+		h := &storedHistory{snaps: []catalog.Snapshot{{ID: "b1", Line: "l1", Revision: revision}}}
+		if got := plan.findLaterStored(h); got != want {
+			t.Errorf("with revision %d in the store: %q, want %q", revision, got, want)
+		}
+	}
+}

@@ -288,16 +288,25 @@ func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[
 	if history.err != nil {
 		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
 	}
-	c.Backup = plan.backedUpSince(history.lastServed(plan.Source.ID))
+	c.Backup = plan.findLaterStored(history)
+	return c, nil
+}
+
+// findLaterStored returns what in the stores shows that the cluster has served beyond the plan, or "".
+func (p *Plan) findLaterStored(history *storedHistory) string {
+	known := max(p.Highest, p.Source.Revision) // a live drill adds the writes up to its stop to the source
+	if end := history.captured.End(p.Source.Line, history.snaps); end.Last > known {
+		return fmt.Sprint("the captured revision ", end.Last)
+	}
+	if since := p.backedUpSince(history.lastServed(p.Source.ID)); since != "" {
+		return since
+	}
 	for _, b := range history.snaps { // its store may not have answered the plan
-		if c.Backup == "" && b.Revision > plan.Highest && b.Line == plan.Source.Line {
-			c.Backup = "backup " + b.ID
+		if b.Revision > known && b.Line == p.Source.Line {
+			return "backup " + b.ID
 		}
 	}
-	if end := history.captured.End(plan.Source.Line, history.snaps); end.Last > plan.Highest {
-		c.Backup = fmt.Sprint("the captured revision ", end.Last)
-	}
-	return c, nil
+	return ""
 }
 
 // stoppedAt returns from when on the old cluster cannot have served because of the run: when it had stopped every
