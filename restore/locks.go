@@ -74,7 +74,7 @@ func describeLocks(w *locks.Wait) string {
 	if more := w.Count - len(w.Names); more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Sprintf("etcd opens with %s taken for up to %d s, because holders may still run: %s\n"+
+	return fmt.Sprintf("etcd opens with %s taken for up to %d s, because holders may still run: %s; "+
 		"if they have ended, --drop-leased PREFIX frees locks at once", catalog.Count(w.Count, "lock"), w.Seconds,
 		safetext.Line(names))
 }
