@@ -106,7 +106,7 @@ func (t *target) refuseWithoutMembers() error {
 		return t.noPods
 	}
 	return usage("cluster %s has no members in the configuration: a restore must know where to rebuild them; add "+
-		"clusters.%[1]s.members, or complete those that requorum init has written as a comment", t.cluster.Name)
+		"clusters.%[1]s.members, or repeat requorum init, which adds them or names what prevents that", t.cluster.Name)
 }
 
 // refuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.

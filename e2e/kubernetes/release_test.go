@@ -95,6 +95,7 @@ func TestReleases(t *testing.T) {
 	})
 	t.Run("installed anew", func(t *testing.T) {
 		r := a.install(t, "anew")
+		before := r.revision()
 		r.do("helm uninstall web -n $NS; helm install web $CHART -n $NS --set password=new")
 		r.do(undeleteNow+"release/web -n $NS").Exits(t, command.ExitPartly, "installed anew", "--overwrite")
 		r.has("blue", 1)
@@ -102,7 +103,10 @@ func TestReleases(t *testing.T) {
 		r.has("green", 2)
 		r.do(undoLine.FindString(done.Stdout)).Exits(t, command.ExitOK, "remove  secret/sh.helm.release.v1.web.v2")
 		r.has("blue", 1)
-		r.upgrades(2)
+		done = r.do(undeleteNow+"release/web -n $NS --overwrite --at "+before).Exits(t, command.ExitOK)
+		r.upgrades(3)
+		r.do(undoLine.FindString(done.Stdout)).Exits(t, command.ExitError, "nothing was written")
+		r.has("red", 3)
 	})
 	t.Run("a volume of the chart, and a change after the undelete", func(t *testing.T) {
 		r := release{a, t, "volume"}

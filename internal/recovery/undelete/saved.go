@@ -102,7 +102,10 @@ func (p *Plan) planRemovals(ctx context.Context, r *objects.Reader) error {
 		case reflect.DeepEqual(s.live["data"], s.past["data"]):
 			s.Action = Remove
 		default:
-			s.Action, s.Problem = Skip, "Helm has used this record since the overwrite: use helm rollback instead"
+			release, _ := recordOf(s.ID)
+			return fmt.Errorf("nothing was written: Helm has changed %s since the overwrite, and an undo would mix two "+
+				"of its histories. helm rollback returns to an earlier revision; single objects return with "+
+				"KIND/NAME --overwrite --at TIME", release)
 		}
 	}
 	return nil

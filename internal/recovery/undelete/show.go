@@ -90,8 +90,9 @@ func (p *Plan) Offer() *advice.Offer {
 		return advice.Of(overwrite.With(advice.At(p.Ref())))
 	}
 	return advice.Of(
-		overwrite.OnlyIf("the last change, by "+p.later.Before.Format(time.RFC3339)+", was the mistake"),
-		overwrite.With(advice.At(p.Ref())).OnlyIf("the deletion before it was the mistake").
+		overwrite.OnlyIf("the object was still right before its last change, by "+p.later.Before.Format(time.RFC3339)).
+			Keeping("the object that was created after the deletion"),
+		overwrite.With(advice.At(p.Ref())).OnlyIf("you want the deleted object, and not the one that was created anew").
 			Losing("all changes since that deletion"))
 }
 
