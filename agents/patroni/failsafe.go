@@ -68,7 +68,9 @@ func (a *Scope) Keep(ctx context.Context, etcd agents.Restored) error {
 				return nil
 			}
 		}
-		if err := clock.Sleep(ctx, a.poll); err != nil {
+		if err := clock.Sleep(ctx, a.poll); errors.Is(ctx.Err(), context.Canceled) {
+			return context.Cause(ctx) // an interruption is no fault of Patroni
+		} else if err != nil {
 			return fmt.Errorf("failsafe mode has not reached %s; see Patroni's log there: %w",
 				strings.Join(awaited, ", "), err)
 		}
