@@ -66,10 +66,14 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 		return 0, err
 	}
 	if len(x.proof) == 0 {
+		x.announceServing()
 		x.addProof("health", true, fmt.Sprintf("linearizable reads on %s, cluster id %s",
 			catalog.Count(len(statuses), "member"),
 			x.plan.Prepared.ClusterID))
-		if err := x.proveContent(ctx, c, statuses); err != nil {
+		if err = x.proveContent(ctx, c, statuses); err == nil {
+			err = x.proveCount(ctx, c, statuses[0])
+		}
+		if err != nil {
 			x.proof = nil
 			return 0, err
 		}
@@ -90,6 +94,30 @@ func (x prover) proveOnce(ctx context.Context, c *cluster.Client) (members int, 
 		rev))
 	x.healthyAt = x.Now()
 	return len(statuses), nil
+}
+
+// announceServing reports that the outage of etcd has ended. The rest of the run can take as long again.
+func (x prover) announceServing() {
+	if !x.Sandbox {
+		x.Progress.Say("      etcd serves clients now; the checks continue")
+	}
+}
+
+// proveCount compares the number of keys with that of the source, less the removed ones. The hash cannot show keys that
+// the preparation has lost, because it is predicted from the prepared file.
+func (x prover) proveCount(ctx context.Context, c *cluster.Client, s cluster.MemberStatus) error {
+	want := x.plan.Prepared
+	keys, err := c.CountKeysAt(ctx, s.Endpoint, want.Revision)
+	switch {
+	case errors.Is(err, cluster.ErrCompacted), errors.Is(err, cluster.ErrAuth): // then the content is unknown, too
+		return nil
+	case err != nil:
+		return err
+	case keys != want.Keys:
+		return fmt.Errorf("%s has %s at revision %d, but the source should give %d",
+			s.Label(), catalog.Count(keys, "key"), want.Revision, want.Keys)
+	}
+	return nil
 }
 
 // checkAlarms returns an error if the new cluster has alarms. The database had no alarms.

@@ -20,10 +20,12 @@ func (x *execution) recorder() recorder { return recorder{x} }
 // firstBackup opens the new line and takes its first backup. Before that, it reports that the cluster can be used.
 func (x recorder) firstBackup(ctx context.Context) (string, error) {
 	switch {
+	case !x.areAgentsBack():
 	case x.narrator() != nil:
+		x.Progress.Say("      the checks have passed; only a new backup follows")
 	case len(x.verdicts) == 0:
 		x.Progress.Say("etcd is back; its first backup follows")
-	case x.areAgentsBack():
+	default:
 		x.Progress.Say("etcd and all agents are back; the first backup follows")
 	}
 	if err := x.openLine(ctx); err != nil {

@@ -86,11 +86,16 @@ func (h Hash) Compare(other Hash) (Comparison, string) {
 
 // CountKeys returns the number of keys of the member at endpoint. With authentication, it needs the right to read all.
 func (c *Client) CountKeys(ctx context.Context, endpoint string) (keys int64, err error) {
+	return c.CountKeysAt(ctx, endpoint, 0)
+}
+
+// CountKeysAt is like [Client.CountKeys], at a revision. 0 means the current one.
+func (c *Client) CountKeysAt(ctx context.Context, endpoint string, revision int64) (keys int64, err error) {
 	e, err := c.endpoint(endpoint)
 	if err != nil {
 		return 0, err
 	}
-	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true, Serializable: true}
+	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true, Serializable: true, Revision: revision}
 	err = c.call(ctx, e, "count of keys", c.options.DialTimeout, func(ctx context.Context) error {
 		answer, err := pb.NewKVClient(e.conn).Range(ctx, all)
 		keys = answer.GetCount()

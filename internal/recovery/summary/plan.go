@@ -116,6 +116,7 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	switch {
 	case s.Kind == restore.FromEmpty:
 		w.line("  All keys are lost, except the settings of Patroni.")
+	case p.Live != nil: // it adds all writes until the stop
 	case p.Elsewhere != "", isCompared && e != nil && e.Unknown == "":
 	case s.Captured > 0:
 		w.line("  Writes after revision %d of %s are lost.", s.Revision, Moment(s.Time, w.Now))
