@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/requorum/requorum/internal/sys/patience"
 )
 
 // errSlowHost means that a diagnosis has not waited for a host any longer.
@@ -32,7 +34,7 @@ func (h *limitedHost) Inspect(ctx context.Context, req InspectRequest) (State, e
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(deadline)/3*2, errSlowHost)
+		ctx, cancel = patience.Limit(ctx, time.Until(deadline)/3*2, errSlowHost)
 		defer cancel()
 	}
 	state, err := h.Host.Inspect(ctx, req)

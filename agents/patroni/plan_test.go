@@ -25,7 +25,7 @@ func newScopeAgent(t *testing.T, opt Options) *Scope {
 		t.Fatal(err)
 	}
 	// On a busy machine an agent that is there may take its time, and is not to be taken for one that is unreachable.
-	a.client.patience, a.client.tryPatience = patience, patience
+	a.client.patience, a.client.tryPatience = waitLimit, waitLimit
 	a.registerTime = 0
 	transport := a.client.http.Transport.(*http.Transport)
 	transport.ResponseHeaderTimeout, transport.TLSHandshakeTimeout = 0, 0

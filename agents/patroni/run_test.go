@@ -19,14 +19,14 @@ func (l *lab) value(rel string) string {
 	return string(kvs[0].Value)
 }
 
-// patience is how long anything may take, on a machine that does much else.
-const patience = 3 * time.Minute
+// waitLimit is how long anything may take, on a machine that does much else.
+const waitLimit = 3 * time.Minute
 
 func (l *lab) until(what string, f func() bool) {
 	l.t.Helper()
-	for end := time.Now().Add(patience); !f(); {
+	for end := time.Now().Add(waitLimit); !f(); {
 		if time.Now().After(end) {
-			l.t.Fatalf("waited %s for %s; config %s, sync %s", patience, what, l.value("config"), l.value("sync"))
+			l.t.Fatalf("waited %s for %s; config %s, sync %s", waitLimit, what, l.value("config"), l.value("sync"))
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -115,7 +115,7 @@ func TestAgentsFromTheBackup(t *testing.T) {
 	if known, _ := parseBaseline(again); err != nil || len(known.Agents) != 2 || !known.Complete {
 		t.Fatalf("%+v, %v", again, err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	v, err := a.Verify(ctx, again, l.restored())
 	if err != nil || v.Verdict != agents.NoLoss {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -150,8 +151,8 @@ func (a *Scope) newerSettings(ctx context.Context, opt agents.Options) (seed age
 // newer ones.
 func (a *Scope) readVersions(ctx context.Context, known baseline, opt agents.Options) (all []version, unread bool) {
 	isMissing := func(url string) bool { return len(known.Agents) > 0 && known.node(url).URL == "" }
-	readDisks := func(patience time.Duration, of *Scope) []disk {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	readDisks := func(limit time.Duration, of *Scope) []disk {
+		ctx, cancel := patience.Limit(ctx, limit, nil)
 		defer cancel()
 		return of.readDisks(ctx, opt.PatroniNodes)
 	}

@@ -68,7 +68,7 @@ func (a *app) checkConfigTo(ctx context.Context, depth checkDepth) error {
 	if cfg != nil {
 		problems = configcheck.Run(ctx, cfg, problems, configcheck.Options{
 			Offline: offline, Host: hostname(),
-			PrepareHosts: func() error { return a.prepareHosts(cfg, nil) },
+			PrepareHosts: func() error { return a.prepareHosts(cfg, a.reporter) },
 			Cluster: func(cl *config.Cluster) configcheck.Cluster {
 				t := &target{app: a, cfg: cfg, cluster: cl}
 				if !offline && t.withPods().noPods != nil {

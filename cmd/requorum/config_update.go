@@ -59,7 +59,7 @@ func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := t.prepareHosts(t.cfg, nil); err != nil {
+	if err := t.prepareHosts(t.cfg, t.reporter); err != nil {
 		return err
 	}
 	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
 )
@@ -63,7 +64,7 @@ func (t *target) checkGone(ctx context.Context, gone []string) error {
 	if err := t.refuseAmbiguous(members, gone); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, gonePatience)
+	limited, cancel := patience.Limit(ctx, gonePatience, nil)
 	defer cancel()
 	answers := repair.FindAnswers(limited, members, gone)
 	var refusals []agents.Refusal

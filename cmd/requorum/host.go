@@ -145,7 +145,7 @@ func (ts *tunnels) close() {
 	ts.of = nil
 }
 
-// disconnectHosts ends the SSH connections. The hosts then remove the program that requorum copied there.
+// disconnectHosts ends the SSH connections.
 func (a *app) disconnectHosts() {
 	a.tunnels.close()
 	if err := a.tunnels.pods.close(); err != nil {

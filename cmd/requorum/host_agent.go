@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/hosts/keeper"
 	"github.com/requorum/requorum/internal/hosts/statefulset"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -32,7 +33,17 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		Run:   func(cmd *cobra.Command, _ []string) { statefulset.Wait(cmd.Context(), idle) },
 	}
 	wait.Flags().DurationVar(&idle, "idle", time.Minute, "end after this `DURATION` without another process")
-	cmd.AddCommand(wait,
+	var copies string
+	hold := &cobra.Command{
+		Use:   "hold",
+		Short: "Protect this program from removal until stdin ends",
+		Args:  a.exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return agentError(keeper.Hold(hostContext(cmd.Context()), os.Stdin, os.Stdout, version, copies))
+		},
+	}
+	hold.Flags().StringVar(&copies, "copies", "", "remove the unused copies of requorum in `DIR`")
+	cmd.AddCommand(wait, hold,
 		&cobra.Command{
 			Use:   "install FILE",
 			Short: "Copy this program, for a helper pod",

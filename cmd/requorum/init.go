@@ -189,7 +189,7 @@ func (a *app) inspectCluster(ctx context.Context, f config.Flags, search setup.S
 			return t.dial()
 		},
 		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
-			err := a.prepareHosts(cfg, nil)
+			err := a.prepareHosts(cfg, a.reporter)
 			return a.ssh, err
 		},
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -119,7 +120,7 @@ func (t *target) patroniNodes() func(ctx context.Context, machine string) ([]age
 // user or as root. prepare is called before SSH is used.
 func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare func() error) ([]agents.PatroniNode,
 	error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, setup.HostTimeout, fmt.Errorf("no answer for %s", setup.HostTimeout))
+	ctx, cancel := patience.Limit(ctx, setup.HostTimeout, fmt.Errorf("no answer for %s", setup.HostTimeout))
 	defer cancel()
 	hosts := t.hostsOf(machine)
 	if slices.Contains(hosts, restore.HostLocal) {

@@ -70,7 +70,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 
 func healthy(ts *testscript.TestScript, _ bool, args []string) {
 	var err error
-	for begun := time.Now(); time.Since(begun) < patience; {
+	for begun := time.Now(); time.Since(begun) < waitLimit; {
 		// A client waits longer and longer between its attempts to connect: each look has one of its own.
 		err = withClient(args[0], func(ctx context.Context, c *clientv3.Client) error {
 			attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -85,8 +85,8 @@ func healthy(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// patience is how long anything may take on a machine that does much else.
-const patience = 4 * time.Minute
+// waitLimit is how long anything may take on a machine that does much else.
+const waitLimit = 4 * time.Minute
 
 func put(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(withClient(args[0], func(ctx context.Context, c *clientv3.Client) error {
@@ -98,7 +98,7 @@ func put(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func withClient(url string, f func(context.Context, *clientv3.Client) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Context: ctx, Logger: zap.NewNop()})
 	if err != nil {

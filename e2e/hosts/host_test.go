@@ -196,9 +196,9 @@ func (s *site) installProgram(t testing.TB) {
 		if os.Link(requorum, path) != nil { // the host's disk is another file system
 			etcdtest.WriteScript(t, path, string(text))
 		}
-		etcdtest.WriteScript(t, filepath.Join(h.bin, "sha256sum"), fmt.Sprintf(`#!/bin/sh
+		etcdtest.WriteScript(t, filepath.Join(h.bin, "openssl"), fmt.Sprintf(`#!/bin/sh
 [ /dev/stdin -ef /var/tmp/requorum-0/%s ] && echo %s && exit
-exec /usr/bin/sha256sum "$@"
+exec /usr/bin/openssl "$@"
 `, name, sum))
 		f, err := os.Open(path)
 		if err != nil {

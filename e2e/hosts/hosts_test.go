@@ -65,12 +65,15 @@ func TestRestoreOverHosts(t *testing.T) {
 		for i := range five.members {
 			five.members[i].url = s.hosts[i].ssh("op")
 		}
+		five.top = "ssh: {keep_program: false}"
 		five.configure(t)
 		five.restore(t, command.ExitOK)
 		etcdtest.MustEqual(t, want, s.rows(t, s.hosts...))
 	})
 	for _, h := range s.hosts {
-		if left := strings.TrimSpace(h.exec(t, "find", "/var/tmp", "/tmp", "-mindepth", "1")); left != "" {
+		// Root keeps its copy of the program, and op must not.
+		if left := h.exec(t, "find", "/var/tmp", "/tmp", "-mindepth", "1", "!", "-regex",
+			`/var/tmp/requorum-0\(/requorum-[0-9a-f]+\)?`); left != "" {
 			t.Errorf("requorum left on %s: %s", h.name, left)
 		}
 	}

@@ -341,6 +341,17 @@ func (h *host) slow(t testing.TB, megabits int) {
 		"burst", "256k", "latency", "200ms")
 }
 
+// sentByDesk returns how many bytes the desks have sent so far, with the headers of their packets.
+func (s *site) sentByDesk(t testing.TB) int64 {
+	t.Helper()
+	text := in(t, s.desk, "cat", "/sys/class/net/eth0/statistics/tx_bytes")
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
 // unplug pulls the host's network cable.
 func (h *host) unplug(t testing.TB) {
 	t.Helper()

@@ -10,6 +10,7 @@ type Config struct {
 	KnownHosts    []setting.File `yaml:"known_hosts" default:"(as ssh has them)"`
 	Sudo          bool           `yaml:"sudo" default:"true"`
 	Binaries      []setting.File `yaml:"binaries"`
+	KeepProgram   bool           `yaml:"keep_program" default:"true"`
 }
 
 // Options returns the options that a configuration file can set.
@@ -17,6 +18,6 @@ func (c Config) Options() Options {
 	return Options{
 		Config: string(c.Config), IdentityFiles: setting.Texts(c.IdentityFiles),
 		KnownHosts: setting.Texts(c.KnownHosts),
-		NoSudo:     !c.Sudo, Binaries: setting.Texts(c.Binaries),
+		NoSudo:     !c.Sudo, Binaries: setting.Texts(c.Binaries), KeepProgram: c.KeepProgram,
 	}
 }

@@ -17,7 +17,7 @@ import (
 const (
 	// dialTimeout limits connecting to one machine and logging in to it, unless ConnectTimeout is set.
 	dialTimeout = 10 * time.Second
-	// A machine that does not answer a keep-alive request, sent every keepAliveInterval, within keepAliveTimeout is
+	// A keep-alive request is sent every keepAliveInterval. A machine that then sends nothing for keepAliveTimeout is
 	// lost.
 	keepAliveInterval = 5 * time.Second
 	keepAliveTimeout  = 10 * time.Second
@@ -98,7 +98,8 @@ func (c *chain) extend(ctx context.Context, s settings) error {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // this ends the handshake
-	nc, channels, requests, err := gossh.NewClientConn(conn, s.knownAs, &gossh.ClientConfig{
+	watched := &watchedConn{Conn: conn}
+	nc, channels, requests, err := gossh.NewClientConn(watched, s.knownAs, &gossh.ClientConfig{
 		User: s.user, Auth: []gossh.AuthMethod{gossh.PublicKeys(signers...)},
 		HostKeyCallback: known.verify, HostKeyAlgorithms: known.algorithms(), ClientVersion: "SSH-2.0-requorum"})
 	if !stop() && err == nil {
@@ -114,7 +115,7 @@ func (c *chain) extend(ctx context.Context, s settings) error {
 	}
 	client := gossh.NewClient(nc, channels, requests)
 	c.clients, c.last = append(c.clients, client), s
-	go keepAlive(client)
+	go keepAlive(client, watched)
 	return nil
 }
 
@@ -176,35 +177,4 @@ func (k *keyring) explain(ctx context.Context, err error) error {
 		return fmt.Errorf("log in to %s: %w", k.addr, err)
 	}
 	return &LostError{Host: k.name, Err: fmt.Errorf("log in to %s: %w", k.addr, err)}
-}
-
-// keepAlive closes a connection whose other end does not answer. It returns when the connection has ended.
-func keepAlive(client *gossh.Client) {
-	ended := make(chan struct{})
-	go func() {
-		_ = client.Wait() // the users of the connection get the reason
-		close(ended)
-	}()
-	ticker := time.NewTicker(keepAliveInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ended:
-			return
-		case <-ticker.C:
-		}
-		answered := make(chan struct{})
-		go func() {
-			_, _, _ = client.SendRequest("keepalive@openssh.com", true, nil) // a refusal is an answer, too
-			close(answered)
-		}()
-		deadline := time.NewTimer(keepAliveTimeout)
-		select {
-		case <-ended:
-		case <-answered:
-		case <-deadline.C:
-			_ = client.Close() // the other end cannot confirm this
-		}
-		deadline.Stop()
-	}
 }

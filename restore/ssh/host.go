@@ -1,7 +1,7 @@
 // Package ssh implements [restore.Host] for members on other machines. A machine needs only an SSH server and a shell.
-// The package copies the running program to a private directory there and checks its sha256. The copy runs [Serve],
-// which executes each request with the same code as on this machine. The copy is removed when the connection ends, for
-// whatever reason.
+// Unless the same build is installed there, the package copies the running program to a private directory. It checks
+// the sha256 of the program on each connection. The program runs [Serve], which executes each request with the same
+// code as on this machine. Without Options.KeepProgram, the copy is removed when the connection ends.
 //
 // The package only connects to machines whose host key is known. No option changes that.
 //
@@ -18,6 +18,8 @@ import (
 	"sync"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/sys/silence"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -28,6 +30,7 @@ type Options struct {
 	KnownHosts    []string // known_hosts files, instead of those in the configuration
 	NoSudo        bool     // run the program as the login user; otherwise it runs as root
 	Binaries      []string // requorum executables for other platforms
+	KeepProgram   bool     // the copy of the program stays on a machine, for later connections
 
 	// Cache shares evaluated settings with other Hosts and Tunnels. nil: no one shares them.
 	Cache *ConfigCache
@@ -46,6 +49,7 @@ type Hosts struct {
 	opt      Options
 	programs []*program
 	pool     *hostrpc.Pool
+	silent   silence.Memory
 
 	mu   sync.Mutex
 	open map[string]*Host
@@ -67,6 +71,9 @@ func New(o Options) (*Hosts, error) {
 	}
 	if o.Dead == nil {
 		o.Dead = func(restore.Lock) bool { return false }
+	}
+	if o.Progress == nil {
+		o.Progress = progress.Discard{}
 	}
 	programs, err := o.programs()
 	if err != nil {
@@ -104,13 +111,16 @@ func (hs *Hosts) Host(url string) (*Host, error) {
 	return hs.open[url], nil
 }
 
-// Close closes all connections. The machines remove the programs that were copied there.
+// Close closes all connections.
 func (hs *Hosts) Close() error {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
+	var closing sync.WaitGroup
 	for _, h := range hs.open {
-		h.agents.Close()
+		closing.Go(h.agents.Close)
 	}
+	closing.Wait()
+	hs.silent.Close()
 	return hs.pool.Close()
 }
 
@@ -129,12 +139,12 @@ func (h *Host) String() string { return h.url }
 
 // Check logs in to the machine and returns an error if the program could not run there. It leaves no files there.
 func (h *Host) Check(ctx context.Context) error {
-	c, err := connect(ctx, h.settings)
+	c, err := h.login(ctx)
 	if err != nil {
 		return h.agents.WithName(err)
 	}
 	defer c.close()
-	_, _, _, err = h.selectProgram(ctx, c.client())
+	_, _, err = h.selectProgram(ctx, c.client())
 	return err
 }
 

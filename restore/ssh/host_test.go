@@ -239,7 +239,7 @@ func TestLeftoverPrograms(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	old := time.Now().Add(-2 * staleAfter)
+	old := time.Now().Add(-2 * time.Hour)
 	for name, content := range map[string][]byte{
 		"requorum-" + sum[:16]:              program,
 		"requorum-0123456789abcdef":         []byte("older"),

@@ -11,8 +11,8 @@ import (
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
 )
 
-// A link is a connection to a machine on which the program is installed. Its keeper, an agent that runs [Keep], removes
-// the program when the link ends. It implements [hostrpc.Transport].
+// A link is a connection to a machine on which the program is installed. Its keeper is an agent that protects the
+// program from removal until the link ends. It implements [hostrpc.Transport].
 type link struct {
 	chain        *chain
 	installation installation
@@ -22,7 +22,7 @@ type link struct {
 // establish connects and installs the program. If another coordinator's keeper removes the program at the same time,
 // establish installs it again.
 func (h *Host) establish(ctx context.Context) (*hostrpc.Link, error) {
-	c, err := connect(ctx, h.settings)
+	c, err := h.login(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -50,12 +50,19 @@ func (h *Host) prepare(ctx context.Context, l *link, agents *hostrpc.Link) (err 
 	if l.installation, err = h.ensureInstalled(ctx, l.chain.client()); err != nil {
 		return err
 	}
-	err = agents.Keep(ctx)
+	command := "keep"
+	if h.hosts.opt.KeepProgram || !l.installation.isCopy() {
+		command = "hold --copies=" + l.installation.dir
+	}
+	err = agents.Keep(ctx, command)
 	if err == nil || hostrpc.IsLost(err) || errors.Is(err, hostrpc.ErrReplaced) || ctx.Err() != nil {
 		return err
 	}
+	if !l.installation.isCopy() {
+		return fmt.Errorf("run %s: %w", l.installation.path, err)
+	}
 	// The program does not run there, so no keeper removes it.
-	script := fmt.Sprintf("rm -f %s/%s; rmdir %[1]s 2>/dev/null; true", l.installation.dir, l.installation.name)
+	script := fmt.Sprintf("rm -f %s; rmdir %s 2>/dev/null; true", l.installation.path, l.installation.dir)
 	_, removeErr := runCommand(ctx, l.chain.client(), sh(script), nil)
 	return errors.Join(fmt.Errorf("run %s, brought to %s: %w", l.installation.from, l.installation.dir, err), removeErr)
 }
@@ -74,7 +81,7 @@ func (l *link) Start(command string, stderr io.Writer) (p hostrpc.Process, _ err
 		return 0
 	}
 	program := l.installation
-	program.sudo = program.sudo && command != "keep" // the program's file belongs to the login user
+	program.sudo = program.sudo && command == "serve" // a keeper runs as the login user, who owns the copies
 	session.Stderr = stderr
 	if p.In, err = session.StdinPipe(); err == nil {
 		p.Out, err = session.StdoutPipe()

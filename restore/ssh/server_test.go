@@ -308,7 +308,7 @@ func (s *server) installs() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.commands {
-		if strings.Contains(c, "cat >") {
+		if strings.Contains(c, ".part.$$") {
 			n++
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"github.com/requorum/requorum/internal/hosts/docker"
+	"github.com/requorum/requorum/internal/sys/silence"
 )
 
 // A Tunnel connects to addresses that only the members' machines reach. It forwards connections through a login on a
@@ -19,6 +20,7 @@ import (
 // a container. It is safe for concurrent use.
 type Tunnel struct {
 	options Options
+	silent  silence.Memory
 
 	mu       sync.Mutex
 	logins   map[string]*login // by URL of the machine
@@ -95,11 +97,12 @@ func (t *Tunnel) dial(ctx context.Context, addr string, urls []string, helps fun
 			return t.login(url).dial(ctx, s, addr)
 		}})
 	}
-	return t.race(ctx, routes)
+	return t.raceUnlessSilent(ctx, addr, routes)
 }
 
 // Close ends all connections. The tunnel must not be used after that.
 func (t *Tunnel) Close() {
+	t.silent.Close()
 	t.attempts.Wait()
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -7,13 +7,14 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
 // probeHosts logs in to every machine that members live on, and inspects the members there.
 func (c clusterProbe) probeHosts(ctx context.Context) (problems []config.Problem) {
-	ctx, cancel := context.WithTimeout(ctx, check.HostPatience)
+	ctx, cancel := patience.Limit(ctx, check.HostPatience, nil)
 	defer cancel()
 	members := map[config.Host][]int{}
 	for i, m := range c.settings.Members {

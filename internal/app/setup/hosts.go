@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
@@ -29,7 +30,7 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeoutCause(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+			ctx, cancel := patience.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
 			defer cancel()
 			m.problem = inspectHost(ctx, hosts, user, m)
 		})

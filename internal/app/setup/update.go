@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -217,7 +218,7 @@ func (o UpdateOptions) inspect(ctx context.Context, voters []foundMember) error 
 // inspectHost logs in at the configured host of a member. If the member has a new peer URL, it also tries that machine,
 // with the login of the other members.
 func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
+	ctx, cancel := patience.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
 	defer cancel()
 	var hosts []string
 	at := m.configuredIn(o.members())

@@ -13,13 +13,14 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/restore"
 )
 
 const (
 	// heartbeatInterval is the time between two heartbeats of a coordinator.
 	heartbeatInterval = 5 * time.Second
-	// heartbeatTimeout is how long an agent continues to work without a frame from its coordinator. It is far below
+	// heartbeatTimeout is how long an agent continues to work without data from its coordinator. It is far below
 	// [restore.StaleAfter], so that no other coordinator can take over the run while the agent works.
 	heartbeatTimeout = 25 * time.Second
 )
@@ -39,6 +40,8 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, host restore.Host, 
 	if err := greet(a.out, version); err != nil {
 		return err
 	}
+	in = progress.Watch(in, func(int) { a.noteHeartbeat() }) // on a slow link, one frame can take minutes
+
 	go func() { cancel(a.readRequests(ctx, bufio.NewReaderSize(in, 256<<10))) }() // returns when in or the process ends
 	go watchHeartbeats(ctx, a.heartbeats, cancel)
 	for {
@@ -141,7 +144,6 @@ func (a *agent) readRequests(ctx context.Context, in io.Reader) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNoHeartbeat, err)
 		}
-		a.noteHeartbeat()
 		switch kind {
 		case frameHeartbeat:
 		case frameRequest:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -88,6 +89,9 @@ func (p *Pool) Host(name string, connect func(context.Context) (*Link, error)) *
 // A Host implements [restore.Host] by agents.
 type Host struct {
 	Address string // for the progress
+	// Waiting are the requests that wait for a connection.
+	Waiting patience.Group
+
 	pool    *Pool
 	name    string
 	connect func(context.Context) (*Link, error)
@@ -285,6 +289,8 @@ func IsLost(err error) bool {
 
 // openLink returns the open link, or a new one. first reports whether there was no link before.
 func (h *Host) openLink(ctx context.Context) (l *Link, first bool, err error) {
+	leave := h.Waiting.Join(ctx)
+	defer leave()
 	select {
 	case h.connecting <- struct{}{}:
 		defer func() { <-h.connecting }()

@@ -60,8 +60,8 @@ func (l *Link) isClosed() bool {
 }
 
 // Keep starts an agent that runs as long as the link, and is given time to end before the connection does.
-func (l *Link) Keep(ctx context.Context) (err error) {
-	l.keeper, err = l.newSession(ctx, "keep")
+func (l *Link) Keep(ctx context.Context, command string) (err error) {
+	l.keeper, err = l.newSession(ctx, command)
 	return err
 }
 
@@ -186,6 +186,9 @@ func (c *agentSession) handshake() error {
 		return err
 	}
 	if want := c.link.host.pool.Version; h.Version != want {
+		if c.link.keeper != nil { // the keeper had the right version, so an upgrade has replaced the installed program
+			return ErrReplaced
+		}
 		return fmt.Errorf("the program for %s/%s is requorum %s, this one is %s: name one of the same version in %s",
 			h.OS, h.Arch, h.Version, want, c.link.host.pool.Setting)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/loopback"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
@@ -174,12 +175,12 @@ func (t Target) diagnose(ctx context.Context) (*restore.Diagnosis, error) {
 	if err != nil {
 		return nil, err
 	}
-	patience := HostPatience
+	limit := HostPatience
 	if t.ReadsHosts {
-		patience = repairPatience
+		limit = repairPatience
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience,
-		fmt.Errorf("hosts and stores have not answered within %s", patience))
+	ctx, cancel := patience.Limit(ctx, limit,
+		fmt.Errorf("hosts and stores have not answered within %s", limit))
 	defer cancel()
 	d, err := r.Diagnose(ctx)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -35,7 +36,7 @@ func Collect(ctx context.Context, members []restore.Member, paths []string,
 	}
 	set, failed := files.Set{}, FailAll(paths, nil)
 	for _, m := range hosts {
-		ctx, cancel := context.WithTimeoutCause(ctx, hostTimeout, fmt.Errorf("%s does not answer", m.Host))
+		ctx, cancel := patience.Limit(ctx, hostTimeout, fmt.Errorf("%s does not answer", m.Host))
 		for path := range failed {
 			var f files.File
 			host, err := open(m.Host)

@@ -1,0 +1,51 @@
+package hosts
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// TestProgramOnHost follows the copies of the program on a host, and counts the bytes that commands send there.
+func TestProgramOnHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	h := s.hosts[0]
+	h.mounts = "mkdir -p /srv/local/bin; mount --bind /srv/local /usr/local"
+	h.again(t)
+	s.found(t, h)
+	d := s.newDesk(t, "desk1", h)
+	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
+
+	type traffic struct{ least, most int64 }
+	nothing, packed := traffic{0, 100e3}, traffic{10e6, 30e6}
+	expect := func(when string, want traffic, copies int, args ...string) {
+		t.Helper()
+		before := s.sentByDesk(t)
+		r := d.run(t, args...).Exits(t, command.ExitOK)
+		sent := s.sentByDesk(t) - before
+		if sent < want.least || sent > want.most || strings.Contains(r.Stderr, "copying requorum") != (want == packed) {
+			t.Errorf("%s, %d bytes were sent, not %d to %d:\n%s", when, sent, want.least, want.most, r)
+		}
+		if found, _ := filepath.Glob(filepath.Join(h.tmp, "*", "*")); len(found) != copies {
+			t.Errorf("%s, the host keeps %q, not %d copies", when, found, copies)
+		}
+	}
+	h.exec(t, "install", "-D", "/bin/true", "/var/tmp/requorum-0/requorum-0123456789abcdef")
+	expect("with the copy of an older build", packed, 1, "config", "check")
+	expect("after the readiness check", nothing, 1, "runs", "dcs")
+	h.exec(t, "sh", "-c", "echo damage | dd of=$(ls /var/tmp/requorum-0/*) bs=1M seek=40 conv=notrunc")
+	expect("with a damaged copy", packed, 1, "runs", "dcs")
+
+	must(t, "install", "-m", "775", requorum, h.disk("srv", "local", "bin", "requorum"))
+	expect("with an installed program that a group can change", nothing, 1, "runs", "dcs")
+	h.exec(t, "chmod", "755", "/usr/local/bin/requorum")
+	expect("with an installed program", nothing, 0, "runs", "dcs")
+
+	h.exec(t, "install", "/bin/true", "/usr/local/bin/requorum")
+	d.top = "ssh: {keep_program: false}"
+	d.configure(t)
+	expect("with another installed build, and without keep_program", packed, 0, "runs", "dcs")
+}
