@@ -32,7 +32,7 @@ ROUNDS    := 1000
 SEED      := $(shell date +%s)
 MBPS      := 125
 HISTORIES := 40
-BENCH     := Tools|Capture
+BENCH     := Tools|SlowLink|Capture
 # For lab and stories: the seeds to play instead of the scenarios (7,100-159), how many labs run at once, the commit
 # whose program runs instead of this tree's, and whether a failing story is shrunk.
 SEEDS     :=
@@ -48,7 +48,7 @@ bench: bench-fast ## bench-fast and bench-disk, then random histories against re
 	REQUORUM_HISTORIES=$(HISTORIES) $(GO) test $(TESTFLAGS) -run 'AgreeWithServer$$' -timeout 60m ./internal/etcd/dbfile
 
 bench-fast: packages servers ## speed against etcd's own tools, and the cost of capture (BENCH=. measures more)
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m ./e2e/bench
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m -p 1 ./e2e/bench ./e2e/hosts
 
 bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and Azure
 	REQUORUM_BENCH_REQUESTS=1 $(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./internal/app/serve

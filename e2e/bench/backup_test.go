@@ -92,9 +92,9 @@ func BenchmarkBackupOverLink(b *testing.B) {
 	}
 }
 
-// compareBackups compares backups of the member at the endpoint: checked, compressed, encrypted and stored by requorum,
+// compareBackups compares backups of a cluster: checked, compressed, encrypted and stored by requorum,
 // or as they are by etcdctl.
-func compareBackups(b *testing.B, s settings, to backupStore, holds contents, endpoint string) *comparison {
+func compareBackups(b *testing.B, s settings, to backupStore, holds contents, endpoints ...string) *comparison {
 	b.Helper()
 	path := filepath.Join(workDir(b), "snapshot")
 	c := &comparison{what: "back up", of: holds, oursIs: "requorum backup", baseIs: "etcdctl snapshot save", unit: "s",
@@ -103,7 +103,7 @@ func compareBackups(b *testing.B, s settings, to backupStore, holds contents, en
 	stages := map[string]series{}
 	c.compareRuns(s.pairs, func() execution {
 		settle(b)
-		t := to.backup(b, endpoint)
+		t := to.backup(b, strings.Join(endpoints, ","))
 		t.watch = true
 		e := t.run(b)
 		done := e.taken(b)
@@ -117,7 +117,7 @@ func compareBackups(b *testing.B, s settings, to backupStore, holds contents, en
 		return e
 	}, func() execution {
 		settle(b)
-		e := save(b, endpoint, path).run(b)
+		e := save(b, endpoints[0], path).run(b)
 		remove(b, path)
 		return e
 	})

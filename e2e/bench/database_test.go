@@ -16,20 +16,18 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 )
 
-// A database is one that benchmarks run on. Its values are JSON-like and differ in length by up to a half. Every other
-// key was written twice, so that there is history.
+// A database is one that benchmarks run on. Its values are JSON-like and differ in length by up to a half.
 type database struct {
+	// One of these is set. With bytes, every other key was written twice, so that there is history.
 	bytes int64 // of the database file
-	value int   // mean length of a value
+	keys  int64
 
-	// equal gives all values the same length. With 2,000 bytes this is the easier case: two never fit into one page of
-	// 4 kB, so half of the file is zeros.
-	equal bool
+	value int // mean length of a value
 }
 
 func (d database) String() string {
-	if d.equal {
-		return fmt.Sprintf("%dMB-of-exactly-%dB", d.bytes/1e6, d.value)
+	if d.keys > 0 {
+		return fmt.Sprintf("%d-keys-of-%dB", d.keys, d.value)
 	}
 	return fmt.Sprintf("%dMB-of-%dB", d.bytes/1e6, d.value)
 }
@@ -103,6 +101,9 @@ func (d database) fill(b *testing.B, client *clientv3.Client) (c contents) {
 	const writers = 6
 	batch := max(1, min(1000, (768<<10)/(d.value*3/2)))
 	chunk := max(int64(batch), d.bytes/50/int64(d.value+100))
+	if d.keys > 0 {
+		chunk = d.keys
+	}
 	deadline := time.Now().Add(20 * time.Minute)
 	for {
 		status, err := client.Status(b.Context(), client.Endpoints()[0])
@@ -110,7 +111,7 @@ func (d database) fill(b *testing.B, client *clientv3.Client) (c contents) {
 			b.Fatal(err)
 		}
 		c.Bytes = status.DbSize
-		if c.Bytes >= d.bytes {
+		if c.Bytes >= d.bytes && c.Keys >= d.keys {
 			return c
 		}
 		if time.Now().After(deadline) {
@@ -128,7 +129,7 @@ func (d database) fill(b *testing.B, client *clientv3.Client) (c contents) {
 	}
 }
 
-// put writes n keys from the number first and every other of them again.
+// put writes n keys from the number first, and their history.
 func (d database) put(ctx context.Context, client *clientv3.Client, first int64, n int) error {
 	puts := make([]clientv3.Op, n)
 	for i := range puts {
@@ -140,7 +141,7 @@ func (d database) put(ctx context.Context, client *clientv3.Client, first int64,
 	for i := range n / 2 {
 		puts[i] = d.item(first+2*int64(i), 2)
 	}
-	if n < 2 {
+	if n < 2 || d.keys > 0 {
 		return nil
 	}
 	_, err := client.Txn(ctx).Then(puts[:n/2]...).Commit()
@@ -149,10 +150,8 @@ func (d database) put(ctx context.Context, client *clientv3.Client, first int64,
 
 // item writes one key for the nth time.
 func (d database) item(number int64, time uint64) clientv3.Op {
-	item := etcdtest.FillOptions{Prefix: "/registry/items/", First: int(number), ValueSize: d.value, Seed: time}
-	if !d.equal {
-		item.ValueSize = d.value/2 + rand.New(rand.NewPCG(time, uint64(number))).IntN(d.value+1)
-	}
+	size := d.value/2 + rand.New(rand.NewPCG(time, uint64(number))).IntN(d.value+1)
+	item := etcdtest.FillOptions{Prefix: "/registry/items/", First: int(number), ValueSize: size, Seed: time}
 	return clientv3.OpPut(item.Key(0), item.Value(0))
 }
 

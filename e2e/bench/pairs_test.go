@@ -51,6 +51,7 @@ type comparison struct {
 	what           string
 	of             contents // if set, the database
 	ours, base     series
+	parallel       series // the baseline with its tools at the same time, if measured
 	oursCPU        series // processor time in seconds, if measured
 	baseCPU        series
 	peak           int64  // the most memory of our processes in bytes, if watched
@@ -101,6 +102,15 @@ func (c *comparison) pairs() (all series) {
 	return all
 }
 
+// parallelRatio is the ratio to the parallel baseline, or "" without one.
+func (c *comparison) parallelRatio() string {
+	if c.parallel == nil {
+		return ""
+	}
+	other := comparison{ours: c.ours, base: c.parallel}
+	return other.pairs().around(other.ratio())
+}
+
 func (c *comparison) remark(format string, args ...any) {
 	c.remarks = append(c.remarks, fmt.Sprintf(format, args...))
 }
@@ -118,6 +128,9 @@ func (c *comparison) report(b *testing.B) {
 	say("  %-26s %s", c.oursIs, c.ours.text(c.unit))
 	say("  %-26s %s", c.baseIs, c.base.text(c.unit))
 	say("  %-26s %s; %s", "ratio of medians", c.pairs().around(c.ratio()), verdict)
+	if c.parallel != nil {
+		say("  %-26s %s, ratio %s", "the tools in parallel", c.parallel.text(c.unit), c.parallelRatio())
+	}
 	if c.oursCPU != nil {
 		say("  %-26s %s, baseline %s", "processor time", c.oursCPU.text("s"), c.baseCPU.text("s"))
 	}

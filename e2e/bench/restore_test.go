@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // restoreSite is a cluster of three members on this machine, with a backup and a configuration.
@@ -41,11 +43,10 @@ func newRestoreSite(b *testing.B, filled backupStore, id string) restoreSite {
 
 // compareRestores compares restores until all members answer a linearizable read. What requorum proves after that is
 // not included.
-func compareRestores(b *testing.B, s settings, filled backupStore, holds contents, id string) *comparison {
+func (r restoreSite) compareRestores(b *testing.B, s settings, holds contents) *comparison {
 	b.Helper()
-	r := newRestoreSite(b, filled, id)
 	c := &comparison{what: "restore, until three members serve", of: holds, oursIs: "requorum restore",
-		baseIs: "age, zstd, 3 × etcdutl", unit: "s", target: 0.33}
+		baseIs: "age, zstd, 3 × etcdutl", unit: "s"}
 	stages := map[string]series{}
 	var order []string
 	var manual stageTimes
@@ -59,6 +60,9 @@ func compareRestores(b *testing.B, s settings, filled backupStore, holds content
 		}
 		return e
 	}, func() execution {
+		loseMembers(b, r.servers)
+		parallel := stageTimes{isParallel: true}
+		c.parallel = append(c.parallel, parallel.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot).seconds)
 		loseMembers(b, r.servers)
 		return manual.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot)
 	})
@@ -187,6 +191,8 @@ func (e execution) restored(b *testing.B) (r restored) {
 
 // stageTimes are how long the stages of the manual way took.
 type stageTimes struct {
+	isParallel bool // etcdutl runs for all members at the same time
+
 	names   []string
 	seconds []series
 }
@@ -210,11 +216,19 @@ func (t *stageTimes) restore(b *testing.B, servers *etcdtest.Cluster, from backu
 	}
 	stage("age, zstd", from.decrypt(b, id, snapshot))
 	token := fmt.Sprintf("by-hand-%d", begun.UnixNano())
+	var script []string
 	for _, m := range servers.Members {
-		stage("etcdutl "+m.Name, run(b, etcdutl(b), "snapshot", "restore", snapshot, "--name="+m.Name,
+		script = append(script, safetext.Command(etcdutl(b), "snapshot", "restore", snapshot, "--name="+m.Name,
 			"--data-dir="+m.DataDir, "--initial-cluster="+servers.InitialCluster(), "--initial-cluster-token="+token,
 			"--initial-advertise-peer-urls="+m.PeerURL))
 	}
+	atOnce := 1
+	if t.isParallel {
+		atOnce = len(script)
+	}
+	tools := newTask(b, "xargs", "-0", "-n", "1", "-P", strconv.Itoa(atOnce), "sh", "-c")
+	tools.Stdin = strings.NewReader(strings.Join(script, "\x00"))
+	stage("etcdutl", tools.run(b))
 	for _, m := range servers.Members {
 		m.Start(b)
 	}
@@ -236,7 +250,7 @@ func untilHealthy(ctx context.Context, servers *etcdtest.Cluster) error {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("%s is not healthy: %w", m.Name, ctx.Err())
-			case <-time.After(50 * time.Millisecond):
+			case <-time.After(20 * time.Millisecond):
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package hosts
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -128,23 +127,14 @@ func (s *site) byHand(b *testing.B, d *desk, snapshot string) {
 	for _, h := range s.hosts {
 		initial = append(initial, h.name+"="+h.peerURL())
 	}
-	ssh := []string{"-q", "-i", filepath.Join(d.dir, ".ssh", "id_ed25519"), "-o", "UserKnownHostsFile=" +
-		filepath.Join(d.dir, ".ssh", "known_hosts"), "-o", "BatchMode=yes"}
-	at := func(program string, args ...string) error {
-		all := append([]string{"netns", "exec", s.desk, program}, append(ssh, args...)...)
-		if out, err := exec.CommandContext(b.Context(), "ip", all...).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s %v: %w: %s", program, args, err, out)
-		}
-		return nil
-	}
 	var group errgroup.Group
 	for _, h := range s.hosts {
 		group.Go(func() error {
-			if err := at("scp", snapshot, "root@"+h.addr+":/srv/snapshot"); err != nil {
+			if err := d.runOpenSSH(b, "scp", snapshot, "root@"+h.addr+":/srv/snapshot"); err != nil {
 				return err
 			}
-			return at("ssh", "root@"+h.addr, etcdutl+" snapshot restore /srv/snapshot --data-dir "+dataDir+" --name "+
-				h.name+" --initial-cluster "+strings.Join(initial, ",")+
+			return d.runOpenSSH(b, "ssh", "root@"+h.addr, etcdutl+" snapshot restore /srv/snapshot --data-dir "+dataDir+
+				" --name "+h.name+" --initial-cluster "+strings.Join(initial, ",")+
 				" --initial-cluster-token new --initial-advertise-peer-urls "+h.peerURL())
 		})
 	}
@@ -152,7 +142,7 @@ func (s *site) byHand(b *testing.B, d *desk, snapshot string) {
 		b.Fatal(err)
 	}
 	for _, h := range s.hosts {
-		if err := at("ssh", "root@"+h.addr, "/srv/etcd.sh start"); err != nil {
+		if err := d.runOpenSSH(b, "ssh", "root@"+h.addr, "/srv/etcd.sh start"); err != nil {
 			b.Fatal(err)
 		}
 	}
