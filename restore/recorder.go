@@ -22,7 +22,7 @@ func (x recorder) firstBackup(ctx context.Context) (string, error) {
 	switch {
 	case !x.areAgentsBack():
 	case x.narrator() != nil:
-		x.Progress.Say("      the checks have passed; only a new backup follows")
+		x.Progress.Say("      the checks have ended; only a new backup follows")
 	case len(x.verdicts) == 0:
 		x.Progress.Say("etcd is back; its first backup follows")
 	default:
