@@ -15,7 +15,11 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-const provePoll = 250 * time.Millisecond
+const (
+	provePoll = 250 * time.Millisecond
+	// healthPoll is short, because the clients of a held agent wait for the proof.
+	healthPoll = 50 * time.Millisecond
+)
 
 // A prover proves that a new cluster serves what was planned.
 type prover struct{ *execution }
@@ -189,7 +193,7 @@ func (x prover) waitHealthy(ctx context.Context, c *cluster.Client) ([]cluster.M
 			return nil, context.Cause(ctx)
 		case <-deadline.C:
 			return nil, fmt.Errorf("not every member became healthy within %s: %w", x.HealthDeadline, waiting)
-		case <-time.After(provePoll):
+		case <-time.After(healthPoll):
 		}
 	}
 }
@@ -286,69 +290,63 @@ func firstUnhealthy(targets []Placed, health []cluster.MemberHealth) error {
 	return nil
 }
 
-// proveContent compares every member's hash at the opened revision with the prediction, followers first.
+// proveContent compares every member's hash at the opened revision with the prediction. A hash stalls the clients of
+// its member, so all members compute it at the same time, and the cluster is slow only once.
 func (x prover) proveContent(ctx context.Context, c *cluster.Client, statuses []cluster.MemberStatus) error {
 	want := cluster.Hash{Hash: x.plan.Prepared.Hash, CompactRevision: x.plan.Prepared.HashCompactRev,
 		Revision: x.plan.Prepared.Revision}
-	targets := x.targets()
-	order := make([]int, len(statuses))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return rank(statuses[a]) - rank(statuses[b]) })
 	x.members = make([]ReportMember, len(statuses))
-	unknown := ""
-	for _, i := range order {
-		s, m := statuses[i], &x.members[i]
-		*m = ReportMember{Name: targets[i].Name, Healthy: true, Leader: s.IsLeader(), Revision: s.Revision,
-			Hash: "unknown"}
-		got, err := c.HashKV(ctx, s.Endpoint, want.Revision)
-		if errors.Is(err, cluster.ErrCompacted) {
-			// etcd 3.4 returns no hash for the compacted revision, but for its current one, which is the same before
-			// the next write.
-			if now, cerr := c.HashKV(ctx, s.Endpoint, 0); cerr == nil && now.Revision == want.Revision {
-				got, err = now, nil
-			}
-		}
-		switch {
-		case errors.Is(err, cluster.ErrCompacted) && minor(s.Version) == "3.4":
-			m.Detail = "a client has written already, and this etcd then has no hash of the opened revision"
-		case errors.Is(err, cluster.ErrCompacted):
-			m.Detail = "compacted meanwhile, so its content at the opened revision is unknown"
-		case errors.Is(err, cluster.ErrNeedsRoot):
-			m.Detail = "the configured user may not ask for the hash, so the content is unknown"
-		case err != nil:
-			return fmt.Errorf("hash of %s: %w", m.Name, err)
-		default:
-			switch equal, why := got.Compare(want); equal {
-			case cluster.Different:
-				return fmt.Errorf("%s serves another content than was prepared: hash %08x at revision %d, "+
-					"predicted %08x", m.Name,
-					got.Hash, got.Revision, want.Hash)
-			case cluster.Incomparable:
-				m.Detail = why
-			case cluster.Equal:
-				m.Hash = fmt.Sprintf("%08x", got.Hash)
-			}
-		}
-		if m.Detail != "" {
-			unknown = m.Name + ": " + m.Detail
-		}
+	err := each(ctx, x.targets(), func(ctx context.Context, i int, m Placed) (err error) {
+		x.members[i], err = compareHash(ctx, c, m.Name, statuses[i], want)
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	if unknown != "" {
-		x.addProof("content", false, unknown)
-		return nil
+	for _, m := range x.members {
+		if m.Detail != "" {
+			x.addProof("content", false, m.Name+": "+m.Detail)
+			return nil
+		}
 	}
 	x.addProof("content", true, fmt.Sprintf("hash %08x at revision %d on every member, as predicted", want.Hash,
 		want.Revision))
 	return nil
 }
 
-func rank(s cluster.MemberStatus) int {
-	if s.IsLeader() {
-		return 1
+// compareHash returns an error if a member has another hash than want. If the hash is unknown, Detail has the reason.
+func compareHash(ctx context.Context, c *cluster.Client, name string, s cluster.MemberStatus,
+	want cluster.Hash) (ReportMember, error) {
+	m := ReportMember{Name: name, Healthy: true, Leader: s.IsLeader(), Revision: s.Revision, Hash: "unknown"}
+	got, err := c.HashKV(ctx, s.Endpoint, want.Revision)
+	if errors.Is(err, cluster.ErrCompacted) {
+		// etcd 3.4 returns no hash for the compacted revision, but for its current one, which is the same before
+		// the next write.
+		if now, cerr := c.HashKV(ctx, s.Endpoint, 0); cerr == nil && now.Revision == want.Revision {
+			got, err = now, nil
+		}
 	}
-	return 0
+	switch {
+	case errors.Is(err, cluster.ErrCompacted) && minor(s.Version) == "3.4":
+		m.Detail = "a client has written already, and this etcd then has no hash of the opened revision"
+	case errors.Is(err, cluster.ErrCompacted):
+		m.Detail = "compacted meanwhile, so its content at the opened revision is unknown"
+	case errors.Is(err, cluster.ErrNeedsRoot):
+		m.Detail = "the configured user may not ask for the hash, so the content is unknown"
+	case err != nil:
+		return m, fmt.Errorf("hash of %s: %w", m.Name, err)
+	default:
+		switch equal, why := got.Compare(want); equal {
+		case cluster.Different:
+			return m, fmt.Errorf("%s serves another content than was prepared: hash %08x at revision %d, "+
+				"predicted %08x", m.Name, got.Hash, got.Revision, want.Hash)
+		case cluster.Incomparable:
+			m.Detail = why
+		case cluster.Equal:
+			m.Hash = fmt.Sprintf("%08x", got.Hash)
+		}
+	}
+	return m, nil
 }
 
 // NoFirstBackup begins the entry of [Report].Partly about a first backup that failed.

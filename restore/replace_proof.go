@@ -149,3 +149,11 @@ func compareReplaced(ctx context.Context, c *cluster.Client, own, other cluster.
 	}
 	return content, nil
 }
+
+// rank sorts followers before the leader.
+func rank(s cluster.MemberStatus) int {
+	if s.IsLeader() {
+		return 1
+	}
+	return 0
+}

@@ -26,8 +26,8 @@ const (
 // A member that lags gets a few more requests, because a busy but healthy member needs a moment to apply committed
 // entries.
 const (
-	lagRetries = 4
-	lagWait    = 150 * time.Millisecond
+	lagRetries = 6
+	lagWait    = 10 * time.Millisecond // doubled for each retry
 )
 
 // Member is an entry of the cluster's member list.
@@ -108,7 +108,7 @@ func (c *Client) Status(ctx context.Context) ([]MemberStatus, error) {
 			if out[i].Lag == 0 || try == lagRetries {
 				return
 			}
-			if clock.Sleep(ctx, lagWait) != nil {
+			if clock.Sleep(ctx, lagWait<<try) != nil {
 				return
 			}
 			if again := c.status(ctx, e); again.Err == nil {
