@@ -35,7 +35,7 @@ const exitHelp = `Exit codes:
   2 usage or configuration            14 refused for safety; the message names the flag
   3 partly done                       15 etcd is healthy but the agents are not
   10 nothing to restore from          130 SIGINT, 143 SIGTERM
-  11 another run holds the lock
+  11 another run has the lock
 "requorum check" has its own: 0 ok, 1 warning, 2 critical, 3 unknown.
 `
 
