@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
@@ -68,6 +69,7 @@ func (s Status) render(text string, data any) ([]byte, error) {
 		"took":  func(seconds float64) string { return brief(clock.Seconds(seconds)) },
 
 		"classOf": classOf,
+		"excerpt": excerpt,
 		"refresh": pageRefresh.Seconds,
 		"runbook": func(a Alert) string { return runbook(a.Name, s.cluster(a.Cluster).Quorum) },
 	}).Parse(styleText + partsText + text)
@@ -79,6 +81,25 @@ func (s Status) render(text string, data any) ([]byte, error) {
 		return nil, fmt.Errorf("create the page: %w", err)
 	}
 	return b.Bytes(), nil
+}
+
+// excerptLength is the number of characters that fill about three lines of a phone.
+const excerptLength = 90
+
+// excerpt returns the beginning of a problem that quotes a long error, or "" if the page must show the whole problem.
+// Other problems are never cut, because they can end with a warning such as "do not start it".
+func excerpt(a Alert) string {
+	quotesError := slices.Contains([]string{Stores, health.Capture, Coordination, Notifications}, a.Name) ||
+		slices.ContainsFunc(Kinds, func(k Kind) bool { return a.Name == failedName(k) || a.Name == partlyName(k) })
+	text := []rune(a.What)
+	if !quotesError || len(text) <= excerptLength*3/2 { // the line that opens the rest needs room too
+		return ""
+	}
+	start := string(text[:excerptLength])
+	if i := strings.LastIndex(start, " "); i > 0 {
+		start = start[:i]
+	}
+	return strings.TrimRight(start, ":;,") + " …"
 }
 
 // when formats a time as --at reads it.

@@ -194,3 +194,21 @@ func TestAgentStates(t *testing.T) {
 		t.Errorf("with the running cluster, the agents are %v", got)
 	}
 }
+
+// Long errors of a store must not push the advice and the other problems off the screen of a phone.
+func TestLongErrorsAreFolded(t *testing.T) {
+	what := "store main cannot be listed: " + strings.Repeat("dial tcp: connection refused, ", 20) + "the end"
+	for name, isFolded := range map[string]bool{Stores: true, failedName(Snapshot): true, "member_down": false} {
+		page, err := Status{Alerts: []Alert{{Problem: problem.Problem{Name: name, What: what}}}}.Page()
+		if err != nil {
+			t.Fatal(err)
+		}
+		visible, _, _ := strings.Cut(string(page), "<details")
+		if !strings.Contains(visible, "store main cannot be listed") || !strings.Contains(string(page), what) {
+			t.Errorf("%s: a part of the message is missing:\n%s", name, page)
+		}
+		if strings.Contains(visible, what) == isFolded {
+			t.Errorf("%s: want folded = %t:\n%s", name, isFolded, page)
+		}
+	}
+}
