@@ -51,15 +51,15 @@ func checkObjectives(r *Report, asked Asked) (evidence []string, err error) {
 		r.Objectives = append(r.Objectives, o)
 		switch {
 		case limit <= 0:
-			evidence = append(evidence, fmt.Sprintf("%s: %s measured, none is asked for", name, seconds(measured)))
+			evidence = append(evidence, fmt.Sprintf("%s: %s measured, without an objective", name, seconds(measured)))
 		case !o.Judged:
 			evidence = append(evidence, fmt.Sprintf("%s: %s", name, detail))
 		default:
-			evidence = append(evidence, fmt.Sprintf("%s: %s measured, %s asked for", name, seconds(measured),
+			evidence = append(evidence, fmt.Sprintf("%s: %s measured, the objective is %s", name, seconds(measured),
 				seconds(o.Asked)))
 		}
 		if !o.Met {
-			missed = append(missed, fmt.Sprintf("%s is %s, asked for is %s",
+			missed = append(missed, fmt.Sprintf("%s is %s, but the objective is %s",
 				strings.ToUpper(name), seconds(measured), seconds(o.Asked)))
 		}
 	}
@@ -90,7 +90,7 @@ func checkDrillAge(r *Report, asked Asked) {
 	for _, p := range slices.Backward(r.Trend) {
 		if p.Outcome.Restored() {
 			o.Measured, o.Judged = r.Started.Sub(p.Started).Seconds(), true
-			o.Detail = "since the drill before this one; this one mends it"
+			o.Detail = "counted from the previous drill"
 			o.Met = o.Measured <= o.Asked
 			break
 		}

@@ -24,6 +24,7 @@ var styleText string
 func newPage(name, text string) (*template.Template, error) {
 	return template.New(name).Funcs(template.FuncMap{
 		"seconds": seconds, "bytes": formatSize, "number": formatNumber, "when": formatTime, "plain": safetext.Plain,
+		"step": safetext.Step, "unproven": safetext.Unproven,
 		"clock": func(t time.Time) string { return t.UTC().Format("15:04:05") },
 		"day":   func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"short": func(s string) string { return s[:min(len(s), 16)] },
@@ -253,7 +254,7 @@ func (v view) Charts() []chart {
 			title := fmt.Sprintf("%s: %s %s", formatTime(p.Started), c.Name, seconds(value(p)))
 			if class == "" {
 				class, h, title = "bad", 1000, fmt.Sprintf("%s: failed at %s", formatTime(p.Started),
-					safetext.Plain(p.Failed))
+					safetext.Step(p.Failed))
 			}
 			if i == len(all)-1 {
 				class += " now"

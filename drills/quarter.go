@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -155,7 +156,8 @@ func (c QuarterCluster) Text() string {
 	case ProvenMissed:
 		return "restore proven, objective missed"
 	case NotProven:
-		return "no restore proven: the last drill failed at " + c.Drills[len(c.Drills)-1].Failed
+		step := safetext.Step(c.Drills[len(c.Drills)-1].Failed)
+		return fmt.Sprintf("no restore proven: the last drill failed at %q", step)
 	case NotKnown:
 		return "unknown: not every report could be read"
 	}

@@ -39,7 +39,7 @@ var stepTexts = map[string]struct{ does, expected string }{
 		"a cluster whose content at the backup's revision has the backup's hash"},
 	proofStep: {"check the captured changes, and compare them with the backups",
 		"intact changes that lead from one backup to the next, and to the newest captured revision"},
-	"objective": {"compare with what is asked for", "no error"},
+	"objective": {"compare the measured times with the objectives", "no error"},
 	"teardown":  {"take the sandbox down", "nothing left behind"},
 }
 
@@ -174,7 +174,7 @@ func failedChecks(verdicts []agents.Verdict) string {
 	for _, v := range verdicts {
 		for _, c := range v.Checks {
 			if !c.OK {
-				fmt.Fprintf(&b, " %s: %s: %s;", v.Name, c.Name, c.Detail)
+				fmt.Fprintf(&b, " %s: %s;", v.Name, safetext.Unproven(c.Name, c.Detail))
 			}
 		}
 	}

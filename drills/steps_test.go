@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,5 +81,14 @@ func TestRestoreSteps(t *testing.T) {
 				t.Errorf("the error is %v, expected one of step %q", err, c.failed)
 			}
 		})
+	}
+}
+
+func TestTimelineHasNoStoredNames(t *testing.T) {
+	for name := range stepTexts {
+		page, err := (&Report{Steps: []Step{{Name: name}}}).Page()
+		if err != nil || strings.Contains(string(page), ">"+name+"<") {
+			t.Errorf("the page shows the step %s by its stored name: %v", name, err)
+		}
 	}
 }

@@ -32,7 +32,7 @@ func pageReports() map[string]drills.Report {
 		Objectives: []drills.Objective{{Name: "rpo", Asked: 5400, Measured: 1380, Met: true, Judged: true},
 			{Name: "rto", Asked: 300, Measured: 28.4, Met: true, Judged: true},
 			{Name: "drill_age", Asked: 8_640_000, Measured: 7_948_800, Met: true, Judged: true,
-				Detail: "since the drill before this one; this one mends it"}},
+				Detail: "counted from the previous drill"}},
 		Steps: []drills.Step{step("source", 0, 0.2, true, false, "backup bw3p7e7ggvd4"),
 			step("sandbox", 0.2, 0.01, true, false), step("checks", 0.3, 1.4, true, true),
 			step("fetch", 1.7, 9.6, true, true, "1512000000 bytes, sha256 "+hash),
@@ -84,7 +84,7 @@ func pageReports() map[string]drills.Report {
 	missed.Objectives = []drills.Objective{{Name: "rto", Asked: 300, Measured: 412, Judged: true},
 		{Name: "rpo", Asked: 5400, Measured: 1380, Judged: true, Met: true}}
 	missed.Failure = &drills.Failure{Step: "objective", Expected: "every objective met",
-		Found: "RTO is 6m52s, asked for is 5m", Try: "see which step takes longest", Code: 3}
+		Found: "RTO is 6m52s, but the objective is 5m", Try: "see which step takes longest", Code: 3}
 	failed := proven
 	failed.OK, failed.Outcome, failed.RTOSeconds, failed.HealthySeconds = false, drills.Failed, 0, 0
 	failed.Members, failed.Agents, failed.Content, failed.Compared, failed.Questions, failed.SignedBy,

@@ -102,8 +102,8 @@ func TestServeDrills(t *testing.T) {
 		t.Fatal(err)
 	}
 	shows("/api/v1/alerts", `"drill_failed"`)
-	shows("/api/v1/alerts", `failed at step \"fetch\"`)
-	until(t, "people to be told of the failure", hears("drill_failed", `failed at step \"fetch\"`))
+	shows("/api/v1/alerts", `failed at step \"read the backup\"`)
+	until(t, "people to be told of the failure", hears("drill_failed", `failed at step \"read the backup\"`))
 	write(t, identity, whole)
 	until(t, "the alert to be over", func() bool {
 		alerts := page(port, "/api/v1/alerts")

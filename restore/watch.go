@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // watchPause is the time between two messages about missing agents.
@@ -46,7 +47,7 @@ func (w *watcher) report(v agents.Verdict) {
 			w.say("  %s: no longer: %s%s", v.Name, c.Name, detail(c))
 		}
 		if !c.OK {
-			missing = append(missing, c.Name+detail(c))
+			missing = append(missing, safetext.Unproven(c.Name, c.Detail))
 		}
 		w.holds[key] = c.OK
 	}

@@ -33,7 +33,7 @@ func TestWatcher(t *testing.T) {
 	look(14*time.Second, leader, agents.Check{Name: "replicas stream", OK: true, Detail: "a, c", Seconds: 14})
 	want := []string{
 		"patroni main: one leader after 1.2 s: b",
-		"patroni main: not yet after 12 s: replicas stream: nobody streams to a",
+		"patroni main: not yet after 12 s: 'replicas stream' is not proven: nobody streams to a",
 		"patroni main: no longer: one leader: no agent leads",
 		"patroni main: one leader after 1.2 s: b",
 		"patroni main: replicas stream after 14.0 s: a, c",

@@ -147,11 +147,7 @@ func (a *app) showCheck(c *check.Result) {
 	for _, v := range c.Agents {
 		safetext.Linef(out, "agent %s: %s", v.Name, v.Verdict)
 		for _, check := range v.Checks {
-			ok := "ok"
-			if !check.OK {
-				ok = "NO"
-			}
-			safetext.Linef(out, "  %s %s: %s", ok, check.Name, check.Detail)
+			safetext.Linef(out, "  %s", describeCheck(check))
 		}
 	}
 	first := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Advice != "" })

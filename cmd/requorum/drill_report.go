@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func (t *target) showDrill(r drills.Report) {
 		r.Readiness.Write(t.prose(t.out), t.adviceProgram())
 	}
 	if f := r.Failure; f != nil {
-		w.line("  failed    step %s (exit code %d)", w.name(f.Step), f.Code)
+		w.line("  failed    step %s (exit code %d)", w.of.nameStep(f.Step), f.Code)
 		w.line("  expected  %s", f.Expected)
 		w.line("  found     %s", f.Found)
 		w.line("  try       %s", f.Try)
@@ -118,7 +119,15 @@ func (w drillWriter) agents() {
 	}
 }
 
-// name returns the name of a step or a result. The detailed output has the names of the JSON.
+// nameStep returns the name of a drill's step. The detailed output has the names of the JSON.
+func (a *app) nameStep(stored string) string {
+	if a.isDetailed() {
+		return stored
+	}
+	return strconv.Quote(safetext.Step(stored))
+}
+
+// name returns the name of a result. The detailed output has the names of the JSON.
 func (w drillWriter) name(stored string) string {
 	if w.of.isDetailed() {
 		return stored
@@ -165,13 +174,21 @@ func (w drillWriter) objectives() {
 		case o.Measured == 0 && (o.Name != "rpo" || w.Source.ID == ""): // with capture, nothing may be lost
 			w.line("  %-9s not measured", o.Name)
 		case !o.Judged:
-			w.line("  %-9s %.1f s", o.Name, o.Measured)
+			w.line("  %-9s %s", o.Name, formatSeconds(o.Measured))
 		case o.Met:
-			w.line("  %-9s %.1f s, met (%.0f s asked for)", o.Name, o.Measured, o.Asked)
+			w.line("  %-9s %s, met (objective: %s)", o.Name, formatSeconds(o.Measured), formatSeconds(o.Asked))
 		default:
-			w.line("  %-9s %.1f s, MISSED (%.0f s asked for)", o.Name, o.Measured, o.Asked)
+			w.line("  %-9s %s, MISSED (objective: %s)", o.Name, formatSeconds(o.Measured), formatSeconds(o.Asked))
 		}
 	}
+}
+
+// formatSeconds returns a short time in seconds, and a long time in larger units.
+func formatSeconds(seconds float64) string {
+	if d := clock.Seconds(seconds); d >= 2*time.Minute {
+		return catalog.Age(d)
+	}
+	return fmt.Sprintf("%.1f s", seconds)
 }
 
 // files writes where the report is stored, and the commands that continue from here.

@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -44,7 +45,7 @@ func (t *target) drillWork() daemon.Work {
 			return daemon.Report{}, drillFailure{text, err}
 		} else if f != nil {
 			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
-				report.ID, f.Step, f.Expected, f.Found, f.Try)
+				report.ID, safetext.Step(f.Step), f.Expected, f.Found, f.Try)
 			return daemon.Report{}, drillFailure{text, err}
 		}
 		if errors.Is(err, repository.ErrNoStore) {

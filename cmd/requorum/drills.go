@@ -107,7 +107,7 @@ func (a *app) showDrills(all []clusterDrills) error {
 			outcome := string(d.Outcome)
 			switch {
 			case d.Failed != "" && d.Outcome == drills.Failed:
-				outcome = "FAILED at " + d.Failed
+				outcome = "FAILED at " + a.nameStep(d.Failed)
 			case d.Outcome == drills.Missed:
 				outcome = "objective missed"
 			}

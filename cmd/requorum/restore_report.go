@@ -143,16 +143,20 @@ func (w reportWriter) agents() {
 	for _, v := range shown {
 		w.line("  agent    %s: %s", v.Name, v.Verdict)
 		for _, c := range v.Checks {
-			ok := "ok"
-			if !c.OK {
-				ok = "NO"
-			}
-			w.line("             %s %s: %s", ok, c.Name, c.Detail)
+			w.line("             %s", describeCheck(c))
 		}
 		if v.Next != "" {
 			w.line("             next: %s", v.Next)
 		}
 	}
+}
+
+// describeCheck returns the result of one check of an agent.
+func describeCheck(c agents.Check) string {
+	if !c.OK {
+		return "NO " + safetext.Unproven(c.Name, c.Detail)
+	}
+	return "ok " + c.Name + ": " + c.Detail
 }
 
 // times writes the duration of each stage, and RPO and RTO of a restore that is proven.
@@ -166,7 +170,7 @@ func (w reportWriter) times() {
 		return
 	}
 	if !w.Source.Time.IsZero() && w.Source.Kind != restore.FromEmpty {
-		w.line("  RPO      %.1f s (%s)", w.RPOSeconds, w.RPOBasis)
+		w.line("  RPO      %s (%s)", formatSeconds(w.RPOSeconds), w.RPOBasis)
 	}
 	writable := ""
 	if w.WritableSeconds != nil {

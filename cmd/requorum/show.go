@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -150,12 +151,7 @@ func (a *app) showFacts(f catalog.Facts) {
 		}
 		safetext.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
 			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
-		for _, k := range g.Owners {
-			safetext.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key, shorten(k.Value, 60), k.Lease)
-		}
-		if g.Truncated > 0 {
-			safetext.Linef(a.out, "%-14s   and %d more", "", g.Truncated)
-		}
+		a.showLeasedKeys(g)
 	}
 	for _, agent := range f.Agents {
 		if strings.TrimSpace(string(agent.Data)) == "[]" {
@@ -165,6 +161,31 @@ func (a *app) showFacts(f catalog.Facts) {
 		safetext.Linef(a.out, "%-14s %s", "agent", agent.Name)
 		safetext.Outline(a.out, strings.Repeat(" ", 17), agent.Data)
 	}
+}
+
+// fewLeasedKeys is the number of keys that the default output lists for each prefix.
+const fewLeasedKeys = 5
+
+func (a *app) showLeasedKeys(g catalog.LeasedPrefix) {
+	shown := g.Owners
+	if !a.isDetailed() {
+		shown = shown[:min(len(shown), fewLeasedKeys)]
+	}
+	for _, k := range shown {
+		value := shorten(k.Value, 60)
+		if strings.ContainsFunc(value, isBinary) {
+			value = "<binary>"
+		}
+		safetext.Linef(a.out, "%-14s   %s = %s (lease %s)", "", k.Key, value, k.Lease)
+	}
+	if more := g.Truncated + len(g.Owners) - len(shown); more > 0 {
+		safetext.Linef(a.out, "%-14s   and %d more", "", more)
+	}
+}
+
+// isBinary reports whether a character is no part of a text. Backups record invalid UTF-8 as U+FFFD.
+func isBinary(r rune) bool {
+	return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r)
 }
 
 func shorten(s string, n int) string {

@@ -31,4 +31,8 @@ func TestFailedCheckIsNoStatement(t *testing.T) {
 	if got := DescribeVerdict(v); got != "agent main: CONVERGED; gone: m2" {
 		t.Errorf("the verdict is %q", got)
 	}
+	v.Verdict, v.OK = agents.NotBack, false
+	if got := DescribeVerdict(v); got != "agent main: NOT BACK; 'all nodes are back' is not proven: gone: m2" {
+		t.Errorf("the verdict is %q", got)
+	}
 }

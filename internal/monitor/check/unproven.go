@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -104,7 +105,7 @@ func DescribeVerdict(v agents.Verdict) string {
 		case v.OK && check.Detail != "":
 			what += "; " + check.Detail
 		default:
-			what += "; not proven: " + check.Name + ": " + check.Detail
+			what += "; " + safetext.Unproven(check.Name, check.Detail)
 		}
 	}
 	return what

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -51,7 +52,8 @@ func (w *Writer) Waiting(v agents.Verdict) {
 	if len(failed) == 0 {
 		return
 	}
-	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), cmp.Or(failed[0].Detail, failed[0].Name))
+	reason := cmp.Or(failed[0].Detail, safetext.Unproven(failed[0].Name, ""))
+	text := fmt.Sprintf("  waiting for %s: %s", title(v.Name), reason)
 	w.waiting.Lock()
 	defer w.waiting.Unlock()
 	if w.waited.IsZero() {
@@ -120,7 +122,7 @@ func (w *Writer) verdicts(all []agents.Verdict) {
 			w.line("  ok  %s: %s", title(v.Name), describeVerdict(v))
 		}
 		for _, c := range failed {
-			w.line("      %s: %s", title(v.Name), cmp.Or(c.Detail, "not proven: "+c.Name))
+			w.line("      %s: %s", title(v.Name), cmp.Or(c.Detail, safetext.Unproven(c.Name, "")))
 		}
 		if v.Next != "" {
 			w.line("      next for %s: %s", title(v.Name), v.Next)

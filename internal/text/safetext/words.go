@@ -2,16 +2,63 @@ package safetext
 
 import "cmp"
 
-// plainNames translates the names of places, steps and results that are stored in manifests and reports.
+// plainNames translates the names of places and results that are stored in manifests and reports.
 var plainNames = map[string]string{
 	"spool":           "local copy",
-	"predict":         "test start",
-	"stage":           "build dirs",
-	"gate":            "ask agents",
-	"exchange":        "swap dirs",
 	"PROBES REGISTER": "test clients can create its keys",
 	"PROBES FAIL":     "test clients FAILED",
 }
 
-// Plain returns a stored name in words that need no explanation.
+// Plain returns the stored name of a place or a result in words that need no explanation.
 func Plain(name string) string { return cmp.Or(plainNames[name], name) }
+
+// stepTitles translates the names of the steps that are stored in the reports of drills.
+var stepTitles = map[string]string{
+	"source":    "choose the backup",
+	"backup":    "take a backup",
+	"sandbox":   "create the sandbox",
+	"checks":    "plan the restore",
+	"lock":      "lock the members",
+	"prepare":   "prepare the data",
+	"fetch":     "read the backup",
+	"check":     "check the database",
+	"replay":    "apply the raft log",
+	"raft-log":  "apply the raft log",
+	"edit":      "edit leased keys",
+	"predict":   "test the data",
+	"stage":     "build new data dirs",
+	"rehearse":  "test the raft log",
+	"failsafe":  "enable failsafe mode",
+	"stop":      "stop etcd",
+	"catch-up":  "add the last writes",
+	"gate":      "ask the clients",
+	"exchange":  "switch data dirs",
+	"allow":     "allow etcd to start",
+	"start":     "start etcd",
+	"prove":     "check etcd",
+	"resume":    "start Kubernetes",
+	"agents":    "wait for the clients",
+	"end":       "record the restore",
+	"failover":  "test a failover",
+	"untouched": "open the backup",
+	"content":   "compare all keys",
+	"access":    "compare users",
+	"leases":    "compare leases",
+	"compare":   "compare with the cluster",
+	"captured":  "check captured changes",
+	"teardown":  "remove the sandbox",
+	"objective": "check RPO and RTO",
+}
+
+// Step returns what the step of a drill with this stored name does, in a few words. An unknown name is returned as is.
+func Step(name string) string { return cmp.Or(stepTitles[name], name) }
+
+// Unproven describes a check that has not passed. The name of a check states what should be true, so the name alone
+// would read as a fact.
+func Unproven(name, detail string) string {
+	text := "'" + name + "' is not proven"
+	if detail == "" {
+		return text
+	}
+	return text + ": " + detail
+}
