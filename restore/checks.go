@@ -136,8 +136,11 @@ func checkPorts(m Member, s State) (checks []Check) {
 func checkFlags(m Member, s State) []Check {
 	f := s.Flags
 	if f == nil {
-		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown,
-			Detail: "not found, so not compared with the configuration"}}
+		detail := "not found, so not compared with the configuration"
+		if strings.HasPrefix(m.Host, kube.PodScheme) {
+			detail = "not compared, because the member's settings are read from the StatefulSet"
+		}
+		return []Check{{Name: "flags", Member: m.Name, Status: CheckUnknown, Detail: detail}}
 	}
 	switch {
 	case slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Check == "flags" && !p.Warn }):

@@ -269,9 +269,9 @@ func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
 	}
 	if reach := h.captured.Reach(last); reach.Revision > last.Revision && reach.Revision <= revision {
 		s.Time = reach.Time
-		s.Note = state.JoinNotes(s.Note, "it has all captured changes, from whose end the RPO counts")
+		s.Note = state.JoinNotes(s.Note, "the disk has all captured changes, but may lack later writes")
 	} else if s.Time = last.Time; last.ID != "" {
-		s.Note = state.JoinNotes(s.Note, "it is at least as new as backup "+last.ID+", from whose time the RPO counts")
+		s.Note = state.JoinNotes(s.Note, "the disk is at least as new as backup "+last.ID+", but may lack later writes")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -214,7 +215,7 @@ func (w *Writer) checks(all []restore.Check) {
 	for _, status := range []restore.CheckStatus{restore.CheckFailed, restore.CheckWarning, restore.CheckUnknown} {
 		var found groups
 		for _, c := range all {
-			if c.Status == status {
+			if c.Status == status && !isFlagsOfPod(c, w.plan.Members) {
 				found.add(c.Member, c.Name+": "+c.Detail)
 			}
 		}
@@ -222,6 +223,13 @@ func (w *Writer) checks(all []restore.Check) {
 			w.line("  %s: %s", status, g)
 		}
 	}
+}
+
+// isFlagsOfPod reports whether a check only says that the flags of a StatefulSet's pod were not compared. That is no
+// doubt, because the settings of such a member are read from the StatefulSet itself.
+func isFlagsOfPod(c restore.Check, members []restore.Member) bool {
+	isPod := func(m restore.Member) bool { return m.Name == c.Member && strings.HasPrefix(m.Host, kube.PodScheme) }
+	return c.Name == "flags" && c.Status == restore.CheckUnknown && slices.ContainsFunc(members, isPod)
 }
 
 // Moment returns a time in the zone of now, with its date unless that is today.

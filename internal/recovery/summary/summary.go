@@ -92,12 +92,16 @@ func (g group) String() string { return strings.TrimPrefix(join(g.subjects)+": "
 
 type groups []group
 
+// add records that a text applies to a subject. An empty or repeated subject is not listed.
 func (all *groups) add(subject, text string) {
-	if i := slices.IndexFunc(*all, func(g group) bool { return g.text == text }); i >= 0 {
-		(*all)[i].subjects = append((*all)[i].subjects, subject)
-		return
+	i := slices.IndexFunc(*all, func(g group) bool { return g.text == text })
+	if i < 0 {
+		i = len(*all)
+		*all = append(*all, group{text: text})
 	}
-	*all = append(*all, group{[]string{subject}, text})
+	if g := &(*all)[i]; subject != "" && !slices.Contains(g.subjects, subject) {
+		g.subjects = append(g.subjects, subject)
+	}
 }
 
 // title returns the name of an agent as its users know it.

@@ -113,3 +113,26 @@ func TestPauseOfUnconfiguredScopeIsShown(t *testing.T) {
 		t.Errorf("want a warning about the scope that is not asked, and no other:\n%s", text)
 	}
 }
+
+// Each member raises its own alarm, and the checks of the source name no member.
+func TestRepeatedWarningHasNoEmptyNames(t *testing.T) {
+	p, r := plainRestore(0)
+	alarm := restore.Check{Name: "alarms", Status: restore.CheckWarning, Detail: "NOSPACE"}
+	disk := restore.Check{Name: "disk", Member: "etcd1", Status: restore.CheckWarning, Detail: "full"}
+	p.Checks = []restore.Check{alarm, alarm, alarm, disk, disk}
+	if text := play(t, p, r); !strings.Contains(text, "  warning: alarms: NOSPACE\n  warning: etcd1: disk: full\n") {
+		t.Errorf("want each warning and each member once:\n%s", text)
+	}
+}
+
+func TestFlagsOfPodAreNoDoubt(t *testing.T) {
+	p, r := plainRestore(0)
+	p.Members[0].Host = "pod://db/etcd1"
+	p.Checks = []restore.Check{{Name: "flags", Member: "etcd1", Status: restore.CheckFailed, Detail: "wrong"}}
+	for _, m := range p.Members {
+		p.Checks = append(p.Checks, restore.Check{Name: "flags", Member: m.Name, Status: restore.CheckUnknown})
+	}
+	if text := play(t, p, r); !strings.Contains(text, "etcd1: flags: wrong\n  unknown: etcd2, etcd3: flags") {
+		t.Errorf("want the failure of the pod, and a doubt only about the other members:\n%s", text)
+	}
+}
