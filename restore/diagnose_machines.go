@@ -7,6 +7,8 @@ import (
 
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // describeMachines returns what the hosts have shown, by the names of their members.
@@ -16,6 +18,7 @@ func (fl *fleet) describeMachines(ctx context.Context, o *observation, disks []l
 	for name, s := range o.states {
 		m := decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
 			Crashing: o.keepsCrashing(name), Damage: damage[name], WasAt: fl.findOldAddress(ctx, name, s)}
+		m.Start = describeStart(fl.member(name).Member)
 		m.Blank = !s.Unseen && s.LastWrite.IsZero()
 		if i := slices.IndexFunc(disks, func(d lineage.Disk) bool { return d.Name == name }); i >= 0 {
 			m.Blank = disks[i].IsWhole() && disks[i].IsBlank()
@@ -40,6 +43,22 @@ func (fl *fleet) describeMachines(ctx context.Context, o *observation, disks []l
 		machines[name] = m
 	}
 	return machines
+}
+
+// describeStart returns what a person does to start a member, or "" for the unit etcd and for commands of one's own.
+func describeStart(m Member) string {
+	pod, isPod := strings.CutPrefix(m.Host, kube.PodScheme)
+	switch s := m.Service; {
+	case isPod:
+		return "let the StatefulSet run the pod " + pod
+	case s.StaticPod != "":
+		return "let the kubelet on " + m.Name + " run " + s.StaticPod
+	case s.Docker != "":
+		return safetext.Command("docker", "start", s.Docker) + " on " + m.Name
+	case s.Systemd != "" && strings.TrimSuffix(s.Systemd, ".service") != "etcd":
+		return safetext.Command("systemctl", "start", s.Systemd) + " on " + m.Name
+	}
+	return ""
 }
 
 // findDamage returns what is wrong with databases, by member. It has every page checked where etcd is stopped.

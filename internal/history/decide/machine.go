@@ -17,6 +17,7 @@ type Machine struct {
 	Blank    bool   // its data dir has no write
 	Damage   string // of its database, or ""
 	Status   string // of its service; after crashes, with the last lines of etcd's log
+	Start    string // what a person does to start its etcd, or "" if that is unknown
 	WasAt    string // the peer URL that its own data has for it, if the configured one leads elsewhere
 }
 

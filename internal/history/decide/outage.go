@@ -131,7 +131,18 @@ func (o Outage) AdviseMember(name string) (found string, choices []advice.Choice
 }
 
 func (o Outage) start(members ...string) advice.Choice {
-	return o.Check().After("systemctl start etcd on " + strings.Join(members, ", ") + " (or however it is run there)")
+	var steps, others []string
+	for _, name := range members {
+		if step := o.Machines[name].Start; step != "" {
+			steps = append(steps, step)
+		} else {
+			others = append(others, name)
+		}
+	}
+	if len(others) > 0 {
+		steps = append(steps, "systemctl start etcd on "+strings.Join(others, ", ")+" (or however it is run there)")
+	}
+	return o.Check().After(strings.Join(steps, "; "))
 }
 
 func (o Outage) readAgain() advice.Choice {

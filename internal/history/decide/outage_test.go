@@ -56,3 +56,11 @@ func TestOutageStarters(t *testing.T) {
 		}
 	}
 }
+
+func TestPodIsNotStartedBySystemd(t *testing.T) {
+	o := Outage{Voters: 1, Fit: []string{"m1"}, Machines: map[string]Machine{"m1": {Start: "start the pod db/m1"}}}
+	got := advice.Of(o.AdviseQuorum()...).Sentence()
+	if strings.Contains(got, "systemctl") || !strings.Contains(got, "start the pod db/m1") {
+		t.Errorf("the advice is %q", got)
+	}
+}
