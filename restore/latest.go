@@ -17,7 +17,7 @@ type HostRun struct {
 
 // latest is [Restorer.Latest].
 func (fl *fleet) latest(ctx context.Context) (*HostRun, error) {
-	states, errs, err := fl.inspectHosts(ctx, "", false, false)
+	states, errs, err := fl.inspectFirst(ctx, "", false)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type fleet struct {
 	*call
 
 	listed int // the number of voters in the cluster's own list, once that was read
+	// leaderlessAt is when inspectFirst saw a member without a leader. It is zero once probeMembers has used it.
+	leaderlessAt time.Time
 }
 
 // An observation is what the hosts and the running members report before anything is changed.
@@ -51,7 +54,7 @@ const (
 func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
 	o := &observation{pids: map[string][]int{}}
 	var err error
-	if o.states, o.errs, err = fl.inspectHosts(ctx, run, deep, false); err != nil {
+	if o.states, o.errs, err = fl.inspectFirst(ctx, run, deep); err != nil {
 		return nil, err
 	}
 	c, err := fl.Connect(clientURLs(fl.Members))
@@ -60,7 +63,12 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 	}
 	defer func() { _ = c.Close() }() // only reads
 	defer fl.announce("waiting for the members of %s to answer", fl.Cluster)()
-	for begun := time.Now(); ; {
+	begun := time.Now()
+	if begun.Sub(fl.leaderlessAt) < electionPatience { // an earlier sight may be of another election
+		begun = fl.leaderlessAt
+	}
+	fl.leaderlessAt = time.Time{}
+	for {
 		if err := fl.askQuorum(ctx, c, run, o); err != nil {
 			return nil, err
 		}
@@ -70,6 +78,35 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 		if err := clock.Sleep(ctx, electionPoll); err != nil {
 			return nil, err
 		}
+	}
+}
+
+// inspectFirst inspects hosts that may not have been reached yet. If that takes a while, it asks the members meanwhile.
+// So the waits for silent hosts, for silent members and for an election run together.
+func (fl *fleet) inspectFirst(ctx context.Context, run string, deep bool) (map[string]State, map[string]error, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	meanwhile, stop := context.WithCancel(ctx)
+	defer stop()
+	asking.Go(func() {
+		if clock.Sleep(meanwhile, time.Second) == nil {
+			fl.noteLeaderless(meanwhile)
+		}
+	})
+	return fl.inspectHosts(ctx, run, deep, false)
+}
+
+// noteLeaderless sets leaderlessAt. It ignores errors, because probeMembers asks again.
+func (fl *fleet) noteLeaderless(ctx context.Context) {
+	c, err := fl.Connect(clientURLs(fl.Members))
+	if err != nil {
+		return
+	}
+	defer func() { _ = c.Close() }() // only reads
+	asked := time.Now()
+	statuses, _ := c.Status(ctx)
+	if slices.ContainsFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil && s.Leader == 0 }) {
+		fl.leaderlessAt = cmp.Or(fl.leaderlessAt, asked)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
-	"github.com/requorum/requorum/internal/sys/silence"
 )
 
 // login connects to the machine. If the machine was waited for in vain and is still silent, login fails at once.
@@ -18,7 +17,7 @@ func (h *Host) login(ctx context.Context) (*chain, error) {
 	}
 	begun := time.Now()
 	c, err := connect(ctx, h.settings)
-	if hostrpc.IsLost(err) && isUnanswered(err) && ctx.Err() == nil && time.Since(begun) >= silence.Long {
+	if hostrpc.IsLost(err) && ctx.Err() == nil && isSilence(err, time.Since(begun)) {
 		h.hosts.silent.Add(h.url, err, func(ctx context.Context) bool {
 			c, err := connect(ctx, h.settings)
 			if err == nil {
@@ -41,7 +40,7 @@ func (t *Tunnel) raceUnlessSilent(ctx context.Context, addr string, routes []rou
 	begun := time.Now()
 	conn, err := t.race(ctx, routes)
 	waited := time.Since(begun)
-	if isUnanswered(err) && !errors.Is(ctx.Err(), context.Canceled) && waited >= silence.Long {
+	if !errors.Is(ctx.Err(), context.Canceled) && isSilence(err, waited) {
 		t.silent.Add(addr, err, func(ctx context.Context) bool {
 			ctx, cancel := context.WithTimeout(ctx, max(waited, dialTimeout))
 			defer cancel()
@@ -53,6 +52,15 @@ func (t *Tunnel) raceUnlessSilent(ctx context.Context, addr string, routes []rou
 		})
 	}
 	return conn, err
+}
+
+// longWait is the time from which a failed connection is worth remembering. Some callers only try for 2 s.
+const longWait = 2500 * time.Millisecond
+
+// isSilence reports whether the next attempt would be a wait in vain. Linux needs up to 3 s each time to find that a
+// machine in its own network is off.
+func isSilence(err error, waited time.Duration) bool {
+	return errors.Is(err, syscall.EHOSTUNREACH) || isUnanswered(err) && waited >= longWait
 }
 
 // isUnanswered reports whether an attempt to connect has failed without a sign of the machine.

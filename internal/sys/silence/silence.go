@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// Long is the time from which a failed connection is worth remembering. Linux needs 3 s to find that a machine in
-	// its own network is off. A refused connection fails at once.
-	Long = 2500 * time.Millisecond
 	// forgetAfter is how long an address is tried after the last question about it.
 	forgetAfter = time.Minute
 	// retryPause is the time between two attempts.
