@@ -25,6 +25,8 @@ func BenchmarkSlowLink(b *testing.B) {
 	s, all := newDebians(b, 3)
 	for _, h := range all {
 		h.installTools(b)
+		// The hosts share their control groups, so that equal units which start at the same moment can fail.
+		h.file(b, "/etc/systemd/system/etcd.service.d/slice.conf", "[Service]\nSlice="+h.name+".slice\n", 0o644)
 		h.installUnit(b, all)
 		h.slow(b, 20)
 	}
