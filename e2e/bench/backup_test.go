@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
@@ -103,6 +104,7 @@ func compareBackups(b *testing.B, s settings, to backupStore, holds contents, en
 	stages := map[string]series{}
 	c.compareRuns(s.pairs, func() execution {
 		settle(b)
+		time.Sleep(time.Second) // a backup waits if the same revision was backed up in the same second
 		t := to.backup(b, strings.Join(endpoints, ","))
 		t.watch = true
 		e := t.run(b)

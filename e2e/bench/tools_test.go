@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// fewKeys is the size of an etcd for Patroni.
+const fewKeys = 1000
+
 // BenchmarkTools compares backing up, reading a backup, and restoring with etcd's own tools, and prints one table. The
 // store is a directory, and the cluster has three members.
 func BenchmarkTools(b *testing.B) {
@@ -16,12 +19,16 @@ func BenchmarkTools(b *testing.B) {
 		database
 		backupTarget, restoreTarget float64
 	}{
-		{database{keys: 1000, value: 200}, 17, 1.43},
+		{database{keys: fewKeys, value: 200}, 17, 1.43},
 		{database{keys: s.of(200_000), value: 2000}, 1.15, 0.33},
 		{database{keys: s.of(1_000_000), value: 200}, 1.15, 0.6},
 		{database{bytes: s.of(2.5e9), value: 2000}, 1.15, 0.33},
 	} {
 		b.Run(d.String(), func(b *testing.B) {
+			s := s
+			if d.keys == fewKeys {
+				s.pairs *= 5 // the first election takes a random time, of up to a second
+			}
 			store := newBackupStore(b)
 			holds, id := d.store(b, store)
 			site := newRestoreSite(b, store, id)
