@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	gossh "golang.org/x/crypto/ssh"
 
@@ -22,6 +23,9 @@ type link struct {
 // establish connects and installs the program. If another coordinator's keeper removes the program at the same time,
 // establish installs it again.
 func (h *Host) establish(ctx context.Context) (*hostrpc.Link, error) {
+	var hashing sync.WaitGroup
+	hashing.Go(func() { _, _ = h.hosts.programs[0].identify() }) // during the login; selectProgram gets the result
+	defer hashing.Wait()
 	c, err := h.login(ctx)
 	if err != nil {
 		return nil, err

@@ -269,6 +269,7 @@ func (p *Process) Err() error {
 func HashOf(ctx context.Context, dataDir string, revision int64) (Served, error) {
 	o := soloOptions(dataDir)
 	o.Lazy = true
+	o.Tick = time.Millisecond // with a small database, most of the time is the wait for the election
 	p, served, err := startWithRetries(ctx, o, &revision)
 	if err != nil {
 		return Served{}, err

@@ -148,7 +148,7 @@ func (a *agent) readRequests(ctx context.Context, in io.Reader) error {
 		case frameHeartbeat:
 		case frameRequest:
 			j, ended = &job{data: make(chan []byte), offset: make(chan part, 1), done: make(chan struct{})}, false
-			if err := json.Unmarshal(payload, &j.request); err != nil {
+			if j.request, err = parseRequest(payload); err != nil {
 				return fmt.Errorf("read the request: %w", err)
 			}
 			select {

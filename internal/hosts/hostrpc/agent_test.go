@@ -40,8 +40,7 @@ func TestLostCoordinator(t *testing.T) {
 				served := make(chan error, 1)
 				go func() { served <- Serve(t.Context(), r, io.Discard, host, "test") }()
 				f := &frameWriter{w: in}
-				if err := f.writeJSON(frameRequest,
-					request{Apply: &restore.ApplyRequest{Action: restore.ActStop}}); err != nil {
+				if err := f.writeRequest(request{Apply: &restore.ApplyRequest{Action: restore.ActStop}}); err != nil {
 					t.Fatal(err)
 				}
 				<-host.started
@@ -70,6 +69,27 @@ func TestLostCoordinator(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSlowFrame shows that an agent waits for a frame as long as its bytes arrive.
+func TestSlowFrame(t *testing.T) {
+	var slow bytes.Buffer
+	if err := (&frameWriter{w: &slow}).write(frameHeartbeat, make([]byte, 20)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		r, in := io.Pipe()
+		go func() {
+			defer in.Close()
+			for slow.Len() > 0 {
+				time.Sleep(heartbeatInterval)
+				_, _ = in.Write(slow.Next(1))
+			}
+		}()
+		if err := Serve(t.Context(), r, io.Discard, nil, "test"); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func FuzzFrame(f *testing.F) {

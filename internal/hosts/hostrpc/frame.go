@@ -1,11 +1,14 @@
 package hostrpc
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
 	"sync"
+
+	"github.com/klauspost/compress/flate"
 
 	"github.com/requorum/requorum/restore"
 )
@@ -18,7 +21,7 @@ const greeting = "requorum host agent 1\n"
 type frame byte
 
 const (
-	frameRequest   frame = 'q' // coordinator: a request, as JSON
+	frameRequest   frame = 'q' // coordinator: a request, as JSON in the format of deflate
 	frameHeartbeat frame = 'b' // coordinator: a heartbeat
 	frameOffset    frame = 'o' // coordinator: a part, as JSON; the database follows from its Size on
 	frameData      frame = 'd' // both: a packed piece of a database, which is a zstd frame
@@ -118,6 +121,26 @@ func (f *frameWriter) writeJSON(kind frame, v any) error {
 		return err
 	}
 	return f.write(kind, payload)
+}
+
+// writeRequest writes a request. It is compressed, because a run sends its whole plan after each step.
+func (f *frameWriter) writeRequest(req request) error {
+	text, err := json.Marshal(req)
+	if err != nil {
+		return err
+	}
+	var packed bytes.Buffer
+	if err := flate.StatelessDeflate(&packed, text, true, nil); err != nil {
+		return err
+	}
+	return f.write(frameRequest, packed.Bytes())
+}
+
+// parseRequest parses the payload that writeRequest has written.
+func parseRequest(payload []byte) (req request, err error) {
+	text := io.LimitReader(flate.NewReader(bytes.NewReader(payload)), frameLimit)
+	err = json.NewDecoder(text).Decode(&req)
+	return req, err
 }
 
 // readFrame reads one frame and returns its kind and payload. The payload is in buf if that is large enough. At an end

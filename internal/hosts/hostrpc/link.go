@@ -91,7 +91,7 @@ func (l *Link) startRequest(ctx context.Context, req request) (*agentSession, er
 		}
 	}
 	c.closeWhenDone(ctx)
-	if err := c.out.writeJSON(frameRequest, req); err != nil {
+	if err := c.out.writeRequest(req); err != nil {
 		defer c.close()
 		return nil, c.sessionError(err)
 	}
