@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -22,29 +23,16 @@ const askTimeout = 4 * time.Second
 
 // askQuorum asks the member's running etcd whether it has a quorum, at its listen addresses and with its own
 // certificates, which only this host has. It returns nil if no etcd runs, unless a kubelet or Docker reports that.
-func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *restore.HostAnswer {
-	if pod := p.member.Service.Pod; pod != nil && pod.Active && !pod.Runs {
-		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: "no etcd runs in " + pod.Status}
+func (p *memberDirs) askQuorum(ctx context.Context, use placeUse) *restore.HostAnswer {
+	if use.ended != "" {
+		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: use.ended}
 	}
-	if d, ok := p.service().(dockerContainer); ok {
-		if answer := d.answerIfEnded(ctx); answer != nil {
-			return answer
-		}
-	}
-	if len(running) == 0 {
+	if len(use.processes) == 0 {
 		return nil
 	}
-	flags, user := p.readProcessFlags(ctx, running)
-	if s, ok := p.service().(sharedPod); ok {
-		flags, user = s.listeners(ctx)
-	} else if flags == nil {
-		flags = &restore.Flags{}
-	}
-	if d, ok := p.service().(dockerContainer); ok {
-		var err error
-		if flags, err = d.listeners(ctx, *flags); err != nil {
-			return &restore.HostAnswer{Quorum: restore.QuorumUnknown, Detail: err.Error()}
-		}
+	flags, user, err := p.findListeners(ctx, use.processes)
+	if err != nil {
+		return &restore.HostAnswer{Quorum: restore.QuorumUnknown, Detail: err.Error()}
 	}
 	urls := localURLs(flags.ListenClient)
 	if len(urls) == 0 {
@@ -77,6 +65,15 @@ func (p *memberDirs) askQuorum(ctx context.Context, running []restore.Process) *
 		return &restore.HostAnswer{Quorum: restore.QuorumUnknown, Detail: "the address that it listens on is unknown"}
 	}
 	return last
+}
+
+// findListeners is [isolatedService.listeners] for every kind of service. Unknown settings are empty.
+func (p *memberDirs) findListeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error) {
+	if s, ok := p.service().(isolatedService); ok {
+		return s.listeners(ctx, running)
+	}
+	flags, user := p.readProcessFlags(ctx, running)
+	return cmp.Or(flags, &restore.Flags{}), user, nil
 }
 
 // localURLs returns the URLs as this machine reaches them.

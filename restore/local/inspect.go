@@ -92,7 +92,7 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 		h.inspectDeep(ctx, p, &s)
 	}
 	if req.Ask {
-		s.Answer = p.askQuorum(ctx, s.Running)
+		s.Answer = p.askQuorum(ctx, u)
 	}
 	if req.Log {
 		return s, p.inspectLog(ctx, req, &s)

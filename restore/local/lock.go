@@ -89,7 +89,7 @@ func (h *Host) lock(ctx context.Context, p *memberDirs, req restore.ApplyRequest
 	if req.Plan == nil || req.Plan.Run != req.Run {
 		return fmt.Errorf("%s: lock: the request has no plan of run %s", p.member.Name, req.Run)
 	}
-	if d, ok := p.service().(dockerContainer); ok {
+	if d, ok := p.service().(dirMaker); ok {
 		if err := d.makeParents(ctx); err != nil {
 			return fmt.Errorf("%s: make the directory of %s: %w", p.member.Name, p.data, err)
 		}

@@ -26,12 +26,30 @@ type service interface {
 	forecast(ctx context.Context) startForecast
 }
 
+// A dirMaker is a service whose directories can be lost with all that is above them. Both methods leave what exists.
+type dirMaker interface {
+	// makeParents creates the directories above the data dir.
+	makeParents(ctx context.Context) error
+
+	// makeDataDir creates the data dir, for the user of etcd.
+	makeDataDir(ctx context.Context) error
+}
+
+// An isolatedService can run etcd in a network of its own, whose addresses this machine does not have.
+type isolatedService interface {
+	// listeners returns etcd's settings with the URLs at which this machine reaches them, and the user who reads their
+	// files. It returns an error if there is no such URL.
+	listeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error)
+}
+
 // serviceStatus is what a service manager reports.
 type serviceStatus struct {
 	active bool   // etcd runs, or will without further asking
 	output string // what a person would be shown
 	exits  int    // how often etcd has ended by itself since it was started, where that is counted
 	waits  bool   // etcd does not run, until the service manager starts it again
+	// ended describes the wait for a person, if a kubelet or Docker reports it. That proves that no client is served.
+	ended string
 	// open is what would let a service start although its starts are forbidden. It is empty without such a setting, and
 	// if that is unknown.
 	open string

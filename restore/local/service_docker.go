@@ -24,6 +24,11 @@ type dockerContainer struct {
 	name string
 }
 
+var (
+	_ dirMaker        = dockerContainer{}
+	_ isolatedService = dockerContainer{}
+)
+
 // guardFile makes etcd 3.4 to 3.7 end before it opens anything: a data dir must not have this name beside member, and
 // without member, etcd would need it as a directory.
 const (
@@ -73,6 +78,9 @@ func (d dockerContainer) status(ctx context.Context) (s serviceStatus, err error
 	}
 	s.active, s.waits, s.exits, s.output = c.State.Running, c.State.Restarting, c.Crashes(), c.DescribeState()
 	s.hasOwnPorts = c.HostConfig.NetworkMode != "host"
+	if s.waits {
+		s.ended = s.output
+	}
 	if !s.active && !c.State.FinishedAt.IsZero() {
 		s.inactive = max(0, time.Since(c.State.FinishedAt))
 	}
@@ -242,16 +250,17 @@ func (p *memberDirs) isInhibited() bool {
 	return by != "" || err != nil
 }
 
-// answerIfEnded returns that the member has no quorum while Docker waits to restart it, or nil.
-func (d dockerContainer) answerIfEnded(ctx context.Context) *restore.HostAnswer {
-	if s, err := d.status(ctx); err == nil && s.waits {
-		return &restore.HostAnswer{Quorum: restore.QuorumNo, Electing: true, Detail: s.output}
+func (d dockerContainer) listeners(ctx context.Context, running []restore.Process) (*restore.Flags, account, error) {
+	inside, user := d.readProcessFlags(ctx, running)
+	if inside == nil {
+		inside = &restore.Flags{}
 	}
-	return nil
+	flags, err := d.translateURLs(ctx, *inside)
+	return flags, user, err
 }
 
-// listeners returns a copy of etcd's settings with the URLs at which this machine reaches them.
-func (d dockerContainer) listeners(ctx context.Context, f restore.Flags) (*restore.Flags, error) {
+// translateURLs returns a copy of etcd's settings with the URLs at which this machine reaches them.
+func (d dockerContainer) translateURLs(ctx context.Context, f restore.Flags) (*restore.Flags, error) {
 	ctx, cancel := d.bound(ctx)
 	defer cancel()
 	c, _, err := d.inspect(ctx)

@@ -32,8 +32,13 @@ type sharedPod struct {
 	*kube.MemberPod
 }
 
+var _ isolatedService = sharedPod{}
+
 func (p sharedPod) status(context.Context) (serviceStatus, error) {
 	s := serviceStatus{active: p.Active, output: p.Status, exits: p.Exits, waits: p.Active && !p.Runs}
+	if s.waits {
+		s.ended = "no etcd runs in " + p.Status
+	}
 	if !p.Held {
 		s.open = "its pod is not held"
 	}
@@ -96,7 +101,7 @@ func (p sharedPod) processes() []restore.Process {
 }
 
 // listeners returns etcd's settings, with the pod's address in all URLs.
-func (p sharedPod) listeners(ctx context.Context) (*restore.Flags, account) {
+func (p sharedPod) listeners(ctx context.Context, _ []restore.Process) (*restore.Flags, account, error) {
 	at := func(urls ...string) (all []string) {
 		for _, raw := range urls {
 			if u, err := url.Parse(raw); err == nil {
@@ -107,5 +112,5 @@ func (p sharedPod) listeners(ctx context.Context) (*restore.Flags, account) {
 	}
 	f := p.forecast(ctx).flags
 	f.ListenClient, f.ListenPeer, f.MetricsURLs = at(p.member.ClientURL), at(p.member.PeerURL), at(f.MetricsURLs...)
-	return f, p.self()
+	return f, p.self(), nil
 }

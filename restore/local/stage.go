@@ -66,7 +66,7 @@ func (h *Host) stage(ctx context.Context, p *memberDirs, req restore.StageReques
 
 // buildUnits builds the staged units and records them in here.
 func (p *memberDirs) buildUnits(ctx context.Context, req restore.StageRequest, db io.Reader, here *restore.Here) error {
-	if d, ok := p.service().(dockerContainer); ok {
+	if d, ok := p.service().(dirMaker); ok {
 		if err := d.makeDataDir(ctx); err != nil {
 			return err
 		}
