@@ -170,7 +170,8 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	if err := here.refuseClosed(containers); err != nil {
 		return nil, err
 	}
-	found, cfg, err := connect(ctx, f, here.around(containers), containers, o)
+	near := here.around(containers)
+	found, cfg, err := connect(ctx, f, near, containers, o)
 	isHere := len(containers) == 0 || here.containers[containers[0]].Engine.Elsewhere == ""
 	if !named && isHere && (errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)) {
 		return inspectDead(ctx, f, o)
@@ -187,7 +188,7 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 			"them with --ca, --cert and --key")
 	}
 	for i := range found.members {
-		here.around(containers).assign(&found.members[i])
+		near.assign(&found.members[i])
 	}
 	if others := here.unassigned(found.members); !named && o.DataDir == "" && len(others) > 0 {
 		return nil, ChoiceError(fmt.Sprintf(

@@ -62,7 +62,7 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 	}
 	near := all.around(containerOfServer(own))
 	servers = near.withClientURLs()
-	files := []string{filepath.Join(own.Flags.DataDir, "member", "snap", "db")}
+	files := []string{databaseIn(own.Flags.DataDir)}
 	if o.Snapshot != "" {
 		files = append(files, o.Snapshot)
 	}

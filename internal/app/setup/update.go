@@ -203,10 +203,11 @@ func (o UpdateOptions) inspect(ctx context.Context, voters []foundMember) error 
 	if err != nil {
 		return err
 	}
+	near := here.around(containersOn(restore.HostLocal, o.members()))
 	var all sync.WaitGroup
 	for i := range voters {
 		m := &voters[i]
-		if !here.around(containersOn(restore.HostLocal, o.members())).assign(m) && m.Name != "" {
+		if !near.assign(m) && m.Name != "" {
 			all.Go(func() { m.problem = o.inspectHost(ctx, m) })
 		}
 	}

@@ -146,15 +146,26 @@ func (e *Engine) decode(ctx context.Context, into any, args ...string) error {
 
 // Inspect returns the container with a name. The error is [ErrMissing] if there is none.
 func (e *Engine) Inspect(ctx context.Context, name string) (Container, error) {
-	var found []Container
-	err := e.decode(ctx, &found, "container", "inspect", "--", name)
-	switch {
-	case err != nil && !isAboutMissing(err):
+	found, err := e.InspectAll(ctx, []string{name})
+	if err != nil {
 		return Container{}, err
-	case len(found) != 1 || found[0].Name() != name: // Docker also takes the beginning of an id
-		return Container{}, fmt.Errorf("%w: %s", ErrMissing, name)
 	}
 	return found[0], nil
+}
+
+// InspectAll returns the containers with these names, in their order, by one call of docker. The error is [ErrMissing]
+// if any of them does not exist.
+func (e *Engine) InspectAll(ctx context.Context, names []string) ([]Container, error) {
+	var found []Container
+	err := e.decode(ctx, &found, append([]string{"container", "inspect", "--"}, names...)...)
+	hasName := func(c Container, name string) bool { return c.Name() == name }
+	switch {
+	case err != nil && !isAboutMissing(err):
+		return nil, err
+	case !slices.EqualFunc(found, names, hasName): // Docker also takes the beginning of an id
+		return nil, fmt.Errorf("%w: %s", ErrMissing, strings.Join(names, " or "))
+	}
+	return found, nil
 }
 
 // isAboutMissing reports whether docker has failed because a container does not exist. Its exit code does not tell.
