@@ -3,6 +3,12 @@
 {{- if or $v.unencrypted $v.identitySecret }}{{ $verify = append $verify "--deep" }}{{ end }}
 {{- $steps := list (dict "name" "backup" "args" (list "backup" $v.cluster)) (dict "name" "verify" "args" $verify) }}
 {{- $steps = append $steps (dict "name" "restore" "args" (list "config" "check") "restores" $v.restore.enabled) }}
+{{- /*
+helm test --logs prints every pod that exists, also that of a step which has last run in an earlier test. So the later
+pods are deleted after each test. Before 4.1, Helm would delete them before it has read their logs. There all steps
+have one name, so that each replaces the pod of the last one.
+*/}}
+{{- $deletesLate := semverCompare ">=4.1.0-0" .Capabilities.HelmVersion.Version }}
 {{- range $i, $step := $steps }}
 ---
 # helm test takes a backup, reads it back, and asks whether a restore would work. Each step has a pod of its own,
@@ -10,13 +16,16 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $.Release.Name }}-test-{{ .name }}
+  name: {{ $.Release.Name }}-test{{ if $deletesLate }}-{{ .name }}{{ end }}
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "requorum.podLabels" (list $ "test") | nindent 4 }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: {{ quote $i }}
+    {{- if and $deletesLate (gt $i 0) }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    {{- end }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   restartPolicy: Never
