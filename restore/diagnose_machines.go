@@ -29,6 +29,8 @@ func (fl *fleet) describeMachines(ctx context.Context, o *observation, disks []l
 		for _, p := range s.Problems {
 			switch {
 			case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
+			case p.Check == decide.UnusedDataCheck:
+				m.UnusedData = p.Detail
 			case p.Check == "tls files":
 				m.Certificates = append(m.Certificates, p.Detail)
 			case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):

@@ -32,6 +32,11 @@ func (fl *fleet) describeCluster(ctx context.Context, o *observation) decide.Clu
 	}
 	strangers := 0
 	for _, m := range fl.targets() {
+		for _, p := range o.states[m.Name].Problems {
+			if p.Check == decide.UnusedDataCheck {
+				c.UnusedData = append(c.UnusedData, p.Detail)
+			}
+		}
 		if !slices.Contains(o.healthy, m.ClientURL) {
 			c.Idle = append(c.Idle, m.Name)
 		} else if len(checkPorts(m.Member, o.states[m.Name])) > 0 {

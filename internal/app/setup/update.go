@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -92,6 +93,9 @@ type survey struct {
 func FindUpdate(ctx context.Context, file []byte, o UpdateOptions) (*Update, error) {
 	s, err := o.survey(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := o.refuseUnusedData(ctx, s.voters); err != nil {
 		return nil, err
 	}
 	return o.compare(file, s, func(a, b string) bool { return isSameAddress(ctx, a, b) })
@@ -183,6 +187,42 @@ func (o UpdateOptions) refuseOther(voters []foundMember) error {
 			safetext.Line(strings.Join(peers, ", "))),
 		Risk: "if it is another cluster, a restore would replace its data",
 	}.Offering(advice.Repeat(advice.Switch("--other-cluster")).OnlyIf("all members were replaced"))
+}
+
+// refuseUnusedData returns a refusal if the update would drop a data dir whose writes a container has left behind. Only
+// the configuration still knows where that directory is.
+func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMember) error {
+	for _, v := range voters {
+		at := v.configuredIn(o.members())
+		if at < 0 || !v.complete() || v.service.Docker == "" || v.flags.DataDir == string(o.members()[at].DataDir) {
+			continue
+		}
+		problems, err := o.checkOldDirs(ctx, v, o.members()[at].Restored())
+		if err != nil {
+			return fmt.Errorf("inspect the old data dir of %s: %w", v.Name, err)
+		}
+		for _, p := range problems {
+			if p.Check == decide.UnusedDataCheck {
+				refusal := agents.Refusal{What: p.Detail, Risk: decide.UnusedDataRisk}
+				return refusal.Offering(decide.AdviseUnusedData(o.Cluster.Name)...)
+			}
+		}
+	}
+	return nil
+}
+
+// checkOldDirs returns what the host of a voter finds if its present container is to run on the configured directories.
+func (o UpdateOptions) checkOldDirs(ctx context.Context, v foundMember, m restore.Member) ([]restore.Problem, error) {
+	var host restore.Host = local.New(local.Options{})
+	if v.host != "" {
+		var err error
+		if host, err = o.Hosts.Host(v.host); err != nil {
+			return nil, err
+		}
+	}
+	m.Service = v.service
+	s, err := host.Inspect(ctx, restore.InspectRequest{Member: m, Deep: true})
+	return s.Problems, err
 }
 
 func (m foundMember) hasPeerURL(c config.Member) bool {

@@ -19,6 +19,8 @@ type Cluster struct {
 	Idle     []string // the members of the run that do not serve
 	// Strangers means that no etcd which serves runs on a configured data dir.
 	Strangers bool
+	// UnusedData are the failures of [UnusedDataCheck].
+	UnusedData []string
 	// Hidden are the members that serve and could be asked only on their hosts, by the reason.
 	Hidden map[string][]string
 	// Unnamed are the members that serve and are not configured. ListedBy is where they were found.
@@ -68,7 +70,7 @@ type WentBack struct {
 func findServing(f Facts, r Request) []Finding {
 	c := f.Cluster
 	switch {
-	case !c.Serves():
+	case !c.Serves(), len(c.UnusedData) > 0: // findUnusedData refuses then, and offers no backup
 		return nil
 	case c.Strangers:
 		return []Finding{{

@@ -11,6 +11,8 @@ type Machine struct {
 
 	// Settings and Certificates are the checks of a restore that have failed.
 	Settings, Certificates []string
+	// UnusedData is the failure of [UnusedDataCheck], or "".
+	UnusedData string
 
 	Running  bool   // or its service keeps starting it
 	Crashing bool   // its etcd ends each time that it is started

@@ -80,6 +80,7 @@ var policy = []rule{
 	{"no-scope", inRestore, LostWrites, Refuse, nil, findNoScope},
 
 	// The cluster that is replaced.
+	{"unused-data", inRestore, LostWrites, Refuse, nil, findUnusedData},
 	{"serves", inRestore, Interruption, Refuse, by(replaceCluster), findServing},
 	{"unreachable-host", inRebuild, LostWrites, Fail, by(withoutEach), findUnreachableHosts},
 	{"unfenced", inRebuild, TwoClusters, Refuse, by(fencedEach), findUnfenced},

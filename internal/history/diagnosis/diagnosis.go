@@ -105,6 +105,8 @@ func Find(f Facts) []Cause {
 	case run != nil && (f.Serves || run.Resume.Verb != string(decide.ReplaceMember)): // a replacement needs the quorum
 		return append(obstacles, Cause{Kind: Unfinished, What: "run " + run.ID + " is unfinished",
 			Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}})
+	case slices.ContainsFunc(f.Members, f.hasUnusedData): // every remedy would pass over what may be the newest data
+		return obstacles
 	case !f.Serves:
 		return append(obstacles, f.findQuorumLoss(obstacles)...)
 	case f.WentBack != nil: // a member that is started or replaced would join the wrong history

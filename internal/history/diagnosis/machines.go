@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -32,7 +33,9 @@ func (f Facts) findObstacles() (causes []Cause) {
 			add(Certificate, where+" cannot use a TLS file: "+strings.Join(machine.Certificates, "; "),
 				f.byHand("do not restore; renew this file, and restart etcd there"))
 		}
-		if len(machine.Settings) > 0 && !m.Healthy {
+		if machine.UnusedData != "" {
+			add(Settings, where+": "+machine.UnusedData, decide.AdviseUnusedData(f.Cluster))
+		} else if len(machine.Settings) > 0 && !m.Healthy {
 			add(Settings, where+" has wrong settings: "+strings.Join(machine.Settings, "; "), f.byHand("correct them"))
 		}
 		if machine.Free != nil && *machine.Free < logFileSize {
@@ -50,6 +53,8 @@ func (f Facts) findObstacles() (causes []Cause) {
 	}
 	return causes
 }
+
+func (f Facts) hasUnusedData(m Member) bool { return f.disks().Machines[m.Name].UnusedData != "" }
 
 // isBlocked reports whether a member has one of the obstacles.
 func isBlocked(name string, obstacles []Cause) bool {
