@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
@@ -23,6 +24,8 @@ type Host struct {
 	set    *Set
 	pod    string
 	agents *hostrpc.Host
+
+	isStarted atomic.Bool // this process has started the member, and has not held it since
 
 	mu     sync.Mutex
 	helper kubeapi.Object // as last seen, or nil
@@ -140,6 +143,7 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 	case restore.ActLock:
 		return t.protect(ctx)
 	case restore.ActInhibit:
+		h.isStarted.Store(false)
 		return t.hold(ctx)
 	case restore.ActStop:
 		if err = t.stop(ctx); err == nil {
@@ -155,7 +159,12 @@ func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
 			err = t.release(ctx, false)
 		}
 	case restore.ActStart:
+		h.isStarted.Store(true)
 		return t.release(ctx, true)
+	case restore.ActBeat: // an operator's answer to zero replicas can arrive after the start
+		if h.isStarted.Load() {
+			_ = t.scaleUp(ctx, false) // the next beat tries again
+		}
 	case restore.ActUnlock:
 		return t.unprotect(ctx)
 	}
