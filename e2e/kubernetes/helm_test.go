@@ -2,8 +2,10 @@ package kubernetes
 
 import (
 	"os"
+	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -28,9 +30,22 @@ const (
 	inService    = "kubectl exec deploy/requorum -- /requorum "
 )
 
-// playOperator answers zero replicas as etcd-operator does.
-const playOperator = `until [ "$(kubectl get sts etcd -o 'jsonpath={.spec.replicas}')" = 0 ]; do sleep 0.3; done
+// playLateOperator repeats the answer of testdata/operator.yaml when the restore has scaled the set up again.
+const playLateOperator = `
+	until [ "$(kubectl get sts -l scaled-by=operator -o 'jsonpath={..spec.replicas}')" = 3 ]; do sleep 0.3; done
 	kubectl patch sts etcd --type merge -p '{"metadata": {"annotations": null}, "spec": {"replicas": 1}}'`
+
+// playSelfHeal applies the release again, as Argo CD does. A Deployment that was scaled up for a restore loses its pod.
+const playSelfHeal = `kubectl scale deploy requorum-restore --replicas 1
+	` + helm + `get manifest requorum | kubectl apply --server-side --force-conflicts --field-manager helm -f -
+	[ "$(kubectl get deploy requorum-restore -o 'jsonpath={.spec.replicas}')" = 0 ]`
+
+// enforcePolicy lets pods connect only to those ports of the node that the chart's network policy lists. The lab's
+// network plugin knows no policies.
+const enforcePolicy = `
+	ports=$(kubectl get networkpolicy requorum -o json | jq -r '[.spec.egress[].ports[].port] | @csv')
+	nft "add table ip pods; add chain ip pods egress { type filter hook input priority 0; }
+		add rule ip pods egress iifname cni0 tcp flags == syn tcp dport != { $ports } drop"`
 
 func (l *lab) shareChart(t *testing.T) {
 	t.Helper()
@@ -46,12 +61,14 @@ func (n *node) helmTest(t *testing.T) command.Result {
 }
 
 func TestHelm(t *testing.T) {
-	p := newPodsLab(t, needStore, "etcd-plain.yaml", plainURL)
+	p := newCompany(t)
 	p.lab.shareChart(t)
-	p.sh(t, toolVariable+"="+plainURL+" setsid "+shared+"/tool >client.log 2>&1 &")
+	p.sh(t, toolVariable+"="+companyURL+" setsid "+shared+"/tool >client.log 2>&1 &")
 	p.await(t, p.etcdctl+"get /clients/one | grep .")
 	p.put(t, 5)
-	p.sh(t, makeKeys+"\n"+install+` --set statefulSet=etcd,restore.enabled=true \
+	p.sh(t, needStore+"\n"+makeKeys+"\n"+install+` --set statefulSet=etcd,restore.enabled=true \
+			--set 'clusterDomain=`+companyDomain+`,image=`+privateImage+`,imagePullSecrets[0].name=registry' \
+			--set-json 'restore.subjects=[{"kind": "User", "name": "on-call"}]' \
 			--set-json 'settings.agents=[{"leased": {"prefix": "/clients/", "count": 1}}]'
 		kubectl auth can-i --as system:serviceaccount:db:requorum --list | { ! grep -E 'pods|statefulsets'; }`)
 
@@ -67,19 +84,80 @@ func TestHelm(t *testing.T) {
 		const export = "requorum export etcd --store /var/volumes/store --identity-file requorum.key -f outside.db"
 		p.sh(t, export) // which refuses a backup without a signature of the signer in that file
 	})
-	t.Run("a restore under an operator", func(t *testing.T) {
+	t.Run("a restore under an operator and Argo CD", func(t *testing.T) {
+		p.kubectl(t, "create", "-f", shared+"/testdata/operator.yaml")
 		p.sh(t, startRestorePod)
+		p.sh(t, playSelfHeal)
 		p.put(t, 15)
 		p.await(t, inService+"get etcd --store /backups --identity-file /run/requorum/identity/requorum.key "+
 			"--spool-dir /var/lib/requorum/spool /rows/20")
 		p.wipe(t)
 		p.await(t, "[ -z \"$("+p.etcdctl+"get /rows/1 || echo down)\" ]") // the pods have formed an empty cluster
 		advice := p.sh(t, inRestorePod+"check etcd --wait 1s | grep -o 'restore etcd --at .*healthy etcd' | tail -1")
-		operator := p.start(t, "timeout", "200", "bash", "-ec", playOperator)
+		operator := p.start(t, "timeout", "200", "bash", "-ec", playLateOperator)
 		t.Log(p.run(t, "bash", "-c", inRestorePod+advice+" --yes -v").Exits(t, command.ExitOK, "RECONNECTED"))
 		operator.Wait(t).Exits(t, command.ExitOK, "patched")
 		p.isWhole(t, "Delete")
+		p.sh(t, "kubectl delete job requorum-restore")
 	})
+	t.Run("a person logs in by OIDC", p.restoreByOIDC)
+	t.Run("the pods follow the claim", func(t *testing.T) {
+		p.lab.addWorker(t) // which is idle, so the scheduler prefers it
+		defer p.sh(t, "kubectl cordon worker1")
+		p.await(t, `kubectl wait node worker1 --for condition=Ready
+			[ -z "$(kubectl get node worker1 -o 'jsonpath={.spec.taints}')" ]`)
+		p.sh(t, "kubectl create job placed --from cronjob/requorum-restore")
+		const nodeOfJob = "kubectl get pod -l job-name=placed -o 'jsonpath={..nodeName}' | grep ."
+		p.await(t, nodeOfJob)
+		if node := p.sh(t, nodeOfJob); node != p.name {
+			t.Fatalf("the restore runs on %s, and the service has the claim on %s", node, p.name)
+		}
+		p.helmTest(t).Exits(t, command.ExitOK, "hosts     proven")
+	})
+	t.Run("a bucket with workload identity", p.testWithBucket)
+}
+
+// restoreByOIDC restores from outside of the cluster, with the chart's Role and a token that requorum has to renew.
+func (p *podsLab) restoreByOIDC(t *testing.T) {
+	p.write(t, "desk/login", oidcLogin)
+	p.await(t, "cp desk/login tried; kubectl --kubeconfig tried auth whoami | grep on-call")
+	const (
+		atDesk  = "cd desk; export KUBECONFIG=$PWD/login; "
+		restore = "requorum restore dcs --replace-healthy dcs --yes"
+	)
+	p.sh(t, atDesk+"requorum init dcs --statefulset db/etcd --store store --unencrypted")
+	p.sh(t, "grep 'refresh-token: second' desk/login") // else kubectl would present a used one
+	p.sh(t, atDesk+restore)
+	p.isWhole(t, "Delete")
+
+	// This shows that the other helpers have got their image only by the chart's pull secret.
+	p.sh(t, "sed -i 's,image: .*,image: "+privateImage+",' desk/requorum.yaml")
+	p.run(t, "bash", "-ec", atDesk+restore).Exits(t, command.ExitRefused, "statefulset.image_pull_secrets")
+}
+
+// testWithBucket runs helm test while both accounts may use the bucket, and while one of them may not.
+func (p *podsLab) testWithBucket(t *testing.T) {
+	setSecretKey := func(account, key string) {
+		p.sh(t, "kubectl create secret generic role-"+account+" --from-literal AWS_ACCESS_KEY_ID=dummy "+
+			"--from-literal AWS_SECRET_ACCESS_KEY="+key+" --dry-run=client -o yaml | kubectl apply -f -")
+	}
+	p.lab.share(t, etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "versitygw")
+	p.sh(t, `mkdir -p /var/s3/backups
+		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy posix /var/s3 >s3.log 2>&1 &`)
+	setSecretKey("requorum", "dummy")
+	setSecretKey("requorum-restore", "wrong")
+	p.sh(t, helm+"upgrade requorum "+chart+" --wait --reuse-values -f "+shared+"/testdata/bucket.yaml")
+	p.sh(t, enforcePolicy)
+	p.helmTest(t).Exits(t, 1, "stores.main.s3.bucket", "SignatureDoesNotMatch") // from the last step
+
+	setSecretKey("requorum-restore", "dummy")
+	p.helmTest(t).Exits(t, command.ExitOK, "data      proven", "hosts     proven")
+
+	setSecretKey("requorum", "wrong")
+	r := p.helmTest(t).Exits(t, 1, "SignatureDoesNotMatch")
+	if strings.Contains(r.Stdout, "ok (deep)") || strings.Contains(r.Stdout, "a restore would work") {
+		t.Errorf("the first step has failed, and Helm prints the logs of an earlier test:\n%s", r)
+	}
 }
 
 // The key of the Secrets is in a directory that the pods do not mount at first.

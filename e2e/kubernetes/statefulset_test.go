@@ -32,7 +32,12 @@ type podsLab struct {
 // newPodsLab runs a script, and applies a file of testdata.
 func newPodsLab(t *testing.T, script, file, etcdctl string) *podsLab {
 	t.Helper()
-	l := newLab(t, 1, 0)
+	return newLab(t, 1, 0).addPods(t, script, file, etcdctl)
+}
+
+// addPods is [newPodsLab] for a cluster that runs.
+func (l *lab) addPods(t *testing.T, script, file, etcdctl string) *podsLab {
+	t.Helper()
 	p := &podsLab{node: l.cp[0], etcdctl: "etcdctl --endpoints " + etcdctl + " "}
 	l.share(t, "testdata", "testdata")
 	l.share(t, must(os.Executable()), "tool")

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -18,16 +19,21 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 )
 
-// toolVariable makes this test program a tool on a node. Its value is "services" or the URL of an etcd.
+// toolVariable makes this test program a tool on a node. Its value is "services", "company" or the URL of an etcd.
 const toolVariable = "REQUORUM_LAB_TOOL"
 
 // runTool ends with the lab.
 func runTool(what string) {
-	if what == "services" {
+	switch what {
+	case "services":
 		go forwardToAPIServer()
 		serveNames()
+	case "company":
+		go serveRegistry()
+		serveIssuer()
+	default:
+		keepRegistered(what)
 	}
-	keepRegistered(what)
 }
 
 func must[T any](value T, err error) T {
@@ -48,8 +54,10 @@ func forwardToAPIServer() {
 	}
 }
 
-// serveNames answers for POD.SERVICE.NAMESPACE.svc.cluster.local as the DNS of a cluster does.
+// serveNames answers for POD.SERVICE.NAMESPACE.svc.DOMAIN as the DNS of a cluster does.
 func serveNames() {
+	kubelet := string(must(os.ReadFile("/var/lib/kubelet/config.yaml")))
+	domain := regexp.MustCompile(`clusterDomain: (.*)`).FindStringSubmatch(kubelet)[1]
 	api := must(kubeapi.Login{}.Connect())
 	conn := must(new(net.ListenConfig).ListenPacket(context.Background(), "udp", "10.96.0.10:53"))
 	for buffer := make([]byte, 1500); ; {
@@ -60,7 +68,7 @@ func serveNames() {
 		}
 		q := m.Questions[0]
 		m.Response, m.Authoritative, m.RCode, m.Additionals = true, true, dnsmessage.RCodeNameError, nil
-		if labels := strings.SplitN(q.Name.String(), ".", 4); len(labels) == 4 && labels[3] == "svc.cluster.local." {
+		if labels := strings.SplitN(q.Name.String(), ".", 4); len(labels) == 4 && labels[3] == "svc."+domain+"." {
 			pod, _ := api.Get(context.Background(), kubeapi.Path("v1", "pods", labels[2], labels[0]))
 			if ip, err := netip.ParseAddr(pod.Text("status", "podIP")); err == nil && pod.Part("metadata", "labels") != nil {
 				if m.RCode = dnsmessage.RCodeSuccess; q.Type == dnsmessage.TypeA {
