@@ -222,7 +222,9 @@ func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
 		o.problem("data dir", "%v", unreachable)
 	case !volumes.Contains(d.data):
 		o.problem("data dir", "%s is in no volume of container %s: correct data_dir, which is a path on the host, or run "+
-			"requorum config update; docker inspect %[2]s shows the mounts", d.data, d.name)
+			"requorum config update. If that directory still has etcd's data, first stop the container and copy the data "+
+			"into its volume, because it can be newer than every backup; docker inspect %[2]s shows the mounts",
+			d.data, d.name)
 	}
 	if _, err := os.Lstat(filepath.Dir(d.data)); isMissing(err) {
 		o.warn("data dir", "%s is missing, and will be created: if its disk is only not mounted, mount it first",
