@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
@@ -141,9 +140,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 		p.sh(t, "kubectl create secret generic role-"+account+" --from-literal AWS_ACCESS_KEY_ID=dummy "+
 			"--from-literal AWS_SECRET_ACCESS_KEY="+key+" --dry-run=client -o yaml | kubectl apply -f -")
 	}
-	p.lab.share(t, etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "versitygw")
-	p.sh(t, `mkdir -p /var/s3/backups
-		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy posix /var/s3 >s3.log 2>&1 &`)
+	p.startS3(t)
 	setSecretKey("requorum", "dummy")
 	setSecretKey("requorum-restore", "wrong")
 	p.sh(t, helm+"upgrade requorum "+chart+" --wait --reuse-values -f "+shared+"/testdata/bucket.yaml")

@@ -1,0 +1,55 @@
+package kubernetes
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+)
+
+const s3URL = "http://10.96.0.1:9000"
+
+// startS3 serves the directories in /var/s3 as buckets. Both keys are "dummy".
+func (n *node) startS3(t *testing.T) {
+	t.Helper()
+	n.lab.share(t, etcdtest.Binary(t, "versitygw", etcdtest.VersityGW), "versitygw")
+	n.sh(t, `mkdir -p /var/s3/backups
+		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy posix /var/s3 >s3.log 2>&1 &`)
+}
+
+// readCommands returns the blocks of commands of a page in docs/setup, with the lab's image and S3 server. The chart
+// gets a bucket of its own, because the pages offer it instead of init.
+func readCommands(page string) (blocks []string) {
+	inLab := strings.NewReplacer("IMAGE", "requorum:latest", "…", "dummy",
+		"deploy/helm/requorum", chart, "helm ", helm, "bucket=backups", "bucket="+page,
+		"?region=eu-central-1", "?region=us-east-1&path_style=true&endpoint="+s3URL,
+		"store.s3.region=eu-central-1", "store.s3.region=us-east-1,store.s3.path_style=true,store.s3.endpoint="+s3URL,
+		"generic bucket", "generic bucket --from-literal AWS_EC2_METADATA_DISABLED=true")
+	text := string(must(os.ReadFile("../../docs/setup/" + page + ".md")))
+	for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
+		blocks = append(blocks, inLab.Replace(block[1]))
+	}
+	return blocks
+}
+
+// The commands of both set-up pages lead to a passed drill, with Helm and without it.
+func TestManual(t *testing.T) {
+	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
+	p.lab.shareChart(t)
+	p.startS3(t)
+	p.put(t, 5)
+	follow := func(t *testing.T, page, before string) {
+		out := p.sh(t, "mkdir "+page+" /var/s3/"+page+"; cd "+page+`
+			export AWS_ACCESS_KEY_ID=dummy AWS_SECRET_ACCESS_KEY=dummy
+			`+before+strings.Join(readCommands(page), ""))
+		if strings.Count(out, ": restore proven") != 2 {
+			t.Errorf("not both drills have passed:\n%s", out)
+		}
+	}
+	t.Run("statefulset", func(t *testing.T) { follow(t, "statefulset", "") })
+	p.sh(t, helm+`uninstall requorum --wait; kubectl delete secret keys bucket; mkdir /etc/secrets
+		kubectl label --overwrite ns db pod-security.kubernetes.io/enforce=privileged`)
+	t.Run("kubeadm", func(t *testing.T) { follow(t, "kubeadm", readCommands("statefulset")[0]) })
+}
