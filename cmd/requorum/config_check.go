@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/configcheck"
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -127,6 +128,9 @@ func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known conf
 		if results = append(results, r); !a.json() && ctx.Err() == nil {
 			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
 			r.Write(a.prose(a.out), t.adviceProgram())
+		}
+		for _, warning := range setup.DescribeUnshared(ctx, cfg, cl) {
+			a.printNote("warning: %s", warning)
 		}
 	}
 	return results

@@ -145,6 +145,13 @@ ETCD_CLIENT_CERT_AUTH=true
 		t.Errorf("the service has copies of\n%s", copied)
 	}
 
+	// A store whose credentials only the shell has passes the check, but not for the service.
+	configured := h.read(t, packagedConfig)
+	h.file(t, packagedConfig, regexp.MustCompile(`(, *)?(access_key|secret_key_file): *[^,}\n]+`).
+		ReplaceAllString(configured, ""), 0o644)
+	h.typeIn(t, login+"requorum config check", "store main was checked with AWS_SECRET_ACCESS_KEY")
+	h.file(t, packagedConfig, configured, 0o644)
+
 	process := h.unit(t, "requorum", "MainPID")
 	server.End(t, syscall.SIGKILL)
 	s.startS3(t, "second-secret")
