@@ -142,7 +142,8 @@ func (p *proof) next(v agents.Verdict) string {
 		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If you have no copy "+
 			"of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound "+
 			"it already. Then start the node, and run `patronictl resume`. Start PostgreSQL on the copy, with another "+
-			"port and archive_mode=off, and compare its newest rows with the primary's",
+			"port and archive_mode=off, and compare its newest rows with the primary's. If that node's data is gone, "+
+			"pause nothing, and tell the database's owner",
 			cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case len(p.now.silent()) > 0 && len(nodes) > 0:
 		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +

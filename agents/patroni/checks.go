@@ -249,7 +249,7 @@ func (p *proof) checkFailover(s *sample) result {
 			wrong.add("a request is pending: %s", k.Value)
 		}
 	}
-	return wrong.result(converged, "no failover request", "")
+	return wrong.result(converged, "no failover request", "none is pending")
 }
 
 // hasSameNodes reports whether two samples have the same leader and agents.
