@@ -155,7 +155,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 
 	setSecretKey("requorum", "wrong")
 	r := p.helmTest(t).Exits(t, 1, "SignatureDoesNotMatch")
-	if strings.Contains(r.Stdout, "ok (deep)") || strings.Contains(r.Stdout, "a restore would work") {
+	if strings.Contains(r.Stdout, "ok (deep)") || strings.Contains(r.Stdout, "data      proven") {
 		t.Errorf("the first step has failed, and Helm prints the logs of an earlier test:\n%s", r)
 	}
 }

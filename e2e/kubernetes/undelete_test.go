@@ -113,6 +113,7 @@ func TestUndelete(t *testing.T) {
 		n.sh(t, "kubectl -n shop patch widget w2 --subresource status --type merge -p 'status: {serial: 2}'")
 		undelete(t, "widget/w2", "-n", "shop").Exits(t, command.ExitPartly, "without .spec.gone")
 		n.sh(t, "[ $(kubectl -n shop get widget w2 -o 'jsonpath={.status.serial}') = 2 ]")
+		n.sh(t, "kubectl -n shop delete widget w2") // it stays marked as unfinished, which isWhole would find
 	})
 	t.Run("without the right, and then with it", func(t *testing.T) {
 		n.sh(t, `kubeadm kubeconfig user --client-name viewer >viewer.conf
