@@ -19,10 +19,11 @@ func (n *node) startS3(t *testing.T) {
 		setsid `+shared+`/versitygw -q --port 10.96.0.1:9000 --access dummy --secret dummy posix /var/s3 >s3.log 2>&1 &`)
 }
 
-// readCommands returns the blocks of commands of a page in docs/setup, with the lab's image and S3 server. The chart
-// gets a bucket of its own, because the pages offer it instead of init.
+// readCommands returns the blocks of commands of a page in docs/setup, with the lab's image and S3 server. The pages
+// offer the chart or init, so each gets its own bucket and directory.
 func readCommands(page string) (blocks []string) {
 	inLab := strings.NewReplacer("IMAGE", "requorum:latest", "…", "dummy",
+		"requorum init", "mkdir init; cd init; requorum init",
 		"deploy/helm/requorum", chart, "helm ", helm, "bucket=backups", "bucket="+page,
 		"?region=eu-central-1", "?region=us-east-1&path_style=true&endpoint="+s3URL,
 		"store.s3.region=eu-central-1", "store.s3.region=us-east-1,store.s3.path_style=true,store.s3.endpoint="+s3URL,
@@ -50,6 +51,7 @@ func TestManual(t *testing.T) {
 	}
 	t.Run("statefulset", func(t *testing.T) { follow(t, "statefulset", "") })
 	p.sh(t, helm+`uninstall requorum --wait; kubectl delete secret keys bucket; mkdir /etc/secrets
+		kubectl delete sts etcd --cascade=foreground
 		kubectl label --overwrite ns db pod-security.kubernetes.io/enforce=privileged`)
 	t.Run("kubeadm", func(t *testing.T) { follow(t, "kubeadm", readCommands("statefulset")[0]) })
 }
