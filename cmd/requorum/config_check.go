@@ -79,8 +79,12 @@ func (a *app) checkConfigTo(ctx context.Context, depth checkDepth) error {
 				return configcheck.Cluster{Target: t.checkTarget(), ProbeDrills: t.probeDrills,
 					Host: func(m config.Member) (restore.Host, error) { return t.host(m, nil) }}
 			},
-			Say:  a.printNote,
-			Warn: func(format string, args ...any) { a.printNote("warning: "+format, args...) },
+			Say: a.printNote,
+			Warn: func(format string, args ...any) {
+				if ctx.Err() == nil { // after an interrupt, every check fails
+					a.printNote("warning: "+format, args...)
+				}
+			},
 		})
 	}
 	if isLoaded && depth == depthReadiness {

@@ -33,16 +33,16 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		Run:   func(cmd *cobra.Command, _ []string) { statefulset.Wait(cmd.Context(), idle) },
 	}
 	wait.Flags().DurationVar(&idle, "idle", time.Minute, "end after this `DURATION` without another process")
-	var copies string
+	var copies []string
 	hold := &cobra.Command{
 		Use:   "hold",
 		Short: "Protect this program from removal until stdin ends",
 		Args:  a.exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return agentError(keeper.Hold(hostContext(cmd.Context()), os.Stdin, os.Stdout, version, copies))
+			return agentError(keeper.Hold(hostContext(cmd.Context()), os.Stdin, os.Stdout, version, copies...))
 		},
 	}
-	hold.Flags().StringVar(&copies, "copies", "", "remove the unused copies of requorum in `DIR`")
+	hold.Flags().StringSliceVar(&copies, "copies", nil, "remove the unused copies of requorum in these `DIRS`")
 	cmd.AddCommand(wait, hold,
 		&cobra.Command{
 			Use:   "install FILE",

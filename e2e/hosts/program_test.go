@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -29,12 +28,13 @@ func TestProgramOnHost(t *testing.T) {
 		if sent < want.least || sent > want.most || strings.Contains(r.Stderr, "copying requorum") != (want == packed) {
 			t.Errorf("%s, %d bytes were sent, not %d to %d:\n%s", when, sent, want.least, want.most, r)
 		}
-		if found, _ := filepath.Glob(filepath.Join(h.tmp, "*", "*")); len(found) != copies {
+		if found := strings.Fields(h.exec(t, "find", "/var/tmp", "/tmp", "-type", "f")); len(found) != copies {
 			t.Errorf("%s, the host keeps %q, not %d copies", when, found, copies)
 		}
 	}
 	h.exec(t, "install", "-D", "/bin/true", "/var/tmp/requorum-0/requorum-0123456789abcdef")
-	expect("with the copy of an older build", packed, 1, "config", "check")
+	h.exec(t, "cp", "-r", "/var/tmp/requorum-0", "/tmp")
+	expect("with copies of an older build", packed, 1, "config", "check")
 	expect("after the readiness check", nothing, 1, "runs", "dcs")
 	h.exec(t, "sh", "-c", "echo damage | dd of=$(ls /var/tmp/requorum-0/*) bs=1M seek=40 conv=notrunc")
 	expect("with a damaged copy", packed, 1, "runs", "dcs")

@@ -264,7 +264,7 @@ func (s *site) watch(t testing.TB) func() map[string]string {
 
 // agentLine is how requorum runs on a host.
 var agentLine = regexp.MustCompile(
-	`^(sudo -n -- )?/\S+/requorum-\d+/requorum-[0-9a-f]{16} host-agent (serve|hold --copies=\S+)$`)
+	`^(sudo -n -- )?/\S+/requorum-\d+/requorum-[0-9a-f]{16} host-agent (serve|hold --copies=\S*)$`)
 
 // secret fails the test if anything that is secret was seen on a host, or is on its disk.
 func secret(t testing.TB, s *site, seen map[string]string, identity string) {

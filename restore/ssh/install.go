@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	gossh "golang.org/x/crypto/ssh"
 
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -31,20 +31,21 @@ const stallTimeout = 3 * time.Minute
 
 // An installation is a program on a host.
 type installation struct {
-	path string // of the program on the host
-	dir  string // for copies; it can be empty
-	from string // path of the program on this machine
-	sudo bool   // run it as root
+	path string   // of the program on the host
+	dir  string   // of a copy; empty for an installed program
+	dirs []string // with earlier copies
+	from string   // path of the program on this machine
+	sudo bool     // run it as root
 }
 
 // isCopy reports whether a coordinator has put the program there.
-func (d installation) isCopy() bool { return filepath.Dir(d.path) == filepath.Clean(d.dir) }
+func (d installation) isCopy() bool { return d.dir != "" }
 
 // command returns the command that runs an agent on the host.
 func (d installation) command(args string) string {
 	c := d.path + " host-agent " + args
-	if d.sudo {
-		c = "sudo -n -- " + c
+	if d.sudo { // sudo does not have a shell's exit code for a missing program
+		c = sh("[ -x " + d.path + " ] || exit 127; exec sudo -n -- " + c)
 	}
 	return c
 }
@@ -75,7 +76,8 @@ func (h *Host) ensureInstalled(ctx context.Context, client *gossh.Client) (insta
 	if err != nil {
 		return installation{}, err
 	}
-	d := installation{path: m.program, dir: m.dir, from: p.path, sudo: m.uid != "0" && !h.hosts.opt.NoSudo}
+	d := installation{path: m.program, dir: m.dir, dirs: m.dirs, from: p.path,
+		sudo: m.uid != "0" && !h.hosts.opt.NoSudo}
 	if d.path != "" {
 		return d, nil
 	}
@@ -109,7 +111,10 @@ func (h *Host) install(ctx context.Context, client *gossh.Client, p *program, m 
 	})
 
 	values := strings.NewReplacer("DIR", m.dir, "NAME", p.copyName(), "SUM", p.sum, "UNPACK", u.unpack)
-	if _, err := runCommand(ctx, client, sh(values.Replace(installScript)), in); err != nil {
+	switch _, err := runCommand(ctx, client, sh(values.Replace(installScript)), in); {
+	case hostrpc.IsLost(err):
+		return &LostError{Host: h.url, Err: fmt.Errorf("%w: %w", hostrpc.ErrCopyBroke, hostrpc.StripLost(err))}
+	case err != nil:
 		return &installError{fmt.Errorf("bring this program to %s on host %s: %w", m.dir, h.url, err)}
 	}
 	return nil

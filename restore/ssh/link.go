@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 
 	gossh "golang.org/x/crypto/ssh"
@@ -56,7 +57,7 @@ func (h *Host) prepare(ctx context.Context, l *link, agents *hostrpc.Link) (err 
 	}
 	command := "keep"
 	if h.hosts.opt.KeepProgram || !l.installation.isCopy() {
-		command = "hold --copies=" + l.installation.dir
+		command = "hold --copies=" + strings.Join(l.installation.dirs, ",")
 	}
 	err = agents.Keep(ctx, command)
 	if err == nil || hostrpc.IsLost(err) || errors.Is(err, hostrpc.ErrReplaced) || ctx.Err() != nil {

@@ -23,8 +23,8 @@ const sumFunction = `sum() { { openssl dgst -sha256 -r <"$1" 2>/dev/null || sha2
 //
 //   - the user's ID, the platform, whether there is gzip, and whether sudo works (if SUDO is yes);
 //   - an installed program with SIZE bytes and the sha256 SUM, if only root can replace it;
-//   - a private directory in which programs can run. It has NEED kB of free space, unless no copy is needed;
-//   - the file NAME in that directory, if it has the sha256 SUM and no program is installed.
+//   - the private directories that exist, and the file NAME in one of them, if it is needed and has the sha256 SUM;
+//   - if there is no program, a private directory in which programs can run, with NEED kB of free space.
 const probeScript = sumFunction + `LC_ALL=C; export LC_ALL; u=$(id -u) || exit 1;
 say() { echo "requorum:$1 $2"; };
 echo; say uid "$u"; say os "$(uname -s)"; say arch "$(uname -m)"; say gzip "$(command -v gzip)";
@@ -38,15 +38,23 @@ for b in /usr/bin /usr/local/bin; do
   f=$b/requorum;
   if [ -f "$f" ] && protected "$f" "$b" "${b%/*}" && matches "$f"; then p=$f; break; fi;
 done;
+private() { [ -d "$1" ] && [ ! -L "$1" ] && [ -O "$1" ] && chmod 700 "$1"; };
+all=;
 for b in /var/tmp /tmp "$HOME"; do
-  [ -d "$b" ] || continue;
+  d=$b/requorum-$u;
+  private "$d" || continue;
+  all=$all:$d;
+  if [ -z "$p" ] && matches "$d/NAME"; then p=$d/NAME; touch -c "$p"; say dir "$d"; fi;
+done;
+say dirs "$all";
+for b in /var/tmp /tmp "$HOME"; do
+  [ -z "$p" ] && [ -d "$b" ] || continue;
   d=$b/requorum-$u; mkdir -m 700 "$d" 2>/dev/null;
-  [ -d "$d" ] && [ ! -L "$d" ] && [ -O "$d" ] && chmod 700 "$d" || continue;
-  if [ -z "$p" ] && matches "$d/NAME"; then p=$d/NAME; touch -c "$p"; say dir "$d"; break; fi;
+  private "$d" || continue;
   t=$d/try.$$; echo exit 0 >"$t" && chmod 700 "$t" && "$t"; r=$?; rm -f "$t";
   set -- $(df -Pk "$d" | tail -n 1); rmdir "$d" 2>/dev/null;
   [ $r = 0 ] || continue;
-  if [ -z "$p" ] && [ "$4" -lt NEED ]; then continue; fi;
+  if [ "$4" -lt NEED ]; then continue; fi;
   say dir "$d";
   break;
 done;
@@ -60,8 +68,9 @@ var plainPath = regexp.MustCompile(`^/[A-Za-z0-9/._+@-]+$`)
 type machine struct {
 	uid, os, arch, sudo string
 	hasGzip             bool
-	dir                 string // for copies of the program; it can be empty if the program is installed
-	program             string // the path of the program, or "" if the host does not have it
+	dir                 string   // for the copy of the program; empty if the program is installed
+	dirs                []string // with earlier copies
+	program             string   // the path of the program, or "" if the host does not have it
 }
 
 // platform returns GOOS/GOARCH of the machine.
@@ -102,6 +111,11 @@ func (h *Host) probe(ctx context.Context, client *gossh.Client, p *program) (mac
 	m := machine{uid: found["uid"], os: found["os"], arch: found["arch"], sudo: found["sudo"],
 		hasGzip: found["gzip"] != "",
 		dir:     plainPath.FindString(found["dir"]), program: plainPath.FindString(found["program"])}
+	for dir := range strings.SplitSeq(found["dirs"], ":") {
+		if plainPath.MatchString(dir) {
+			m.dirs = append(m.dirs, dir)
+		}
+	}
 	_, complete := found["end"]
 	switch {
 	case !complete:

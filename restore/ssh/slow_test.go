@@ -42,6 +42,37 @@ func TestCopyDoesNotCount(t *testing.T) {
 	}
 }
 
+// TestCopyIsRepeated cuts the first connection in the middle of the program.
+func TestCopyIsRepeated(t *testing.T) {
+	c := newClient(t)
+	s := startServer(t, c.key.PublicKey())
+	proxy := etcdtest.NewProxy(t, s.addr)
+	proxy.Set(etcdtest.Fault{CutUp: 1 << 20})
+	c.writeKnownHosts(&server{addr: proxy.Addr(), key: s.key})
+	_, h := c.newHost(proxy.Addr(), nil)
+	done := make(chan error, 1)
+	go func() {
+		_, err := h.Inspect(t.Context(), restore.InspectRequest{})
+		done <- err
+	}()
+	waitFor(t, "a second attempt", func() bool { return s.installs() > 1 || len(done) > 0 })
+	proxy.Set(etcdtest.Fault{})
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}
+
+// TestRemovedCopy shows that a missing program has the exit code after which it is sent again, also with sudo.
+func TestRemovedCopy(t *testing.T) {
+	for _, sudo := range []bool{false, true} {
+		removed := installation{path: filepath.Join(t.TempDir(), "removed"), sudo: sudo}
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", removed.command("serve"))
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != 127 {
+			t.Errorf("with sudo %t: %v", sudo, err)
+		}
+	}
+}
+
 // TestHostWithFewTools shows that a host needs neither gzip nor openssl.
 func TestHostWithFewTools(t *testing.T) {
 	c := newClient(t)

@@ -33,6 +33,9 @@ type LostError struct {
 func (e *LostError) Error() string { return fmt.Sprintf("host %s: %v", e.Host, e.Err) }
 func (e *LostError) Unwrap() error { return e.Err }
 
+// ErrCopyBroke reports that a host was reached, and then lost while the program was sent.
+var ErrCopyBroke = errors.New("the connection broke while requorum was copied there")
+
 // A Pool is what hosts share.
 type Pool struct {
 	Version  string // of this program; an agent of another version is an error
@@ -266,7 +269,7 @@ func (h *Host) WithLink(ctx context.Context, retry bool, f func(ctx context.Cont
 			return context.Cause(ctx)
 		case !IsLost(err) && !errors.Is(err, ErrReplaced), !retry:
 			return h.WithName(err)
-		case deadline.IsZero() && l == nil && first:
+		case deadline.IsZero() && l == nil && first && !errors.Is(err, ErrCopyBroke):
 			return h.WithName(err)
 		case deadline.IsZero():
 			deadline = time.Now().Add(retryFor)

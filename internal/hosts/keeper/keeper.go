@@ -19,8 +19,8 @@ import (
 const staleAfter = time.Hour
 
 // Hold protects the running program from removal while the coordinator sends heartbeats. First it removes the unused
-// copies in dir. It returns [hostrpc.ErrReplaced] if the program was removed just before.
-func Hold(ctx context.Context, in io.Reader, out io.Writer, version, dir string) error {
+// copies in dirs. It returns [hostrpc.ErrReplaced] if the program was removed just before.
+func Hold(ctx context.Context, in io.Reader, out io.Writer, version string, dirs ...string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -40,7 +40,9 @@ func Hold(ctx context.Context, in io.Reader, out io.Writer, version, dir string)
 	} else if held, err := f.Stat(); err != nil || !os.SameFile(now, held) {
 		return hostrpc.ErrReplaced
 	}
-	RemoveUnused(dir)
+	for _, dir := range dirs {
+		RemoveUnused(dir)
+	}
 	return hostrpc.Attend(ctx, in, out, version)
 }
 
