@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -106,10 +107,10 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 // observe asks the members for their state. While members may be electing a leader, it asks again, unless diagnose
 // follows. The only error is that of ctx.
 func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Observation, error) {
-	details := health.ReadDetails(ctx, client, time.Now())
+	details := sync.OnceValue(func() health.Details { return health.ReadDetails(ctx, client, time.Now()) })
 	for first := time.Now(); ; {
 		now := time.Now()
-		o, err := health.Observe(ctx, client, details, now)
+		o, err := health.ObserveWhile(ctx, client, details, now)
 		if err != nil || !o.Electing() || t.Restorer != nil || now.Sub(first) > electionPatience {
 			o.Rename(t.MemberNames)
 			if o.Healthy > 0 {

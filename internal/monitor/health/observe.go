@@ -185,6 +185,12 @@ func ReadDetails(ctx context.Context, c *cluster.Client, now time.Time) Details 
 // Observe asks every endpoint once. The only error is that of ctx. A cluster that is down gives an observation.
 // If a cluster that serves seems to lack members, c follows its member list; see [cluster.Client.Follow].
 func Observe(ctx context.Context, c *cluster.Client, details Details, now time.Time) (Observation, error) {
+	return ObserveWhile(ctx, c, func() Details { return details }, now)
+}
+
+// ObserveWhile is like [Observe], and gets the details at the same time, so that a silent member is waited for once.
+// details can be called twice.
+func ObserveWhile(ctx context.Context, c *cluster.Client, details func() Details, now time.Time) (Observation, error) {
 	o, err := observeEndpoints(ctx, c, details, now)
 	isComplete := o.Healthy == o.Voters && o.Healthy == len(o.Members)
 	if err == nil && o.Healthy > 0 && !isComplete && c.Follow(ctx) {
@@ -193,10 +199,13 @@ func Observe(ctx context.Context, c *cluster.Client, details Details, now time.T
 	return o, err
 }
 
-func observeEndpoints(ctx context.Context, c *cluster.Client, details Details, now time.Time) (Observation, error) {
+func observeEndpoints(ctx context.Context, c *cluster.Client, readDetails func() Details,
+	now time.Time) (Observation, error) {
+	var details Details
 	var health []cluster.MemberHealth
 	var asking sync.WaitGroup
 	asking.Go(func() { health = c.Health(ctx) }) // at the same time, because members can hang
+	asking.Go(func() { details = readDetails() })
 	statuses, err := c.Status(ctx)
 	asking.Wait()
 	if err != nil {
