@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -86,17 +87,22 @@ func (h Hash) Compare(other Hash) (Comparison, string) {
 
 // CountKeys returns the number of keys of the member at endpoint. With authentication, it needs the right to read all.
 func (c *Client) CountKeys(ctx context.Context, endpoint string) (keys int64, err error) {
-	return c.CountKeysAt(ctx, endpoint, 0)
+	return c.countKeys(ctx, endpoint, 0, c.options.DialTimeout)
 }
 
-// CountKeysAt is like [Client.CountKeys], at a revision. 0 means the current one.
+// CountKeysAt is like [Client.CountKeys], at a revision. It waits longer, because millions of keys take seconds.
 func (c *Client) CountKeysAt(ctx context.Context, endpoint string, revision int64) (keys int64, err error) {
+	return c.countKeys(ctx, endpoint, revision, c.options.DialTimeout+time.Minute)
+}
+
+func (c *Client) countKeys(ctx context.Context, endpoint string, revision int64, limit time.Duration) (
+	keys int64, err error) {
 	e, err := c.endpoint(endpoint)
 	if err != nil {
 		return 0, err
 	}
 	all := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true, Serializable: true, Revision: revision}
-	err = c.call(ctx, e, "count of keys", c.options.DialTimeout, func(ctx context.Context) error {
+	err = c.call(ctx, e, "count of keys", limit, func(ctx context.Context) error {
 		answer, err := pb.NewKVClient(e.conn).Range(ctx, all)
 		keys = answer.GetCount()
 		return err
