@@ -129,6 +129,7 @@ func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known conf
 		}
 		t := &target{app: a, cfg: cfg, cluster: cl}
 		r := t.restorersReadiness(ctx)
+		t.preparePatroniMachines(ctx)
 		if results = append(results, r); !a.json() && ctx.Err() == nil {
 			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
 			r.Write(a.prose(a.out), t.adviceProgram())

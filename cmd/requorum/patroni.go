@@ -116,6 +116,27 @@ func (t *target) patroniNodes() func(ctx context.Context, machine string) ([]age
 	}
 }
 
+// preparePatroniMachines brings the program to the machines of the configured Patroni nodes, whose disks a restore may
+// read. It ignores errors, because a restore can do without a login there.
+func (t *target) preparePatroniMachines(ctx context.Context) {
+	if !t.restorable() || t.cluster.StatefulSet != nil || !t.cfg.SSH.KeepProgram {
+		return
+	}
+	read := t.patroniNodes()
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	for _, a := range t.cluster.Agents {
+		if a.Patroni == nil {
+			continue
+		}
+		for _, rest := range a.Patroni.REST {
+			if u, err := url.Parse(string(rest)); err == nil {
+				reads.Go(func() { _, _ = read(ctx, u.Hostname()) })
+			}
+		}
+	}
+}
+
 // readPatroniNodes reads one machine. A member's machine is reached as configured, another one by SSH as the current
 // user or as root. prepare is called before SSH is used.
 func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare func() error) ([]agents.PatroniNode,

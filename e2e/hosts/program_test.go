@@ -49,3 +49,19 @@ func TestProgramOnHost(t *testing.T) {
 	d.configure(t)
 	expect("with another installed build, and without keep_program", packed, 0, "runs", "dcs")
 }
+
+// A restore may read the disk of a Patroni node that has no member. So the readiness check prepares that machine, too.
+func TestProgramOnPatroniNode(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.installProgram(t)
+	member, node := s.hosts[0], s.add(t)
+	s.found(t, member)
+	d := s.newDesk(t, "desk1", member)
+	d.more = "    agents: [{patroni: {scope: main, rest: ['http://" + node.addr + ":8008']}}]"
+	d.configure(t)
+	r := d.run(t, "config", "check") // without a backup, nothing else asks that machine
+	if node.exec(t, "find", "/var/tmp", "-type", "f") == "" {
+		t.Errorf("the machine has no copy of the program:\n%s", r)
+	}
+}
