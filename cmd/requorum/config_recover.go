@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -82,6 +83,11 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 	}
 	if err != nil {
 		return err
+	}
+	if len(ids) > 0 && len(m.Recipients) > 0 && !seal.Fits(ids, m.Recipients) {
+		return fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use the copy of "+
+			"the file that was made afterwards. To get only the configuration, leave --identity-file out",
+			m.ID, seal.ErrCannotDecrypt, safetext.Line(strings.Join(m.Recipients, " or ")))
 	}
 	var files recoveredKeys
 	text, missing, err := t.recoverText(ctx, repo, m, to, &files)

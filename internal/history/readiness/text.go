@@ -15,11 +15,26 @@ import (
 // Shown returns what has failed, what was not tried, and the notes. Of what is proven it returns only the clients,
 // because that names the primaries.
 func (p Part) Shown() []Finding {
-	shown := slices.Concat(p.In(Failed), p.In(NotTried), p.In(Note))
+	shown := slices.Concat(p.In(Failed), p.In(NotTried), joinMembers(p.In(Note)))
 	if p.Subject == Clients {
 		return append(p.In(Proven), shown...)
 	}
 	return shown
+}
+
+// joinMembers returns one finding for those that differ only in their member.
+func joinMembers(all []Finding) (joined []Finding) {
+	for _, f := range all {
+		i := slices.IndexFunc(joined, func(other Finding) bool {
+			return other.Member != "" && other.Check == f.Check && other.What == f.What && other.Offer == f.Offer
+		})
+		if i >= 0 && f.Member != "" {
+			joined[i].Member += ", " + f.Member
+		} else {
+			joined = append(joined, f)
+		}
+	}
+	return joined
 }
 
 // Write writes the parts for a person. program calls requorum in the advice; it can be empty.

@@ -64,7 +64,8 @@ func (f *Finder) admit(r Request, ref Ref, p Point) (Point, error) {
 		p.ID)
 	if r.Replaces {
 		return p, agents.Refusal{What: what,
-			Risk: "an intruder may have planted it; if a machine of yours without the signing key took it, it has newer data",
+			Risk: "an intruder may have planted it; it has newer data if a machine of yours took it without a signing key, " +
+				"or with a key that is newer than your copy of the identity file",
 		}.Offering(p.Offer().Losing("what only backup "+b.ID+" has"), trust.OfferUnsigned(advice.At(f.captured.Ref(b))))
 	}
 	f.say("warning: %s", what)
