@@ -183,7 +183,7 @@ func findUnreachableHosts(f Facts, r Request) []Finding {
 	found := Finding{What: "no login on the host of " + names, Risk: "a disk there may have later writes",
 		answers: giveUp(hosts, advice.Each("--without", hosts.Names()...)...)}
 	if slices.ContainsFunc(hosts, Voter.answers) || len(hosts) == len(f.Cluster.Idle) && !f.Cluster.Serves() {
-		found.answers = []advice.Choice{advice.After("repair the connection to " + names)}
+		found.answers = []advice.Choice{advice.After("repair what keeps requorum from " + names)}
 	}
 	return []Finding{found}
 }

@@ -147,7 +147,7 @@ func (o Outage) start(members ...string) advice.Choice {
 
 func (o Outage) readAgain() advice.Choice {
 	disk := "the disk of " + strings.Join(slices.Sorted(maps.Keys(o.Unread)), " or ")
-	again := o.Check().After("start no member yet; let requorum read that disk")
+	again := o.Check().After("start no member yet; repair what keeps requorum from that disk, such as the network")
 	if o.Slow && !o.Serves {
 		again = o.Plan().Noting("waits longer for it, so run it before you start any member")
 	}

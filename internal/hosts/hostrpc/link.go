@@ -18,8 +18,8 @@ import (
 // endTimeout is how long an agent may take to end after its input was closed.
 const endTimeout = 10 * time.Second
 
-// ErrReplaced reports that a program was removed by its last user just before another one started it.
-var ErrReplaced = errors.New("the program was removed meanwhile")
+// ErrReplaced reports that the program is no longer on the host. A new connection sends it again.
+var ErrReplaced = errors.New("the program was removed or replaced meanwhile")
 
 // A Transport is a connection to a host that has the program.
 type Transport interface {
