@@ -58,6 +58,7 @@ func TestGoingBackWhileBackupsAreAway(t *testing.T) {
 			putBack()
 			s.run("check", "dcs").Exits(t, 2, "was started empty", "--at "+full.ID)
 			s.run("show", "dcs", "latest").Exits(t, command.ExitOK, full.ID)
+			s.run("config", "recover", "dcs", "--store", s.storeDir(), "-f", "-").Exits(t, command.ExitOK, full.ID)
 			s.run("lines", "accept", "dcs", first.Line).Exits(t, command.ExitOK)
 			if third := s.backup(); third.Line != first.Line {
 				t.Errorf("line %s was opened after %s was accepted", third.Line, first.Line)

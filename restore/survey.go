@@ -65,8 +65,8 @@ func (s *survey) run(ctx context.Context) {
 	var err error
 	if s.Sandbox {
 		s.skip("this process knows no host of a member, so it only backs the cluster up",
-			advice.CheckConfig().After("repeat init, which adds the members or names the obstacle (with the Helm chart, "+
-				"run helm test instead; it needs statefulSet and restore.enabled)"),
+			advice.CheckConfig().After("repeat init, which adds the members or names the obstacle (not for the Helm chart: "+
+				"it tries hosts only in helm test, and only for a StatefulSet with restore.enabled)"),
 			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {

@@ -123,15 +123,26 @@ func (r *repairRun) showLeft(report repaired) {
 			}
 		}
 	}
+	if r.isUncompared(report) {
+		r.say("If data is missing, and requorum or its Helm chart has taken backups, run this and repeat the repair:\n" +
+			"  requorum config recover CLUSTER --store URL --identity-file requorum.key")
+	}
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.cluster.Name))
 	}
+}
+
+// isUncompared reports whether etcd only looks healthy, as it also does after an empty start.
+func (r *repairRun) isUncompared(report repaired) bool {
+	return r.discovered != nil && report.OK && len(r.steps) == 0
 }
 
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
 	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == exitPartly })
 	switch {
+	case r.isUncompared(report):
+		return "serves, but without its backups it is unknown whether it has all its data", exitOK
 	case report.OK && len(r.steps) == 0:
 		return "needs no repair: etcd is healthy", exitOK
 	case report.OK && !isPartly:

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -179,4 +180,14 @@ func TestHelmForKubeadm(t *testing.T) {
 		mv /etc/secrets/keys.yaml lost.yaml
 		requorum config recover etcd --store /var/volumes/store --identity-file requorum.key
 		grep sa.key requorum.yaml; requorum restore-files etcd --yes; cmp lost.yaml /etc/secrets/keys.yaml`)
+
+	// etcd starts empty, the chart backs that up, and the machine has no configuration.
+	n.sh(t, "rm requorum.yaml; kubectl create deployment web --image none --replicas 0")
+	n.loseDataDir(t)
+	n.await(t, "jq -se 'any(.keys > 0 and .keys < 100)' /var/volumes/store/etcd/snapshots/*/*/manifest.json")
+	n.requorum(t, "repair").Exits(t, command.ExitOK, "unknown whether it has all", "requorum config recover")
+	n.sh(t, "requorum config recover etcd --store /var/volumes/store --identity-file requorum.key")
+	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)
+	n.sh(t, regexp.MustCompile(`requorum .*restore etcd --at .*`).FindString(refused.Stdout)+" --yes")
+	n.kubectl(t, "get", "secret", "keys")
 }

@@ -17,7 +17,8 @@ import (
 )
 
 // NewestConfigured returns the newest manifest with a configuration. It skips damaged manifests, and reports their
-// errors to skipped. With signers, it uses only a signed one.
+// errors to skipped. With signers, it uses only a signed one. Unconfirmed lines come last, because their backups can
+// be those of an etcd that was started empty, or of another cluster.
 func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped func(error)) (catalog.Manifest, error) {
 	snaps, err := repo.Snapshots(ctx)
 	if err != nil {
@@ -28,7 +29,16 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 	for _, snap := range guard.Last().Newer() {
 		skipped(fmt.Errorf("backup %s has no valid signature", snap.ID))
 	}
+	lines, _ := repo.Lines(ctx) // a line that cannot be read is not known to be unconfirmed
+	var confirmed, unconfirmed []catalog.Snapshot
 	for _, snap := range slices.Backward(snaps) {
+		if slices.ContainsFunc(lines, func(l catalog.Line) bool { return l.Line == snap.Line && l.Unconfirmed() }) {
+			unconfirmed = append(unconfirmed, snap)
+		} else {
+			confirmed = append(confirmed, snap)
+		}
+	}
+	for _, snap := range slices.Concat(confirmed, unconfirmed) {
 		m, err := repo.Manifest(ctx, snap)
 		switch {
 		case errors.Is(err, repository.ErrVerify):
