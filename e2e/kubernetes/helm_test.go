@@ -185,6 +185,7 @@ func TestHelmForKubeadm(t *testing.T) {
 	n.sh(t, "rm requorum.yaml; kubectl create deployment web --image none --replicas 0")
 	n.loseDataDir(t)
 	n.await(t, "jq -se 'any(.keys > 0 and .keys < 100)' /var/volumes/store/etcd/snapshots/*/*/manifest.json")
+	n.await(t, "requorum repair --plan") // the sandbox of the first scheduled drill is a second cluster
 	n.requorum(t, "repair").Exits(t, command.ExitOK, "unknown whether it has all", "requorum config recover")
 	n.sh(t, "requorum config recover etcd --store /var/volumes/store --identity-file requorum.key")
 	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)
