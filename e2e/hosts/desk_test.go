@@ -36,6 +36,9 @@ type desk struct {
 	top     string // lines at the top level
 }
 
+// leavesNothing is the setting with which hosts keep no copy of the program.
+const leavesNothing = "ssh: {keep_program: false}"
+
 // member is an etcd member in the configuration of a desk.
 type member struct {
 	host *host

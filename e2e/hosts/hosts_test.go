@@ -65,7 +65,7 @@ func TestRestoreOverHosts(t *testing.T) {
 		for i := range five.members {
 			five.members[i].url = s.hosts[i].ssh("op")
 		}
-		five.top = "ssh: {keep_program: false}"
+		five.top = leavesNothing
 		five.configure(t)
 		five.restore(t, command.ExitOK)
 		etcdtest.MustEqual(t, want, s.rows(t, s.hosts...))

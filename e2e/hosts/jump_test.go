@@ -48,6 +48,7 @@ func TestJumpHosts(t *testing.T) {
 	s.view = gate.ns
 
 	d := s.newDesk(t, "desk1", members...)
+	d.top = leavesNothing
 	b, err := os.ReadFile(filepath.Join(s.dir, "gate_key"))
 	if err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ func TestProgramOnHost(t *testing.T) {
 	expect("with an installed program", nothing, 0, "runs", "dcs")
 
 	h.exec(t, "install", "/bin/true", "/usr/local/bin/requorum")
-	d.top = "ssh: {keep_program: false}"
+	d.top = leavesNothing
 	d.configure(t)
 	expect("with another installed build, and without keep_program", packed, 0, "runs", "dcs")
 }

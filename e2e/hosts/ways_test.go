@@ -74,6 +74,7 @@ func TestStrangeHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := s.newDesk(t, "desk1", s.hosts...)
+	d.top = leavesNothing
 	d.more = "    recipients: [" + identity.Recipient().String() + "]\n    identity_file: " + d.file(t, "identity",
 		identity.String()+"\n")
 	d.members[0].url, d.members[1].url, d.members[1].wal = h1.ssh("op"), h2.ssh("op"), "/srv/wal/etcd"
@@ -86,6 +87,7 @@ func TestStrangeHosts(t *testing.T) {
 	t.Run("keys", func(t *testing.T) { s.keys(t, h2) })
 	t.Run("rights and room", func(t *testing.T) {
 		one := s.newDesk(t, "rights", h1, h3)
+		one.top = leavesNothing
 		for _, test := range []struct{ one, two, want string }{
 			{h1.ssh("lost"), h3.ssh("root"), "none of /var/tmp, /tmp and the home directory of user lost may hold a " +
 				"program of"},
@@ -124,25 +126,25 @@ func TestStrangeHosts(t *testing.T) {
 		"nothing was changed")
 	program := built()
 	arm := relabelled(t, program, filepath.Join(s.dir, "arm64"), 183)
-	d.top = "ssh: {binaries: [" + arm + "]}"
+	d.top = "ssh: {keep_program: false, binaries: [" + arm + "]}"
 	d.configure(t)
 	d.run(t, "restore", "dcs", "--yes", "--from", "store").Exits(t, command.ExitError, "is linux/386",
 		arm+" is for linux/arm64", "nothing was changed")
 	lie := relabelled(t, requorum, filepath.Join(s.dir, "lie"), 3)
-	d.top = "ssh: {binaries: [" + lie + "]}"
+	d.top = "ssh: {keep_program: false, binaries: [" + lie + "]}"
 	d.configure(t)
 	d.run(t, "restore", "dcs", "--yes", "--from", "store").Exits(t, command.ExitError,
 		"run "+lie+", brought to /var/tmp/requorum-0", "nothing was changed")
 	s.nothingBrought(t)
 
 	// The machine that works dies in the middle: what it brought is removed without it.
-	d.top = "ssh: {binaries: [" + arm + ", " + program + "]}"
+	d.top = "ssh: {keep_program: false, binaries: [" + arm + ", " + program + "]}"
 	if !etcdtest.Thorough() || errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
 		t.Log("no 32-bit program runs here: h3 is restored with the program for this machine")
 		h3.off(t)
 		h3.under = ""
 		h3.on(t)
-		d.top = ""
+		d.top = leavesNothing
 	}
 	d.configure(t)
 	d.run(t, "config", "check").Exits(t, command.ExitUsage, "endpoint") // every host is fine
@@ -158,7 +160,7 @@ func TestStrangeHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.Remove(beside) }) // which is for this test alone
-	d.top = ""
+	d.top = leavesNothing
 	d.configure(t)
 	h3.slow(t, 1000)
 	d.restore(t, command.ExitOK, "--from", "store")
@@ -317,6 +319,7 @@ func (h *host) certify(t testing.TB) gossh.Signer {
 // hostKeys logs in with every kind of entry in known_hosts that is valid for the host, and fails with invalid ones.
 func (s *site) hostKeys(t *testing.T, h *host, authority gossh.Signer) {
 	d := s.newDesk(t, "known", h)
+	d.top = leavesNothing
 	d.members[0].url = h.ssh("op")
 	d.configure(t)
 	ecdsa, err := os.ReadFile(h.disk("etc", "ecdsa.pub"))
@@ -364,6 +367,7 @@ func (s *site) hostKeys(t *testing.T, h *host, authority gossh.Signer) {
 // keys logs in to a host, which gives up after four keys, by an agent and by files.
 func (s *site) keys(t *testing.T, h *host) {
 	d := s.newDesk(t, "keys", h)
+	d.top = leavesNothing
 	d.members[0].url = h.ssh("op")
 	d.configure(t)
 	file := func(name string) string { return filepath.Join(d.dir, ".ssh", name) }
@@ -411,11 +415,11 @@ func (s *site) keys(t *testing.T, h *host) {
 		add(file("other" + strconv.Itoa(i)))
 	}
 	add(file("locked"))
-	check("a passphrase, and an agent that has the key after many others", command.ExitOK)
+	check("a passphrase, and an agent that has the key after many others", loggedIn)
 	if err := os.Remove(file("locked")); err != nil {
 		t.Fatal(err)
 	}
-	check("only the public half, and such an agent", command.ExitOK)
+	check("only the public half, and such an agent", loggedIn)
 	d.file(t, ".ssh/config", "")
 	check("an agent with too many keys", command.ExitUsage, "gave up on user op before all of the 7 keys",
 		"IdentityFile")
@@ -439,5 +443,8 @@ func (s *site) keys(t *testing.T, h *host) {
 	d.file(t, ".ssh/config", "IdentitiesOnly yes\nIdentityFile ~/.ssh/plain\n")
 	check("a key without its certificate", command.ExitUsage, "user op is not let in")
 	d.file(t, ".ssh/config", "IdentitiesOnly yes\nIdentityFile ~/.ssh/plain\nCertificateFile ~/.ssh/ticket\n")
-	check("a certificate", command.ExitOK)
+	check("a certificate", loggedIn)
 }
+
+// loggedIn is the exit code of config check if the login works, and the desk knows only one member of three.
+const loggedIn = command.ExitPartly
