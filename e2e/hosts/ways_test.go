@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -266,7 +267,7 @@ func (s *site) watch(t testing.TB) func() map[string]string {
 
 // agentLine is how requorum runs on a host.
 var agentLine = regexp.MustCompile(
-	`^(sudo -n -- )?/\S+/requorum-\d+/requorum-[0-9a-f]{16} host-agent (serve|hold --copies=\S*)$`)
+	`^(sudo -n -- )?/\S+/requorum-\d+/requorum-[0-9a-f]{16} host-agent (serve|keep)$`)
 
 // secret fails the test if anything that is secret was seen on a host, or is on its disk.
 func secret(t testing.TB, s *site, seen map[string]string, identity string) {
@@ -358,8 +359,9 @@ func (s *site) hostKeys(t *testing.T, h *host, authority gossh.Signer) {
 			must(t, "ssh-keygen", "-q", "-H", "-f", file)
 		}
 		d.file(t, ".ssh/config", test.config)
-		if r := d.run(t, "config", "check"); r.Code != test.code || !strings.Contains(r.Stdout+r.Stderr, test.want) {
-			t.Errorf("%s: not exit code %d with %q:\n%s", test.name, test.code, test.want, r)
+		code := cmp.Or(test.code, loggedIn)
+		if r := d.run(t, "config", "check"); r.Code != code || !strings.Contains(r.Stdout+r.Stderr, test.want) {
+			t.Errorf("%s: not exit code %d with %q:\n%s", test.name, code, test.want, r)
 		}
 	}
 }
