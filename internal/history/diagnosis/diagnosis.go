@@ -105,7 +105,7 @@ func Find(f Facts) []Cause {
 	case run != nil && (f.Serves || run.Resume.Verb != string(decide.ReplaceMember)): // a replacement needs the quorum
 		return append(obstacles, Cause{Kind: Unfinished, What: "run " + run.ID + " is unfinished",
 			Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}})
-	case slices.ContainsFunc(f.Members, f.hasUnusedData): // every remedy would pass over what may be the newest data
+	case slices.ContainsFunc(f.Members, f.needsOtherSettings):
 		return obstacles
 	case !f.Serves:
 		return append(obstacles, f.findQuorumLoss(obstacles)...)

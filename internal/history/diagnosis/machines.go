@@ -33,10 +33,15 @@ func (f Facts) findObstacles() (causes []Cause) {
 			add(Certificate, where+" cannot use a TLS file: "+strings.Join(machine.Certificates, "; "),
 				f.byHand("do not restore; renew this file, and restart etcd there"))
 		}
-		if machine.UnusedData != "" {
+		switch settings := strings.Join(machine.Settings, "; "); {
+		case machine.UnusedData != "":
 			add(Settings, where+": "+machine.UnusedData, decide.AdviseUnusedData(f.Cluster))
-		} else if len(machine.Settings) > 0 && !m.Healthy {
-			add(Settings, where+" has wrong settings: "+strings.Join(machine.Settings, "; "), f.byHand("correct them"))
+		case settings == "":
+		case !m.Healthy:
+			add(Settings, where+" has wrong settings: "+settings, f.byHand("correct them"))
+		case f.WentBack != nil:
+			add(Settings, where+" lacks data of the backups, and has settings that a restore refuses: "+settings,
+				f.adviseSettings(machine))
 		}
 		if machine.Free != nil && *machine.Free < logFileSize {
 			choices := f.byHand("make room there, and delete no file of etcd's database or raft log")
@@ -54,7 +59,24 @@ func (f Facts) findObstacles() (causes []Cause) {
 	return causes
 }
 
-func (f Facts) hasUnusedData(m Member) bool { return f.disks().Machines[m.Name].UnusedData != "" }
+// adviseSettings returns the choices for a member that serves with other settings than the configured ones. An update
+// would forget the configured data dir, so it is offered only if that has no data.
+func (f Facts) adviseSettings(machine decide.Machine) []advice.Choice {
+	correct := f.byHand("correct etcd's settings, and restart etcd")
+	if !machine.Blank {
+		return correct
+	}
+	update := f.run("config update").OnlyIf("etcd's settings are right")
+	update.Then = new(f.run("repair"))
+	return append([]advice.Choice{update}, correct...)
+}
+
+// needsOtherSettings reports whether the settings of a member must change before any remedy: it has left behind what
+// may be the newest data, or the restore of a cluster that went back would refuse them.
+func (f Facts) needsOtherSettings(m Member) bool {
+	machine := f.disks().Machines[m.Name]
+	return machine.UnusedData != "" || f.WentBack != nil && len(machine.Settings) > 0
+}
 
 // isBlocked reports whether a member has one of the obstacles.
 func isBlocked(name string, obstacles []Cause) bool {

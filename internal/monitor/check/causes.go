@@ -41,6 +41,18 @@ func (t Target) addDisks(f *diagnosis.Facts, o health.Observation, d *restore.Di
 	}
 }
 
+// addDisksAfterGoingBack reads the hosts of a cluster that went back, because they can show that a restore is the wrong
+// remedy. If they cannot be read, the restore that is offered reads them itself.
+func (t Target) addDisksAfterGoingBack(ctx context.Context, c *Result) {
+	wentBack := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.WentBack })
+	if !wentBack || t.Restorer == nil || c.askedHosts {
+		return
+	}
+	if d, err := t.diagnose(ctx); err == nil {
+		c.Facts.Disks = &d.Outage
+	}
+}
+
 // findDeletion adds to the facts whether the running cluster lacks many keys that its line had.
 func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, finder *state.Finder, line string,
 	c *Result) {
@@ -104,6 +116,9 @@ func (c *Result) addCauses() {
 			isDown := c.explain(health.MemberDown, c.endpointOf(cause.Members[0]), cause)
 			if cause.Kind == diagnosis.DiskFull && !isDown { // it serves until its log file ends
 				c.add(warning(health.DiskFull, cause.What, cause.Choices()...).About(cause.Members[0]))
+			}
+			if cause.Kind == diagnosis.Settings && !hasRemedy {
+				c.explain(health.WentBack, "", cause)
 			}
 			if !c.Facts.Serves && !hasRemedy { // neither a start nor a restore would help
 				c.explain(health.Quorum, "", diagnosis.Cause{What: cause.Members[0] + " needs a repair by hand first"})

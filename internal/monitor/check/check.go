@@ -49,6 +49,7 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	c.Facts.Cluster = t.Name
 	serving := t.checkMembers(ctx, c)
 	t.checkBackups(ctx, c)
+	t.addDisksAfterGoingBack(ctx, c)
 	c.addCauses()
 	switch {
 	case wait <= 0 || t.Agents == nil:

@@ -71,6 +71,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	c.Serving, c.statuses = o.Serving(), o.Statuses
 	c.Facts = o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
+	c.askedHosts = !errors.Is(unread, errNoMembers)
 	t.addDisks(&c.Facts, o, diagnosis, unread)
 	t.addFreeSpace(ctx, c)
 	problems := health.Judge(c.Cluster, o, t.Thresholds)

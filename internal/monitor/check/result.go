@@ -38,6 +38,8 @@ type Result struct {
 	found    []health.Finding
 	statuses []cluster.MemberStatus // of the members, so that those that hang are asked only once
 	gone     [][]string             // see findGoneMachines
+
+	askedHosts bool // also if they have not answered
 }
 
 // A Member is the state of one member.
