@@ -48,6 +48,25 @@ func TestLineOfSurvivor(t *testing.T) {
 	}
 }
 
+// An etcd that was started empty can pass the revision of the disk that it has left behind.
+func TestLineOfPassedSurvivor(t *testing.T) {
+	restart := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
+	h := &storedHistory{
+		lines: []catalog.Line{{Line: "full", ClusterID: "1"}, {Line: "empty", ClusterID: "1", Empty: true, Time: restart}},
+		snaps: []catalog.Snapshot{{Line: "full", Revision: 50}, {Line: "empty", Revision: 90}},
+	}
+	for _, test := range []struct {
+		revision int64
+		written  time.Duration
+		want     string
+	}{{60, -time.Minute, "full"}, {60, time.Minute, "empty"}, {90, -time.Minute, "empty"}, {40, -time.Minute, "empty"}} {
+		disk := lineage.Disk{Log: lineage.Log{ClusterID: "1", Written: restart.Add(test.written)}, Revision: test.revision}
+		if got := h.lineOf(disk); got != test.want {
+			t.Errorf("%+v: the disk is of line %q", test, got)
+		}
+	}
+}
+
 // Writes that the source lacks can be later than the last one that the plan has seen.
 func TestLaterWritesProveNoRPO(t *testing.T) {
 	at := time.Now()

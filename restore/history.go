@@ -146,14 +146,17 @@ func (ar *archive) findRivals(ctx context.Context, h *storedHistory, m catalog.M
 }
 
 // lineOf returns the newest line with the cluster id of a survivor, or "". An empty restart keeps the id, so its line
-// does not count for a survivor that has reached the higher revisions of the line before.
+// does not count for a survivor that has reached the end of the line before, if that has the higher revisions, or if
+// the survivor has stopped before the new line began.
 func (h *storedHistory) lineOf(s lineage.Disk) (line string) {
 	reached := map[string]int64{}
 	for _, b := range h.snaps {
 		reached[b.Line] = max(reached[b.Line], b.Revision)
 	}
 	for _, l := range h.lines {
-		isBefore := l.Unconfirmed() && reached[l.Line] < reached[line] && reached[line] <= s.MaxRevision()
+		hasEnd := line != "" && reached[line] <= s.MaxRevision()
+		stoppedBefore := s.Log.Written.Unix() <= l.Time.Unix() && s.MaxRevision() < h.endOf(l.Line)
+		isBefore := l.Unconfirmed() && hasEnd && (reached[l.Line] < reached[line] || stoppedBefore)
 		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID && !isBefore {
 			line = l.Line
 		}

@@ -64,9 +64,9 @@ func (s *survey) run(ctx context.Context) {
 	}
 	var err error
 	if s.Sandbox {
-		s.skip("this process knows no host of a member, so it only backs the cluster up",
-			advice.CheckConfig().After("repeat init, which adds the members or names the obstacle (not for the Helm chart: "+
-				"it tries hosts only in helm test, and only for a StatefulSet with restore.enabled)"),
+		repeatInit := advice.CheckConfig().OnlyIf("init has written this configuration").
+			After("repeat init, which adds the members or names the obstacle")
+		s.skip("this process knows no host of a member, so it only backs the cluster up", repeatInit,
 			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {
@@ -342,6 +342,11 @@ func (s *survey) addChecks() {
 			found.State = readiness.NotTried
 			s.add(readiness.Data, found.Offering(advice.Run("backup", s.Cluster).OnlyIf("the store is new"),
 				advice.CheckConfig().After("mount the store, or repair the way to it")))
+		case f.Rule == "two-lines" && s.g.facts.ConfirmationEndsRivalry():
+			accept := advice.Run("lines accept", s.Cluster, s.g.facts.Stores.Latest.Line).
+				OnlyIf("the cluster has the right data now")
+			accept.Then = new(advice.CheckConfig())
+			s.add(readiness.Data, found.Offering(accept, advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
 		case f.Rule != "unread-voter":
 			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
 		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check

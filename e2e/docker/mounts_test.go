@@ -50,7 +50,7 @@ func TestChangedMount(t *testing.T) {
 	t.Run("etcd starts empty", func(t *testing.T) {
 		s := newChangedSite(t)
 		s.startEtcd()
-		s.offersOldDir(repair, "requorum restore dcs --yes", restore, update)
+		s.offersOldDir("requorum check dcs", repair, "requorum restore dcs --yes", restore, update)
 		s.sh(`sed 's,^\( *\)peer_url:,\1host: ssh://root@10.78.0.1\n&,' requorum.yaml >ssh.yaml`)
 		s.offersOldDir("desk "+repair+" -c ssh.yaml", "desk "+update+" -c ssh.yaml")
 		s.sh("grep 'data_dir: .*/volumes/etcd$' requorum.yaml")
@@ -58,7 +58,8 @@ func TestChangedMount(t *testing.T) {
 			s.put("etcd", "new")
 		}
 		s.offersOldDir(repair, update)
-		s.sh(mountAgain)
+		s.sh("requorum backup dcs")
+		s.sh(mountAgain, "etcd is started")
 		s.has("later", "etcd")
 	})
 	t.Run("etcd has not started", func(t *testing.T) {
@@ -72,8 +73,9 @@ func TestChangedMount(t *testing.T) {
 		s := newChangedSite(t)
 		s.startEtcd()
 		s.sh("mv volumes/etcd volumes/old")
-		s.try(repair).Exits(t, command.ExitRefused, "was started empty")
+		s.try(repair).Exits(t, 1, "config update dcs")
 		s.sh(update, volume)
+		s.try(repair).Exits(t, command.ExitRefused, "was started empty")
 		s.sh(restore)
 		s.has("hello", "etcd")
 	})

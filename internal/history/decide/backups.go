@@ -43,6 +43,15 @@ func (f Facts) IsRival(other lineage.Backup) bool {
 	return !isLeftBehind && !isOld && !other.IsBlank()
 }
 
+// ConfirmationEndsRivalry reports whether the latest backup has no rival once a person confirms its line.
+func (f Facts) ConfirmationEndsRivalry() bool {
+	f.Stores.Lines = slices.Clone(f.Stores.Lines)
+	for i, l := range f.Stores.Lines {
+		f.Stores.Lines[i].Accepted = l.Accepted || l.Line == f.Stores.Latest.Line
+	}
+	return !slices.ContainsFunc(f.Stores.Others, f.IsRival)
+}
+
 func findRivalLines(f Facts, _ Request) (all []Finding) {
 	for _, other := range f.Stores.Others {
 		if !f.IsRival(other) {
@@ -94,7 +103,7 @@ func findShrunkBackup(f Facts, _ Request) []Finding {
 		states = append(states, later.shrunk())
 	}
 	return []Finding{{
-		What: fmt.Sprintf("backup %s holds %d keys, an earlier one, %s, held %d", latest, latest.Keys, earlier,
+		What: fmt.Sprintf("backup %s has %d keys, an earlier one, %s, had %d", latest, latest.Keys, earlier,
 			earlier.Keys),
 		Risk:   f.describeDeletion(),
 		states: states,

@@ -36,7 +36,7 @@ func findShrunkDisk(f Facts, _ Request) []Finding {
 		b = new(b.Alone())
 	}
 	return []Finding{{
-		What:   fmt.Sprintf("the data of %s holds %d keys, the newest backup, %s, held %d", f.Source.ID, c.Keys, b, b.Keys),
+		What:   fmt.Sprintf("the data of %s has %d keys, the newest backup, %s, had %d", f.Source.ID, c.Keys, b, b.Keys),
 		Risk:   f.describeDeletion(),
 		states: []candidate{f.ofBackup(*b), f.ofSource().shrunk()},
 	}}

@@ -48,8 +48,12 @@ func (g Glance) AddTo(ctx context.Context, r *Result) {
 	r.Add(Hosts, g.compareMembers(ctx, r.Cluster)...)
 }
 
-// Correct adds the failures to a stored result.
+// Correct adds the present failures to a stored result, and removes those of data that a restore has replaced.
 func (g Glance) Correct(ctx context.Context, stored *Result) {
+	if data := stored.Part(Data); data.State == Failed {
+		lines, _ := g.Repository.Lines(ctx) // without them, the failure stays
+		*data = data.afterRestore(lines)
+	}
 	now := New(stored.Cluster, "", stored.Part(Data).Time)
 	g.AddTo(ctx, now)
 	for _, s := range Subjects {

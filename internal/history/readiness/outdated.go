@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // withoutGlance returns a stored part in which the failures of a [Glance] are not tried. Each reader finds these
@@ -25,6 +26,17 @@ func (p Part) forMembers(digest string) Part {
 		return p
 	}
 	p.Findings = []Finding{tryAgain(MembersCheck, "their configuration has changed since the last attempt")}
+	p.isOutdated = true
+	p.judge()
+	return p
+}
+
+// afterRestore returns a stored answer about the data as not tried, if a restore has replaced that data since.
+func (p Part) afterRestore(lines []catalog.Line) Part {
+	if current, _ := catalog.Current(lines); current.Run == "" || p.Time.Unix() > current.Time.Unix() {
+		return p
+	}
+	p.Findings = []Finding{tryAgain("database", "the cluster was restored since the last attempt")}
 	p.isOutdated = true
 	p.judge()
 	return p

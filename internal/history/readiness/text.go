@@ -39,9 +39,14 @@ func joinMembers(all []Finding) (joined []Finding) {
 
 // Write writes the parts for a person. program calls requorum in the advice; it can be empty.
 func (r *Result) Write(w io.Writer, program string) {
+	last := "" // one obstacle can keep several parts from being tried
 	for _, p := range r.Parts {
 		safetext.Linef(w, "  %-9s %s", p.Subject, strings.Replace(p.State.Text(), string(Failed), "FAILED", 1))
 		for _, f := range p.Shown() {
+			if f.State == NotTried && f.String() == last {
+				continue
+			}
+			last = f.String()
 			safetext.Linef(w, "    %s: %s", f.State.Text(), f)
 			if f.Offer != nil {
 				fmt.Fprint(w, f.Offer.Through(program).List("      try"))

@@ -57,7 +57,7 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 			if err = repo.OpenLine(ctx, line); !errors.Is(err, repository.ErrNoStore) {
 				err = nil // the confirmation reports the stores that fail
 			}
-		case err == nil:
+		case err == nil && (line.Accepted || !isRebuiltByHand(ctx, repo, line)):
 			return "line " + id + " needs no confirmation", nil
 		}
 	}
@@ -69,6 +69,15 @@ func (t Target) AcceptLine(ctx context.Context, id string) (string, error) {
 		err = fmt.Errorf("%w: %s, but not in every store: %w", ErrPartly, result, err)
 	}
 	return result, err
+}
+
+// isRebuiltByHand reports whether a line is the current one, and has replaced another one without a restore. Until a
+// person confirms it, a restore asks which of the two is meant.
+func isRebuiltByHand(ctx context.Context, stored identity.Backups, line catalog.Line) bool {
+	lines, _ := stored.Lines(ctx) // findLine has just read them
+	current, _ := catalog.Current(lines)
+	isEarlier := func(l catalog.Line) bool { return l.Source != catalog.LineImport && l.Time.Before(line.Time) }
+	return line.Line == current.Line && line.Run == "" && slices.ContainsFunc(lines, isEarlier)
 }
 
 // WithdrawLine undoes [Target.AcceptLine], and returns the result for a person.

@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// newEmptyStartedSite returns an etcd that was started empty, has passed its old revision, and has a backup of both
+// histories. Its old data dir has the suffix ".own", and the rows that are returned.
+func newEmptyStartedSite(t *testing.T) (s *site, old []etcdtest.Row) {
+	t.Helper()
+	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.putEach("/data/", 5)
+	s.backup()
+	old = s.rows()
+	s.Stop(t)
+	tool(t, "mv", s.Members[0].DataDir, s.Members[0].DataDir+".own")
+	s.Start(t)
+	s.WaitHealthy(t)
+	s.putEach("/new/", 20)
+	s.run("backup", "dcs")
+	return s, old
+}
+
+// The printed commands lead from a disk that is mounted again to a cluster without warnings.
+func TestOwnDiskAfterEmptyStart(t *testing.T) {
+	t.Parallel()
+	s, want := newEmptyStartedSite(t)
+	s.lose()
+	tool(t, "mv", s.Members[0].DataDir+".own", s.Members[0].DataDir)
+	s.run("repair", "dcs", "--yes").Exits(t, command.ExitOK, "etcd is started")
+	etcdtest.MustEqual(t, want, s.rows())
+	s.backup()
+
+	unready := s.run("config", "check").Exits(t, command.ExitPartly, "two histories")
+	line := regexp.MustCompile(`lines accept dcs (\w+)`).FindStringSubmatch(unready.Stdout)
+	if line == nil {
+		t.Fatalf("no command ends the doubt:\n%s", unready)
+	}
+	s.run("lines", "accept", "dcs", line[1]).Exits(t, command.ExitOK, "is confirmed")
+	s.run("config", "check").Exits(t, command.ExitOK)
+	s.run("check", "dcs").Exits(t, command.ExitOK)
+}
+
+// The doubt that readiness had about the two histories ends with the restore of one of them.
+func TestReadinessAfterEmptyStart(t *testing.T) {
+	t.Parallel()
+	s, want := newEmptyStartedSite(t)
+	s.run("config", "check").Exits(t, command.ExitPartly, "two histories")
+	advice, _ := s.critical("went_back")
+	s.paste(advice, "restore", "--yes")
+	etcdtest.MustEqual(t, want, s.rows())
+	s.run("check", "dcs").Exits(t, command.ExitOK, "data not tried")
+}
