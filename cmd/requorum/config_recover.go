@@ -60,7 +60,7 @@ for backups, such as a webhook, is switched off.`,
 
 func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, to string) error {
 	if len(from.stores) == 0 {
-		return usage("--store is missing: the URL of the bucket or directory that holds the backups, such as " +
+		return usage("--store is missing: the URL of the bucket or directory that contains the backups, such as " +
 			"s3://bucket/prefix?region=…")
 	}
 	t, err := a.clusterFromFlags(&from, name)
@@ -125,8 +125,7 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 			a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
 		}
 		if setup.ServiceFor(to) != nil {
-			a.printNote("next: write new addresses under members in %s, and run:\n  %s\n  %s  # starts the service", to,
-				safetext.Command("requorum", "restore", m.Cluster), safetext.Command("requorum", "init", m.Cluster))
+			a.printRestoreSteps(m, to)
 		} else {
 			a.printNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
 		}
@@ -134,6 +133,20 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 			a.printNote("or, on new machines: %s", safetext.Command("requorum", "-c", to, "restore-files", m.Cluster))
 		}
 	}
+}
+
+// printRestoreSteps prints what follows when the service has its configuration back.
+func (a *app) printRestoreSteps(m catalog.Manifest, file string) {
+	restore := []string{"requorum", "restore", m.Cluster}
+	for _, member := range m.Members {
+		if !member.Learner && member.Name != "" { // one that has never started has no name
+			restore = append(restore, "--fenced", member.Name)
+		}
+	}
+	a.printNote("next, if machines of the cluster still exist:\n  %s", safetext.Command("requorum", "repair", m.Cluster))
+	a.printNote("or, if all are lost and stay off, write the new ones under members in %s, and run:\n  %s", file,
+		safetext.Command(restore...))
+	a.printNote("then start the service:\n  %s", safetext.Command("requorum", "init", m.Cluster))
 }
 
 // recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
@@ -158,22 +171,35 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 		return nil, nil, err
 	}
 	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
-	if setup.UsesStores(recovered, t.cfg) {
-		return t.adaptRecovered(raw, to)
+	if !setup.UsesStores(recovered, t.cfg) {
+		if raw, err = t.addGivenStores(raw, recovered); err != nil {
+			return nil, nil, err
+		}
 	}
-	var dropped []string
-	if raw, err = t.cfg.AddStores(raw, t.cluster.Name); err == nil {
-		raw, dropped, err = config.DropUnplacedStores(raw, os.LookupEnv)
-	}
+	return t.adaptRecovered(raw, to)
+}
+
+// addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
+// after parsing, or nil.
+func (t *target) addGivenStores(raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
+	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
+	}
+	if raw, err = t.cfg.AddStores(raw, t.cluster.Name); err != nil {
+		return nil, err
+	}
+	if moved := setup.FindMovedDirectory(recovered, t.cfg); moved != nil && len(unplaced) == 0 {
+		t.printNote("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
+			"the original can have newer backups", safetext.Line(string(moved.File.Path)))
+		return config.DropStores(raw, moved.Name)
 	}
 	t.printNote("warning: the store with this backup was not among its stores, and is added as recovered; look " +
 		"through them before the next backup")
-	for _, name := range dropped {
+	for _, name := range unplaced {
 		t.printNote("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
 	}
-	return t.adaptRecovered(raw, to)
+	return config.DropStores(raw, unplaced...)
 }
 
 // adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.

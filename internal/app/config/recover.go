@@ -22,35 +22,39 @@ func Amend(raw json.RawMessage, edit func(top, cluster map[string]any)) (json.Ra
 	return s.encode()
 }
 
-// DropUnplacedStores removes the stores from raw whose place depends on a variable that lookup does not find, and
-// returns their names. With the variable, such a store could be the same as one that [Config.AddStores] has added.
-func DropUnplacedStores(raw json.RawMessage, lookup func(string) (string, bool)) (json.RawMessage, []string, error) {
+// UnplacedStores returns the names of the stores in raw whose place depends on a variable that lookup does not find.
+// With the variable, such a store could be the same as one that [Config.AddStores] adds.
+func UnplacedStores(raw json.RawMessage, lookup func(string) (string, bool)) (names []string, err error) {
 	var s stored
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return nil, nil, fmt.Errorf("the configuration in the manifest: %w", err)
+		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
-	var dropped []string
-	stores, _ := s.Config["stores"].(map[string]any)
+	stores := section(s.Config, "stores")
 	for _, name := range sortedKeys(stores) {
-		kinds, _ := stores[name].(map[string]any)
-		for _, settings := range kinds {
-			keys, _ := settings.(map[string]any)
+		for kind := range section(stores, name) {
+			keys := section(stores, name, kind)
 			place := fmt.Sprint(keys["endpoint"], keys["bucket"], keys["account"], keys["container"], keys["prefix"],
 				keys["path"])
 			if _, unset := (&reader{lookup: lookup}).expand(place); unset != nil {
-				dropped = append(dropped, name)
-				delete(stores, name)
-				s.Missing = slices.DeleteFunc(s.Missing, func(k string) bool { return strings.HasPrefix(k, "stores."+name+".") })
+				names = append(names, name)
 			}
 		}
 	}
-	raw, err := s.encode()
-	if err == nil {
-		raw, err = Amend(raw, func(_, cluster map[string]any) {
-			for _, name := range dropped {
-				dropStore(cluster, name)
-			}
-		})
+	return names, nil
+}
+
+// DropStores removes the stores with these names from raw, a configuration from a manifest.
+func DropStores(raw json.RawMessage, names ...string) (json.RawMessage, error) {
+	var s stored
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return nil, fmt.Errorf("the configuration in the manifest: %w", err)
 	}
-	return raw, dropped, err
+	for _, name := range names {
+		delete(section(s.Config, "stores"), name)
+		s.Missing = slices.DeleteFunc(s.Missing, func(k string) bool { return strings.HasPrefix(k, "stores."+name+".") })
+		for _, cluster := range section(s.Config, "clusters") {
+			dropStore(cluster, name)
+		}
+	}
+	return s.encode()
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -73,6 +75,33 @@ func UsesStores(recovered, found *config.Config) bool {
 			return recovered.Stores[name] != nil && usesStore(found, recovered.Stores[name], cl.Path)
 		})
 	})
+}
+
+// FindMovedDirectory returns the only store of a recovered configuration, if that is a directory which this machine
+// lacks, and its backup was found in another directory. So it is with the volume of a container, seen from the host.
+// Otherwise the result is nil, also for a disk that may only not be mounted.
+func FindMovedDirectory(recovered, found *config.Config) *config.Store {
+	old := onlyDirectory(recovered)
+	if old == nil || old.File.Mounted || onlyDirectory(found) == nil {
+		return nil
+	}
+	if _, err := os.Lstat(string(old.File.Path)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return old
+}
+
+// onlyDirectory returns the store of a configuration that has one directory and no other store, or nil. cfg can be nil.
+func onlyDirectory(cfg *config.Config) *config.Store {
+	if cfg == nil || len(cfg.Stores) != 1 {
+		return nil
+	}
+	for _, s := range cfg.Stores {
+		if s != nil && s.File != nil {
+			return s
+		}
+	}
+	return nil
 }
 
 // usesStore reports whether a cluster of cfg has its backups at a path in a store.
