@@ -199,6 +199,7 @@ func TestCapturedDuringTheQuestion(t *testing.T) {
 	last := s.objectWith(s.put(11, 11))
 	serve.Kill(t)
 	s.lose()
+	tool(t, "rm", "-rf", s.spool+"/capture-dcs") // after a kill, the queue can still have what was just stored
 	tool(t, "mv", last, last+".away")
 	answer := s.ask("restore dcs")
 	tool(t, "mv", last+".away", last)
