@@ -36,6 +36,14 @@ type nothingToRollBack struct{}
 func (nothingToRollBack) Error() string { return "nothing to roll back" }
 func (nothingToRollBack) Unwrap() error { return ErrNothingToRestore }
 
+// suspectedLoss is [ErrAgents] for an agent that can be back, but without some of its data.
+type suspectedLoss struct{}
+
+func (suspectedLoss) Unwrap() error { return ErrAgents }
+func (suspectedLoss) Error() string {
+	return "etcd is healthy, but an agent may have lost data: " + agents.DataLossSuspected
+}
+
 // A Refusal is an operation that was not done because it could do harm. It has the risk, and the flag that allows the
 // operation. [agents.SplitRefusals] splits joined ones.
 type Refusal = agents.Refusal

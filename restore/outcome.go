@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/text/advice"
 )
 
 // A reporter describes what a run has done, and what can follow.
@@ -24,7 +25,8 @@ func (x reporter) outcome() (Report, error) {
 	report := x.report(nil)
 	switch {
 	case slices.ContainsFunc(x.verdicts, func(v agents.Verdict) bool { return v.Verdict == agents.DataLossSuspected }):
-		return report, fmt.Errorf("%w: %s", ErrAgents, agents.DataLossSuspected)
+		return report, &advice.Error{Err: suspectedLoss{}, Offer: advice.Of(advice.Choice{Command: x.command("check")}.
+			After("do not restore again; follow the advice below the line with NO"))}
 	case !x.areAgentsBack():
 		return report, ErrAgents
 	case x.isLive && !x.plan.reverts() && x.plan.Live != nil && x.plan.Live.Failure != "":

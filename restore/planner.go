@@ -395,7 +395,9 @@ func (pl *planner) checkFile(p *preparedFile, report dbfile.Report) (checks []Ch
 			c.Status, c.Detail = CheckFailed, "the source has a CORRUPT alarm: one member's data differed from "+
 				"the others', and nobody knows which was right; choose an earlier backup with --at"
 		}
-		checks = append(checks, c)
+		if !slices.Contains(checks, c) { // each member raises its own alarm
+			checks = append(checks, c)
+		}
 	}
 	if report.Downgrade {
 		checks = append(checks, Check{Name: "downgrade", Status: CheckWarning,

@@ -139,11 +139,11 @@ func (p *proof) next(v agents.Verdict) string {
 	}
 	switch s, nodes := p.now.scope, p.base.atRisk(p.now.answers, p.release.furthest, nil, p.done.Gone); {
 	case v.Verdict == agents.DataLossSuspected || p.base.findGap(p.now) != nil:
-		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If you have no copy "+
-			"of its data directory, run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound "+
-			"it already. Then start the node, and run `patronictl resume`. Start PostgreSQL on the copy, with another "+
-			"port and archive_mode=off, and compare its newest rows with the primary's. If that node's data is gone, "+
-			"pause nothing, and tell the database's owner",
+		return fmt.Sprintf("%s had WAL that the primary lacks, which may contain committed rows. If that node's disk "+
+			"is lost, only tell the database's owner. If the disk exists, and you have no copy of its data directory, "+
+			"run `patronictl pause`, stop that node and copy it at once: Patroni may have rewound it already. Then start "+
+			"the node, and run `patronictl resume`. Start PostgreSQL on the copy, with another port and "+
+			"archive_mode=off, and compare its newest rows with the primary's",
 			cmp.Or(p.loss(p.now).node, "the node that was further"))
 	case len(p.now.silent()) > 0 && len(nodes) > 0:
 		text := adviseCopy(nodes) + ". Then start Patroni on " + strings.Join(nodes, ", ") +

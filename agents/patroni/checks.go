@@ -131,7 +131,7 @@ func (p *proof) checkIdentity(s *sample) result {
 	var wrong findings
 	id := s.scope.systemID()
 	if id == "" {
-		wrong.add("initialize holds no system identifier")
+		wrong.add("initialize has no system identifier")
 	}
 	for _, w := range s.answers {
 		if w.SystemID != "" && id != "" && w.SystemID != id {

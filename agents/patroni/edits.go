@@ -56,7 +56,7 @@ func (t *scopeEdits) removeGhosts() {
 			if id := t.systemID(); id != "" {
 				t.keep(rel, "system identifier %s; an agent with another one would refuse to run", id)
 			} else {
-				t.keep(rel, "it holds no system identifier: the scope was being initialized then")
+				t.keep(rel, "it has no system identifier: the scope was being initialized then")
 			}
 		case "history":
 			t.keep(rel, "timelines up to %d; the next primary writes it anew", t.timeline())
@@ -177,7 +177,7 @@ func (t *scopeEdits) refuseForeign(known baseline) {
 	if id == "" || t.isAccepted() || len(ids) == 0 || len(ids) == 1 && ids[id] != nil {
 		return
 	}
-	t.refuse(fmt.Sprintf("initialize holds system identifier %s, but PostgreSQL runs with %s", id, ids),
+	t.refuse(fmt.Sprintf("initialize has system identifier %s, but PostgreSQL runs with %s", id, ids),
 		"this may be the backup of another cluster. After a major upgrade of PostgreSQL it is right: with the flag, "+
 			"initialize gets the identifier that all nodes report",
 		offerUnverified(t.name()).OnlyIf("PostgreSQL had a major upgrade since the backup"))

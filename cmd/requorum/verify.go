@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/trial"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -237,7 +238,7 @@ func (a *app) showVerification(v backup.Verification, err error) {
 	for _, c := range v.Checks {
 		switch {
 		case !c.OK:
-			fmt.Fprintf(a.prose(a.out), "  NO %s: %s\n", c.Name, c.Detail)
+			fmt.Fprintf(a.prose(a.out), "  NO %s\n", safetext.Unproven(c.Name, c.Detail))
 		case a.isDetailed():
 			fmt.Fprintf(a.out, "  ok %s: %s\n", c.Name, c.Detail)
 		}

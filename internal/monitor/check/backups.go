@@ -123,14 +123,17 @@ func missingCopies(ctx context.Context, repo *repository.Repository, name string
 		}
 		problems = append(problems, warning(health.Stores,
 			fmt.Sprintf("store %s has not taken backup %s, has lost it, or is not mounted", store, newest.ID),
-			copyTo(name, store)).About(store))
+			copyTo(name, store)...).About(store))
 	}
 	return problems
 }
 
-// copyTo returns the choice to complete a store of the cluster with this name.
-func copyTo(name, store string) advice.Choice {
-	return advice.Run("copy", name).With(advice.Flag{Name: "--to", Value: store})
+// copyTo returns the choices to complete a store of the cluster with this name.
+func copyTo(name, store string) []advice.Choice {
+	return []advice.Choice{
+		advice.Run("copy", name).With(advice.Flag{Name: "--to", Value: store}),
+		advice.CheckConfig().OnlyIf("this warning returns").Noting("tests the store and its credentials"),
+	}
 }
 
 // missingBackups returns a problem for each backup that no store lists, although a record shows it to be the last one,

@@ -118,7 +118,8 @@ func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, a
 	}
 	for _, store := range repo.Stores() {
 		if o, ok := c.firstMissing(store); ok && c.listed.Err == nil && at.Time.Sub(o.Time) > 2*t.Capture+uploadTime {
-			warn(copyTo(t.Name, store), "store %s lacks the captured changes of %s", store, o.Span)
+			r.warn(health.Capture, fmt.Sprintf("store %s lacks the captured changes of %s", store, o.Span),
+				copyTo(t.Name, store)...)
 		}
 	}
 	found, all := health.Changes{Stored: c.Time}, repo.Changes().List(ctx, c.listed.Lines, 0)
