@@ -33,7 +33,12 @@ func TestOwnDiskAfterEmptyStart(t *testing.T) {
 	tool(t, "mv", s.Members[0].DataDir+".own", s.Members[0].DataDir)
 	s.run("repair", "dcs", "--yes").Exits(t, command.ExitOK, "etcd is started")
 	etcdtest.MustEqual(t, want, s.rows())
+	s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time", "requorum backup dcs")
+	s.putEach("/after/", 1)
+	s.run("restore", "dcs", "--dry-run").Exits(t, command.ExitRefused, "what only the running cluster has")
+	s.run("config", "check").Exits(t, command.ExitPartly, "requorum check dcs")
 	s.backup()
+	s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time", "lines accept")
 
 	unready := s.run("config", "check").Exits(t, command.ExitPartly, "two histories")
 	line := regexp.MustCompile(`lines accept dcs (\w+)`).FindStringSubmatch(unready.Stdout)

@@ -142,10 +142,11 @@ func (r *restoration) readOutage(ctx context.Context, history *storedHistory, o 
 			outage.Serving = append(outage.Serving, m.Name)
 		}
 		isRead := slices.ContainsFunc(disks, func(d lineage.Disk) bool { return d.Name == m.Name })
+		isDown := s.Stopped() || machine.Crashing || s.Exists && !o.answered(m.ClientURL)
 		switch {
 		case s.Unseen:
 			outage.Unread[m.Name] = "this user may not read " + m.DataDir
-		case !isRead && machine.Blank && len(failures) == 0 && (s.Stopped() || machine.Crashing):
+		case !isRead && machine.Blank && len(failures) == 0 && isDown:
 			outage.Empty = append(outage.Empty, m.Name) // a failed start can have left a blank database
 		case !isReached, s.Exists && !isRead:
 			why := cmp.Or(o.errs[m.Name], errors.Join(failures...), errors.New("it has changed meanwhile"))

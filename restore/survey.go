@@ -85,7 +85,8 @@ func (s *survey) run(ctx context.Context) {
 			s.addDataError(err)
 		}
 	default:
-		s.skip("the state to restore is not decided", advice.CheckConfig(), readiness.Clients)
+		s.skip("the state to restore is not decided", advice.CheckConfig().After("follow the advice under data"),
+			readiness.Clients)
 	}
 	s.addMissingFiles()
 	s.addChecks()
@@ -342,11 +343,10 @@ func (s *survey) addChecks() {
 			found.State = readiness.NotTried
 			s.add(readiness.Data, found.Offering(advice.Run("backup", s.Cluster).OnlyIf("the store is new"),
 				advice.CheckConfig().After("mount the store, or repair the way to it")))
-		case f.Rule == "two-lines" && s.g.facts.ConfirmationEndsRivalry():
-			accept := advice.Run("lines accept", s.Cluster, s.g.facts.Stores.Latest.Line).
-				OnlyIf("the cluster has the right data now")
-			accept.Then = new(advice.CheckConfig())
-			s.add(readiness.Data, found.Offering(accept, advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
+		case f.Rule == "two-lines":
+			if !s.hasFailed(readiness.Data, found.Check) { // one choice answers all rivals
+				s.add(readiness.Data, found.Offering(s.adviseTwoLines()))
+			}
 		case f.Rule != "unread-voter":
 			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
 		case !s.hasFailed(readiness.Hosts, readiness.MembersCheck): // else it repeats that check
@@ -354,6 +354,18 @@ func (s *survey) addChecks() {
 				advice.Run("backup", s.Cluster).OnlyIf("that member has left the cluster")))
 		}
 	}
+}
+
+// adviseTwoLines returns how to settle which of two histories is the right one. It offers no restore, because the
+// cluster that runs may have the right data.
+func (s *survey) adviseTwoLines() advice.Choice {
+	settle := advice.Run("check", s.Cluster).Noting("compares the cluster with the backups, and shows what to do")
+	if s.g.facts.ConfirmationEndsRivalry() {
+		settle = advice.Run("lines accept", s.Cluster, s.g.facts.Stores.Latest.Line).
+			OnlyIf("the cluster has the right data now")
+	}
+	settle.Then = new(advice.CheckConfig())
+	return settle
 }
 
 // findingOf returns a check of the plan as a finding, with the advice for a cluster that still runs.

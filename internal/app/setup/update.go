@@ -205,7 +205,7 @@ func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMembe
 		for _, p := range problems {
 			if p.Check == decide.UnusedDataCheck {
 				refusal := agents.Refusal{What: p.Detail, Risk: decide.UnusedDataRisk}
-				return refusal.Offering(decide.AdviseUnusedData(o.Cluster.Name)...)
+				return refusal.Offering(decide.UnusedData{Cluster: o.Cluster.Name, Serves: true}.Advise()...)
 			}
 		}
 	}

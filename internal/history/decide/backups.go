@@ -143,8 +143,9 @@ func findBrokenChanges(f Facts, r Request) []Finding {
 		whole := *f.Source.Backup
 		whole.Captured, whole.Unsigned = until-whole.Revision, true
 		return []Finding{{
-			What:   f.Stores.Break,
-			Risk:   "a service that was not reloaded may have stored these changes, but so may an intruder",
+			What: f.Stores.Break,
+			Risk: "an intruder may have stored these changes; so may a service that was not reloaded, or that has a key " +
+				"which is newer than your copy of the identity file",
 			states: []candidate{f.ofSource(), f.ofBackup(whole)},
 		}}
 	}

@@ -139,9 +139,9 @@ func offer(f Facts, r Request, findings ...Finding) *advice.Offer {
 		instead = append(instead, found.instead...)
 		otherwise = append(otherwise, found.otherwise...)
 	}
+	isForked := slices.ContainsFunc(findings, func(found Finding) bool { return found.Harm == OtherHistory })
 	var parts []*advice.Offer
 	if len(states) > 0 {
-		isForked := slices.ContainsFunc(findings, func(found Finding) bool { return found.Harm == OtherHistory })
 		parts = append(parts, offerStates(f.orderStates(r, states, isForked), isForked))
 	}
 	for _, found := range findings {
@@ -149,8 +149,12 @@ func offer(f Facts, r Request, findings ...Finding) *advice.Offer {
 		if len(found.answers) > 0 && !isAnswered {
 			parts = append(parts, advice.Of(found.answers...))
 		}
-		if found.installs != nil && len(states) == 0 {
+		switch {
+		case found.installs == nil:
+		case len(states) == 0:
 			parts = append(parts, advice.Of(*found.installs))
+		case isForked && found.installs.Loses != "": // two histories are compared only with each other
+			parts = append(parts, advice.Of(advice.Choice{Loses: "what only the running cluster has"}))
 		}
 	}
 	return advice.Of(slices.Concat(instead, advice.Combine(parts...), otherwise)...)

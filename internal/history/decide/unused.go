@@ -13,15 +13,26 @@ const UnusedDataCheck = "unused data"
 // UnusedDataRisk is why no command passes over such a data dir.
 const UnusedDataRisk = "the old directory can have writes that no backup has"
 
-// AdviseUnusedData returns the choices for data dirs that their containers have left behind, the least loss first.
-func AdviseUnusedData(cluster string) []advice.Choice {
-	repair := advice.Run("repair", cluster)
+// UnusedData is a cluster whose containers have left data dirs behind.
+type UnusedData struct {
+	Cluster string
+	Serves  bool // so config update can ask the members for their new data dirs
+}
+
+// Advise returns the choices, the least loss first.
+func (u UnusedData) Advise() []advice.Choice {
+	repair := advice.Run("repair", u.Cluster)
+	giveUp := repair
+	if u.Serves {
+		giveUp = advice.Run("config update", u.Cluster)
+		giveUp.Then = &repair
+	}
 	return []advice.Choice{
 		repair.After("mount the old directory as before, and run docker compose up --no-start").
 			OnlyIf("its data was left behind by mistake").
 			Keeping("all that is in the old directory").Losing("what only the container's new data dir has"),
-		repair.After("rename the old directory").OnlyIf("no one needs its writes").
-			Losing("what only the old directory has"),
+		giveUp.After("rename the old directory").OnlyIf("no one needs its writes").
+			Keeping("either the last backup or the new data dir, as you choose in the repair").Losing("all other writes"),
 	}
 }
 
@@ -32,6 +43,6 @@ func findUnusedData(f Facts, r Request) []Finding {
 	return []Finding{{
 		What:    strings.Join(f.Cluster.UnusedData, "; "),
 		Risk:    UnusedDataRisk,
-		instead: AdviseUnusedData(r.Cluster),
+		instead: UnusedData{Cluster: r.Cluster, Serves: f.Cluster.Serves()}.Advise(),
 	}}
 }

@@ -35,7 +35,7 @@ func (f Facts) findObstacles() (causes []Cause) {
 		}
 		switch settings := strings.Join(machine.Settings, "; "); {
 		case machine.UnusedData != "":
-			add(Settings, where+": "+machine.UnusedData, decide.AdviseUnusedData(f.Cluster))
+			add(Settings, where+": "+machine.UnusedData, decide.UnusedData{Cluster: f.Cluster, Serves: f.Serves}.Advise())
 		case settings == "":
 		case !m.Healthy:
 			add(Settings, where+" has wrong settings: "+settings, f.byHand("correct them"))

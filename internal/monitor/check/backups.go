@@ -54,10 +54,8 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if c.Serving == health.ServingYes {
 		h = t.history(ctx, repo, c.statuses)
 		c.found = WentBack(c.Cluster, h, c.found)
-		if h.New && h.WentBack == "" && h.Line.Parent == "" && len(s.Holds) == 0 { // its cluster id is new
-			c.warn(health.Rebuilt,
-				"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
-				advice.Run("backup", c.Cluster).OnlyIf("it has the right data"))
+		if h.WentBack == "" && len(s.Holds) == 0 {
+			c.add(unsettledHistory(c.Cluster, h, lines, s.Snapshots)...)
 		}
 	}
 	isMixed := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
