@@ -117,6 +117,9 @@ func (t *target) take(ctx context.Context, repo *repository.Repository, f takeFl
 	if err := t.refuseUnencrypted(ctx, repo, f); err != nil {
 		return backup.Result{}, err
 	}
+	if missed := t.describeMissedRotation(); missed != "" {
+		t.log().Warn(missed)
+	}
 	client, err := t.dial()
 	if err != nil {
 		return backup.Result{}, err

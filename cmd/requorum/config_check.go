@@ -134,6 +134,9 @@ func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known conf
 			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
 			r.Write(a.prose(a.out), t.adviceProgram())
 		}
+		if missed := t.describeMissedRotation(); missed != "" {
+			a.printNote("warning: %s", missed)
+		}
 		for _, warning := range setup.DescribeUnshared(ctx, cfg, cl) {
 			a.printNote("warning: %s", warning)
 		}

@@ -46,6 +46,9 @@ for backups, such as a webhook, is switched off.`,
 			if service := setup.DefaultFile(); !cmd.Flags().Changed("file") && setup.ServiceFor(service) != nil {
 				if _, err := os.Lstat(service); err != nil {
 					to = service
+				} else {
+					a.printNote("warning: %s exists, so ./%s is written, and counts instead while you are in this directory",
+						service, to)
 				}
 			}
 			return a.configRecover(cmd.Context(), args[0], from, to)
@@ -109,10 +112,13 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		if missing == nil {
 			missing = []string{}
 		}
-		return a.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
+		err = a.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
+	} else {
+		a.printRecovered(m, missing, to)
+		a.printPodSigners(files)
 	}
-	a.printRecovered(m, missing, to)
-	return nil
+	a.warnOutdatedKey(repo.Changes().Trust.Last().Newer(), to)
+	return err
 }
 
 func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
@@ -162,6 +168,7 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
 			}
+			files.isFromPod = keys["members"] != nil
 		}
 	})
 	if err = cmp.Or(err, keyErr); err == nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // recoveredKeys are the key files of a recovered configuration. New ones are written only after the configuration.
@@ -18,6 +20,8 @@ type recoveredKeys struct {
 	signing      string // the file of a new signing key, or ""
 	private      []byte
 	signer       config.Signer
+	allSigners   []config.Signer
+	isFromPod    bool // the configuration was that of a pod, which can run again after the restore
 }
 
 // recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
@@ -54,7 +58,7 @@ func (t *target) recoverSigners(keys map[string]any, to string, files *recovered
 		}
 	}
 	if len(signers) > 0 {
-		keys["signers"] = signers
+		keys["signers"], files.allSigners = signers, signers
 	} else if keys["signers"] != nil {
 		t.printNote("warning: its signers are left out, so no signature is checked: give --signer")
 		delete(keys, "signers")
@@ -73,4 +77,32 @@ func (a *app) writeRecoveredKeys(files recoveredKeys) (err error) {
 		a.recordSigner(files.identity, files.signer)
 	}
 	return err
+}
+
+// printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
+// after the restore as that of an intruder.
+func (a *app) printPodSigners(files recoveredKeys) {
+	if files.isFromPod && files.signing != "" {
+		a.printNote("after the restore, let requorum's Helm chart trust this machine's backups:\n"+
+			"  helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={%s}'",
+			strings.Join(setting.Texts(files.allSigners), ","))
+	}
+}
+
+// warnOutdatedKey warns of newer backups that no given signer has signed. They are no error, because anyone who can
+// write to the store can put them there. to is the recovered configuration.
+func (a *app) warnOutdatedKey(unsigned []catalog.Snapshot, to string) {
+	if len(unsigned) == 0 {
+		return
+	}
+	again := "remove " + to + ", and repeat"
+	switch {
+	case to == "-":
+		again = "repeat"
+	case setup.ServiceFor(to) != nil:
+		again = "move all files out of " + filepath.Dir(to) + ", and repeat"
+	}
+	a.printNote("warning: your key file may be outdated: the store has %s with no valid signature, such as %s. FIRST "+
+		"look for a newer copy of the file. If you find one, %s this command with it. Otherwise an intruder may have "+
+		"written to the store", catalog.Count(len(unsigned), "newer backup"), unsigned[0].ID, again)
 }

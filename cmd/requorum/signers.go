@@ -129,7 +129,8 @@ func (a *app) recordSigner(identity string, signer config.Signer) {
 	switch {
 	case bytes.Contains(text, []byte(signer)):
 	case bytes.Contains(text, []byte("AGE-SECRET-KEY-")) && rotation.Append(identity, "\n"+signer.Comment()) == nil:
-		a.printNote("IMPORTANT: Copy %s to its safe place again: it names the new signer.", identity)
+		a.printNote("IMPORTANT: Copy %s to its safe place again, because it names the new signer. Overwrite no "+
+			"earlier copy.", identity)
 	default:
 		a.printSigner(signer)
 	}

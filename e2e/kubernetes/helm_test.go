@@ -187,8 +187,15 @@ func TestHelmForKubeadm(t *testing.T) {
 	n.await(t, "jq -se 'any(.keys > 0 and .keys < 100)' /var/volumes/store/etcd/snapshots/*/*/manifest.json")
 	n.await(t, "requorum repair --plan") // the sandbox of the first scheduled drill is a second cluster
 	n.requorum(t, "repair").Exits(t, command.ExitOK, "unknown whether it has all", "requorum config recover")
-	n.sh(t, "requorum config recover etcd --store /var/volumes/store --identity-file requorum.key")
+	recovered := n.requorum(t, "config", "recover", "etcd", "--store", "/var/volumes/store", "--identity-file",
+		"requorum.key").Exits(t, command.ExitOK, "replaces /backups", "helm upgrade")
 	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)
 	n.sh(t, regexp.MustCompile(`requorum .*restore etcd --at .*`).FindString(refused.Stdout)+" --yes")
 	n.kubectl(t, "get", "secret", "keys")
+	n.sh(t, install+" --reuse-values "+regexp.MustCompile(`--set 'signers=.*'`).FindString(recovered.Stderr))
+	n.sh(t, "requorum backup etcd")
+	if r := n.run(t, "bash", "-c", inService+"check"); !strings.Contains(r.Stdout, "1 of 1 members healthy") ||
+		strings.Contains(r.Stdout, "signature") {
+		t.Errorf("the chart does not trust the machine:\n%s", r)
+	}
 }

@@ -28,9 +28,6 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 	}
 	var damaged error
 	guard := repo.Changes().Trust
-	for _, snap := range guard.Last().Newer() {
-		skipped(fmt.Errorf("backup %s has no valid signature", snap.ID))
-	}
 	lines, _ := repo.Lines(ctx) // a line that cannot be read is not known to be unconfirmed
 	var confirmed, unconfirmed []catalog.Snapshot
 	for _, snap := range slices.Backward(snaps) {
