@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -59,4 +60,24 @@ func TestReadinessAfterEmptyStart(t *testing.T) {
 	s.paste(advice, "restore", "--yes")
 	etcdtest.MustEqual(t, want, s.rows())
 	s.run("check", "dcs").Exits(t, command.ExitOK, "data not tried")
+}
+
+// The backup of the empty etcd has no key, so only captured changes show that it has taken writes.
+func TestCapturedWritesAfterEmptyStart(t *testing.T) {
+	t.Parallel()
+	s, _, _ := newCapturedSite(t, 1)
+	dir := s.Members[0].DataDir
+	s.Stop(t)
+	tool(t, "mv", dir, dir+".own")
+	s.Start(t)
+	until(t, "the empty cluster has a backup", func() bool { return len(s.list()) > 1 })
+	s.objectWith(etcdtest.Put(t, s.Client(t), "/app/between", "precious"))
+	s.lose()
+	tool(t, "mv", dir+".own", dir)
+	s.Start(t)
+	until(t, "the own data has a new backup", func() bool { return len(s.list()) > 2 })
+
+	warned := s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time")
+	diff := regexp.MustCompile(`diff dcs \S+`).FindString(warned.Stdout)
+	s.run(strings.Fields(diff)...).Exits(t, command.ExitOK, "/app/between")
 }

@@ -37,3 +37,26 @@ func TestDiagnosisOfUnreadDisks(t *testing.T) {
 		r.Members[i].On = destroyedHost{}
 	}
 }
+
+// startingHost shows its member as a restart policy has just started it, on a data dir that was lost.
+type startingHost struct{ restore.Host }
+
+func (h startingHost) Inspect(ctx context.Context, req restore.InspectRequest) (restore.State, error) {
+	s, err := h.Host.Inspect(ctx, req)
+	s.Exists, s.Active = true, true
+	return s, err
+}
+
+// A member without data is empty, also before its crashes were counted.
+func TestDiagnosisOfStartingMember(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{Members: 1})
+	b.backup()
+	b.Kill(t)
+	b.Wipe(t)
+	r := b.restorer(nil)
+	r.Members[0].On = startingHost{r.Members[0].On}
+	if d, err := r.Diagnose(t.Context()); err != nil || len(d.Empty) != 1 || len(d.Outage.Unread) > 0 {
+		t.Errorf("want an empty member: %+v, %v", d, err)
+	}
+}

@@ -345,7 +345,7 @@ func (s *survey) addChecks() {
 				advice.CheckConfig().After("mount the store, or repair the way to it")))
 		case f.Rule == "two-lines":
 			if !s.hasFailed(readiness.Data, found.Check) { // one choice answers all rivals
-				s.add(readiness.Data, found.Offering(s.adviseTwoLines()))
+				s.add(readiness.Data, found.Offering(s.adviseTwoLines()...))
 			}
 		case f.Rule != "unread-voter":
 			s.add(readiness.Data, found.Offering(advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run"))))
@@ -356,16 +356,18 @@ func (s *survey) addChecks() {
 	}
 }
 
-// adviseTwoLines returns how to settle which of two histories is the right one. It offers no restore, because the
+// adviseTwoLines returns how to settle which of two histories is the right one. A restore comes last, because the
 // cluster that runs may have the right data.
-func (s *survey) adviseTwoLines() advice.Choice {
-	settle := advice.Run("check", s.Cluster).Noting("compares the cluster with the backups, and shows what to do")
+func (s *survey) adviseTwoLines() []advice.Choice {
 	if s.g.facts.ConfirmationEndsRivalry() {
-		settle = advice.Run("lines accept", s.Cluster, s.g.facts.Stores.Latest.Line).
-			OnlyIf("the cluster has the right data now")
+		accept := advice.Run("lines accept", s.Cluster, s.g.facts.Stores.Latest.Line)
+		accept.Then = new(advice.CheckConfig())
+		return []advice.Choice{accept.OnlyIf("the cluster has the right data now")}
 	}
-	settle.Then = new(advice.CheckConfig())
-	return settle
+	return []advice.Choice{
+		advice.Run("check", s.Cluster).Noting("compares the cluster with the backups, and shows what to do"),
+		advice.Run("restore", s.Cluster).With(advice.Switch("--dry-run")).OnlyIf("the cluster has the wrong data"),
+	}
 }
 
 // findingOf returns a check of the plan as a finding, with the advice for a cluster that still runs.

@@ -55,7 +55,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 		h = t.history(ctx, repo, c.statuses)
 		c.found = WentBack(c.Cluster, h, c.found)
 		if h.WentBack == "" && len(s.Holds) == 0 {
-			c.add(unsettledHistory(c.Cluster, h, lines, s.Snapshots)...)
+			c.warnUnsettled(ctx, repo.Changes(), h, lines, s.Snapshots)
 		}
 	}
 	isMixed := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })

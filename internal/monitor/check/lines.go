@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
-	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
-	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -42,46 +40,6 @@ func WentBack(name string, h identity.Continuity, problems []health.Finding) []h
 		return problems
 	}
 	return health.AfterGoingBack(name, problems, h)
-}
-
-// unsettledHistory returns a problem if the cluster with this name has not gone back, but a restore would still not
-// simply continue it: its history has no backup yet, or etcd has taken writes while it ran empty.
-func unsettledHistory(name string, h identity.Continuity, lines []catalog.Line,
-	snaps []catalog.Snapshot) []health.Finding {
-	backup := advice.Run("backup", name).OnlyIf("it has the right data")
-	if h.New && h.Line.Parent == "" { // its cluster id is new
-		return []health.Finding{warning(health.Rebuilt,
-			"the cluster was rebuilt, and has no backup since; whether it has all of backup "+h.Backup.ID+" is not proven",
-			backup)}
-	}
-	rival := findWritesOfEmptyStart(h.Line, lines, snaps)
-	if rival == "" {
-		return nil
-	}
-	settle := advice.Run("lines accept", name, h.Line.Line).OnlyIf("it has the right data")
-	if h.New { // the backup opens the line
-		settle = backup
-		settle.Then = new(advice.Run("check", name))
-	}
-	return []health.Finding{warning(health.Rebuilt, "the cluster has run empty for a time, and backup "+rival+
-		" has writes of that time, so a restore would ask which data you mean",
-		settle, advice.Run("diff", name, rival).Noting("shows what differs"))}
-}
-
-// findWritesOfEmptyStart returns the newest recent backup with writes that an etcd took after an empty start, before
-// the running line began. It is "" if there is none, or if a restore or a person has chosen the running line.
-func findWritesOfEmptyStart(running catalog.Line, lines []catalog.Line, snaps []catalog.Snapshot) string {
-	if running.Run != "" || running.Accepted {
-		return ""
-	}
-	for _, s := range slices.Backward(snaps) {
-		beganEmpty := func(l catalog.Line) bool { return l.Line == s.Line && l.Empty && l.Unconfirmed() }
-		isEarlier := s.Line != running.Line && !s.Time.After(running.Time) && time.Since(s.Time) < decide.Recent
-		if isEarlier && s.Revision > 1 && !s.Failed() && slices.ContainsFunc(lines, beganEmpty) {
-			return s.ID
-		}
-	}
-	return ""
 }
 
 // AcceptLine confirms a line as a history of the cluster, and returns the result for a person. The line can also be
