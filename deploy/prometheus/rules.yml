@@ -63,7 +63,9 @@ groups:
       - alert: RequorumRunFailing
         expr: |
           max by (cluster, kind) (
-            label_replace(requorum_problem{name=~"(expire|copy|verify|drill)_failed"}, "kind", "$1", "name", "(.*)_failed")
+            label_replace(
+              requorum_problem{name=~"(expire|copy|verify|defrag|drill)_failed"}, "kind", "$1", "name", "(.*)_failed"
+            )
           )
         for: 1h
         labels: {severity: warning}

@@ -207,6 +207,21 @@ tests:
               description: 'The last run of this kind failed, and none has succeeded since.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-run-fails'
 
+  - name: defragmentation fails
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="defrag_failed",severity="critical",instance="a"}', values: '1x90'}
+    alert_rule_test:
+      - {eval_time: 58m, alertname: RequorumRunFailing, exp_alerts: []}
+      - eval_time: 62m
+        alertname: RequorumRunFailing
+        exp_alerts:
+          - exp_labels: {cluster: dcs, kind: defrag, severity: warning}
+            exp_annotations:
+              summary: 'dcs: defrag fails'
+              description: 'The last run of this kind failed, and none has succeeded since.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-run-fails'
+
   - name: a run is due and does not begin
     interval: 1m
     input_series:
