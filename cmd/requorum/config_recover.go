@@ -88,8 +88,8 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		return err
 	}
 	if len(ids) > 0 && len(m.Recipients) > 0 && !seal.Fits(ids, m.Recipients) {
-		return fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use the copy of "+
-			"the file that was made afterwards. To get only the configuration, leave --identity-file out",
+		return fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use your newest "+
+			"copy of the file. To get only the configuration, leave --identity-file out",
 			m.ID, seal.ErrCannotDecrypt, safetext.Line(strings.Join(m.Recipients, " or ")))
 	}
 	var files recoveredKeys
@@ -115,7 +115,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		err = a.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
 	} else {
 		a.printRecovered(m, missing, to)
-		a.printPodSigners(files)
+		a.printPodSigners(m, files)
 	}
 	a.warnOutdatedKey(repo.Changes().Trust.Last().Newer(), to)
 	return err
@@ -168,7 +168,6 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
 			}
-			files.isFromPod = keys["members"] != nil
 		}
 	})
 	if err = cmp.Or(err, keyErr); err == nil {

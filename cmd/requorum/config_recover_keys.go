@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
@@ -21,7 +22,6 @@ type recoveredKeys struct {
 	private      []byte
 	signer       config.Signer
 	allSigners   []config.Signer
-	isFromPod    bool // the configuration was that of a pod, which can run again after the restore
 }
 
 // recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
@@ -81,9 +81,10 @@ func (a *app) writeRecoveredKeys(files recoveredKeys) (err error) {
 
 // printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
 // after the restore as that of an intruder.
-func (a *app) printPodSigners(files recoveredKeys) {
-	if files.isFromPod && files.signing != "" {
-		a.printNote("after the restore, let requorum's Helm chart trust this machine's backups:\n"+
+func (a *app) printPodSigners(m catalog.Manifest, files recoveredKeys) {
+	isOfKubeadm := func(file string) bool { return strings.HasPrefix(file, "/etc/kubernetes/") }
+	if slices.ContainsFunc(m.Files, isOfKubeadm) && files.signing != "" {
+		a.printNote("if you use requorum's Helm chart, let it trust this machine after the restore:\n"+
 			"  helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={%s}'",
 			strings.Join(setting.Texts(files.allSigners), ","))
 	}

@@ -129,8 +129,8 @@ func (a *app) showRotation(result rotated, r rotation.Rotation) {
 			result.Cluster, command)
 	case result.Open:
 		fmt.Fprintf(out, "Backups of %s are encrypted for the old key and for the new key %s.\n", result.Cluster, r.New)
-		fmt.Fprintf(out, "IMPORTANT: Copy %s to its safe place. It has all keys. Then:\n  %s --confirm\n", result.KeyFile,
-			command)
+		fmt.Fprintf(out, "IMPORTANT: Copy %s to its safe place, and to other machines with this configuration. It has "+
+			"all keys. Then:\n  %s --confirm\n", result.KeyFile, command)
 	case len(result.OldKeys) == 0:
 		fmt.Fprintf(out, "no old key of %s was found\n", result.Cluster)
 	}

@@ -188,7 +188,7 @@ func TestHelmForKubeadm(t *testing.T) {
 	n.await(t, "requorum repair --plan") // the sandbox of the first scheduled drill is a second cluster
 	n.requorum(t, "repair").Exits(t, command.ExitOK, "unknown whether it has all", "requorum config recover")
 	recovered := n.requorum(t, "config", "recover", "etcd", "--store", "/var/volumes/store", "--identity-file",
-		"requorum.key").Exits(t, command.ExitOK, "replaces /backups", "helm upgrade")
+		"requorum.key").Exits(t, command.ExitOK, "replaces /backups", "--reuse-values --set")
 	refused := n.requorum(t, "repair", "--yes").Exits(t, command.ExitRefused)
 	n.sh(t, regexp.MustCompile(`requorum .*restore etcd --at .*`).FindString(refused.Stdout)+" --yes")
 	n.kubectl(t, "get", "secret", "keys")

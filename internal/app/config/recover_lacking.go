@@ -152,7 +152,8 @@ func (r *Recovery) Text() (file []byte, missing []string, err error) {
 		return file, missing, err
 	}
 	aside, err := yaml.Marshal(r.aside)
-	file = append(file, "\n# Switched off, because this machine lacks their files, secrets or variables:\n"...)
+	file = append(file, "\n# Switched off, because this machine lacks their files, secrets or variables.\n"+
+		"# To switch one on, move it into its section above. Also add a store to the stores of the cluster.\n"...)
 	for line := range strings.Lines(string(aside)) {
 		file = append(file, comment(strings.TrimSuffix(line, "\n"))+"\n"...)
 	}

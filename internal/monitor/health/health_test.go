@@ -480,7 +480,7 @@ func TestStored(t *testing.T) {
 		{"a restore that proved too little",
 			drilled(Stored{Snapshots: []catalog.Snapshot{good},
 				Verdicts: []Verdict{{Run: "r1", Kind: "restore", Ended: start, What: "DATA LOSS SUSPECTED"}}}),
-			"warning restore_verdict r1", "DATA LOSS SUSPECTED only if you know what is missing: requorum runs " +
+			"warning restore_verdict r1", "DATA LOSS SUSPECTED only if the data's owner accepts that: requorum runs " +
 				"acknowledge dcs r1"},
 		{"what restores proved is unknown",
 			drilled(Stored{Snapshots: []catalog.Snapshot{good}, VerdictsErr: errors.New("gone")}), "unknown stores",

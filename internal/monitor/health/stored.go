@@ -231,7 +231,7 @@ func (j *storedJudgement) restores() {
 	for _, v := range j.Verdicts {
 		j.offer(problem.Warning, Unproven, v.Run, fmt.Sprintf("%s %s of %s did not prove everything: %s", v.Kind, v.Run,
 			moment(v.Ended), v.What),
-			advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("you know what is missing"))
+			advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("the data's owner accepts that"))
 	}
 	for _, h := range j.Holds {
 		j.offer(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
