@@ -206,7 +206,8 @@ func findUndoneRestore(f Facts, r Request) []Finding {
 	}
 	switch {
 	case was.Kind == FromStore && was.Revision != s.Revision:
-		if last.Available {
+		isBehindBreak := f.Stores.Break != "" && was.ID == s.ID && was.Revision > s.Revision
+		if last.Available && !isBehindBreak {
 			again := candidate{flag: advice.At(was.Ref), name: name, revision: was.Revision, standing: beforeMistake}
 			found.states = append(found.states, again)
 		}
