@@ -45,6 +45,14 @@ func (s *site) objectWith(revision int64) string {
 	return found[0]
 }
 
+// killWithQueue kills serve, and removes its queue. The queue can still have the object that was just stored, and would
+// replace it if a test hides or damages it.
+func (s *site) killWithQueue(serve *command.Command) {
+	s.t.Helper()
+	serve.Kill(s.t)
+	tool(s.t, "rm", "-rf", s.spool+"/capture-dcs")
+}
+
 // All commands reach revisions that etcd has compacted between two backups, also after expire.
 func TestCapturedPast(t *testing.T) {
 	t.Parallel()
@@ -87,7 +95,7 @@ func TestCapturedRestore(t *testing.T) {
 	want := unleased(s.rows())
 	deletion := etcdtest.Delete(t, client, "/app/", clientv3.WithPrefix())
 	last := s.objectWith(deletion)
-	serve.Kill(t)
+	s.killWithQueue(serve)
 	s.lose()
 	plan := func(flags ...string) command.Result {
 		return s.run(append([]string{"restore", "dcs", "--plan"}, flags...)...)
@@ -197,9 +205,8 @@ func TestCapturedDuringTheQuestion(t *testing.T) {
 	t.Parallel()
 	s, _, serve := newCapturedSite(t, 1)
 	last := s.objectWith(s.put(11, 11))
-	serve.Kill(t)
+	s.killWithQueue(serve)
 	s.lose()
-	tool(t, "rm", "-rf", s.spool+"/capture-dcs") // after a kill, the queue can still have what was just stored
 	tool(t, "mv", last, last+".away")
 	answer := s.ask("restore dcs")
 	tool(t, "mv", last+".away", last)
