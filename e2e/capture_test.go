@@ -217,13 +217,9 @@ func TestCapturedDuringTheQuestion(t *testing.T) {
 func TestCapturedAfterADiskReturns(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newCapturedSite(t, 1)
-	dir := s.Members[0].DataDir
-	s.Stop(t)
-	tool(t, "mv", dir, dir+".own")
-	s.Start(t)
+	s.startWithoutOwnDisk()
 	until(t, "the empty cluster has a backup", func() bool { return len(s.list()) > 1 })
-	s.lose()
-	tool(t, "mv", dir+".own", dir)
+	s.putOwnDiskBack()
 	s.Start(t)
 	etcdtest.Put(t, s.Client(t), "/app/new", "precious")
 	until(t, "the latest state has the key", func() bool {

@@ -9,17 +9,30 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
+// startWithoutOwnDisk restarts the only member empty, and keeps its data dir for [site.putOwnDiskBack].
+func (s *site) startWithoutOwnDisk() {
+	s.t.Helper()
+	s.Stop(s.t)
+	tool(s.t, "mv", s.Members[0].DataDir, s.Members[0].DataDir+".own")
+	s.Start(s.t)
+}
+
+// putOwnDiskBack undoes [site.startWithoutOwnDisk], and leaves the member stopped.
+func (s *site) putOwnDiskBack() {
+	s.t.Helper()
+	s.lose()
+	tool(s.t, "mv", s.Members[0].DataDir+".own", s.Members[0].DataDir)
+}
+
 // newEmptyStartedSite returns an etcd that was started empty, has passed its old revision, and has a backup of both
-// histories. Its old data dir has the suffix ".own", and the rows that are returned.
+// histories. It also returns the rows on its own disk.
 func newEmptyStartedSite(t *testing.T) (s *site, old []etcdtest.Row) {
 	t.Helper()
 	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.putEach("/data/", 5)
 	s.backup()
 	old = s.rows()
-	s.Stop(t)
-	tool(t, "mv", s.Members[0].DataDir, s.Members[0].DataDir+".own")
-	s.Start(t)
+	s.startWithoutOwnDisk()
 	s.WaitHealthy(t)
 	s.putEach("/new/", 20)
 	s.run("backup", "dcs")
@@ -30,8 +43,7 @@ func newEmptyStartedSite(t *testing.T) (s *site, old []etcdtest.Row) {
 func TestOwnDiskAfterEmptyStart(t *testing.T) {
 	t.Parallel()
 	s, want := newEmptyStartedSite(t)
-	s.lose()
-	tool(t, "mv", s.Members[0].DataDir+".own", s.Members[0].DataDir)
+	s.putOwnDiskBack()
 	s.run("repair", "dcs", "--yes").Exits(t, command.ExitOK, "etcd is started")
 	etcdtest.MustEqual(t, want, s.rows())
 	s.run("check", "dcs").Exits(t, checkWarning, "has run empty for a time", "requorum backup dcs")
@@ -66,14 +78,10 @@ func TestReadinessAfterEmptyStart(t *testing.T) {
 func TestCapturedWritesAfterEmptyStart(t *testing.T) {
 	t.Parallel()
 	s, _, _ := newCapturedSite(t, 1)
-	dir := s.Members[0].DataDir
-	s.Stop(t)
-	tool(t, "mv", dir, dir+".own")
-	s.Start(t)
+	s.startWithoutOwnDisk()
 	until(t, "the empty cluster has a backup", func() bool { return len(s.list()) > 1 })
 	s.objectWith(etcdtest.Put(t, s.Client(t), "/app/between", "precious"))
-	s.lose()
-	tool(t, "mv", dir+".own", dir)
+	s.putOwnDiskBack()
 	s.Start(t)
 	until(t, "the own data has a new backup", func() bool { return len(s.list()) > 2 })
 
