@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const (
@@ -171,10 +172,29 @@ ETCD_CLIENT_CERT_AUTH=true
 	}
 }
 
+// Under its unit, the service must know its own addresses. Otherwise it tries SSH to read a file of its own machine, as
+// for kubeadm's ca.crt.
+func TestServiceReadsLocalFiles(t *testing.T) {
+	t.Parallel()
+	s, hosts := newDebians(t, 1)
+	h := hosts[0]
+	h.installUnit(t, hosts)
+	s.serves(t, s.client(t, h.host))
+	installWithoutCloud(t, h)
+	const initialize = "requorum init dcs --store /srv/backups --encrypt"
+	h.typeIn(t, initialize+"; grep local_on "+packagedConfig+"; systemctl disable --now requorum", byService)
+
+	const file = "/etc/kubernetes/pki/ca.crt"
+	h.file(t, file, "a file that all users may read", 0o644)
+	h.exec(t, "sed", "-i", "s|^    members:|    files: ["+file+"]\\n&|", packagedConfig)
+	h.typeIn(t, initialize, byService)
+	h.typeIn(t, "requorum -o json show dcs | tr -d ' \\n'", `"files":["`+file+`"]`)
+}
+
 // The commands of docs/setup/patroni.md lead to a running service and a passed drill.
 func TestSetupPatroni(t *testing.T) {
 	t.Parallel()
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	s, hosts := newDebiansOf(t, patroniRoot, 3)
 	for _, h := range hosts {
 		h.installUnit(t, hosts)
