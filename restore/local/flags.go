@@ -11,9 +11,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -259,52 +257,6 @@ func tlsFiles(set map[string]string, path func(string) string) (pairs []restore.
 		}
 	}
 	return pairs, files
-}
-
-var etcdVersion = regexp.MustCompile(`(?i)etcd version: v?(\d+\.\d+\.\d+)`)
-
-// askVersion asks the program for its version. It returns "" if it is not etcd.
-func askVersion(ctx context.Context, as account, program string) string {
-	if !strings.HasPrefix(filepath.Base(program), "etcd") {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	out, err := as.run(ctx, program, "--version")
-	if err != nil {
-		return ""
-	}
-	if m := etcdVersion.FindSubmatch(out); m != nil {
-		return string(m[1])
-	}
-	return ""
-}
-
-// askFlags lets a program that has told its version parse its arguments, because only it knows which flags it has.
-// With --version, etcd ends before it does anything else.
-func (o startForecast) askFlags(ctx context.Context, as account) []restore.Problem {
-	program, args := o.flags.Program, o.args
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	refuses := func(args []string) bool {
-		_, err := as.run(ctx, program, append([]string{"--version"}, args...)...)
-		exit, _ := errors.AsType[*exec.ExitError](err)
-		return exit != nil && exit.ExitCode() == 2
-	}
-	if len(args) == 0 || !refuses(args) {
-		return nil
-	}
-	flag := ""
-	for i := len(args) - 1; i >= 0; i-- {
-		if strings.HasPrefix(args[i], "-") {
-			if flag, _, _ = strings.Cut(args[i], "="); !refuses(args[:i]) {
-				break
-			}
-		}
-	}
-	return []restore.Problem{{Check: "flags", Warn: o.wrapped,
-		Detail: fmt.Sprintf("%s would not start: it does not know %s, or its value%s", program, flag,
-			o.describeFileOf(flag))}}
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.

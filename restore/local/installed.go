@@ -9,8 +9,8 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// Installed returns the etcd servers of this machine: those of [Servers], and with PID 0 those that a systemd unit with
-// "etcd" in its name, a static pod or a container would start. It only reads.
+// Installed returns the etcd servers of this machine: those of [Servers], and with PID 0 those that a static pod, a container
+// or a systemd unit would start. A unit counts if it has "etcd" in its name, and its program is etcd. It only reads.
 func Installed(ctx context.Context) ([]Server, error) {
 	running, stopped := findContainers(ctx)
 	servers, err := serversBeside(ctx, running)
@@ -20,7 +20,7 @@ func Installed(ctx context.Context) ([]Server, error) {
 	for _, service := range findServices(ctx) {
 		dirs := &memberDirs{member: restore.Member{Name: "etcd", Service: service}}
 		s := Server{Service: service, Flags: dirs.service().forecast(ctx).flags}
-		if s.Flags == nil {
+		if s.Flags == nil || service.Systemd != "" && !isEtcd(s.Flags.Program) { // such as etcd-backup.sh
 			continue
 		}
 		// A unit can have several names, and a process that is crashing may not show its unit.

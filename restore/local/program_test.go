@@ -6,14 +6,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/restore"
 )
 
 func TestProgramOfStartCommand(t *testing.T) {
 	dir := t.TempDir()
-	for name, version := range map[string]string{"etcd-1": "3.5.1", "etcd-2": "3.6.2", "etcd-2-copy": "3.6.2"} {
-		script := "#!/bin/sh\necho etcd Version: " + version + "\n"
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
+	for name, version := range map[string]string{"etcd-1": etcdtest.V35, "etcd-2": etcdtest.Latest,
+		"etcd-2-copy": etcdtest.Latest} {
+		program, err := os.ReadFile(etcdtest.Binary(t, "etcd", version))
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), program, 0o700)
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -26,7 +31,8 @@ func TestProgramOfStartCommand(t *testing.T) {
 	}{
 		{"cd / && exec @/etcd-2 --name a &", running, "", false},
 		{"cd / && exec @/etcd-2-copy --name a &", running, "", false},
-		{"cd / && exec @/etcd-1 --name a &", running, "names @/etcd-1, which is etcd 3.5.1: write @/etcd-2 in", true},
+		{"cd / && exec @/etcd-1 --name a &", running,
+			"names @/etcd-1, which is etcd " + etcdtest.V35 + ": write @/etcd-2 in", true},
 		{"cd / && exec @/etcd-1 --name a &", nil, "", false},
 		{"cd / && exec @/etcd --name a &", running, "names @/etcd, which is missing: write @/etcd-2 in", false},
 		{"cd / && exec @/etcd --name a &", nil, "names @/etcd, which is missing: install it", false},

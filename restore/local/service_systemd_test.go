@@ -50,7 +50,7 @@ func TestUnitSettings(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "etcd")
 	files := map[string]string{
-		program: "",
+		program: etcdMain,
 		filepath.Join(dir, "default"): "# settings\n; " +
 			"more\nETCD_NAME=file\nETCD_DATA_DIR=\"/var/lib/file\"\nDAEMON_ARGS=\"--enable-pprof \\\n " +
 			" --wal-dir=/wal\"\n" +

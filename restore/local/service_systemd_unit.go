@@ -75,6 +75,8 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 			}
 			if info, err := os.Stat(program); err != nil || info.IsDir() {
 				o.problem("service", "unit %s starts %s, which is not there", s.unit, program)
+			} else if !(account{}).isEtcdBinary(program) { // a script can set anything
+				complete = false
 			}
 			from := settingsOrigin{from: "unit " + s.unit, program: program, complete: complete && plain,
 				defaults: complete && plain, shell: !plain, cwd: "/", host: boundPaths(p)}
