@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"filippo.io/age"
 
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -28,7 +30,7 @@ type Need struct {
 	Backups int      `json:"backups"`
 	Streams int      `json:"streams"`
 	Stores  []string `json:"stores,omitempty"` // that have them
-	Needed  bool     `json:"needed"`           // also if a store could not be read
+	Needed  bool     `json:"needed"`           // also if a store could not be read, or is not recognised
 }
 
 // String describes the need for a person.
@@ -57,8 +59,8 @@ func (n *Need) addStores(names ...string) {
 	n.Stores = slices.Compact(slices.Sorted(slices.Values(append(n.Stores, names...))))
 }
 
-// Needs returns the need of each key but the newest. An object counts for the newest key that opens it. After an
-// error, every key counts as needed.
+// Needs returns the need of each key but the newest. An object counts for the newest key that opens it. A key also
+// counts as needed if a store cannot be read, or may not be the one that was written to; the error names that store.
 func (f *KeyFile) Needs(ctx context.Context, users []User) ([]Need, error) {
 	needs := make([]Need, len(f.Keys))
 	var errs []error
@@ -75,7 +77,49 @@ func (f *KeyFile) Needs(ctx context.Context, users []User) ([]Need, error) {
 		needs[i].Recipient = f.Keys[i].Recipient
 		needs[i].Needed = err != nil || n.Backups+n.Streams+len(n.Clusters) > 0
 	}
-	return needs[:len(needs)-1], err
+	needs = needs[:len(needs)-1]
+	var doubts []error
+	for i := range needs {
+		if !needs[i].Needed {
+			doubt := recogniseStores(ctx, users, f.Keys[i+1])
+			needs[i].Needed, doubts = doubt != nil, append(doubts, doubt)
+		}
+	}
+	return needs, errors.Join(append(doubts, err)...)
+}
+
+// recogniseStores returns an error unless every store was written to before the key successor was made. Any other store
+// can be the mount point of a missing disk, even if it has backups by now.
+func recogniseStores(ctx context.Context, users []User, successor Key) error {
+	if successor.created.IsZero() {
+		return fmt.Errorf("the stores cannot be recognised, because no line %q stands above the key %s",
+			createdComment+"TIME", successor.Recipient)
+	}
+	var errs []error
+	for _, u := range users {
+		for _, s := range u.Repository.Changes().Stores {
+			switch isOld, err := wasWrittenBefore(ctx, s.Store, successor.created); {
+			case err != nil:
+				errs = append(errs, fmt.Errorf("store %s: %w", s.Name, err))
+			case !isOld:
+				errs = append(errs, fmt.Errorf("store %s has nothing of %s from before the key was replaced on %s: is it "+
+					"mounted, with the right path or bucket? If it is new, the store before it may need the old key",
+					s.Name, u.Repository.Cluster(), successor.created.Format(time.DateOnly)))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// wasWrittenBefore reports whether a store got a line before a moment. Lines are never deleted. The store's own time
+// counts, because a new store gets copies of old lines.
+func wasWrittenBefore(ctx context.Context, s storage.Store, moment time.Time) (bool, error) {
+	for o, err := range s.List(ctx, catalog.LinesPrefix, "") {
+		if err != nil || o.Modified.Before(moment) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // countBackups includes the backups that are restored only when a person names them.

@@ -17,14 +17,18 @@ import (
 	"github.com/requorum/requorum/internal/store/seal"
 )
 
-// replacesComment begins a line that names a key which the next key in the file replaces.
-const replacesComment = "# replaces: "
+// These comments begin lines about the next key in the file.
+const (
+	createdComment  = "# created: "
+	replacesComment = "# replaces: " // names a key that it replaces
+)
 
 // A Key is one key in an identity file.
 type Key struct {
 	Identity  age.Identity
 	Recipient string
-	replaces  []string // recipients
+	replaces  []string  // recipients
+	created   time.Time // zero if the file does not state it
 }
 
 // A KeyFile is an identity file with age keys.
@@ -46,14 +50,16 @@ func Read(path string) (*KeyFile, error) {
 		return nil, fmt.Errorf("identity file %s is an SSH key, and cannot contain a second key", path)
 	}
 	f := &KeyFile{Path: path}
-	var replaces []string
+	var next Key
 	for line := range strings.Lines(string(file.Text)) {
 		line = strings.TrimSpace(line)
 		if old, ok := strings.CutPrefix(line, replacesComment); ok {
-			replaces = append(replaces, old)
+			next.replaces = append(next.replaces, old)
+		} else if date, ok := strings.CutPrefix(line, createdComment); ok {
+			next.created, _ = time.Parse(time.RFC3339, date) // a person may have written anything
 		} else if ids, err := seal.ParseIdentities([]byte(line)); err == nil {
-			f.Keys = append(f.Keys, Key{Identity: ids[0], Recipient: seal.Recipient(ids[0]), replaces: replaces})
-			replaces = nil
+			next.Identity, next.Recipient = ids[0], seal.Recipient(ids[0])
+			f.Keys, next = append(f.Keys, next), Key{}
 		}
 	}
 	return f, nil
@@ -113,7 +119,7 @@ func (f *KeyFile) Begin(recipients []string, now time.Time) (Rotation, error) {
 		return r, err
 	}
 	r.New = key.Recipient
-	text := fmt.Sprintf("\n# created: %s\n# recipient: %s\n", now.UTC().Format(time.RFC3339), key.Recipient)
+	text := fmt.Sprintf("\n%s%s\n# recipient: %s\n", createdComment, now.UTC().Format(time.RFC3339), key.Recipient)
 	for _, old := range r.Old {
 		text += replacesComment + old + "\n"
 	}
