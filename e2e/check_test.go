@@ -133,3 +133,16 @@ func TestCheckAdvisesNoStartBehindTheStores(t *testing.T) {
 		t.Errorf("check advises a start:\n%s", r)
 	}
 }
+
+// Without objectives.rpo, backups that fail become critical all the same. A drill judges no objective that was not set.
+func TestOldBackupIsCriticalWithoutObjective(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: `    schedules: {snapshot: "@hourly"}`})
+	s.put(1, 2)
+	s.backup()
+	s.run("check", "dcs").Exits(t, command.ExitOK)
+	s.replace("@hourly", "@every 1s")
+	until(t, "the backup to be too old", func() bool { return s.run("check", "dcs").Code == checkCritical })
+	s.run("check", "dcs").Exits(t, checkCritical, "longer ago than 2s")
+	s.drill(command.ExitOK)
+}

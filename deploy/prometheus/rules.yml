@@ -35,12 +35,15 @@ groups:
             or (time() - max by (cluster) (requorum_backup_last_timestamp_seconds))
           ) > on (cluster) max by (cluster) (requorum_objective_seconds{objective="rpo"})
           or on (cluster)
-          (max by (cluster) (requorum_objective_seconds{objective="rpo"}) unless on (cluster) max by (cluster) (requorum_backup_last_timestamp_seconds))
+          (time() - max by (cluster) (requorum_backup_last_timestamp_seconds))
+            > on (cluster) max by (cluster) (requorum_objective_seconds{objective="backup_age"})
+          or on (cluster)
+          (max by (cluster) (requorum_objective_seconds{objective=~"rpo|backup_age"}) unless on (cluster) max by (cluster) (requorum_backup_last_timestamp_seconds))
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: no proven backup within the objective"
-          description: A restore now would lose more than the RPO allows.
+          description: The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective
 
       - alert: RequorumChangesNotStored

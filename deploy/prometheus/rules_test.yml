@@ -112,7 +112,24 @@ tests:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
-              description: 'A restore now would lose more than the RPO allows.'
+              description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective'
+
+  - name: without an RPO the schedule sets the limit, whatever is captured
+    interval: 1m
+    input_series:
+      - {series: 'requorum_backup_last_timestamp_seconds{cluster="dcs"}', values: '0x140'}
+      - {series: 'requorum_capture_stored_timestamp_seconds{cluster="dcs"}', values: '0+60x140'}
+      - {series: 'requorum_objective_seconds{cluster="dcs",objective="backup_age"}', values: '7200x140'}
+    alert_rule_test:
+      - {eval_time: 124m, alertname: RequorumNoProvenBackup, exp_alerts: []}
+      - eval_time: 128m
+        alertname: RequorumNoProvenBackup
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: critical}
+            exp_annotations:
+              summary: 'dcs: no proven backup within the objective'
+              description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective'
 
   - name: a replica that is behind does not hide what another sees
@@ -141,7 +158,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
-              description: 'A restore now would lose more than the RPO allows.'
+              description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective'
       - eval_time: 30m
         alertname: RequorumChangesNotStored
@@ -164,7 +181,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
-              description: 'A restore now would lose more than the RPO allows.'
+              description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective'
 
   - name: the leader's backups fail

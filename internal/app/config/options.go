@@ -49,12 +49,17 @@ func (c *Cluster) HealthThresholds() health.Thresholds {
 	}
 }
 
-// HealthObjectives returns the configured objectives for stored backups.
+// HealthObjectives returns the objectives for stored backups. Without objectives.rpo, the schedule sets a limit, so
+// that failing backups always become critical.
 func (c *Cluster) HealthObjectives() health.Objectives {
-	return health.Objectives{
+	o := health.Objectives{
 		RPO: time.Duration(c.Objectives.RPO), DrillAge: time.Duration(c.Objectives.DrillAge),
 		VerificationAge: time.Duration(c.Thresholds.VerificationAge),
 	}
+	if o.RPO == 0 {
+		o.BackupAge = 2 * c.Schedules.Snapshot.Gap()
+	}
+	return o
 }
 
 // MemberNames returns the names of the configured members by their client URLs.

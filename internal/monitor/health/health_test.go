@@ -504,6 +504,15 @@ func TestStored(t *testing.T) {
 	}
 }
 
+func TestScheduleLimitsTheAge(t *testing.T) {
+	for age, want := range map[time.Duration]string{119 * time.Minute: "", 121 * time.Minute: "critical rpo"} {
+		s := Stored{Snapshots: []catalog.Snapshot{{ID: "b1", Time: start.Add(-age)}}, Changes: Changes{Stored: start}}
+		if got := said(s.Judge("dcs", start, Objectives{BackupAge: 2 * time.Hour})); got != want {
+			t.Errorf("a backup of %s with current changes is judged as %q, want %q", age, got, want)
+		}
+	}
+}
+
 func TestByName(t *testing.T) {
 	merged := ByName([]Finding{
 		NewFinding(problem.Warning, MemberDown, "a is down", "start it").About("a"),

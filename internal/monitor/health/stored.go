@@ -50,6 +50,7 @@ type Verdict struct {
 // Objectives are the objectives of the cluster's owner. If a value is zero, there is no such objective.
 type Objectives struct {
 	RPO             time.Duration
+	BackupAge       time.Duration // the highest age of the newest backup, whatever was captured since
 	DrillAge        time.Duration
 	VerificationAge time.Duration // the longest time without any verification, once there are backups that old
 }
@@ -161,16 +162,23 @@ func (j *storedJudgement) age() {
 			"the future", newest.ID, moment(newest.Time)), "correct the clock of this machine, or of the one that took it")
 	case ok && j.objectives.RPO > 0 && j.now.Sub(newest.Time) > j.objectives.RPO &&
 		j.now.Sub(j.Changes.Stored) > j.objectives.RPO:
-		severity, which := problem.Critical, "the newest backup"
-		if !j.known() { // a store that did not answer may have a newer one
-			severity, which = problem.Unknown, "the newest backup that could be listed,"
-		}
 		if j.Changes.Stored.After(newest.Time) {
 			newest.ID, newest.Time = newest.ID+" with its captured changes", j.Changes.Stored
 		}
-		j.offer(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than the objective of %s", which,
-			newest.ID, moment(newest.Time), short(j.objectives.RPO)), advice.Run("backup", j.name))
+		j.addTooOld(newest, "the objective of "+short(j.objectives.RPO))
+	case ok && j.objectives.BackupAge > 0 && j.now.Sub(newest.Time) > j.objectives.BackupAge:
+		j.addTooOld(newest, short(j.objectives.BackupAge)+", twice the longest gap of its schedule")
 	}
+}
+
+// addTooOld adds the problem that the newest backup is older than a limit.
+func (j *storedJudgement) addTooOld(newest catalog.Snapshot, limit string) {
+	severity, which := problem.Critical, "the newest backup"
+	if !j.known() { // a store that did not answer may have a newer one
+		severity, which = problem.Unknown, "the newest backup that could be listed,"
+	}
+	j.offer(severity, RPO, "", fmt.Sprintf("%s %s shows %s, which is longer ago than %s", which, newest.ID,
+		moment(newest.Time), limit), advice.Run("backup", j.name))
 }
 
 // gapTime is how long a gap is a problem. Nothing can close it.

@@ -99,6 +99,7 @@ func (e emitter) backups(name string, c *clusterState) {
 	}
 	objectives := map[string]time.Duration{
 		"rpo": c.objectives.RPO, "rto": c.objectives.RTO, "drill_age": c.objectives.DrillAge,
+		"backup_age": c.objectives.BackupAge,
 	}
 	for objective, d := range objectives {
 		if d > 0 {

@@ -107,7 +107,8 @@ func (d *definitions) defineBackups() {
 	d.drillRPO = d.gauge("requorum_drill_last_rpo_seconds", "The RPO that this drill measured.", "cluster")
 	d.drillRTO = d.gauge("requorum_drill_last_rto_seconds", "The RTO that this drill measured.", "cluster")
 	d.objective = d.gauge("requorum_objective_seconds",
-		"Configured objectives: rpo, rto, drill_age. Absent without one.", "cluster", "objective")
+		"Configured objectives: rpo, rto, drill_age. Absent without one. Without rpo, backup_age is twice the "+
+			"longest gap of the snapshot schedule.", "cluster", "objective")
 }
 
 func (d *definitions) defineRuns() {

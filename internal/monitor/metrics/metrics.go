@@ -211,7 +211,10 @@ func (m *Metrics) Drilled(cluster string, d Drill) {
 }
 
 // Objectives are the objectives in the configuration. Zero means not configured.
-type Objectives struct{ RPO, RTO, DrillAge time.Duration }
+type Objectives struct {
+	RPO, RTO, DrillAge time.Duration
+	BackupAge          time.Duration // follows from the schedule, in the place of an RPO
+}
 
 // Configured reports the objectives of a cluster, and the quota in bytes for members that do not report theirs. 0 means
 // unknown.
