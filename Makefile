@@ -28,7 +28,7 @@ REGCTL           := $(CACHE)/regctl-$(REGCTL_VERSION)/regctl
 ACTIONLINT_VERSION := 1.7.12
 ACTIONLINT       := $(CACHE)/actionlint-$(ACTIONLINT_VERSION)/actionlint
 # Programs that compile with the packages of these released commits must keep compiling.
-API_COMMITS      := 06bab32 c4c21d1
+API_COMMITS      := 06bab32 c4c21d1 4ea96c2c
 
 # Tests start the program, which the cache of test results does not notice, so they run each time. The linter includes
 # vet. Without symbols, linking takes half of the time.
@@ -43,10 +43,7 @@ RACE      := $(shell printf '\043include <stdlib.h>\n' | gcc -E - >/dev/null 2>&
 # The packages that take longest begin first, so that no processor is idle while the last one ends.
 SLOWEST   := ./e2e ./restore ./internal/etcd/dbfile ./backup ./storage/s3 ./internal/etcd/cluster ./restore/local \
              ./schedules
-# A directory for the names of tests that failed once and then passed alone. Without it, no test is repeated.
-UNSTABLE  :=
-RUNTESTS   = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-               $(if $(UNSTABLE),--rerun-fails=1 --rerun-fails-run-root-test --rerun-fails-report=$(UNSTABLE)/$@)
+RUNTESTS  := $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --hide-summary skipped
 # The packages that start goroutines, and those of them whose tests are quick under the race detector.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=e2e --exclude-dir='*test' \
                '\bgo func|\.Go\b' . | xargs dirname | sort -u)
@@ -57,11 +54,11 @@ LEFTOUT   := bin/leftout
 RACED     := ./...
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test test-full test-rest test-left-out test-thorough race race-short
+.PHONY: help build demo check test test-full test-rest test-left-out race race-short race-concurrent
 .PHONY: lint lint-api lint-workflow fmt vet clean packages servers
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/requorum, one static binary
 	$(BUILD) -o bin/requorum ./cmd/requorum
@@ -73,9 +70,9 @@ check: build fmt vet ## the inner loop: build, gofmt, vet, tests that start no s
 	$(GO) test -short -timeout 5m ./...
 
 # Tests start thousands of short processes, which spend a third of their time on garbage collection by default.
-check test test-rest chaos stories: export GOGC := 400
+check test test-rest test-thorough lab-hosts chaos stories: export GOGC := 400
 
-test: export REQUORUM_GO_ONLY := 1
+test: export REQUORUM_TIER := test
 test: servers $(GOTESTSUM) ## unit tests, and whole commands on real etcd and S3 servers; needs only Go
 	@$(GO) build -buildvcs=false -o $(LEFTOUT) ./internal/etcdtest/leftout
 	@$(RUNTESTS) --jsonfile bin/test.json \
@@ -94,13 +91,13 @@ test-left-out: $(GOTESTSUM)
 	  -- $(TESTFLAGS) -timeout 40m -run "$$($(LEFTOUT) pattern bin/test.json)"
 	@$(LEFTOUT) confirm bin/test.json bin/test-rest.json
 
-test-thorough: ## test-full with the longest tests, kills at every step, and more under the race detector
-	REQUORUM_THOROUGH=1 $(MAKE) --no-print-directory test-full
-
 race-short: $(GOTESTSUM) # the tests that start no servers, under the race detector; Go caches the results
-	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(if $(REQUORUM_THOROUGH),$(CONCURRENT),$(QUICK))" -- \
-	  $(RACEFLAGS) -short -timeout 40m $(if $(REQUORUM_THOROUGH),,-skip ScanBoundsResponses), \
+	$(if $(RACE),$(RACE) $(RUNTESTS) --packages "$(QUICK)" -- $(RACEFLAGS) -short -timeout 40m -skip ScanBoundsResponses, \
 	  @echo "no C compiler here: no test runs under the race detector")
+
+race-concurrent: $(GOTESTSUM) # the same for all packages that start goroutines
+	$(or $(RACE),$(error install a C compiler: the race detector needs it)) \
+	  $(RUNTESTS) --packages "$(CONCURRENT)" -- $(RACEFLAGS) -short -timeout 55m
 
 race: packages servers ## every test under the race detector, for an hour (RACED='./restore -run Killed')
 	$(or $(RACE),$(error install a C compiler: the race detector needs it)) \

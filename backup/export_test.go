@@ -11,12 +11,13 @@ import (
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestExportOfALargeBackup fails if a file that is synced while it grows differs from the backup, also when the copy in
 // the first store turns out to be damaged at its end.
 func TestExportOfALargeBackup(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	dir := t.TempDir()
 	servers := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	admin, value := servers.Client(t), strings.Repeat("v", 1<<20)

@@ -203,9 +203,7 @@ type kustomization struct {
 // Every manifest must be one that the real API takes: a misspelt field would be dropped in silence, or refused when it
 // is needed.
 func TestManifestsAreOfTheAPI(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a program against the Kubernetes API")
-	}
+	need.Tier(t, need.Test)
 	files, err := filepath.Glob("kubernetes/*.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func (s *site) archive(keys []string) {
 
 // The oldest objects are archived: the line, a backup and its record. All jobs continue, and check names the cause.
 func TestArchivedObjects(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, s3: true,
 		cluster: "    retention: {last: 3, minimum: 1}"})

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // critical runs check, which must report a critical problem with this name. It returns the advice for this problem, and
@@ -438,7 +439,7 @@ func TestWentBackAndCompacted(t *testing.T) {
 	t.Parallel()
 	for _, version := range etcdtest.UsualVersions() {
 		kinds := []string{"empty", "old disk", "users"}
-		if version == etcdtest.Latest || etcdtest.Thorough() {
+		if version == etcdtest.Latest || need.Reaches(need.Nightly) {
 			kinds = append(kinds, "empty and large")
 		}
 		for _, kind := range kinds {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,13 +25,10 @@ type browser struct {
 // newBrowser starts Chromium. If Chromium is not installed, the test is skipped.
 func newBrowser(t *testing.T) *browser {
 	t.Helper()
-	need.Full(t, "a browser")
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("chromium is not installed: pages are not looked at in a browser")
-	}
+	need.Extra(t, "a browser")
+	need.Programs(t, "chromium")
 	options := append([]chromedp.ExecAllocatorOption{}, chromedp.DefaultExecAllocatorOptions[:]...)
-	options = append(options, chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+	options = append(options, chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.WSURLReadTimeout(4*time.Minute))
 	// Its directory is chromedp's own, which knows that parts of a browser write there after its end.
 	for _, flag := range []string{"disable-quic", "disable-background-networking", "disable-component-update",

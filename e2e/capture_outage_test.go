@@ -113,7 +113,7 @@ var outages = map[string]func(s *site, serve *command.Command) []etcdtest.Row{
 
 // What serve has received is restored. With REQUORUM_OUTAGES_WITH=c4c21d1, the test shows what that version loses.
 func TestCapturedThroughOutages(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	for name, outage := range outages {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestCapturedThroughOutages(t *testing.T) {
 
 // The watch begins before its backup. A verification in between finds nothing wrong.
 func TestVerifyBeforeTheFirstBase(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
 	s.put(1, 2)
@@ -146,7 +146,7 @@ func TestVerifyBeforeTheFirstBase(t *testing.T) {
 
 // After a move to a new store, the old one has nothing that the new one lacks.
 func TestCopyMovesTheEvidence(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newOneMemberSite(t)
 	s.put(1, 2)

@@ -15,15 +15,14 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/store/changes"
 )
 
 // proofSite returns a site with two stores, and a serve that captures its changes after a first backup.
 func proofSite(t *testing.T, more string) (s *site, serve *command.Command, port int) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts servers")
-	}
+	need.Tier(t, need.Test)
 	t.Parallel()
 	s = newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s\n" + more})
 	s.second, port = fmt.Sprintf("{file: {path: %s}}", filepath.Join(s.dir, "offsite")), etcdtest.FreePort(t)

@@ -11,12 +11,13 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // Only the elected replica captures. If it is killed under writes, the other one takes over, and no write is lost.
 func TestCapturedByReplicas(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
 	coordination, client := etcdtest.StartCluster(t, etcdtest.Options{Members: 1}), s.Client(t)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The traps that need a faulty server or much time are tested in internal/upkeep/capture.
@@ -120,7 +121,7 @@ func TestCaptureTrapsOfUsers(t *testing.T) {
 // The captured history can be larger than the quota, because the cluster was compacted meanwhile.
 func TestCaptureTrapOfQuota(t *testing.T) {
 	t.Parallel()
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	s := newSite(t, siteOptions{cluster: propCapture, etcd: etcdtest.Options{Members: 1, QuotaBytes: 8 << 20}})
 	client, serve := s.Client(t), s.propServe()
 	s.trapCaptured()

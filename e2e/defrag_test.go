@@ -31,7 +31,7 @@ func (s *site) exhaustQuota(keys int) {
 }
 
 func TestDefragEndsNoSpace(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{QuotaBytes: 4 << 20}})
 	s.fill(50, 200)
@@ -62,7 +62,7 @@ func TestDefragEndsNoSpace(t *testing.T) {
 }
 
 func TestDefragKeepsWhatIsNeeded(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, QuotaBytes: 4 << 20}})
 	s.exhaustQuota(10_000)
@@ -93,7 +93,7 @@ func TestDefragKeepsWhatIsNeeded(t *testing.T) {
 }
 
 func TestDefragOnSchedule(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{})
 	s.replace("    members:", "    schedules: {defrag: '@every 1s', jitter: 0s}\n    members:")

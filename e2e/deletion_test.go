@@ -36,7 +36,7 @@ func mustNameNoDeletion(t *testing.T, r command.Result) {
 
 // Keys come and go between two backups, one by one, and nothing is captured. A later backup is compacted.
 func TestDeletionInBackups(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	client := s.Client(t)
 	s.put(1, 30)
@@ -71,7 +71,7 @@ func TestDeletionInBackups(t *testing.T) {
 
 // The backup has an old value of one deleted key. The end of a lease with many keys is no deletion.
 func TestRestoreKeysOffersCapturedValues(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s, _, _ := newCapturedSite(t, 1)
 	client := s.Client(t)
@@ -94,7 +94,7 @@ func TestRestoreKeysOffersCapturedValues(t *testing.T) {
 
 // Half of the keys are in no backup when all are deleted. The first command that the refusal offers restores them.
 func TestFirstOfferIsBeforeTheDeletion(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	for _, place := range []string{"captured", "captured before a compacted backup", "in a backup", "on the disk"} {
 		t.Run(place, func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestFirstOfferIsBeforeTheDeletion(t *testing.T) {
 
 // While etcd serves, the first command brings the deleted keys back, and keeps what was written since.
 func TestFirstOfferUndoesTheDeletion(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s, _, _ := newCapturedSite(t, 1)
 	s.put(11, 60)
@@ -150,7 +150,7 @@ func TestFirstOfferUndoesTheDeletion(t *testing.T) {
 
 // Only the running cluster shows the deletion. Its next backup records it, and a released version can use that backup.
 func TestDeletionInTheRunningCluster(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	s.put(1, 60)
 	s.backup()

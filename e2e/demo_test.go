@@ -68,7 +68,7 @@ func TestDemo(t *testing.T) {
 
 // After a signal, also SIGKILL, the demo leaves no running server.
 func TestDemoInterrupted(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
@@ -119,9 +119,7 @@ func TestDemoInterrupted(t *testing.T) {
 type demo struct{ tmp string }
 
 func newDemo(t *testing.T) demo {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	return demo{t.TempDir()}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -111,9 +112,7 @@ func pageReports() map[string]drills.Report {
 
 // A report with any outcome is readable on small and large screens, in light and dark mode, without a network.
 func TestDrillPage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
+	need.Tier(t, need.Test)
 	b := newBrowser(t)
 	for name, report := range pageReports() {
 		page, err := report.Page()
@@ -138,9 +137,7 @@ func TestDrillPage(t *testing.T) {
 
 // The summary of a quarter names the clusters without a drill first.
 func TestQuarterPage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
+	need.Tier(t, need.Test)
 	b := newBrowser(t)
 	for _, clusters := range []int{1, 12} {
 		quarter, err := drills.ParseQuarter("2026-Q4", time.Date(2026, 12, 1, 9, 0, 0, 0, time.UTC))

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/store/azure"
 	"github.com/requorum/requorum/internal/store/objectlock"
 	"github.com/requorum/requorum/internal/store/paging"
@@ -29,10 +29,8 @@ import (
 
 // Every client has the account key, so none asks a metadata address.
 func TestLabStoresAzure(t *testing.T) {
-	program := os.Getenv("REQUORUM_LAB_AZURITE")
-	if program == "" {
-		t.Skip("make lab-stores runs it")
-	}
+	need.Tier(t, need.Nightly)
+	program := need.Provided(t, "REQUORUM_LAB_AZURITE")
 	t.Parallel()
 	const key = "cmVxdW9ydW0="
 	dir, port := t.TempDir(), fmt.Sprint(etcdtest.FreePort(t))

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage"
 	adapter "github.com/requorum/requorum/storage/s3"
 	"github.com/requorum/requorum/storage/storagetest"
@@ -33,10 +33,8 @@ type labServer struct {
 // startLabServer starts weed, rclone or minio from the directory in REQUORUM_LAB_STORES.
 func startLabServer(t *testing.T, name string) *labServer {
 	t.Helper()
-	programs := os.Getenv("REQUORUM_LAB_STORES")
-	if programs == "" {
-		t.Skip("make lab-stores runs it")
-	}
+	need.Tier(t, need.Nightly)
+	programs := need.Provided(t, "REQUORUM_LAB_STORES")
 	dir, data, port := t.TempDir(), t.TempDir(), func() string { return fmt.Sprint(etcdtest.FreePort(t)) }
 	s := &labServer{S3Server: storagetest.S3Server{Region: "us-east-1", AccessKey: "requorumtest",
 		SecretKey: "requorumtestsecret"}}

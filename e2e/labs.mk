@@ -24,7 +24,7 @@ ENGINE_PACKAGES := docker.io containerd runc tini busybox-static iptables libxta
 ENGINE          := $(CACHE)/docker-1
 COMPOSE_VERSION := 2.40.1
 COMPOSE         := $(CACHE)/compose-$(COMPOSE_VERSION)/bin/docker-compose
-IN_DOCKER       := REQUORUM_LAB=docker REQUORUM_LAB_ENGINE=$(ENGINE) REQUORUM_LAB_COMPOSE=$(COMPOSE)
+IN_DOCKER       := REQUORUM_LAB_ENGINE=$(ENGINE) REQUORUM_LAB_COMPOSE=$(COMPOSE)
 
 FUZZTIME  := 10s
 SOAK      := 4m
@@ -40,8 +40,28 @@ LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
 
-.PHONY: bench bench-fast bench-requests bench-disk fuzz soak chaos stories incidents kubernetes manifests
-.PHONY: lab lab-danger lab-docker lab-live-drills lab-kubernetes lab-stores lab-release
+# The tier of a lab. `.ci/run` plays the labs of Docker and Kubernetes with TIER=ci.
+TIER      := nightly
+# For nightly: the names of the labs in e2e/nightly.txt that run. The default is all.
+ONLY      :=
+
+LAB_TARGETS := test-thorough bench-requests soak chaos incidents lab lab-danger lab-docker lab-hosts lab-live-drills \
+               lab-kubernetes lab-stores lab-release
+$(LAB_TARGETS): export REQUORUM_TIER := $(TIER)
+
+.PHONY: $(LAB_TARGETS) nightly bench bench-fast bench-disk fuzz stories docker kubernetes manifests
+
+nightly: ## every lab, one after the other, and a table of the results (root, Debian, micromamba; ONLY='chaos soak')
+	@e2e/nightly.sh $(ONLY)
+
+# What the other labs run is left out here.
+test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, with the longest cases and kills at every step
+	@$(RUNTESTS) --packages "$$($(GO) list ./... | grep -v '/e2e/' | tr '
+' ' ')" \
+	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
+
+lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)
+	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Year|LiveDrills|Release.*)$$' ./e2e/hosts
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -51,25 +71,27 @@ bench-fast: packages servers ## speed against etcd's own tools, and the cost of 
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 120m -p 1 ./e2e/bench ./e2e/hosts
 
 bench-requests: ## the requests of serve in a simulated day, on mocks of S3 and Azure
-	REQUORUM_BENCH_REQUESTS=1 $(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./internal/app/serve
+	$(GO) test -count 1 -v -run TestRequestsOfADay -timeout 60m ./internal/app/serve
 
 bench-disk: packages servers ## the same with smaller databases on a disk that writes MBPS=125 MB/s (needs root)
 	e2e/bench/on-disk.sh $(MBPS) '$(BENCH)'
 
 lab: packages servers ## disasters with real Patroni and PostgreSQL, each row counted (root; PATRONI=3, 4 or a path; SEEDS=100-159 draws them; LABS=3 at once; WITH=COMMIT)
-	REQUORUM_LAB=1 REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
-	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$') ./e2e/patroni
+	REQUORUM_LAB_PATRONI='$(PATRONI)' REQUORUM_LAB_SEEDS='$(SEEDS)' REQUORUM_LAB_WITH='$(WITH)' \
+	  $(GO) test -v -count 1 -parallel $(LABS) -timeout 10h $(if $(SEEDS),-run '^TestSeeds$$',-skip '^TestDanger') ./e2e/patroni
 
 lab-danger: packages servers ## rows that Patroni loses if etcd is restored by hand or created anew, and with requorum
-	REQUORUM_LAB=danger REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
+	REQUORUM_LAB_PATRONI='$(PATRONI)' $(GO) test -v -count 1 -parallel 3 -timeout 30m \
 	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
 
 lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
-	REQUORUM_LAB=kubernetes REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
+	REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
 	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
 
-lab-docker: packages $(ENGINE) $(COMPOSE) ## etcd in a real Docker engine with Compose (root, Debian, micromamba; RUN=regexp)
+lab-docker: packages docker ## etcd in a real Docker engine with Compose (root, Debian, micromamba; RUN=regexp)
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 60m -run '$(value RUN)' ./e2e/docker
+
+docker: $(ENGINE) $(COMPOSE) # fails if this machine cannot install lab-docker
 
 $(COMPOSE):
 	@command -v micromamba >/dev/null || { echo "install micromamba: it brings Compose from conda-forge"; exit 1; }
@@ -123,8 +145,8 @@ stories: servers ## a confused operator in a changing world, and six invariants 
 	REQUORUM_STORIES='$(or $(SEEDS),1-300)' REQUORUM_STORIES_WITH='$(WITH)' REQUORUM_STORIES_SHRINK='$(SHRINK)' \
 	  $(GO) test -v -count 1 -parallel $(AT_ONCE) -timeout 10h ./e2e/stories
 
-incidents: packages servers deb $(ENGINE) $(COMPOSE) ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve; outages in Docker (root, micromamba; RUN=regexp)
-	REQUORUM_INCIDENTS=1 REQUORUM_INCIDENTS_PACKAGE='$(VERSION)' \
+incidents: packages servers deb docker ## the 16 ordinary outages on systemd hosts, four also with Patroni, each with `requorum repair`; a year under serve; outages in Docker (root, micromamba; RUN=regexp)
+	REQUORUM_LAB_RELEASE='$(VERSION)' \
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
 

@@ -31,13 +31,10 @@ func commands(text string) (blocks []string) {
 // fails, which must not.
 func follow(t *testing.T, page string, fails ...string) (shown, home string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
 	need.Programs(t, "bash", "script", "unshare", "ip")
 	apart := []string{"unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"}
 	if out, err := exec.Command(apart[0], append(apart[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("no namespaces here: %v: %s", err, out)
+		need.Missing(t, "no namespaces here: %v: %s", err, out)
 	}
 	home = t.TempDir()
 	programs := t.TempDir()

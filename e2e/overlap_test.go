@@ -12,7 +12,7 @@ import (
 // The manifest of a slow backup arrives after the next backup. Only the captured changes show that both are one
 // history.
 func TestOverlappingBackups(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s, _, serve := newCapturedSite(t, 1)
 	writeInNextSecond := func(key int) {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,46 +54,86 @@ func exchangeBackupsAndRuns(t *testing.T, releasedProgram string) {
 	}
 }
 
-// A released version would finish a live drill without its later writes, and a restore without its locks.
-func TestReleasedVersionsRefuseNewerPlans(t *testing.T) {
+// newerPlans are the runs with the plan formats of the fourth release. Format 9 is in the Docker lab. Each function
+// prepares a site, and returns the command and the rows that must be there when the run is finished.
+var newerPlans = map[int]func(s *site) (run []string, want []etcdtest.Row){
+	6: func(s *site) ([]string, []etcdtest.Row) {
+		want := s.rows()
+		s.losePages("/data/050")
+		return []string{"restore", "dcs", "--yes"}, want
+	},
+	7: func(s *site) ([]string, []etcdtest.Row) {
+		return []string{"drill", "dcs", "--live", "--confirm", "dcs"}, s.rows()
+	},
+	8: func(s *site) ([]string, []etcdtest.Row) {
+		holder := s.startEtcdctl("lock", "--ttl", "900", "job")
+		holder.WaitStdout(s.t, "job/")
+		holder.Kill(s.t)
+		s.backup()
+		return []string{"restore", "dcs", "--yes", "--replace-healthy", "dcs"}, s.rows()
+	},
+}
+
+// The fourth release begins a run, and this version finishes it with every write and lock. The releases before would
+// lose these, and must refuse the plans of both.
+func TestNewerPlans(t *testing.T) {
 	t.Parallel()
-	var programs []string
-	for _, commit := range command.Releases() {
-		programs = append(programs, command.AtCommit(t, commit))
-	}
-	for format, test := range map[string]struct {
-		run   []string
-		locks int
-	}{
-		"format 7": {run: []string{"drill", "dcs", "--live", "--confirm", "dcs"}},
-		"format 8": {run: []string{"restore", "dcs", "--yes", "--replace-healthy", "dcs"}, locks: 1},
-	} {
-		t.Run(format, func(t *testing.T) {
-			t.Parallel()
-			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    live_drills: allowed"})
-			s.fill(5, 10)
-			for range test.locks {
-				holder := s.startEtcdctl("lock", "--ttl", "900", "job")
-				holder.WaitStdout(t, "job/")
-				holder.Kill(t)
-			}
-			s.backup()
-			want := s.rows()
-			s.killed("stop", test.run...)
-			for _, program := range programs {
-				released := s.in(t)
-				released.program = program
-				for _, verb := range []string{"restore", "rollback"} {
-					released.run(verb, "dcs", "--yes").Exits(t, command.ExitError, "newer requorum ("+format+")")
+	for format, prepare := range newerPlans {
+		for name, commit := range map[string]string{"this version": "", "released": command.FourthRelease} {
+			t.Run(fmt.Sprint("format ", format, " of ", name), func(t *testing.T) {
+				t.Parallel()
+				s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    live_drills: allowed"})
+				writer := s.in(t)
+				if commit != "" {
+					writer.program = command.AtCommit(t, commit)
 				}
-			}
-			if r := s.restore(); !r.Resumed {
-				t.Errorf("the run was not continued: %+v", r)
-			}
+				s.writeRows(1, 60, "one")
+				writer.backup()
+				s.writeRows(61, 80, "two")
+				run, want := prepare(writer)
+				writer.killed("stop", run...)
+				s.expectRefusalOfEarlierReleases(format)
+				if r := s.restore(); !r.Resumed {
+					t.Errorf("the run was not continued: %+v", r)
+				}
+				etcdtest.MustEqual(t, want, s.rows())
+				if kept := s.keysBelow("job/"); (len(kept) == 1) != (format == 8) {
+					t.Errorf("the locks are %v", kept)
+				}
+			})
+		}
+	}
+}
+
+func (s *site) expectRefusalOfEarlierReleases(format int) {
+	for _, commit := range command.ReleasesBefore(command.FourthRelease) {
+		released := s.in(s.t)
+		released.program = command.AtCommit(s.t, commit)
+		for _, verb := range []string{"restore", "rollback"} {
+			released.run(verb, "dcs", "--yes").Exits(s.t, command.ExitError, fmt.Sprintf("newer requorum (format %d)", format))
+		}
+	}
+}
+
+// Changes that only the queue of one version has are restored by the other.
+func TestReleasedQueue(t *testing.T) {
+	t.Parallel()
+	released := command.AtCommit(t, command.FourthRelease)
+	for name, programs := range map[string]struct{ writer, reader string }{
+		"upgrade":   {released, program},
+		"downgrade": {program, released},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    capture: 1s"})
+			s.program = programs.writer
+			s.put(1, 10)
+			serve := s.serveUntilBase()
+			s.program = program // which has a queue, and so is waited for without a limit
+			want := outages["only the queue has the changes"](s, serve)
+			s.program = programs.reader
+			s.restore()
 			etcdtest.MustEqual(t, want, s.rows())
-			if kept := s.keysBelow("job/"); len(kept) != test.locks {
-				t.Errorf("the locks are %v", kept)
-			}
 		})
 	}
 }
@@ -102,8 +143,9 @@ func TestReleasedSignaturesAndChanges(t *testing.T) {
 	t.Parallel()
 	released := command.AtCommit(t, command.ThirdRelease)
 	for name, programs := range map[string]struct{ writer, reader string }{
-		"upgrade":   {released, program},
-		"downgrade": {program, released},
+		"upgrade":                         {released, program},
+		"downgrade":                       {program, released},
+		"upgrade from the fourth release": {command.AtCommit(t, command.FourthRelease), program},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

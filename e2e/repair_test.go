@@ -17,7 +17,7 @@ import (
 // repair starts a stopped member. It finds a deletion that is not stored yet, and --yes does not decide about it.
 func TestRepairWithoutTerminal(t *testing.T) {
 	t.Parallel()
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	s.fill(300, 20)
 	s.backup()

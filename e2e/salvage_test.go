@@ -57,7 +57,7 @@ func (s *site) copyStopped() string {
 }
 
 func TestSalvageAfterABadPage(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	s.writeRows(1, 100, "one")
 	want := s.rows()
@@ -87,7 +87,7 @@ func TestSalvageAfterABadPage(t *testing.T) {
 }
 
 func TestSalvageWithoutRowsMustBeNamed(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	s.writeRows(1, 20, "one")
 	want := s.rows()
@@ -100,7 +100,7 @@ func TestSalvageWithoutRowsMustBeNamed(t *testing.T) {
 
 // The cluster keeps its id, and its log begins at index 1 again. Neither the log alone nor an earlier backup fits.
 func TestSalvageAfterARestoreByHand(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	s.writeRows(1, 30, "one")
 	s.backup()
@@ -120,7 +120,7 @@ func TestSalvageAfterARestoreByHand(t *testing.T) {
 
 // Ids, terms, indexes and revisions of the backup fit the log of a cluster that was created again.
 func TestSalvageMixesNoHistories(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	s := newSingleSite(t)
 	s.writeRows(1, 30, "one")
 	s.backup()

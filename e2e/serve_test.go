@@ -19,6 +19,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // fleet is several replicas of requorum serve with one store.
@@ -116,9 +117,7 @@ func (f *fleet) longest(names []string, since time.Time) (longest time.Duration)
 // If replicas are killed, stopped or disconnected, or the coordination etcd is lost, no backup is late by more than the
 // lease time, and no backup is damaged.
 func TestServeReplicas(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts servers")
-	}
+	need.Tier(t, need.Test)
 	const every, lease = 3 * time.Second, 2 * time.Second
 	f := newFleet(t, 4, every)
 	coordination := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
@@ -213,7 +212,7 @@ func TestServeReplicas(t *testing.T) {
 			t.Errorf("%s: %s between two backups, want at most %s, since others took %s", c.what, gap, bound, others)
 		}
 	}
-	if !etcdtest.Thorough() {
+	if !need.Reaches(need.Nightly) {
 		return
 	}
 	during("no coordination", func(string) {
@@ -339,9 +338,7 @@ func (m *manager) hears(t *testing.T, prefix string) string {
 // restore, and stops. systemd and the API report each of these.
 func TestServe(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts servers")
-	}
+	need.Tier(t, need.Test)
 	f := newFleet(t, 1, 3*time.Second)
 	f.plans = ", expire: '@every 2s'"
 	const token = "t0ken-of-the-api"

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,12 +15,10 @@ import (
 // etcd with a name, a client port and further flags.
 func inPrivate(t *testing.T, script string) command.Result {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
 	need.Programs(t, "ip")
-	if os.Geteuid() != 0 || command.Run(t, command.Options{}, "unshare", "-npf", "--mount-proc", "true").Code != 0 {
-		t.Skip("needs the right to create namespaces")
+	need.Root(t)
+	if command.Run(t, command.Options{}, "unshare", "-npf", "--mount-proc", "true").Code != 0 {
+		need.Missing(t, "needs the right to create namespaces")
 	}
 	dir := t.TempDir()
 	tool(t, "cp", etcdtest.Binary(t, "etcd", etcdtest.Latest), program, dir)

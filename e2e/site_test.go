@@ -58,7 +58,9 @@ var mainJobs = []string{
 
 func newSite(t *testing.T, o siteOptions) *site {
 	t.Helper()
-	need.Time(t, mainJobs...)
+	if name, _, _ := strings.Cut(t.Name(), "/"); !slices.Contains(mainJobs, name) {
+		need.Tier(t, need.CI)
+	}
 	s := &site{t: t, program: program, dir: t.TempDir(), cluster: o.cluster}
 	s.Cluster = etcdtest.StartCluster(t, o.etcd)
 	s.endpoints, s.spool = s.Endpoints(), filepath.Join(s.dir, "spool")

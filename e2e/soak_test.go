@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage/storagetest"
 )
 
@@ -44,9 +46,10 @@ func scrape(port int) map[string]float64 {
 // the store and replicas fail at random. REQUORUM_SOAK is the duration. REQUORUM_SOAK_SEED repeats the faults of
 // another run. `make soak` runs the test.
 func TestSoak(t *testing.T) {
-	length, err := time.ParseDuration(os.Getenv("REQUORUM_SOAK"))
+	need.Tier(t, need.Nightly)
+	length, err := time.ParseDuration(cmp.Or(os.Getenv("REQUORUM_SOAK"), "4m"))
 	if err != nil {
-		t.Skip("REQUORUM_SOAK=4m runs it")
+		t.Fatal(err)
 	}
 	seed := uint64(time.Now().UnixNano())
 	if s := os.Getenv("REQUORUM_SOAK_SEED"); s != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
@@ -97,9 +98,7 @@ func statuses() map[string]daemon.Status {
 
 // The status page is readable on small and large screens, in light and dark mode, without a network.
 func TestStatusPage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
+	need.Tier(t, need.Test)
 	b := newBrowser(t)
 	for _, name := range etcdtest.Variations([]string{"troubled", "nothing"}, "one", "twelve", "well", "many") {
 		status := statuses()[name]

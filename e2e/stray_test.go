@@ -13,7 +13,7 @@ import (
 
 // The first endpoint was installed again, as a cluster of its own, and has more writes than the others.
 func TestBackupsContinueBesideAStray(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	t.Parallel()
 	s := newSite(t, siteOptions{})
 	s.fill(20, 100)

@@ -209,10 +209,15 @@ type bed struct {
 	t *testing.T
 }
 
+// mainJobs are the tests with a bed that `make test` runs.
+var mainJobs = []string{"TestRestoreAfterTotalLoss", "TestSurvivorOfPowerLoss", "TestRollbackAfterClientsWrote"}
+
 // newBed starts a cluster. Tests with one run in parallel, because they wait for elections and leases most of the time.
 func newBed(t *testing.T, o etcdtest.Options) *bed {
 	t.Helper()
-	need.Time(t, "TestRestoreAfterTotalLoss", "TestSurvivorOfPowerLoss", "TestRollbackAfterClientsWrote")
+	if name, _, _ := strings.Cut(t.Name(), "/"); !slices.Contains(mainJobs, name) {
+		need.Tier(t, need.CI)
+	}
 	b := &bed{Cluster: etcdtest.StartCluster(t, o), t: t}
 	b.Store, b.Spool = filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "spool")
 	for _, m := range b.Members() {

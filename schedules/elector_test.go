@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // replica is an Elector with the names that it works for.
@@ -142,9 +143,7 @@ func isStable(names []string, replicas ...*replica) bool {
 
 // Replicas share the names evenly. If one leaves, the others immediately take over its names, and no other name moves.
 func TestReplicasShareNames(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd")
-	}
+	need.Tier(t, need.Test)
 	const lease = 10 * time.Minute // so long that a slow machine cannot lose it
 	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	names := manyNames()
@@ -181,9 +180,7 @@ func manyNames() (names []string) {
 // If a replica is cut off, the other takes over, and returns the share later. Without the coordination etcd, all
 // replicas work as orphans.
 func TestLostConnections(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd")
-	}
+	need.Tier(t, need.Test)
 	const lease = 4 * time.Second
 	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	names := manyNames()
@@ -220,9 +217,7 @@ func TestLostConnections(t *testing.T) {
 // If the requests of a replica are slow or fail, it must still give up names that other replicas shall lead: a campaign
 // key that stays would prevent their election.
 func TestSlowRequests(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd")
-	}
+	need.Tier(t, need.Test)
 	const lease = 10 * time.Minute
 	c := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
 	names := manyNames()

@@ -36,13 +36,13 @@ jobs:
       - name: Name the version after this tag, because a commit can have several
         if: github.ref_type == 'tag' && matrix.name == 'release'
         run: echo "MAKEFLAGS=VERSION=$GITHUB_REF_NAME" >>"$GITHUB_ENV"
-      - name: Install micromamba, which brings Kubernetes
+      - name: Install micromamba, which brings Kubernetes and Compose
         if: matrix.name == 'test'
         uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
-      - name: Fail if the Kubernetes lab cannot run, because .ci/run would skip it
+      - name: Fail if Docker or Kubernetes cannot be installed, because .ci/run would skip their labs
         if: matrix.name == 'test'
-        run: make packages kubernetes
+        run: make packages docker kubernetes
       - run: ${{ matrix.command }}
       - if: github.ref_type == 'tag' && matrix.name == 'release'
         uses: actions/upload-artifact@v6

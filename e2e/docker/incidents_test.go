@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/halt"
 )
@@ -77,13 +78,18 @@ func TestIncidents(t *testing.T) {
 
 // In the middle of a restore, no start and no new container runs etcd. Afterwards the same command ends the restore.
 func TestStartsAreForbidden(t *testing.T) {
-	const restore = "exec requorum restore dcs --at latest --replace-healthy dcs --yes"
-	for _, c := range []struct{ step, then, value string }{
-		{"stop", "requorum rollback dcs --yes", "later"},
-		{"exchange", restore, "hello"},
-	} {
-		t.Run(c.step, func(t *testing.T) {
+	const restore = " restore dcs --at latest --replace-healthy dcs --yes"
+	type interruption struct{ step, commit, then, value string } // the program of commit begins; "" is this one
+	for _, c := range etcdtest.Variations([]interruption{
+		{"stop", "", "requorum rollback dcs --yes", "later"},
+		{"exchange", command.FourthRelease, "requorum" + restore, "hello"},
+	}, interruption{"exchange", "", "requorum" + restore, "hello"}) {
+		t.Run(strings.TrimSpace(c.step+" "+c.commit), func(t *testing.T) {
 			s := newSite(t).up("three.yaml", "etcd1")
+			first := "requorum"
+			if c.commit != "" {
+				first = command.AtCommit(t, c.commit)
+			}
 			s.sh(initCommand)
 			s.put("etcd1", "later")
 			var states []string
@@ -91,7 +97,7 @@ func TestStartsAreForbidden(t *testing.T) {
 				states = append(states, filepath.Join("/var/lib/docker/volumes", volume, "_data.requorum"))
 			}
 			point := halt.AfterStep(t, states, c.step)
-			run := s.start(restore)
+			run := s.start("exec " + first + restore)
 			point.Await(t, run.Ended(), run.Stderr.String)
 			run.Kill(t)
 			point.Release()
@@ -113,12 +119,12 @@ func TestStartsAreForbidden(t *testing.T) {
 	}
 }
 
-// refusedByReleases checks that released programs leave an unfinished run alone, also with commands as the service.
+// refusedByReleases checks that programs without plan format 9 leave an unfinished run alone, also with commands as the service.
 func refusedByReleases(s site) {
 	s.Helper()
 	s.sh(`sed -E -e 's/\{docker: (.*)\}/{start: docker start \1, stop: docker stop \1, status: docker top \1}/' \
 		-e '/sign|capture/d' requorum.yaml >released.yaml`)
-	for _, commit := range command.Releases() {
+	for _, commit := range command.ReleasesBefore(command.FourthRelease) {
 		for _, words := range []string{"restore dcs --yes", "rollback dcs --yes"} {
 			if r := s.try(command.AtCommit(s, commit) + " -c released.yaml " + words); r.Code == 0 {
 				s.Fatalf("%s has touched the run: %s", commit, r)

@@ -12,14 +12,15 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // version is that of etcd in the images.
 const version = etcdtest.Latest
 
-// TestMain starts the tests again inside the lab.
+// TestMain starts the tests again inside the lab, if make has installed an engine.
 func TestMain(m *testing.M) {
-	if os.Getenv("REQUORUM_LAB") != "docker" || inLab() {
+	if os.Getenv("REQUORUM_LAB_ENGINE") == "" || inLab() {
 		os.Exit(m.Run())
 	}
 	if err := enterLab(); err != nil {
@@ -61,8 +62,9 @@ type site struct {
 
 func newSite(t *testing.T) site {
 	t.Helper()
-	if !inLab() {
-		t.Skip("make lab-docker runs this")
+	need.Provided(t, "REQUORUM_LAB_ENGINE")
+	if !inLab() { // the cleanup removes every container
+		t.Fatal("this test runs only in the lab's own engine")
 	}
 	t.Cleanup(func() {
 		script := `docker ps -aq | xargs -r docker rm -f && docker volume prune -f && docker network prune -f`

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The commands of docs/setup/docker.md work as they are printed, and print what the page shows.
@@ -41,6 +43,7 @@ func TestManual(t *testing.T) {
 
 // The service of deploy/compose stores each change without access to Docker, and root restores it on the host.
 func TestComposeFile(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	s := newSite(t)
 	example, err := filepath.Abs("../../deploy/compose")
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // newChangedSite returns an etcd with a write after its backup. Its compose file now has a volume in the place of the
@@ -40,6 +41,7 @@ func (s site) offersOldDir(commands ...string) {
 
 // After a change from a bind mount to a volume, the first advice keeps the writes that only the old directory has.
 func TestChangedMount(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	const (
 		repair     = "requorum repair dcs --yes"
 		restore    = "requorum restore dcs --at latest --replace-healthy dcs --yes"

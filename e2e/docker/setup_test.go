@@ -7,10 +7,12 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // init finds all that a restore needs, in the layouts that applications ship.
 func TestLayouts(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	const volume = "/var/lib/docker/volumes/app_data/_data"
 	for _, c := range []struct{ file, flags, clientURL, dataDir, container string }{
 		{"apisix", "", "http://127.0.0.1:2379", volume + "/data", "app-etcd-1"},
@@ -42,6 +44,7 @@ func TestLayouts(t *testing.T) {
 
 // Captured changes continue when the container gets another address, and are restored.
 func TestAddressChanges(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	s := newSite(t).up("milvus.yaml", "etcd")
 	s.sh(initCommand)
 	serve := s.start("exec requorum serve")
@@ -69,6 +72,7 @@ func TestAddressChanges(t *testing.T) {
 
 // Two clusters with etcd's defaults have the same peer URL and the same ids. Only the container tells them apart.
 func TestLookalikes(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	s := newSite(t).up("milvus.yaml", "etcd")
 	s.sh(`docker run -d --name another -p 2379:2379 -v another:/etcd quay.io/coreos/etcd:v$VERSION etcd --data-dir /etcd \
 		--advertise-client-urls http://127.0.0.1:2379 --listen-client-urls http://0.0.0.0:2379`)
@@ -86,6 +90,7 @@ func TestLookalikes(t *testing.T) {
 
 // What a restore cannot rebuild is named, and backups work.
 func TestOnlyBackups(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	const etcd = " quay.io/coreos/etcd:v$VERSION etcd --data-dir /etcd --advertise-client-urls http://etcd:2379 " +
 		"--listen-client-urls http://0.0.0.0:2379"
 	const remote = "desk env DOCKER_HOST=ssh://root@10.78.0.1 "
@@ -109,6 +114,7 @@ func TestOnlyBackups(t *testing.T) {
 
 // Data that was in no volume gets one, as the manual describes.
 func TestIntoVolume(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	s := newSite(t)
 	const etcd = " quay.io/coreos/etcd:v$VERSION etcd --data-dir /etcd --advertise-client-urls http://etcd:2379 " +
 		"--listen-client-urls http://0.0.0.0:2379"
@@ -125,6 +131,7 @@ func TestIntoVolume(t *testing.T) {
 
 // A restore changes nothing if the container would not start on what it builds.
 func TestRefusals(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	s := newSite(t).up("apisix.yaml", "etcd")
 	s.sh(initCommand)
 	refused := func(script, reason string) {
@@ -143,6 +150,7 @@ func TestRefusals(t *testing.T) {
 
 // Another machine sets up and restores a member by SSH.
 func TestOverSSH(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	t.Run("init", func(t *testing.T) {
 		s := newSite(t).up("host.yaml", "etcd")
 		s.sh("desk "+initCommand+" --endpoints 10.78.0.1:2379; cat requorum.yaml", "ssh://root@10.78.0.1",

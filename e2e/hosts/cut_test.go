@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/halt"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // arrived returns how many bytes of the database are on the host's disk during the transfer.
@@ -67,7 +68,7 @@ var continuesAfter = regexp.MustCompile(`continues after (\d+) of (\d+) MB`)
 // TestLinkCut disconnects a host during the transfer. The error names the host, and the same command continues the
 // transfer at the same position.
 func TestLinkCut(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)
@@ -174,7 +175,7 @@ func firstBackup(t testing.TB, d *desk) string {
 // TestCoordinators has two desks. The restore of one is killed at several steps. The other must not interfere until a
 // takeover is allowed, and then rolls back.
 func TestCoordinators(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

@@ -13,12 +13,13 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestSingleFailures causes one fault on one host during a restore. The error describes the state of every host and
 // contains a command. After the fault is repaired, the test runs the command as printed.
 func TestSingleFailures(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

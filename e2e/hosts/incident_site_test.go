@@ -67,9 +67,9 @@ func newScene(t *testing.T, i incident) *scene {
 	return s
 }
 
-// installPackage installs the package on all hosts. Without `make incidents`, the first host gets its main files.
+// installPackage installs the package on all hosts. If make has built no package, the first host gets its main files.
 func (s *scene) installPackage() {
-	built := release(os.Getenv("REQUORUM_INCIDENTS_PACKAGE"))
+	built := release(os.Getenv("REQUORUM_LAB_RELEASE"))
 	if built == "" {
 		installPackageFiles(s.t, s.all[0])
 		return

@@ -35,7 +35,7 @@ type incident struct {
 	name         string
 	members      int  // 0 means three
 	unconfigured bool // requorum was never set up
-	isShort      bool // so it also runs without `make incidents`
+	isInCI       bool // the others are in the tier nightly
 
 	primary string // the host on which Patroni leads at first; "" means no Patroni
 
@@ -55,31 +55,32 @@ const (
 )
 
 var incidents = []incident{
-	{row: 1, name: "member lost", happen: (*scene).loseMember, cause: "h2 has lost its data",
+	{row: 1, name: "member lost", isInCI: true, happen: (*scene).loseMember, cause: "h2 has lost its data",
 		check: "replace-member dcs h2"},
 	{row: 2, name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed"},
 	{row: 3, name: "own cluster", happen: (*scene).reinstallAlone, cause: "h2 runs as a cluster of its own",
 		check: "replace-member dcs h2"},
-	{row: 4, name: "bad page", members: 1, happen: (*scene).damagePage, cause: "its database is damaged",
+	{row: 4, name: "bad page", isInCI: true, members: 1, happen: (*scene).damagePage, cause: "its database is damaged",
 		check: "damaged"},
 	{row: 5, name: "bad page and never set up", members: 1, unconfigured: true, happen: (*scene).damagePage,
 		cause: "its database is damaged"},
-	{row: 6, name: "one disk left and never set up", unconfigured: true, isShort: true, happen: (*scene).leaveOneDisk,
+	{row: 6, name: "one disk left and never set up", unconfigured: true, isInCI: true, happen: (*scene).leaveOneDisk,
 		cause: "the quorum is lost"},
-	{row: 7, name: "all data lost", happen: (*scene).loseAll, cause: "h1 has lost its data", check: "restore dcs"},
-	{row: 8, name: "started empty", happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
+	{row: 7, name: "all data lost", isInCI: true, happen: (*scene).loseAll, cause: "h1 has lost its data",
+		check: "restore dcs"},
+	{row: 8, name: "started empty", isInCI: true, happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
 	{row: 9, name: "two machines gone", happen: (*scene).destroyTwo, cause: "nothing answers on h2 and h3",
 		code: command.ExitPartly},
-	{row: 10, name: "no space", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota, cause: "NOSPACE",
-		check: "NOSPACE"},
-	{row: 11, name: "keys deleted", members: 1, isShort: true, happen: (*scene).deleteKeys,
+	{row: 10, name: "no space", isInCI: true, prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
+		cause: "NOSPACE", check: "NOSPACE"},
+	{row: 11, name: "keys deleted", members: 1, isInCI: true, happen: (*scene).deleteKeys,
 		cause: `deleted below "/app/`, check: "restore-keys dcs"},
 	{row: 12, name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed"},
 	{row: 13, name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
 		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError},
 	{row: 14, name: "disk full", members: 1, prepare: (*scene).shrinkDisk, happen: (*scene).fillDisk,
 		cause: "the file system of " + debianData, code: command.ExitError},
-	{row: 15, name: "unknown flag", members: 1, isShort: true, happen: (*scene).addOldFlag,
+	{row: 15, name: "unknown flag", members: 1, isInCI: true, happen: (*scene).addOldFlag,
 		cause: "does not know --enable-v2", check: "does not know --enable-v2", code: command.ExitError},
 	{row: 16, name: "slow disk", members: 1, happen: (*scene).slowDisk, cause: "the disk of h1 is slow",
 		check: "the disk of h1 is slow", code: command.ExitError},
@@ -92,10 +93,13 @@ func TestIncidents(t *testing.T) {
 	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes in etcd " +
 		"| lost rows | seconds without rows |\n" + strings.Repeat("| --- ", 8) + "|\n"
 	for _, i := range slices.Concat(incidents, patroniIncidents) {
-		if i.isShort || os.Getenv("REQUORUM_INCIDENTS") != "" {
-			name := fmt.Sprintf("%02d %s", i.row, i.name)
-			t.Run(name, func(t *testing.T) { table += "| " + name + " | " + i.play(t) + " |\n" })
-		}
+		name := fmt.Sprintf("%02d %s", i.row, i.name)
+		t.Run(name, func(t *testing.T) {
+			if !i.isInCI {
+				need.Tier(t, need.Nightly)
+			}
+			table += "| " + name + " | " + i.play(t) + " |\n"
+		})
 	}
 	t.Log("\n" + table)
 }
@@ -321,7 +325,7 @@ func (s *scene) slowDisk() {
 
 // Without a configuration and without a data dir, a snapshot of etcdctl names the members and has the keys.
 func TestRepairFromSnapshot(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newScene(t, incident{members: 1, unconfigured: true})
 	s.shell("/usr/local/bin/etcdctl --endpoints "+s.all[0].clientURL()+" snapshot save /srv/saved.db; "+stopEtcd, s.all...)

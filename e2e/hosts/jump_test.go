@@ -14,13 +14,14 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestJumpHosts has members whose SSH servers are out of the desk's reach: h1 and h2 are reached through the gate, h3
 // through the gate and a second jump host, which itself only the gate reaches. Their etcd does not serve the desk
 // either: requorum gets there by the same ways.
 func TestJumpHosts(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 5)
 	members, gate, second := s.hosts[:3], s.hosts[3], s.hosts[4]

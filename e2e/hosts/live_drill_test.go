@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // slowStart keeps etcd away for longer than Patroni's ttl. Without failsafe mode, the primary would step down.
@@ -19,10 +21,8 @@ const slowStart = "/etc/systemd/system/etcd.service.d/slow.conf"
 // TestLiveDrills runs live drills while clients write to etcd, and to PostgreSQL through HAProxy. No acknowledged write
 // is lost, and the same primary runs throughout. In every third drill, from the first on, etcd starts slowly.
 func TestLiveDrills(t *testing.T) {
-	given := os.Getenv("REQUORUM_LIVE_DRILLS")
-	if given == "" {
-		t.Skip("make lab-live-drills runs this")
-	}
+	need.Tier(t, need.Nightly)
+	given := cmp.Or(os.Getenv("REQUORUM_LIVE_DRILLS"), "10")
 	count, err := strconv.Atoi(given)
 	if err != nil || count < 1 {
 		t.Fatalf("DRILLS=%s: give a positive number", given)

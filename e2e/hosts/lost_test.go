@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/halt"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // unfinished returns the journal of the unfinished run on the host, or nil.
@@ -127,7 +128,7 @@ func (s *site) apart(t testing.TB, h *host, met int, others ...*host) {
 // of what they had before. The host, back again, is a member of a cluster that is no more: the same rollback takes it
 // out, and the command which that prints adds it to the present one.
 func TestHostLostAfterStart(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 3)
 	s.installProgram(t)

@@ -8,12 +8,13 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The etcd of a Patroni scope loses its quorum while a rollback starts a member. Neither this start nor a reboot may
 // open it, because nothing holds the scope.
 func TestSystemdStartIsWithdrawn(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s, hosts := newDebians(t, 3)
 	for _, h := range hosts {

@@ -16,6 +16,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A debian is a host that runs a whole Debian, with systemd as process 1, instead of single programs: its network and
@@ -38,11 +39,7 @@ const (
 // had.
 func debianRoot(t testing.TB) string {
 	t.Helper()
-	for program, from := range map[string]string{"systemd-nspawn": "systemd-container", "debootstrap": "debootstrap"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("hosts with systemd need the program %s, which Debian has in %s", program, from)
-		}
-	}
+	need.Programs(t, "systemd-nspawn", "debootstrap")
 	return cached(t, debianSystem, func(root string) {
 		part := root + ".part"
 		if err := os.RemoveAll(part); err != nil {
@@ -50,7 +47,7 @@ func debianRoot(t testing.TB) string {
 		}
 		if last, err := runInstaller(t, "debootstrap", "--variant=minbase", "--include="+debianPackages, "bookworm",
 			part); err != nil {
-			t.Skipf("a Debian for hosts with systemd cannot be made here: debootstrap: %v: %s", err, last)
+			need.Missing(t, "a Debian for hosts with systemd cannot be made here: debootstrap: %v: %s", err, last)
 		}
 		for _, own := range []string{"etc/hostname", "etc/machine-id"} { // each host has its own
 			if err := os.RemoveAll(filepath.Join(part, own)); err != nil {
@@ -143,7 +140,7 @@ func (s *site) debian(t testing.TB, root string, n int) *debian {
 	h.bin = h.disk("root", "/usr/local/bin")
 	disk := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", root, h.disk("upper"), h.disk("work"))
 	if err := syscall.Mount(h.ns, h.disk("root"), "overlay", 0, disk); err != nil {
-		t.Skipf("a disk for a host with systemd cannot be mounted here: overlay: %v", err)
+		need.Missing(t, "a disk for a host with systemd cannot be mounted here: overlay: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(h.disk("root"), syscall.MNT_DETACH); err != nil {
@@ -227,14 +224,14 @@ func boot(t testing.TB, hosts ...*debian) {
 		until(t, h.name+" to boot", func() bool {
 			if !h.booted && time.Since(begun) > 2*time.Minute { // two seconds are usual
 				console, _ := os.ReadFile(filepath.Join(h.dir, "console.log"))
-				t.Skipf("a host with systemd does not come up here: %s", lastLine(string(console)))
+				need.Missing(t, "a host with systemd does not come up here: %s", lastLine(string(console)))
 			}
 			if !h.program.Running() {
 				console, _ := os.ReadFile(filepath.Join(h.dir, "console.log"))
 				if h.booted {
 					t.Fatalf("%s does not boot again: %s", h.name, console)
 				}
-				t.Skipf("a host with systemd does not boot here: %s", lastLine(string(console)))
+				need.Missing(t, "a host with systemd does not boot here: %s", lastLine(string(console)))
 			}
 			if b, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", h.program.PID())); err != nil ||
 				len(strings.Fields(string(b))) != 1 {

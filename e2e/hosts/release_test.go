@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // otherArch maps each architecture of a release to the other one.
@@ -19,17 +21,14 @@ var otherArch = map[string]string{"amd64": "arm64", "arm64": "amd64"}
 // A release is the version whose files are in dist.
 type release string
 
-// builtRelease returns the release that make lab-release has built, and skips the test without one. With a release, a
-// later skip is a failure, because the workflow publishes what passes.
+// builtRelease returns the release that make lab-release has built.
 func builtRelease(t *testing.T) release {
 	t.Helper()
-	version := os.Getenv("REQUORUM_LAB_RELEASE")
-	if version == "" {
-		t.Skip("make lab-release runs this test")
-	}
+	need.Tier(t, need.Nightly)
+	version := need.Provided(t, "REQUORUM_LAB_RELEASE")
 	t.Parallel()
 	t.Cleanup(func() {
-		if t.Skipped() {
+		if t.Skipped() { // the workflow publishes what passes
 			t.Error("this machine cannot test the release")
 		}
 	})
@@ -125,7 +124,7 @@ git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t 
 TZ=JST-9 make -C "$0" release VERSION="$1" COMMIT=$(git rev-parse HEAD) \
   SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}`, tree, string(r))
 	cmd.Dir = "../.."
-	if os.Getenv("REQUORUM_THOROUGH") != "" {
+	if os.Getenv("REQUORUM_EMPTY_CACHE") != "" {
 		cmd.Env = append(cmd.Environ(), "GOCACHE="+t.TempDir())
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -189,26 +189,16 @@ func clear(t testing.TB, ns string) {
 	}
 }
 
-// possible skips the test, with one line, where hosts cannot be made.
+// possible states what hosts need.
 func possible(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("makes hosts")
-	}
-	need.Full(t, "several hosts")
-	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
-		t.Skip("hosts are network namespaces: they need root on Linux")
-	}
-	for program, from := range map[string]string{"ip": "iproute2", "sshd": "openssh-server", "sudo": "sudo",
-		"unshare": "util-linux", "nsenter": "util-linux", "ssh-agent": "openssh-client"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("hosts need the program %s, which Debian has in %s", program, from)
-		}
-	}
+	need.Extra(t, "several hosts")
+	need.Root(t)
+	need.Programs(t, "ip", "sshd", "sudo", "unshare", "nsenter", "ssh-agent")
 	out, err := exec.Command("unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--mount-proc", "sh", "-c",
 		"ip link add probe type bridge && hostname probe && mount -t tmpfs none /run").CombinedOutput()
 	if err != nil {
-		t.Skipf("namespaces cannot be made here: %v: %s", err, strings.TrimSpace(string(out)))
+		need.Missing(t, "namespaces cannot be made here: %v: %s", err, strings.TrimSpace(string(out)))
 	}
 }
 

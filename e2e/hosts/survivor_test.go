@@ -7,12 +7,13 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestSurvivorsOverHosts loses the power of all hosts in mid-write, and two of three disks; then one disk of a cluster
 // that serves on; then the whole site, as seen from another one.
 func TestSurvivorsOverHosts(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 4)
 	s.installProgram(t)

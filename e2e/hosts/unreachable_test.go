@@ -2,22 +2,20 @@ package hosts
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestHealthyClusterOutOfReach keeps the desk from a healthy cluster, whose hosts it can log in to. No restore replaces
 // it. Then two of the three machines are destroyed for real: the same rules let the operator restore.
 func TestHealthyClusterOutOfReach(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("nft"); err != nil {
-		t.Skip("the firewall needs the program nft, which Debian has in nftables")
-	}
+	need.Programs(t, "nft")
 	s := newSite(t, 3)
 	s.installProgram(t)
 	client := s.found(t, s.hosts...)

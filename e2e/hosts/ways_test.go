@@ -23,6 +23,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestStrangeHosts restores on three hosts with unusual settings:
@@ -34,7 +35,7 @@ import (
 //     Its SSH server shows a certificate and keys of two types.
 //   - h3: reports another architecture.
 func TestStrangeHosts(t *testing.T) {
-	etcdtest.OnlyThorough(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	s := newSite(t, 3)
 	built := build386(t, s.dir)
@@ -140,7 +141,7 @@ func TestStrangeHosts(t *testing.T) {
 
 	// The machine that works dies in the middle: what it brought is removed without it.
 	d.top = "ssh: {keep_program: false, binaries: [" + arm + ", " + program + "]}"
-	if !etcdtest.Thorough() || errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
+	if !need.Reaches(need.Nightly) || errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
 		t.Log("no 32-bit program runs here: h3 is restored with the program for this machine")
 		h3.off(t)
 		h3.under = ""
@@ -202,7 +203,7 @@ func (s *site) nothingBrought(t testing.TB) {
 // waits for it. That compiles every dependency again, so except in a thorough run only the header says 386.
 func build386(t testing.TB, dir string) func() string {
 	path := filepath.Join(dir, "for386")
-	if !etcdtest.Thorough() {
+	if !need.Reaches(need.Nightly) {
 		return func() string { return relabelled(t, requorum, path, 3) }
 	}
 	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o",

@@ -10,15 +10,14 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A year passes under serve: a member is swapped, every secret, certificate and key is renewed, etcd is upgraded, the
 // bucket changes, and then all machines are lost. There is no false alarm and no lost write. After each step, config
 // check names what is left to do. Wherever it says that a restore would work, the plan passes, and three restores do.
 func TestYear(t *testing.T) {
-	if os.Getenv("REQUORUM_INCIDENTS") == "" {
-		t.Skip("make incidents runs it")
-	}
+	need.Tier(t, need.Nightly)
 	t.Run("year", playYear) // so that RUN of make incidents selects it like an incident
 }
 

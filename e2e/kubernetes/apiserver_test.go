@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // apiServer is etcd, an API server and a controller manager on loopback, without a node. Secrets are encrypted with a
@@ -21,9 +22,7 @@ type apiServer struct{ options command.Options }
 
 func newAPIServer(t *testing.T) *apiServer {
 	t.Helper()
-	if !inLab() {
-		t.Skip("make lab-kubernetes runs this")
-	}
+	bin, helm := filepath.Join(need.Provided(t, "REQUORUM_LAB_KUBE"), "bin"), needHelm(t)
 	dir, port := t.TempDir(), etcdtest.FreePort(t)
 	etcd := etcdtest.StartCluster(t, etcdtest.Options{Members: 1}).Client(t).Endpoints()[0]
 	file := func(name, text string) string {
@@ -45,8 +44,7 @@ current-context: lab
 contexts: [{name: lab, context: {cluster: lab, user: admin}}]
 clusters: [{name: lab, cluster: {server: "https://127.0.0.1:%d", insecure-skip-tls-verify: true}}]
 users: [{name: admin, user: {token: admin}}]`, port))
-	bin := filepath.Join(os.Getenv("REQUORUM_LAB_KUBE"), "bin")
-	path := []string{filepath.Dir(program), bin, filepath.Dir(os.Getenv("REQUORUM_LAB_HELM")), os.Getenv("PATH")}
+	path := []string{filepath.Dir(program), bin, filepath.Dir(helm), os.Getenv("PATH")}
 	a := &apiServer{command.Options{Dir: dir, Env: []string{"PATH=" + strings.Join(path, ":"), "HOME=" + dir,
 		"KUBECONFIG=" + kubeconfig, "CHART=" + must(filepath.Abs("testdata/chart"))}}}
 

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // These tests render the chart. They need Helm, but no cluster.
@@ -23,10 +24,7 @@ const (
 
 func needHelm(t *testing.T) string {
 	t.Helper()
-	if !inLab() {
-		t.Skip("make lab-kubernetes runs this")
-	}
-	return os.Getenv("REQUORUM_LAB_HELM")
+	return need.Provided(t, "REQUORUM_LAB_HELM")
 }
 
 // discovery returns the answers with which an API server lists the kinds of the chart, by their paths.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // checkCritical is an exit code of `requorum check`.
@@ -80,6 +81,7 @@ func TestLostDataDir(t *testing.T) {
 		l.scale(t, 2)
 	})
 	t.Run("etcdutl", func(t *testing.T) {
+		need.Tier(t, need.Nightly)
 		n.loseDataDir(t)
 		n.timeRepair(t, byHand)
 		l.scale(t, 3)
@@ -88,6 +90,7 @@ func TestLostDataDir(t *testing.T) {
 
 // The kubelet doubles its back-off up to five minutes. One of 80 s is enough to see whether a restore waits for it.
 func TestCrashLoop(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l, n := newBackedUpLab(t, 1)
 	n.sh(t, `p=$(pidof etcd); kill -STOP $p
 		yes | dd of=/var/lib/etcd/member/snap/db bs=4096 seek=2 count=1000 conv=notrunc iflag=fullblock; kill -KILL $p`)
@@ -103,6 +106,7 @@ func TestCrashLoop(t *testing.T) {
 }
 
 func TestThreeNodes(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l, n := newBackedUpLab(t, 3)
 	t.Run("all run", func(t *testing.T) { l.restoreRunning(t, 2) })
 	t.Run("two are lost", func(t *testing.T) {

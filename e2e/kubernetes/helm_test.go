@@ -1,12 +1,12 @@
 package kubernetes
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const (
@@ -49,7 +49,7 @@ const enforcePolicy = `
 
 func (l *lab) shareChart(t *testing.T) {
 	t.Helper()
-	l.share(t, os.Getenv("REQUORUM_LAB_HELM"), "helm")
+	l.share(t, needHelm(t), "helm")
 	l.share(t, "../../deploy", "deploy")
 }
 
@@ -61,6 +61,7 @@ func (n *node) helmTest(t *testing.T) command.Result {
 }
 
 func TestHelm(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	p := newCompany(t)
 	p.lab.shareChart(t)
 	p.sh(t, toolVariable+"="+companyURL+" setsid "+shared+"/tool >client.log 2>&1 &")
@@ -160,6 +161,7 @@ func (p *podsLab) testWithBucket(t *testing.T) {
 
 // The key of the Secrets is in a directory that the pods do not mount at first.
 func TestHelmForKubeadm(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newMachines(t, 1)
 	n := l.cp[0]
 	n.encryptWith(t, "k1")

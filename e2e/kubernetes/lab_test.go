@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const (
@@ -24,14 +25,9 @@ const (
 
 var program string
 
-func inLab() bool { return os.Getenv("REQUORUM_LAB") == "kubernetes" }
-
 func TestMain(m *testing.M) {
 	if what := os.Getenv(toolVariable); what != "" {
 		runTool(what)
-	}
-	if !inLab() {
-		os.Exit(m.Run())
 	}
 	os.Exit(command.Main(m, func(built, _ string) { program = built }))
 }
@@ -65,12 +61,10 @@ func newLab(t *testing.T, controlPlanes, workers int) *lab {
 // ClusterConfiguration, so that a test can append to it.
 func newMachines(t *testing.T, count int) *lab {
 	t.Helper()
-	if !inLab() {
-		t.Skip("make lab-kubernetes runs this")
-	}
+	kube, nodeTools := need.Provided(t, "REQUORUM_LAB_KUBE"), need.Provided(t, "REQUORUM_LAB_NODE")
 	l := &lab{dir: t.TempDir()}
 	network := etcdtest.NewProgram(t, filepath.Join(l.dir, "lab.log"))
-	network.Start(t, "./lab.sh", "up", l.dir, os.Getenv("REQUORUM_LAB_KUBE"), os.Getenv("REQUORUM_LAB_NODE"), program,
+	network.Start(t, "./lab.sh", "up", l.dir, kube, nodeTools, program,
 		etcdtest.Binary(t, "etcd", etcdtest.V36), etcdtest.Binary(t, "etcdutl", etcdtest.Latest),
 		etcdtest.Binary(t, "etcdctl", etcdtest.Latest))
 	t.Cleanup(func() {

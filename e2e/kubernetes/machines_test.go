@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The commands of docs/emergency/kubernetes.md. The machines of the lab do not pass kubeadm's checks.
@@ -33,6 +34,7 @@ func (l *lab) keepCredentials(t *testing.T) (check func()) {
 }
 
 func TestAllMachinesReplaced(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newLab(t, 3, 1)
 	n, worker := l.cp[0], l.workers[0]
 	n.kubectl(t, "cordon", "cp1", "cp2", "cp3") // all pods need the worker
@@ -82,6 +84,7 @@ const backUpFromPod = `cd ` + shared + `; mkdir store; requorum keygen -f requor
 
 // A pod took the backup, and the operator has answered the loss of the machine with a plain kubeadm init.
 func TestNewCA(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	l.deploy(t)
@@ -125,6 +128,7 @@ func (n *node) encryptWith(t *testing.T, secretsKey string) {
 }
 
 func TestRotatedKey(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newMachines(t, 1)
 	n := l.cp[0]
 	n.encryptWith(t, "k1")

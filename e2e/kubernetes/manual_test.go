@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const s3URL = "http://10.96.0.1:9000"
@@ -37,6 +38,7 @@ func readCommands(page string) (blocks []string) {
 
 // The commands of both set-up pages lead to a passed drill, with Helm and without it.
 func TestManual(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
 	p.lab.shareChart(t)
 	p.startS3(t)

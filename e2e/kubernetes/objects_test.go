@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A namespace returns as it was before its deletion began, and the report names a node that joined afterwards.
 func TestDeletedNamespace(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)
@@ -24,6 +26,7 @@ func TestDeletedNamespace(t *testing.T) {
 // A prepared snapshot is restored as other distributions do it. The API server and the controllers keep running, so
 // they forget what came later only because the revision is raised.
 func TestPreparedSnapshot(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newLab(t, 1, 0)
 	l.deploy(t)
 	n := l.cp[0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A database is a Patroni scope of two pods on one node.
@@ -104,6 +105,7 @@ func (d *database) lostRows(t *testing.T) string {
 // The backup names a leader that has been replaced, and lags. In the second round, all pods were also created anew, so
 // the restore restarts them at other addresses. The last round shows that rows are lost without the hold.
 func TestPatroni(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l := newLab(t, 1, 0)
 	n := l.cp[0]
 	databases := newDatabases(t, n)
@@ -143,6 +145,7 @@ func TestPatroni(t *testing.T) {
 
 // A kubelet starts etcd as soon as its manifest is back, so an early rollback leaves that to a restore, which holds.
 func TestPatroniEarlyRollback(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	n := newLab(t, 1, 0).cp[0]
 	databases := newDatabases(t, n)
 	n.requorum(t, "init", "dcs", "--store", shared+"/store", "--unencrypted").Exits(t, command.ExitOK)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const undeleteNow = "requorum kube undelete dcs --yes --timeout 30s "
@@ -62,6 +63,7 @@ func (r release) upgrades(revision int) {
 var undoLine = regexp.MustCompile(`requorum .* --undo .*`)
 
 func TestReleases(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	a := newAPIServer(t)
 	t.Run("uninstall", func(t *testing.T) {
 		r := a.install(t, "shop")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // setUpPods gives the node DNS, nine volumes for etcd and one for backups, and the restricted namespace db.
@@ -83,6 +84,7 @@ func (n *node) killAfter(t *testing.T, step, args string) {
 const plainURL = "http://etcd-1.etcd.db.svc.cluster.local:2379"
 
 func TestStatefulSet(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	p := newPodsLab(t, "", "etcd-plain.yaml", plainURL)
 	p.put(t, 5)
 	p.requorum(t, "init", "dcs", "--statefulset", "db/etcd", "--store", "store", "--encrypt").Exits(t, command.ExitOK)
@@ -165,6 +167,7 @@ func TestStatefulSet(t *testing.T) {
 }
 
 func TestStatefulSetWithScripts(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	p := newPodsLab(t, `openssl req -x509 -newkey rsa:2048 -nodes -keyout tls.key -out tls.crt -subj /O=lab \
 			-addext 'subjectAltName=DNS:*.etcd.db.svc.cluster.local'
 		kubectl create secret generic certs --from-file={tls.key,tls.crt,ca.crt=tls.crt}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const (
@@ -54,6 +55,7 @@ func (n *node) signalRestore(t *testing.T, signal, condition string) {
 }
 
 func TestStaticPods(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l, n := newBackedUpLab(t, 1)
 	const stopping = `grep -rqs '"stopping": true' /var/lib/etcd.requorum`
 	t.Run("wrong configuration", func(t *testing.T) {
@@ -98,6 +100,7 @@ func TestStaticPods(t *testing.T) {
 // An API server on a machine without a member is not stopped. Another label has the same effect here. This one also
 // stores its objects as JSON.
 func TestAPIServerKeepsRunning(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	l, n := newBackedUpLab(t, 1)
 	const manifest = manifests + "/kube-apiserver.yaml"
 	n.write(t, manifest, strings.NewReplacer("component: kube-apiserver", "component: elsewhere", "- kube-apiserver\n",

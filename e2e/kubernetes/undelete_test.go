@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 const etcdctl = "etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt " +
@@ -40,6 +41,7 @@ func (n *node) revision(t *testing.T) string {
 }
 
 func TestUndelete(t *testing.T) {
+	need.Tier(t, need.Nightly)
 	n := newShop(t)
 	t.Run("get", func(t *testing.T) { compareWithKubectl(t, n) })
 	undelete := func(t *testing.T, args ...string) command.Result {

@@ -12,11 +12,12 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Patroni switches over on the restored cluster before the rollback, so the old data dirs name an outdated leader.
 func TestRollback(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for name, serves := range map[string]bool{"etcd serves": true, "Patroni is restarted after the plan": false} {
 		t.Run(name, func(t *testing.T) { rollBack(t, serves) })
@@ -75,7 +76,7 @@ func saveSnapshot(t *testing.T, client *clientv3.Client, path string) {
 // Without a usable backup, a restore changes nothing and names what to try. At first the store is empty, then all
 // backups are damaged. Without --from store, the disks of the members replace the backup.
 func TestNoUsableBackup(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

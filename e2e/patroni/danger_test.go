@@ -2,23 +2,15 @@ package patroni
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Each test of this kind does by hand what the test without Danger in its name does with requorum.
-
-// inDanger skips the test unless `make lab-danger` runs it.
-func inDanger(t *testing.T) {
-	t.Helper()
-	if os.Getenv("REQUORUM_LAB") != "danger" {
-		t.Skip("make lab-danger runs this")
-	}
-}
 
 // restorePlainly follows etcd's own documentation, and also uses a fresh token.
 func (l *lab) restorePlainly(snapshot string) {
@@ -36,7 +28,7 @@ func (l *lab) restorePlainly(snapshot string) {
 // TestStaleLeaderLags with a plain `etcdutl snapshot restore`: the laggard that the stale leader key names is promoted,
 // and the true primary is rewound.
 func TestDangerStaleLeaderLags(t *testing.T) {
-	inDanger(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -63,7 +55,7 @@ func TestDangerStaleLeaderLags(t *testing.T) {
 // TestColdStart, but etcd has only a pause, which is removed by hand as soon as all agents are back. A paused Patroni
 // does not start PostgreSQL. After the pause, the first node that is ready can win, and a crashed primary is last.
 func TestDangerColdStart(t *testing.T) {
-	inDanger(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

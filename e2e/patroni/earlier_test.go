@@ -7,6 +7,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // racingCommit is the last version that lets the nodes race for the leader key, unless its plan pauses the scope.
@@ -33,7 +34,7 @@ func TestFinishesReleasedHold(t *testing.T) {
 
 // The earlier program has left a run unfinished, and this one finishes it with the same flags.
 func TestFinishesEarlierRun(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for _, test := range []struct {
 		name, commit string
@@ -100,7 +101,7 @@ func (l *lab) killInEarlierHold(failing, running string) (repair func()) {
 // The hold of the earlier program does not record the primary. If its crash recovery fails there, it starts as a
 // replica, and nothing shows any more that it has led. No node is promoted before the flag that the restore names.
 func TestEarlierHoldHidesThePrimary(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	earlier := command.AtCommit(t, racingCommit)
 	l := newLab(t, labOptions{twoNodes: true})
@@ -144,7 +145,7 @@ func leavePlanned(l *lab) []string {
 // TestTimeUntilWritable prints how long the plain case is read-only with the earlier program and with this one, with
 // Patroni's default timers. It takes several rounds, because the time depends on the phase of Patroni's loop.
 func TestTimeUntilWritable(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for _, name := range []string{racingCommit, "present"} {
 		t.Run(name, func(t *testing.T) {

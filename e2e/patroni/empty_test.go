@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // The common advice for a lost etcd without a backup is: create a new, empty one, and Patroni writes its keys again.
@@ -53,7 +54,7 @@ func (l *lab) settings() string {
 
 // While all nodes run, the advice is right.
 func TestDangerEmptyRunning(t *testing.T) {
-	inDanger(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lags(t, labOptions{})
 	l.lose()
@@ -71,7 +72,7 @@ func TestDangerEmptyRunning(t *testing.T) {
 // After a power failure, the first node that finds the empty etcd becomes the leader.
 func TestDangerEmptyAfterPowerFailure(t *testing.T) {
 	t.Parallel()
-	inDanger(t)
+	need.Tier(t, need.Nightly)
 	for name, ahead := range map[string]time.Duration{"20s": 20 * time.Second, "3s": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -96,7 +97,7 @@ func TestDangerEmptyAfterPowerFailure(t *testing.T) {
 
 // All nodes run: their settings are known for one ttl.
 func TestEmptyRunning(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lags(t, labOptions{config: `"ttl": 90`}) // a busy machine is late
 	l.lose()
@@ -114,7 +115,7 @@ func TestEmptyRunning(t *testing.T) {
 // After a power failure, no node is promoted before all nodes are back, even if the one that lags behind is the first.
 // The settings and the system identifier come from its disk, because Patroni's REST API does not start without etcd.
 func TestEmptyAfterPowerFailure(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for name, ahead := range map[string]time.Duration{"20s": 20 * time.Second, "3s": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -169,7 +170,7 @@ func (l *lab) startWithoutEtcd(name string) {
 
 // In synchronous mode an empty etcd has no sync key, so that any node could be promoted. The last primary is.
 func TestEmptySynchronous(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{config: `"synchronous_mode": true`})
 	l.writer.more(50)

@@ -8,11 +8,12 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Two of three machines are destroyed, and one had the primary. Two commands bring the database back.
 func TestPrimaryOnFencedMachine(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(20)
@@ -38,7 +39,7 @@ func TestPrimaryOnFencedMachine(t *testing.T) {
 
 // With --gone, one command is enough for the same disaster.
 func TestRepairWithPrimaryGone(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{restHost: "127.0.0.2"}) // --gone is refused if several nodes have a member's address
 	l.writer.more(20)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // exitCritical is the exit code of check for a critical problem.
@@ -53,7 +54,7 @@ func (l *lab) finishes(settings string, flags ...string) {
 
 // requorum is killed while it holds the scope. check names the command that ends the hold, and this command does.
 func TestKilledInHold(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for _, phase := range []string{"paused", "fenced"} {
 		t.Run(phase, func(t *testing.T) {
@@ -88,7 +89,7 @@ func TestKilledInHold(t *testing.T) {
 // `patronictl resume` removes the pause of a hold while the primary is switched off. The replica, which runs and lags,
 // is not promoted, although requorum does not run.
 func TestResumeDuringHold(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{twoNodes: true})
 	settings := l.get("config")
@@ -105,7 +106,7 @@ func TestResumeDuringHold(t *testing.T) {
 
 // After a restore, Patroni replaces a primary that fails.
 func TestFailoverAfterRestore(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for name, mode := range map[string]string{"asynchronous": "false", "synchronous": "true"} {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +128,7 @@ func TestFailoverAfterRestore(t *testing.T) {
 
 // The power fails while a restore proves the scope that it has released. The lagging node returns first.
 func TestPowerFailsAfterTheRelease(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{twoNodes: true})
 	l.lose()

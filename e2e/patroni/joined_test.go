@@ -5,6 +5,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // In these scenarios node c joins after the backup and becomes the primary: the backup names only a and b, and only c
@@ -38,7 +39,7 @@ func (l *lab) loseWithPrimary() {
 // The primary is down during the restore, and no configuration names it. All agents that the backup names answer, but
 // nothing shows that one of them led last. So no node is promoted before c is back.
 func TestJoinedPrimaryIsDown(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := joinedLab(t, labOptions{discover: true})
 	l.loseWithPrimary()
@@ -53,7 +54,7 @@ func TestJoinedPrimaryIsDown(t *testing.T) {
 // The same, and c does not come back in time, so that the operator gives it up. Neither the restore nor a later check
 // reports "no loss" until the operator acknowledges it.
 func TestJoinedPrimaryIsGivenUp(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := joinedLab(t, labOptions{discover: true})
 	l.loseWithPrimary()
@@ -75,7 +76,7 @@ func TestJoinedPrimaryIsGivenUp(t *testing.T) {
 
 // The primary is up, but no configuration names it: it is found by what it registers once etcd has opened.
 func TestJoinedPrimaryIsFound(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := joinedLab(t, labOptions{discover: true})
 	l.lose()
@@ -92,7 +93,7 @@ func TestJoinedPrimaryIsFound(t *testing.T) {
 // Failsafe mode, and the power fails for everyone. The backup's failsafe key does not name c, whom Patroni would never
 // promote then, and the others wait because c is ahead.
 func TestFailsafeJoinedPrimary(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := joinedLab(t, labOptions{config: `"failsafe_mode": true`})
 	l.loseAll()

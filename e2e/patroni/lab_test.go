@@ -21,6 +21,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // program is the built requorum, patroni what every node runs; template is the data directory that every node begins
@@ -40,24 +41,10 @@ func TestMain(m *testing.M) {
 		os.Exit(2)
 	}
 	code := command.Main(m, func(built, dir string) { program, template = built, filepath.Join(dir, "template") })
-	switch os.Getenv("REQUORUM_LAB") {
-	case "1":
-		if os.Getenv("REQUORUM_LAB_SEEDS") == "" {
-			printOutcomes()
-		}
-		printSeeds()
-	case "danger":
-		printComparison()
+	if need.Reaches(need.Nightly) {
+		printResults()
 	}
 	os.Exit(code)
-}
-
-// inLab skips the test unless `make lab` runs it, or `make lab-danger` for comparison.
-func inLab(t *testing.T) {
-	t.Helper()
-	if os.Getenv("REQUORUM_LAB") == "" {
-		t.Skip("make lab runs this")
-	}
 }
 
 // A lab is etcd, Patroni, a writer, and requorum's configuration.

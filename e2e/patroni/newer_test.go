@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // In these scenarios the nodes know better than the backup.
@@ -60,7 +61,7 @@ func (l *lab) keepsSlot(name string) {
 
 // The nodes' settings replace those of the backup, whether Patroni reports them or they are read from a disk.
 func TestNewerSettingsStay(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for _, source := range []string{"REST", "disk"} {
 		t.Run(source, func(t *testing.T) {
@@ -84,7 +85,7 @@ func TestNewerSettingsStay(t *testing.T) {
 
 // No Patroni runs, so the nodes' settings are unknown. The restore says so, and protects the slot.
 func TestUnreadSettingsKeepSlots(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, settings, _ := changedAfterBackup(t)
 	l.loseAll()
@@ -106,7 +107,7 @@ func TestUnreadSettingsKeepSlots(t *testing.T) {
 
 // After a power failure the plan reads the disks of a and b. The primary c, which it does not know, has a newer slot.
 func TestUnknownPrimaryKeepsItsSlots(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{later: []string{"c"}, logical: true, discover: true})
 	l.backup()
@@ -145,7 +146,7 @@ func (l *lab) snapshotWith(name, value string) []string {
 // All nodes have another system identifier than the backup, as after a major upgrade. With the backup's, every Patroni
 // would stop PostgreSQL and exit. The restore offers the nodes' identifier.
 func TestNewSystemIdentifier(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
 	l.writer.more(50)
@@ -169,7 +170,7 @@ func TestNewSystemIdentifier(t *testing.T) {
 // The backup's status is far ahead of every node, as after a recovery of PostgreSQL to an earlier time. No position is
 // known before etcd opens, because the power has failed. With this status, Patroni would never promote a node.
 func TestStatusIsAhead(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
 	l.writer.more(50)
@@ -190,7 +191,7 @@ func TestStatusIsAhead(t *testing.T) {
 // The settings change while the members of a healthy etcd are stopped, and then the primary loses power. The restore
 // puts everything back. A start of the old etcd would promote the replica, which lags; the repetition does not.
 func TestSettingsChangeAfterThePlan(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true, logical: true})
 	l.backup()

@@ -269,23 +269,10 @@ func (n *node) tail(lines int) string {
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// needs skips the test unless the lab can be built here; `make lab`, which is for nothing else, fails then.
+// needs states what every lab needs.
 func needs(t *testing.T) {
 	t.Helper()
-	skip := t.Skipf
-	if os.Getenv("REQUORUM_LAB") != "" {
-		skip = t.Fatalf
-	}
-	if testing.Short() {
-		t.Skip("starts etcd, Patroni and PostgreSQL")
-	}
-	need.Full(t, "Patroni")
-	if os.Getuid() != 0 {
-		skip("the Patroni lab needs root: each node is a process namespace, with PostgreSQL as user postgres")
-	}
-	for _, program := range []string{patroni.program, "unshare", "setpriv", filepath.Join(binDir, "postgres")} {
-		if _, err := exec.LookPath(program); err != nil {
-			skip("the Patroni lab needs %s: apt-get install patroni python3-etcd python3-idna postgresql-15", program)
-		}
-	}
+	need.Extra(t, "Patroni")
+	need.Root(t) // each node is a process namespace, with PostgreSQL as user postgres
+	need.Programs(t, patroni.program, "unshare", "setpriv", filepath.Join(binDir, "postgres"))
 }

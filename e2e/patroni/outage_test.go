@@ -1,25 +1,25 @@
 package patroni
 
 import (
-	"os"
 	"testing"
 	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // After a power failure of all nodes, the one that lags behind is back first. The restore waits for the others, and
 // no node is promoted before all have reported their positions.
 func TestColdStart(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
 	l.backup()
 	l.switchover("b")
 	l.shutOut("a")
-	if os.Getenv("REQUORUM_LAB") != "" {
+	if need.Reaches(need.Nightly) {
 		l.busy(4_000_000) // as in TestDangerColdStart
 	} else {
 		l.busy(500_000)
@@ -47,7 +47,7 @@ func TestColdStart(t *testing.T) {
 // The true primary is down until after the restore, and the recorded owner of the leader key, which lags behind, is up.
 // It died before etcd did, so only the operator knows that no unknown node has succeeded it.
 func TestTruePrimaryIsDown(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{discover: true})
 	l.node("b").kill()
@@ -70,7 +70,7 @@ func TestTruePrimaryIsDown(t *testing.T) {
 // The true primary does not return. The restore waits for it until the deadline and prints how to continue. The same
 // command then continues the restore.
 func TestWaitsForTheTruePrimary(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -95,7 +95,7 @@ func TestWaitsForTheTruePrimary(t *testing.T) {
 
 // In failsafe mode, the primary is not demoted while etcd is unreachable, and no other node is promoted.
 func TestFailsafe(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{config: `"failsafe_mode": true`})
 	l.writer.more(50)

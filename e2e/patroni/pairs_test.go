@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A factor is something that changes who may become the primary, or what requorum knows of that.
@@ -167,7 +168,7 @@ func TestCombinationsArePairwise(t *testing.T) {
 // The settings that change who may become the primary, in pairs. The node that the backup names as the leader lags
 // behind, and the last primary must lead again.
 func TestSettings(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	const seed = 1
 	all := combinations(seed)

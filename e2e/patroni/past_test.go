@@ -7,12 +7,13 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestRestoreBeforeMistake restores a healthy etcd to the state before an operator overwrote the settings of Patroni.
 // In that state, a leads. Since then, b was promoted and a lags behind, so that a must not lead again.
 func TestRestoreBeforeMistake(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // In these scenarios the primary cannot take part in an election when etcd opens, and the replicas lag. It must stay
@@ -27,7 +28,7 @@ func keepsPrimary(t *testing.T, s story) {
 // The primary's demotion waits for a frozen replica, so the primary has no position for a minute. The restore begins
 // just before the demotion, or during it.
 func TestDemotionHangs(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for _, delay := range []time.Duration{5 * time.Second, 25 * time.Second} {
 		t.Run(delay.String(), func(t *testing.T) {
@@ -40,7 +41,7 @@ func TestDemotionHangs(t *testing.T) {
 
 // The primary's Patroni answers, and its PostgreSQL is down.
 func TestPostgresKilledInFailsafeMode(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	keepsPrimary(t, story{nodes: 3, failsafe: true, synchronous: "false", lagging: 2, loss: disksLost,
 		delay: 2 * time.Second, events: []event{{action: postgresKilled, onPrimary: true, step: inOutage}}})
@@ -48,7 +49,7 @@ func TestPostgresKilledInFailsafeMode(t *testing.T) {
 
 // The restore itself stops etcd, and Patroni demotes the primary before etcd is back.
 func TestHealthyEtcdIsSlow(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	keepsPrimary(t, story{nodes: 2, synchronous: "false", lagging: 1, frozen: true, patient: true, loss: healthy,
 		events: []event{
@@ -59,7 +60,7 @@ func TestHealthyEtcdIsSlow(t *testing.T) {
 
 // A Patroni that has answered for the plan is restarted, and does not answer again without etcd.
 func TestPatroniRestartedAfterPlan(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{})
 	l.lose()
@@ -80,14 +81,14 @@ func TestPatroniRestartedAfterPlan(t *testing.T) {
 
 // In synchronous mode there is no question if all nodes answer, and the mode works afterwards.
 func TestSynchronousAsksNothing(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	keepsPrimary(t, story{nodes: 3, synchronous: "true", loss: disksLost, delay: 15 * time.Second})
 }
 
 // A replica is switched off. The primary continues at once, and the report names the replica.
 func TestReplicaStaysAway(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -134,7 +135,7 @@ func (l *lab) lagAfterBackup() {
 
 // The default output names the primary before and after, in at most 20 lines.
 func TestDefaultOutput(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // repair starts a stopped etcd only if the last primary can lead, and otherwise holds the scope. The primary stays.
 func TestRepairKeepsThePrimary(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(20)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // replacedPrimary is a scope whose etcd is lost. The Patroni of a hangs, so b has replaced it, and the PostgreSQL of a
@@ -35,7 +36,7 @@ func replacedPrimary(t *testing.T) (l *lab, a, b *node) {
 // The replaced primary returns while the scope is paused and requorum does not run. It does not get the leader key, and
 // no node is rewound before the operator has stopped it.
 func TestReplacedPrimaryInThePause(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, a, b := replacedPrimary(t)
 	l.openWithoutRequorum()
@@ -60,7 +61,7 @@ func TestReplacedPrimaryInThePause(t *testing.T) {
 
 // The replaced primary returns after the pause, while the PostgreSQL of its successor cannot start.
 func TestReplacedPrimaryAfterThePause(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, a, b := replacedPrimary(t)
 	l.block(starting)
@@ -84,7 +85,7 @@ func TestReplacedPrimaryAfterThePause(t *testing.T) {
 // The Patroni of the replaced primary hangs in the middle of its loop, and wakes when etcd opens. It renews its lock
 // without reading any other key.
 func TestReplacedPrimaryWakes(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
 	a, b := l.node("a"), l.node("b")
@@ -115,7 +116,7 @@ func TestReplacedPrimaryWakes(t *testing.T) {
 // etcd is lost during a switchover, and the new primary is switched off with a row of its own. The old one looks as if
 // the loss had demoted it.
 func TestSwitchoverAtTheLoss(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
 	l.writer.more(100)
@@ -144,7 +145,7 @@ func TestSwitchoverAtTheLoss(t *testing.T) {
 // The replaced primary wakes after the loss, and its successor has demoted itself and hangs. Only a disk shows the
 // failover.
 func TestSuccessorHangsAfterItsDemotion(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, a, b := replacedPrimary(t)
 	b.signal(syscall.SIGSTOP, isPatroni)
@@ -164,7 +165,7 @@ func TestSuccessorHangsAfterItsDemotion(t *testing.T) {
 
 // The power fails after a failover, and the successor returns without its volume.
 func TestSuccessorWithoutItsVolume(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l, a, b := replacedPrimary(t)
 	restart := func(from, to string) {

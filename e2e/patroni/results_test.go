@@ -165,3 +165,16 @@ func (l *lab) lossy() {
 		l.t.Error("no row is lost: the test shows nothing")
 	}
 }
+
+// printResults prints the table of the tests that have run: the comparison with a restore by hand, the seeds that were
+// asked for, or the scenarios.
+func printResults() {
+	isByHand := func(test string) bool { return strings.HasPrefix(test, "TestDanger") }
+	switch {
+	case slices.ContainsFunc(slices.Collect(maps.Keys(outcomes)), isByHand):
+		printComparison()
+	case os.Getenv("REQUORUM_LAB_SEEDS") == "":
+		printOutcomes()
+	}
+	printSeeds()
+}

@@ -10,11 +10,12 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // A paused scope stays paused, and its primary continues.
 func TestPaused(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -35,7 +36,7 @@ func TestPaused(t *testing.T) {
 
 // The backup was taken during a pause that has ended since. The agents report this, so the scope is not paused again.
 func TestPausedInBackup(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -73,7 +74,7 @@ func (l *lab) pausedEverywhere(paused bool) {
 
 // A replica with the tag nostream gets its WAL from the archive. That no node streams to it is not a problem.
 func TestNoStream(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{archive: true, tags: map[string]string{"c": "nostream: true"}})
 	l.since("3.3", "the tag nostream")
@@ -91,7 +92,7 @@ func TestNoStream(t *testing.T) {
 
 // etcd with authentication and TLS, and Patroni's REST API with client certificates.
 func TestSecured(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	// Client certificates with a common name and authentication exclude each other on etcd's gateway, which Patroni
 	// uses. And before 3.3.9, 4.0.8 and 4.1.1 Patroni lists the members without a login, which etcd refuses from
@@ -121,7 +122,7 @@ func TestSecured(t *testing.T) {
 // Patroni with `etcd:` instead of `etcd3:` keeps its keys in the v2 store, and no snapshot contains that. Such a backup
 // is of no use to the scope.
 func TestAPIv2(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{apiV2: true, later: []string{"b", "c"},
 		etcd: etcdtest.Options{Version: etcdtest.V34, ExtraFlags: []string{"--enable-v2"}}})
@@ -137,7 +138,7 @@ func TestAPIv2(t *testing.T) {
 // The etcd also contains a scope that is not configured. Its ghosts are removed too, and its verdict is UNKNOWN. In the
 // configured scope, synchronous mode was switched on after the backup, and stays on.
 func TestUnconfiguredBeside(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	client := l.etcd.Client(t)

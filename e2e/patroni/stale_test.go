@@ -6,12 +6,13 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // All nodes are healthy. In the backup a leads, but now b does. The cluster comes back under the same
 // URLs, with another id: that is how clients notice.
 func TestStaleLeader(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)
@@ -40,7 +41,7 @@ func TestStaleLeader(t *testing.T) {
 // In the backup a leads, but a lags behind by acknowledged rows. A plain restore makes it the leader, and
 // rewinds the others.
 func TestStaleLeaderLags(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lagsAfterBackup(t, labOptions{discover: true})
 	l.lose()
@@ -57,7 +58,7 @@ func TestStaleLeaderLags(t *testing.T) {
 // A switchover to a is pending in the backup, for 2030, and a lags behind. Patroni without a leader would do it at
 // once.
 func TestStaleFailover(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{})
 	l.writer.more(50)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // startUpstream starts the primary that a standby cluster follows. It has no Patroni.
@@ -31,7 +32,7 @@ func (l *lab) startUpstream() {
 // A standby cluster follows a primary elsewhere. After a power failure one of its nodes leads the others again, and
 // no node is promoted, because a second primary would have its own history.
 func TestStandbyCluster(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for name, flags := range map[string][]string{
 		"backup": nil, "empty": {"--empty", "--target-version", etcdtest.Latest},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // syncLab is a scope in synchronous mode, with a backup: a leads, and b is its only synchronous standby, because c
@@ -50,7 +51,7 @@ func (l *lab) outdated() {
 // The backup's key sync does not name the last primary. This node leads again, also with --patroni-sync keep, which
 // changes nothing for a configured scope.
 func TestStaleSync(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := syncLab(t)
 	settings := l.get("config")
@@ -72,7 +73,7 @@ func TestStaleSync(t *testing.T) {
 // good, replaced by a node that joined since, which has all rows. With the old key it would need their votes, and
 // no one would ever lead.
 func TestQuorumVotersAreGone(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{config: `"synchronous_mode": "quorum"`, later: []string{"c"}})
 	l.since("4", "quorum commit")

@@ -17,12 +17,13 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // etcd runs empty for a while, and Patroni promotes a, which lags behind b. Only the backup shows how far b was. check
 // and serve report the loss while b is still off, and the restore after b was rewound.
 func TestLossWhileEtcdRanEmpty(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := lags(t, labOptions{twoNodes: true})
 	l.registeredAhead("b", "a")
@@ -47,7 +48,7 @@ func TestLossWhileEtcdRanEmpty(t *testing.T) {
 // The restored backup has the position of a, which has then handed over to b, as a later backup shows. That is no loss,
 // also after an empty etcd.
 func TestSwitchoverIsNoLoss(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	l := newLab(t, labOptions{twoNodes: true})
 	l.writer.more(50)
@@ -69,7 +70,7 @@ func TestSwitchoverIsNoLoss(t *testing.T) {
 // No stored state has seen b as the primary, and an empty etcd elects b again, or a, which lags. Nothing tells the two
 // apart afterwards, so the loss is unknown in both.
 func TestUnstoredPrimary(t *testing.T) {
-	inLab(t)
+	need.Tier(t, need.Nightly)
 	t.Parallel()
 	for elected, other := range map[string]string{"a": "b", "b": "a"} {
 		t.Run(elected+" is elected", func(t *testing.T) {

@@ -11,14 +11,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // fixedSeeds are the stories of an ordinary test run.
-var fixedSeeds = strings.Join(etcdtest.Variations([]string{"3", "16", "20", "269", "10007", "14026"},
-	"1", "5", "6", "15220"), ",")
+const fixedSeeds = "3,16,20,269,10007,14026"
 
 // program is the requorum that runs.
 var program string
@@ -36,10 +34,7 @@ func TestMain(m *testing.M) {
 // this tree's. REQUORUM_STORIES_SHRINK=no prints a failing story as it was played. The story of a single seed is also
 // printed if it passes.
 func TestStories(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
-	need.Time(t)
+	need.Tier(t, need.CI)
 	if commit := os.Getenv("REQUORUM_STORIES_WITH"); commit != "" {
 		program = command.AtCommit(t, commit)
 		canCapture = exec.Command("git", "cat-file", "-e", commit+":e2e/capture_test.go").Run() == nil

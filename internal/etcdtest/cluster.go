@@ -14,6 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // healthTimeout limits the wait until a member answers a linearizable read. It is long, because test machines are busy.
@@ -51,9 +53,7 @@ type Cluster struct {
 // ends of their logs are printed. With -short, StartCluster skips the test.
 func StartCluster(t testing.TB, opt Options) *Cluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	if opt.Version == "" {
 		opt.Version = Latest
 	}

@@ -14,6 +14,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 func TestVersions(t *testing.T) {
@@ -210,9 +212,7 @@ func TestCommands(t *testing.T) {
 
 // No process may be left after a test, not even a paused one.
 func TestCleanup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	var m *Member
 	t.Run("cluster", func(t *testing.T) {
 		m = StartCluster(t, Options{Members: 1}).Members[0]

@@ -70,7 +70,7 @@ func basicTools() []Tool {
 
 // Tools returns the programs that the tests of this run need.
 func Tools() []Tool {
-	if need.GoOnly() {
+	if !need.Reaches(need.CI) {
 		return basicTools()
 	}
 	further := []Tool{{"etcd", V34}, {"etcd", V35}, {"etcd", V36}, {"kubemanifests", KubeAPI}}
@@ -85,7 +85,7 @@ func Binary(t testing.TB, name, version string) string {
 	t.Helper()
 	tool := Tool{name, version}
 	if !slices.Contains(basicTools(), tool) {
-		need.Full(t, tool.String())
+		need.Extra(t, tool.String())
 	}
 	path, err := tool.Install(t.Context())
 	if err != nil {

@@ -12,15 +12,14 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/internal/hosts/docker"
 	"github.com/requorum/requorum/restore"
 )
 
 // The starts of a container are forbidden only as long as every etcd ends at guardFile, and leaves the data dir alone.
 func TestGuardFileEndsEtcd(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	for _, version := range etcdtest.UsualVersions() {
 		for name, want := range map[string][]string{"member": {"member", guardFile}, "lost": {guardFile}} {
 			t.Run(version+" "+name, func(t *testing.T) {

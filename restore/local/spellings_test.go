@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -54,9 +55,7 @@ var spellings = []struct{ name, command, file string }{
 
 // The checks of a restore fail exactly if etcd does not start. Otherwise they and init see what the server uses.
 func TestSettingsAgreeWithEtcd(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd")
-	}
+	need.Tier(t, need.Test)
 	for _, version := range etcdtest.UsualVersions() {
 		for _, spelling := range spellings {
 			t.Run(version+" "+spelling.name, func(t *testing.T) {

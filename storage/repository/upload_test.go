@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -17,6 +15,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/memory"
@@ -99,9 +99,7 @@ func TestConfirmEarly(t *testing.T) {
 // TestGrowingSource: the first store takes some and then refuses, while the spool still grows; the second one gets all
 // of it.
 func TestGrowingSource(t *testing.T) {
-	if testing.Short() {
-		t.Skip("processes much data")
-	}
+	need.Tier(t, need.Test)
 	data := database(114<<20, 2)
 	for name, faults := range map[string]storagetest.Faults{
 		"before the first byte": {Put: refuse("db.zst", storage.ErrDenied)},
@@ -400,24 +398,18 @@ func TestBeginRefusesNonsense(t *testing.T) {
 
 // TestUploadMemory: what is held does not grow with the database.
 func TestUploadMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("processes much data")
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
+	need.Tier(t, need.Test)
 	chunk := database(1<<20, 7)
 	to, _ := newKey(t)
 	peak := func(mib int) int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		before, highest := m.HeapAlloc, m.HeapAlloc
+		before := etcdtest.LiveHeap()
+		highest := before
 		r := open(t, Options{Stores: named(discarding{memory.New(nil)}), Recipients: []age.Recipient{to}})
 		u := begin(t, r, testTime, 100)
 		object, err := u.Data(t.Context(), func(context.Context) (io.ReadCloser, error) {
 			left := mib
 			return io.NopCloser(&chunks{chunk: chunk, next: func() bool {
-				runtime.ReadMemStats(&m)
-				highest = max(highest, m.HeapAlloc)
+				highest = max(highest, etcdtest.LiveHeap())
 				left--
 				return left >= 0
 			}}), nil

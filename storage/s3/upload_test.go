@@ -8,8 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -517,21 +515,17 @@ func TestDamagedOnTheWay(t *testing.T) {
 
 // Memory does not grow with the object.
 func TestBoundedMemory(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
 	server := storagetest.StartS3(t, storagetest.S3Options{})
 	s := adjusted(t, options(server, server.Bucket(t)))
-	runtime.GC()
-	var before, now runtime.MemStats
-	runtime.ReadMemStats(&before)
-	var most uint64
+	before := etcdtest.LiveHeap()
+	most := before
 	read, next := 0, 0
 	block := storagetest.Bytes(1<<20, 1)
 	r := readerFunc(func(p []byte) (int, error) {
 		n := copy(p, block)
 		if read += n; read >= next {
 			next += 8 << 20
-			runtime.ReadMemStats(&now)
-			most = max(most, now.HeapInuse)
+			most = max(most, etcdtest.LiveHeap())
 		}
 		return n, nil
 	})
@@ -539,7 +533,7 @@ func TestBoundedMemory(t *testing.T) {
 	if _, err := s.Put(t.Context(), "k", io.LimitReader(r, size)); err != nil {
 		t.Fatal(err)
 	}
-	if grown := int64(most) - int64(before.HeapInuse); grown > inFlight*partSize+24<<20 {
+	if grown := most - before; grown > inFlight*partSize+24<<20 {
 		t.Errorf("the heap grew by %d MiB for an object of %d MiB", grown>>20, size>>20)
 	} else {
 		t.Logf("the heap grew by %d MiB", grown>>20)

@@ -22,6 +22,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // S3Options configure an S3 server.
@@ -52,9 +53,7 @@ type S3Server struct {
 // -short, StartS3 skips the test.
 func StartS3(t testing.TB, o S3Options) S3Server {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts an S3 server")
-	}
+	need.Tier(t, need.Test)
 	binary := etcdtest.Binary(t, "versitygw", etcdtest.VersityGW)
 	dir := t.TempDir()
 	s := S3Server{

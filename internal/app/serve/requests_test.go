@@ -61,16 +61,14 @@ func (l load) expectAtMost(t *testing.T, name string, counted time.Duration, tar
 }
 
 func TestRequestsOfAnHour(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	load{cloud: "s3"}.expectAtMost(t, "idle", time.Hour, idleTarget)
 	load{cloud: "azure", isBusy: true}.expectAtMost(t, "busy", time.Hour, busyTarget)
 }
 
 // TestRequestsOfADay is the benchmark of the manual. It is a test, because only tests have a simulated clock.
 func TestRequestsOfADay(t *testing.T) {
-	if os.Getenv("REQUORUM_BENCH_REQUESTS") == "" {
-		t.Skip("make bench-requests runs it")
-	}
+	need.Tier(t, need.Nightly)
 	for _, name := range []string{"s3", "azure"} {
 		load{cloud: name, age: 8 * day}.expectAtMost(t, "idle", day, idleTarget)
 		load{cloud: name, age: 8 * day, isBusy: true}.expectAtMost(t, "busy", day, busyTarget)

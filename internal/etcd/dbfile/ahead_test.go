@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // TestEachLeafAhead checks that eachLeafAhead passes on the same pages as eachLeaf, with and without a file, up to
@@ -131,7 +132,7 @@ func TestDamageIsFoundAhead(t *testing.T) {
 	intact, branches := loadedTree(t, 4, 4000, func(row int) int { return 400 + row%150 })
 	data := bytes.Clone(intact)
 	rounds, rejected := 600, 0
-	if testing.Short() {
+	if !need.Reaches(need.Test) {
 		rounds = 60
 	}
 	for round := range rounds {

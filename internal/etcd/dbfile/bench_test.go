@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +15,9 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	leases "go.etcd.io/etcd/server/v3/lease"
@@ -196,13 +198,9 @@ func peakAnon(stop chan struct{}) (peak int64) {
 
 // TestKeysetMemory checks the memory that the comment of keyset promises.
 func TestKeysetMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("processes much data")
-	}
+	need.Tier(t, need.Test)
 	const n = 1_000_000
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	before := etcdtest.LiveHeap()
 	s := newKeyset()
 	key := make([]byte, 8)
 	for i := range uint64(n) {
@@ -211,15 +209,14 @@ func TestKeysetMemory(t *testing.T) {
 			t.Fatalf("key %d is already in the set", i)
 		}
 	}
-	runtime.GC()
-	runtime.ReadMemStats(&after)
+	after := etcdtest.LiveHeap()
 	for i := range uint64(2 * n) {
 		binary.BigEndian.PutUint64(key, i)
 		if s.has(key, false) != (i < n) {
 			t.Fatalf("key %d is in the set: %v, want %v", i, i >= n, i < n)
 		}
 	}
-	mib := float64(after.HeapAlloc-before.HeapAlloc) / (1 << 20)
+	mib := (float64(after) - float64(before)) / (1 << 20)
 	t.Logf("%.1f MiB for a million keys", mib)
 	if mib > 14 {
 		t.Errorf("a million keys take %.1f MiB, want at most 14", mib)

@@ -28,6 +28,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // memberNames returns the names of the members that a file lists, sorted.
@@ -389,9 +390,7 @@ func TestPrepareClearsMarks(t *testing.T) {
 // TestStageAlone starts a server on a snapshot with a CORRUPT alarm and an unfinished compaction, and compares the
 // server's data with the check.
 func TestStageAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts an etcd server")
-	}
+	need.Tier(t, need.Test)
 	s := newStore(t, tempFile(t, "db"), storeDefaults)
 	rnd := rand.New(rand.NewPCG(6, 6))
 	s.keys = randomKeys(rnd, 50)
@@ -583,7 +582,7 @@ func TestAddTrailer(t *testing.T) {
 	if info, _ := f.Stat(); info.Size() != sealed.Size {
 		t.Errorf("a second trailer was added")
 	}
-	if testing.Short() {
+	if !need.Reaches(need.Test) {
 		return
 	}
 	etcdutl := etcdtest.Binary(t, "etcdutl", etcdtest.Latest)

@@ -18,7 +18,7 @@ import (
 
 // A log that is applied in parts gives the database of the server that wrote it.
 func TestLongLogInParts(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	for _, version := range etcdtest.Versions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

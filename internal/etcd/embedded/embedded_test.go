@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/requorum/requorum/internal/etcdtest"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 func TestMain(m *testing.M) {
@@ -41,9 +43,7 @@ func client(t testing.TB, p *Process) *clientv3.Client {
 // TestStart starts, stops and restarts a server as the demo does, and compares its hash with the one that a client
 // gets.
 func TestStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	ctx := withTimeout(t, 3*time.Minute)
 	o := Options{Name: "m1", DataDir: filepath.Join(t.TempDir(), "m1"), Tick: 10 * time.Millisecond, NoFsync: true}
 	p, err := Start(ctx, o)
@@ -85,9 +85,7 @@ func TestStart(t *testing.T) {
 // TestTemporaryLock starts a server while one of its files is still locked. A process that is being started can hold
 // such a lock for a moment.
 func TestTemporaryLock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	ctx := withTimeout(t, 3*time.Minute)
 	dir := t.TempDir()
 	o := Options{
@@ -133,9 +131,7 @@ func TestTemporaryLock(t *testing.T) {
 // TestUnexpectedEnd kills a server from outside, and starts a server that crashes. Both errors must contain the end of
 // the log.
 func TestUnexpectedEnd(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	ctx := withTimeout(t, 3*time.Minute)
 	dir := t.TempDir()
 	p, err := Start(ctx, Options{DataDir: filepath.Join(dir, "a"), Tick: 10 * time.Millisecond, NoFsync: true})
@@ -177,9 +173,7 @@ func TestUnexpectedEnd(t *testing.T) {
 
 // TestCluster starts three members at the same time and kills one. The others must continue to work.
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	ctx := withTimeout(t, 3*time.Minute)
 	dir := t.TempDir()
 	options := make([]Options, 3)
@@ -233,9 +227,7 @@ func TestCluster(t *testing.T) {
 
 // TestServe runs a server in this process.
 func TestServe(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts etcd servers")
-	}
+	need.Tier(t, need.Test)
 	ctx, stop := context.WithCancel(withTimeout(t, 3*time.Minute))
 	url := fmt.Sprintf("http://127.0.0.1:%d", etcdtest.FreePort(t))
 	served := make(chan error, 1)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // Main is for the TestMain of packages whose tests run requorum. It builds the program, runs the tests and returns
@@ -17,7 +18,7 @@ import (
 // users can enter. With -short, it does not build the program and does not call use.
 func Main(m *testing.M, use func(program, dir string)) int {
 	flag.Parse()
-	if testing.Short() {
+	if !need.Reaches(need.Test) {
 		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "requorum-e2e-")

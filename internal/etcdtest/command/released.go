@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,11 +17,15 @@ import (
 const (
 	FirstRelease  = "5948e9d" // stored format 1
 	SecondRelease = "06bab32"
-	ThirdRelease  = "c4c21d1" // adds signatures and captured changes
+	ThirdRelease  = "c4c21d1"  // adds signatures and captured changes
+	FourthRelease = "4ea96c2c" // adds the queue on disk, and the plan formats 6 to 9
 )
 
 // Releases returns the released commits, oldest first.
-func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease} }
+func Releases() []string { return []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease} }
+
+// ReleasesBefore returns the commits that were released before one of [Releases].
+func ReleasesBefore(commit string) []string { return Releases()[:slices.Index(Releases(), commit)] }
 
 // building lets parallel tests wait for one build.
 var building sync.Mutex
@@ -32,7 +37,7 @@ func AtCommit(t testing.TB, commit string) string {
 	if len(commit) < 7 || strings.Trim(commit, "0123456789abcdef") != "" {
 		t.Fatalf("%q is not the hash of a commit", commit) // a name would keep its first program in the cache
 	}
-	need.Full(t, "released versions of requorum")
+	need.Extra(t, "released versions of requorum")
 	building.Lock()
 	defer building.Unlock()
 	cache, err := etcdtest.CacheDir()
@@ -44,7 +49,7 @@ func AtCommit(t testing.TB, commit string) string {
 		return path
 	}
 	if out, err := exec.Command("git", "cat-file", "-e", commit).CombinedOutput(); err != nil {
-		t.Skipf("this clone does not have commit %s: %v: %s", commit, err, out)
+		need.Missing(t, "this clone does not have commit %s: %v: %s", commit, err, out)
 	}
 	source, err := os.MkdirTemp(cache, "build-")
 	if err != nil {

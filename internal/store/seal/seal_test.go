@@ -10,14 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
@@ -280,24 +279,18 @@ func TestSealFromReader(t *testing.T) {
 
 // TestMemory checks that memory use does not grow with the amount of data.
 func TestMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("processes much data")
-	}
-	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, which make test changes
+	need.Tier(t, need.Test)
 	to, id := newKey(t)
 	chunk := jsonLike(1 << 20)
 	peak := func(mib int) int {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		before, highest := m.HeapAlloc, m.HeapAlloc
+		before := etcdtest.LiveHeap()
+		highest := before
 		r, w := io.Pipe()
 		go func() {
 			s, err := Seal(w, []age.Recipient{to})
 			for i := 0; err == nil && i < mib; i++ {
 				_, err = s.Write(chunk)
-				runtime.ReadMemStats(&m)
-				highest = max(highest, m.HeapAlloc)
+				highest = max(highest, etcdtest.LiveHeap())
 			}
 			if err == nil {
 				err = s.Close()

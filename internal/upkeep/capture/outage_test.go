@@ -227,7 +227,7 @@ func TestOutages(t *testing.T) {
 // Each run draws restarts, kills, outages and a full spool, before and after the loss of the cluster. What was sealed
 // while the disk or a store could take it must be restorable from each store in the end.
 func TestSeededOutages(t *testing.T) {
-	need.Time(t)
+	need.Tier(t, need.CI)
 	cases := map[string]func(*fixture){}
 	for seed := range uint64(200) {
 		cases[fmt.Sprintf("%03d", seed)] = func(f *fixture) {
