@@ -33,8 +33,7 @@ var liveRun = runKind{
 	steps: []*stepDefinition{beforeStop(prepareStep), beforeStop(stageStep), &rehearseStep, &failsafeStep, &stopStep,
 		&catchUpStep, &gateStep, &exchangeStep, &allowStep, &startStep, &proveStep, &resumeStep, &agentsStep,
 		&backupStep, &endStep},
-	describe: Plan.describeRestore,
-	next:     reporter.nextOfRestore,
+	next: reporter.nextOfRestore,
 }
 
 var (

@@ -22,7 +22,14 @@ func (p Plan) Text() string {
 		}
 		line("elsewhere", "a cluster of its own, from %s of %s", what, p.Elsewhere)
 	}
-	p.kind().describe(p, line)
+	switch {
+	case p.reverts():
+		p.describeRevert(line)
+	case p.Kind == PlanReplace:
+		p.describeReplacement(line)
+	default:
+		p.describeRestore(line)
+	}
 	for _, n := range p.Notes {
 		line("note", "%s", n)
 	}

@@ -12,8 +12,6 @@ import (
 // A runKind is one of the kinds of runs.
 type runKind struct {
 	steps []*stepDefinition
-	// describe writes what the plan does, for a person.
-	describe func(p Plan, line lineWriter)
 	// next returns the commands that resume or undo a run which has stopped. begun reports whether a host may know of
 	// the run.
 	next func(x reporter, begun bool) []advice.Choice
@@ -25,36 +23,31 @@ var (
 	restoreRun = runKind{
 		steps: []*stepDefinition{&prepareStep, &stageStep, &stopStep, &gateStep, &exchangeStep, &allowStep, &startStep,
 			&proveStep, &resumeStep, &agentsStep, &backupStep, &endStep},
-		describe: Plan.describeRestore,
-		next:     reporter.nextOfRestore,
+		next: reporter.nextOfRestore,
 	}
 	// rollbackRun is a restore from the old data dirs, once clients may have used the new cluster.
 	rollbackRun = runKind{
-		steps:    restoreRun.steps,
-		describe: Plan.describeRestore,
-		next:     reporter.nextOfRollback,
+		steps: restoreRun.steps,
+		next:  reporter.nextOfRollback,
 	}
 	// revertDirs puts the old data dirs back, before the new cluster was started. Its plan is that of the run that it
 	// undoes, with other steps.
 	revertRun = runKind{
 		steps: []*stepDefinition{&stopExchangedStep, &revertStep, &discardStep, &allowRevertedStep, &startAgainStep,
 			&resumeStep, &endRevertedStep},
-		describe: Plan.describeRevert,
-		next:     reporter.nextOfRevert,
+		next: reporter.nextOfRevert,
 	}
 	// retireRun is revertDirs for members that a rollback could not reach. They belong to no present cluster, and stay
 	// stopped.
 	retireRun = runKind{
-		steps:    []*stepDefinition{&stopRetiredStep, &revertStep, &discardStep, &endStep},
-		describe: Plan.describeRevert,
-		next:     reporter.nextOfRetirement,
+		steps: []*stepDefinition{&stopRetiredStep, &revertStep, &discardStep, &endStep},
+		next:  reporter.nextOfRetirement,
 	}
 	// replaceRun replaces one member of a cluster that serves.
 	replaceRun = runKind{
 		steps: []*stepDefinition{&stopStep, &removeStep, &addStep, &joinStep, &exchangeStep, &allowStep, &startStep,
 			&promoteStep, &proveReplacedStep, &resumeStep, &endStep},
-		describe: Plan.describeReplacement,
-		next:     reporter.nextOfReplacement,
+		next: reporter.nextOfReplacement,
 	}
 )
 
