@@ -34,6 +34,11 @@ type call struct {
 	lacksQuorum bool // of the cluster that retired members are to be added to
 }
 
+func newCall(o *Options) *call {
+	clock := &stageClock{Progress: o.Progress, now: o.Now}
+	return &call{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later, answers: answersOf(o)}
+}
+
 // adopt takes over the decisions of an unfinished run. It returns an error if the configuration does not fit its plan.
 func (r *call) adopt(plan Plan) error {
 	without, err := r.fit(plan)

@@ -49,11 +49,12 @@ func (dr *diskReader) oldCluster() (*diskReader, error) {
 			}
 		}
 	}
-	return newRestoration(&Options{
+	old := newCall(&Options{
 		Cluster: e.Cluster, Members: members, Repository: e.Repository, TakeOver: dr.TakeOver,
 		Connect: func([]string) (*cluster.Client, error) { return e.Connect() },
 		Replay:  dr.Replay, Command: dr.Command, Progress: dr.Progress, Log: dr.Log, Now: dr.Now,
-	}).disks, nil
+	})
+	return &diskReader{call: old, spool: &spool{call: old}, fleet: &fleet{call: old}}, nil
 }
 
 // survivorCluster returns the cluster whose members can be survivors: this one or, with Elsewhere, the old one. The

@@ -43,10 +43,13 @@ func (b *fetchedBackup) close() {
 	}
 }
 
-// quietly returns parts that report no stages, for work that repeats those of the plan.
-func (x catcher) quietly() *parts {
-	silence := &stageClock{Progress: progress.Discard{}, now: x.Now}
-	return (&restoration{x.parts}).with(func(c *call) { c.Progress = silence }).parts
+// quietPreparer returns a preparer that reports no stages, for work that repeats those of the plan.
+func (x catcher) quietPreparer() *preparer {
+	quiet := *x.call
+	quiet.Progress = &stageClock{Progress: progress.Discard{}, now: x.Now}
+	files := &spool{call: &quiet}
+	return &preparer{call: &quiet, spool: files,
+		roster: &roster{call: &quiet, fleet: &fleet{call: &quiet}, archive: &archive{call: &quiet, spool: files}}}
 }
 
 // fetchBackup sets x.fetched, unless this process has done that.
@@ -217,7 +220,7 @@ func (x catcher) installWithLog(ctx context.Context, disks []lineage.Disk) error
 func (x catcher) install(ctx context.Context, src *databaseSource, own *RaftLog) error {
 	x.prepared.close()
 	x.prepared = nil
-	quiet := x.quietly().preparer
+	quiet := x.quietPreparer()
 	p, db, err := quiet.openInSpool(ctx, x.plan.Run, src)
 	if err != nil {
 		return err

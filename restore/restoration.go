@@ -40,9 +40,7 @@ func (r *Restorer) begin() *restoration {
 }
 
 func newRestoration(o *Options) *restoration {
-	clock := &stageClock{Progress: o.Progress, now: o.Now}
-	c := &call{Options: o, Progress: clock, without: o.Without, later: o.AgentOptions.Later, answers: answersOf(o)}
-	return &restoration{newParts(c)}
+	return &restoration{newParts(newCall(o))}
 }
 
 // with returns a restoration for a changed copy of the call.
