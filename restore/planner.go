@@ -32,6 +32,8 @@ type planner struct {
 	gatherer *gatherer
 	sources  *sourceFinder
 	preparer *preparer
+	// stepsOf returns the steps of a new plan, by its kind of run.
+	stepsOf func(*Plan) []Step
 }
 
 // planOnly is [Restorer.Plan].
@@ -91,7 +93,7 @@ func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
 	if pl.isLive {
 		plan.Live, plan.Format = &liveState{}, liveFormat
 	}
-	plan.Steps = pl.planSteps(plan.kind())
+	plan.Steps = pl.stepsOf(&plan)
 	plan.Commands = pl.commandsOf(&plan).Names()
 	return plan, nil
 }

@@ -25,7 +25,8 @@ func newParts(c *call) *parts {
 	p.sources = &sourceFinder{call: c, spool: p.spool, archive: p.archive, disks: p.disks, gatherer: p.gatherer}
 	p.preparer = &preparer{call: c, spool: p.spool, roster: p.roster}
 	p.planner = &planner{call: c, spool: p.spool, fleet: p.fleet, archive: p.archive, roster: p.roster, disks: p.disks,
-		gatherer: p.gatherer, sources: p.sources, preparer: p.preparer}
+		gatherer: p.gatherer, sources: p.sources, preparer: p.preparer,
+		stepsOf: func(plan *Plan) []Step { return c.planSteps(plan.kind()) }}
 	return p
 }
 
