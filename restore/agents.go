@@ -17,10 +17,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// heldFormat is the format of a plan whose agents open held: they cannot elect a leader until the step agents has
-// released them. A program that supports only earlier formats cannot do that. With this format, it refuses the run.
-const heldFormat = pastFormat + 1
-
 // An agentFinder finds agents that need no configuration.
 type agentFinder interface {
 	agents.Selector

@@ -14,9 +14,6 @@ import (
 
 // This file has what a restore must consider if changes were captured after its backup.
 
-// capturedFormat is the format of a plan with captured changes. Earlier programs would resume it without them.
-const capturedFormat = pointFormat + 1
-
 // listCaptured lists the changes after the last backups of the lines that have recent ones.
 func (h *storedHistory) listCaptured(ctx context.Context, repo Repository) {
 	current, _ := catalog.Current(h.lines)

@@ -9,9 +9,6 @@ import (
 
 // This file has the run of a live drill: a restore of a cluster that serves, which loses no write.
 
-// liveFormat is the format of such a plan. Earlier programs would install its backup without the later writes.
-const liveFormat = salvagedFormat + 1
-
 // The steps that only a live drill has.
 const (
 	stepRehearse StepKind = "rehearse"

@@ -15,10 +15,6 @@ import (
 
 // This file is about the locks that clients hold in etcd, not about the lock of a run on its hosts.
 
-// lockFormat is the format of a plan that keeps locks. Earlier programs would remove them when they prepare its
-// database again.
-const lockFormat = liveFormat + 1
-
 // A keyDecision is what a restore does with the keys of its source. The kept locks are not among its edits.
 type keyDecision struct {
 	agents.Decision

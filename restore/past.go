@@ -15,14 +15,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// pastFormat is the format of a plan whose source is a past revision. A program that supports only PlanFormat would
-// restore the whole backup when it resumes the run. With this format, it refuses.
-const pastFormat = PlanFormat + 1
-
-// pointFormat is the format of a plan for a past revision that earlier programs would prepare wrongly: its source is no
-// backup, or it gives keys a new lease.
-const pointFormat = heldFormat + 1
-
 // BeforeKey begins an [Options.At] that names a key. It means the state before the last change of this key.
 const BeforeKey = "before:"
 

@@ -12,10 +12,6 @@ import (
 	"github.com/requorum/requorum/internal/k8s/locks"
 )
 
-// PlanFormat is the version of the saved form of [Plan] and [Journal]. A journal of a newer format is refused. Plans
-// for past revisions have pastFormat or pointFormat, and plans that hold agents have at least heldFormat.
-const PlanFormat = 1
-
 // PlanKind is the kind of a plan.
 type PlanKind string
 

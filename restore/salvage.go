@@ -18,9 +18,6 @@ import (
 
 // This file makes a source of a member whose database is damaged, and whose raft log is not.
 
-// salvagedFormat is the format of a plan with such a source. Earlier programs cannot build its database again.
-const salvagedFormat = capturedFormat + 1
-
 // canSalvage reports whether an error of [diskReader.recoverCopy] is damage that the raft log may make up for.
 func (dr *diskReader) canSalvage(s lineage.Disk, err error) bool {
 	damage, isDamage := errors.AsType[*dbfile.CheckError](err)
