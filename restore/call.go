@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/application"
 )
 
 // A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by them
@@ -115,4 +117,62 @@ func joinMap(errs map[string]error) error {
 		all = append(all, errs[name])
 	}
 	return errors.Join(all...)
+}
+
+// backupRepository returns the repository with the backups to restore.
+func (r *call) backupRepository() Repository {
+	if r.Elsewhere != nil {
+		return r.Elsewhere.Repository
+	}
+	return r.Repository
+}
+
+// goneMachines returns the names and addresses of each machine that --gone gives up, by its member.
+func (r *call) goneMachines(plan *Plan) map[string][]string {
+	gone := map[string][]string{}
+	for _, name := range r.AgentOptions.Gone {
+		gone[name] = fencedMachines(r.Members, plan.memberNames(), []string{name})
+	}
+	return gone
+}
+
+// fencedMachines returns the names and addresses of the fenced members that are not rebuilt. An address that another
+// member shares is left out, because that machine can run.
+func fencedMachines(members []Placed, rebuilt, fenced []string) (machines []string) {
+	var others []string
+	for _, m := range members {
+		known := []string{m.Name}
+		for _, address := range []string{m.PeerURL, m.ClientURL, m.Host} {
+			if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
+				known = append(known, u.Hostname())
+			}
+		}
+		if slices.Contains(fenced, m.Name) && !slices.Contains(rebuilt, m.Name) {
+			machines = append(machines, known...)
+		} else {
+			others = append(others, known...)
+		}
+	}
+	return slices.DeleteFunc(machines, func(machine string) bool { return slices.Contains(others, machine) })
+}
+
+// servesClients reports whether the plan opens a new cluster for the clients of the old one.
+func (r *call) servesClients(p *Plan) bool {
+	return !r.Sandbox && p.Elsewhere == "" && p.step(StepAgents) != nil
+}
+
+// commandsOf returns the operator's commands that a plan runs.
+func (r *call) commandsOf(p *Plan) application.Commands {
+	if !r.servesClients(p) {
+		return application.Commands{}
+	}
+	return r.Commands
+}
+
+// orEmpty returns an empty list for nil, which JSON would write as null.
+func orEmpty[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
 }

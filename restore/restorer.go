@@ -89,3 +89,34 @@ func (r *Restorer) Latest(ctx context.Context) (*HostRun, error) {
 	}
 	return last, err
 }
+
+// A restoration finds out which run a command means: a new one, or one that the hosts remember. An [execution] then
+// takes its steps.
+type restoration struct{ *parts }
+
+func (r *Restorer) begin() *restoration {
+	begun := newRestoration(&r.Options)
+	begun.asked = r.Now()
+	return begun
+}
+
+func newRestoration(o *Options) *restoration {
+	return &restoration{newParts(newCall(o))}
+}
+
+// with returns a restoration for a changed copy of the call.
+func (r *restoration) with(change func(*call)) *restoration {
+	c := *r.call
+	change(&c)
+	return &restoration{newParts(&c)}
+}
+
+// on returns a restoration that touches only the named members.
+func (r *restoration) on(names ...string) *restoration {
+	return r.with(func(c *call) {
+		c.without = nil
+		for _, m := range except(c.Members, names) {
+			c.without = append(c.without, m.Name)
+		}
+	})
+}

@@ -1,0 +1,164 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// This file turns the options of a call into a request for the rules, and into the commands that messages name.
+
+// requestFor returns what the person has asked for, as package decide reads it.
+func (r *call) requestFor(action decide.Action) decide.Request {
+	q := decide.Request{Action: action, Cluster: r.Cluster, Program: r.Command}
+	if e := r.Elsewhere; e != nil {
+		q.Target = append([]string{e.Cluster}, e.Flags...)
+	}
+	q.Flags = append(advice.Each("--without", r.without...), advice.Each("--fenced", r.answers.Fenced...)...)
+	add := func(isGiven bool, name, value string) {
+		if isGiven {
+			q.Flags = append(q.Flags, advice.Flag{Name: name, Value: value})
+		}
+	}
+	key, isKey := strings.CutPrefix(r.At, BeforeKey)
+	add(isKey, "--before", key)
+	add(r.At != "" && !isKey, "--at", r.At)
+	add(r.From != "", "--from", r.From)
+	add(r.ReplaceHealthy != "", "--replace-healthy", r.ReplaceHealthy)
+	add(r.OtherCluster, "--other-cluster", "")
+	add(r.DiscardBackups, "--discard-backups", "")
+	add(r.DiscardWrites, "--discard-writes", "")
+	add(r.PruneUnproven, "--unproven", "")
+	return q
+}
+
+// assess applies the rules of an action to facts.
+func (r *call) assess(action decide.Action, f decide.Facts) decide.Decision {
+	return decide.Assess(f, r.requestFor(action))
+}
+
+// action returns the command that makes this kind of plan.
+func (k PlanKind) action() decide.Action {
+	switch k {
+	case PlanRollback:
+		return decide.Rollback
+	case PlanReplace:
+		return decide.ReplaceMember
+	}
+	return decide.Restore
+}
+
+// command returns a call of this program for this cluster.
+func (r *call) command(verb string, args ...string) advice.Command {
+	return r.requestFor(decide.Restore).Command(verb, args...)
+}
+
+// commandLine returns a command for a sentence. The arguments are quoted already.
+func (r *call) commandLine(verb string, args ...string) string {
+	return strings.Join(append([]string{r.command(verb).String()}, args...), " ")
+}
+
+// replaceCommand returns the command that rebuilds a member.
+func (r *call) replaceCommand(member string, flags ...string) string {
+	return r.commandLine("replace-member", safetext.Command(append([]string{member}, flags...)...))
+}
+
+// resumeCommand returns the command that resumes an unfinished run.
+func (r *call) resumeCommand(plan Plan) string {
+	return plan.resumedBy(r.requestFor(decide.Restore)).String()
+}
+
+// resumedBy returns the command that resumes the plan, for the cluster of a request.
+func (p Plan) resumedBy(q decide.Request) advice.Command {
+	switch {
+	case p.Kind == PlanRollback || p.Abandoned:
+		return q.Command("rollback")
+	case p.Kind == PlanReplace:
+		return q.Command("replace-member", p.Replace.Member)
+	}
+	return q.Command("restore")
+}
+
+// unfinishedError is the error of a command that cannot begin because of an unfinished run.
+func (r *call) unfinishedError(last *HostRun) error {
+	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
+		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
+		len(last.Plan.Steps), r.resumeCommand(last.Plan))
+	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) && !last.Plan.isRemovalBegun() {
+		err = fmt.Errorf("%w, or undo it with %q", err, undo)
+	}
+	if last.Lock != nil && !last.LockDead {
+		return &LockedError{Member: last.Members[0], Lock: *last.Lock, Age: r.Now().Sub(last.Lock.Heartbeat)}
+	}
+	return err
+}
+
+const passwordFlag = "--set-password"
+
+const acceptFlag = "--accept-unverified"
+
+// answersOf returns the answers in the options of a call.
+func answersOf(o *Options) Answers {
+	a := o.AgentOptions
+	return Answers{Fenced: o.Fenced, KeepLeased: a.KeepLeased, DropLeased: a.DropLeased, PatroniSync: a.PatroniSync,
+		OpenPaused: a.OpenPaused, AcceptUnverified: a.AcceptUnverified, SetPassword: o.SetPassword}
+}
+
+// or returns the answers, and those of b that a lacks.
+func (a Answers) or(b Answers) Answers {
+	first := func(a, b []string) []string {
+		if len(a) > 0 {
+			return a
+		}
+		return b
+	}
+	return Answers{
+		Fenced:           first(a.Fenced, b.Fenced),
+		KeepLeased:       first(a.KeepLeased, b.KeepLeased),
+		DropLeased:       first(a.DropLeased, b.DropLeased),
+		PatroniSync:      cmp.Or(a.PatroniSync, b.PatroniSync),
+		OpenPaused:       a.OpenPaused || b.OpenPaused,
+		AcceptUnverified: first(a.AcceptUnverified, b.AcceptUnverified),
+		SetPassword:      a.SetPassword || b.SetPassword,
+	}
+}
+
+// agentOptions returns the options of the agents, with the run's answers.
+func (r *call) agentOptions() agents.Options {
+	o, a := r.AgentOptions, r.answers
+	o.KeepLeased, o.DropLeased, o.AcceptUnverified = a.KeepLeased, a.DropLeased, a.AcceptUnverified
+	o.PatroniSync, o.OpenPaused, o.Later = a.PatroniSync, a.OpenPaused, r.later
+	return o
+}
+
+// repeatFlags returns the answers as flags, for commands that are printed.
+func (r *call) repeatFlags() (flags []advice.Flag) {
+	a := r.answers
+	for _, name := range r.ControlPlane.Flags() {
+		flags = append(flags, advice.Switch(name))
+	}
+	add := func(flag string, values ...string) { flags = append(flags, advice.Each(flag, values...)...) }
+	add("--without", r.without...)
+	add("--fenced", a.Fenced...)
+	if r.OtherCluster {
+		flags = append(flags, advice.Switch("--other-cluster"))
+	}
+	if a.PatroniSync != "" {
+		add("--patroni-sync", a.PatroniSync)
+	}
+	if a.OpenPaused {
+		flags = append(flags, advice.Switch("--open-paused"))
+	}
+	if a.SetPassword {
+		flags = append(flags, advice.Switch(passwordFlag))
+	}
+	add("--keep-leased", a.KeepLeased...)
+	add("--drop-leased", a.DropLeased...)
+	add(acceptFlag, r.AgentOptions.AcceptUnverified...) // it gives rows up, so it counts for one call
+	return flags
+}

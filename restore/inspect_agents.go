@@ -1,0 +1,259 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/agentrecords"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A roster has the agents of a run, and asks them for its plan.
+type roster struct {
+	*call
+	fleet   *fleet
+	archive *archive
+}
+
+// selection returns the keys without a lease that the agents read.
+func (ro *roster) selection() dbfile.Select {
+	s := dbfile.Select(agents.Selection(ro.Agents))
+	if ro.Finder != nil {
+		s.Prefixes = append(s.Prefixes, ro.Finder.Select().Prefixes...)
+	}
+	return s
+}
+
+// agentsOf returns the configured agents, and those that a plan has found.
+func (ro *roster) agentsOf(plan *Plan) []agents.Configured {
+	if ro.Finder == nil {
+		return ro.Agents
+	}
+	return slices.Concat(ro.Agents, ro.Finder.Planned(plan.Gate))
+}
+
+// heldAgents returns the agents that were asked, and whose programs supply keys.
+func (ro *roster) heldAgents(plan *Plan) []agents.Configured {
+	return slices.DeleteFunc(slices.Clone(ro.agentsOf(plan)), func(c agents.Configured) bool {
+		_, seeds := c.Agent.(agents.Seeder)
+		return !seeds || len(plan.Gate[c.Name].Data) == 0
+	})
+}
+
+// unusedSettings returns the scopes for which the operator gives settings that the plan does not have.
+func (ro *roster) unusedSettings(plan *Plan) []string {
+	planned, given := slices.Collect(maps.Values(plan.Source.Keys)), ro.AgentOptions.PatroniConfig
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(scope string) bool {
+		i := slices.IndexFunc(planned, func(value []byte) bool { return bytes.Equal(value, given[scope]) })
+		if i >= 0 {
+			planned = slices.Delete(planned, i, i+1) // two scopes can have the same file
+		}
+		return i >= 0
+	})
+}
+
+// A keeper is an agent whose primary can continue without etcd. Its methods use only Live and Change of their argument.
+type keeper interface {
+	// WhyNotKept returns why Keep would not help, or "". It changes nothing.
+	WhyNotKept(context.Context, agents.Restored) string
+	// Keep returns when etcd may be stopped. It may be repeated.
+	Keep(context.Context, agents.Restored) error
+	// EndKeeping undoes a Keep of any process. Without one, it changes nothing.
+	EndKeeping(context.Context, agents.Restored) error
+}
+
+// keepersOf returns the keepers by the names of their agents.
+func keepersOf(configured []agents.Configured) map[string]keeper {
+	keepers := map[string]keeper{}
+	for _, c := range configured {
+		if k, ok := c.Agent.(keeper); ok {
+			keepers[c.Name] = k
+		}
+	}
+	return keepers
+}
+
+// This file decides whether an unfinished run still fits the agents that it must hold.
+
+// checkHeldAgents returns an error if an unfinished run holds agents that are no longer configured. No command may
+// continue or replace it then: the hold would be lost, or stay for ever. Putting its dirs back needs no agent.
+func (ro *roster) checkHeldAgents(plan *Plan) error {
+	missing := map[string]bool{}
+	for _, e := range plan.Edits {
+		if e.Action == "write" && len(plan.Gate[e.Agent].Data) > 0 {
+			missing[e.Agent] = true
+		}
+	}
+	for _, c := range ro.agentsOf(plan) {
+		delete(missing, c.Name)
+	}
+	if len(missing) == 0 || !plan.mayHold() {
+		return nil
+	}
+	return fmt.Errorf("run %s is unfinished and holds %s, which this configuration lacks. Nothing was changed: add that "+
+		"to the agents of cluster %s again, and repeat the command", plan.Run,
+		nameSome(slices.Sorted(maps.Keys(missing))), ro.Cluster)
+}
+
+// mustBeHeld reports whether etcd must not open without a hold for a configured agent.
+func mustBeHeld(c agents.Configured) bool {
+	_, isConfigured := c.Agent.(agents.Reporter)
+	return isConfigured && c.Kind == "patroni"
+}
+
+// addedAgents names the agents that must be held, and were configured after the plan, or returns "".
+func (ro *roster) addedAgents(plan *Plan) string {
+	var names []string
+	for _, c := range ro.Agents {
+		if _, asked := plan.Gate[c.Name]; plan.Gate != nil && !asked && mustBeHeld(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return nameSome(names)
+}
+
+// hasAgentsToHold reports whether the plan or the configuration has agents that must be held.
+func (ro *roster) hasAgentsToHold(plan *Plan) bool {
+	return plan.holdsAgents() || ro.addedAgents(plan) != ""
+}
+
+// checkAddedAgents returns an error if continuing a run would open etcd without a hold for a configured agent. If etcd
+// is open already, it adds a note.
+func (ro *roster) checkAddedAgents(ctx context.Context, plan *Plan) error {
+	added := ro.addedAgents(plan)
+	if added == "" {
+		return nil
+	}
+	states, errs, err := ro.fleet.inspectHosts(ctx, plan.Run, false, true)
+	if err = cmp.Or(err, joinMap(errs)); err != nil {
+		return err
+	}
+	if !plan.opened(states) {
+		return fmt.Errorf("run %s was planned without %s, so any of its nodes could be promoted. Undo the run, and then "+
+			"begin anew: %s", plan.Run, added, ro.commandLine("rollback", plan.Run))
+	}
+	plan.noteOnce(added + " was configured after etcd had opened, so it was NOT held: check its rows, settings and slots")
+	return nil
+}
+
+// needsNewHold reports whether continuing an opened run would start members whose data may not hold the agents. Their
+// release begins after the proof. Only a new plan writes a new hold.
+func (ro *roster) needsNewHold(p *Plan, states map[string]State) bool {
+	proof := p.step(StepProve)
+	return (p.holdsAgents() && proof != nil && !proof.Done.IsZero() || ro.addedAgents(p) != "" && p.opened(states)) &&
+		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
+}
+
+// This file tells agents what the recent backups know of their programs. Programs that fail a little before etcd does
+// have no registration in the newest state, and would look abandoned.
+
+// recentTime is how long before the newest backup a registration shows that a program is still in use.
+const recentTime = 24 * time.Hour
+
+// A remindedAgent gets more of [agents.Known] at its gate than the keys.
+type remindedAgent struct {
+	agents.Agent
+	known agents.Known
+}
+
+func (a remindedAgent) Gate(ctx context.Context, known agents.Known) (agents.Baseline, error) {
+	known.Recent, known.Time, known.PatroniNodes = a.known.Recent, a.known.Time, a.known.PatroniNodes
+	known.Gone = a.known.Gone
+	return a.Agent.Gate(ctx, known)
+}
+
+// remindAgents returns the configured agents for the first gate. The stores are read only if an agent asks.
+func (ro *roster) remindAgents(ctx context.Context, plan *Plan) []agents.Configured {
+	read := sync.OnceValues(func() ([]catalog.AgentFacts, bool) { return ro.archive.readRecentFacts(ctx) })
+	all := slices.Clone(ro.Agents)
+	for i, c := range all {
+		known := agents.Known{Time: plan.Source.Time, PatroniNodes: ro.AgentOptions.PatroniNodes,
+			Gone: slices.Collect(maps.Values(ro.goneMachines(plan)))}
+		known.Recent = func() (own []json.RawMessage, complete bool) {
+			facts, complete := read()
+			for _, f := range facts {
+				if f.Name == c.Name {
+					own = append(own, f.Data)
+				}
+			}
+			return own, complete
+		}
+		if plan.Source.Kind == FromEmpty { // no backup can be read, and every agent is waited for
+			known.Recent = nil
+		}
+		all[i].Agent = remindedAgent{c.Agent, known}
+	}
+	if plan.Request.At == "" || plan.Source.Line == "" { // no later state of the source's history is stored
+		return all
+	}
+	return agentrecords.Attach(all, func() map[string][]agents.Record {
+		records, err := ro.archive.readLastRecords(ctx, plan.Source.Line, ro.Agents)
+		if err != nil {
+			plan.Notes = append(plan.Notes, "the agents are not compared with all that was stored after this state: "+
+				err.Error())
+		}
+		return records
+	})
+}
+
+// readLastRecords returns what the last backup of a line, and the changes after it, have recorded of the agents.
+func (ar *archive) readLastRecords(ctx context.Context, line string, configured []agents.Configured) (
+	map[string][]agents.Record, error,
+) {
+	repo := ar.backupRepository()
+	snaps, err := repo.Snapshots(ctx)
+	snaps = slices.DeleteFunc(slices.Clone(snaps), func(s catalog.Snapshot) bool { return s.Line != line || s.Failed() })
+	if len(snaps) == 0 {
+		return nil, err
+	}
+	last := slices.MaxFunc(snaps, func(a, b catalog.Snapshot) int { return cmp.Compare(a.Revision, b.Revision) })
+	facts, errFacts := ar.readFacts(ctx, last)
+	lines, _ := repo.Lines(ctx) // the plan names the stores that do not answer
+	records, err := agentrecords.Source{Backup: last, Facts: facts, Create: ar.spool.createTemp,
+		Captured: changes.Of(repo).WithQueue().List(ctx, lines, last.Revision)}.Read(ctx, configured)
+	return records, errors.Join(errFacts, err)
+}
+
+// readRecentFacts returns the facts of the newest backup, of the 2nd, the 4th and so on, and of the oldest recent one.
+// complete is false if they cannot be read, or if there is no backup.
+func (ar *archive) readRecentFacts(ctx context.Context) (all []catalog.AgentFacts, complete bool) {
+	snaps, err := ar.backupRepository().Snapshots(ctx)
+	if len(snaps) == 0 {
+		return nil, false
+	}
+	snaps = slices.SortedFunc(slices.Values(snaps), func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
+	since := snaps[0].Time.Add(-recentTime)
+	snaps = slices.DeleteFunc(snaps, func(s catalog.Snapshot) bool { return s.Time.Before(since) })
+	complete = err == nil // another store may have newer ones
+	for n := 1; n < 2*len(snaps); n *= 2 {
+		facts, err := ar.readFacts(ctx, snaps[min(n, len(snaps))-1])
+		all, complete = append(all, facts.Agents...), complete && err == nil
+	}
+	return all, complete
+}
+
+// readFacts returns the facts of a backup.
+func (ar *archive) readFacts(ctx context.Context, snap catalog.Snapshot) (catalog.Facts, error) {
+	repo, hasFacts := ar.backupRepository().(interface {
+		Facts(context.Context, catalog.Snapshot, catalog.Manifest) (catalog.Facts, error)
+	})
+	if !hasFacts {
+		return catalog.Facts{}, errors.ErrUnsupported
+	}
+	m, err := ar.backupRepository().Manifest(ctx, snap)
+	if err != nil {
+		return catalog.Facts{}, err
+	}
+	return repo.Facts(ctx, snap, m)
+}

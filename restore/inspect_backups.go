@@ -1,0 +1,168 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// recentBackups are the backups of one line in the days before the chosen one, the newest first. Each manifest is read
+// once. It is empty if it cannot be read.
+type recentBackups struct {
+	backups   []catalog.Snapshot
+	manifests []*catalog.Manifest
+	read      func(catalog.Snapshot) (catalog.Manifest, error)
+}
+
+func (ar *archive) recentBackups(ctx context.Context, earlier []catalog.Snapshot, until time.Time) *recentBackups {
+	old := func(s catalog.Snapshot) bool { return until.Sub(s.Time) > decide.Recent }
+	d := &recentBackups{backups: slices.DeleteFunc(slices.Clone(earlier), old)}
+	d.read = func(s catalog.Snapshot) (catalog.Manifest, error) { return ar.backupRepository().Manifest(ctx, s) }
+	slices.SortStableFunc(d.backups, func(a, b catalog.Snapshot) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
+	})
+	d.manifests = make([]*catalog.Manifest, len(d.backups))
+	return d
+}
+
+func (d *recentBackups) manifest(i int) catalog.Manifest {
+	if d.manifests[i] == nil {
+		m, err := d.read(d.backups[i])
+		if err != nil {
+			m = catalog.Manifest{}
+		}
+		d.manifests[i] = &m
+	}
+	return *d.manifests[i]
+}
+
+// lastWith returns the newest backup for which had is true. It reads one manifest of each day and the oldest one, and
+// then searches between two of them.
+func (d *recentBackups) lastWith(had func(catalog.Manifest) bool) (catalog.Manifest, bool) {
+	lacks, day := -1, time.Time{} // the oldest backup that is known to lack it, and its day
+	for i, s := range d.backups {
+		this := s.Time.Truncate(24 * time.Hour)
+		if i > 0 && i < len(d.backups)-1 && this.Equal(day) {
+			continue
+		}
+		day = this
+		if !had(d.manifest(i)) {
+			lacks = i
+			continue
+		}
+		last := i
+		for last-lacks > 1 {
+			if middle := (last + lacks) / 2; had(d.manifest(middle)) {
+				last = middle
+			} else {
+				lacks = middle
+			}
+		}
+		return d.manifest(last), true
+	}
+	return catalog.Manifest{}, false
+}
+
+// findUnlike returns the newest earlier backup with far more keys than latest, and the newest one with far more
+// members.
+func (ar *archive) findUnlike(ctx context.Context, earlier []catalog.Snapshot, latest lineage.Backup) (
+	found []lineage.Backup) {
+	days := ar.recentBackups(ctx, earlier, latest.Time)
+	for _, isUnlike := range []func(catalog.Manifest) bool{
+		func(m catalog.Manifest) bool { return ar.backupOf(m).HasTwice(latest.Keys, latest.LeasedKeys) },
+		func(m catalog.Manifest) bool { return ar.backupOf(m).Outnumbers(latest) },
+	} {
+		if m, ok := days.lastWith(isUnlike); ok {
+			found = append(found, ar.backupOf(m))
+		}
+	}
+	slices.SortFunc(found, func(a, b lineage.Backup) int { return cmp.Compare(b.Revision, a.Revision) })
+	return found
+}
+
+// backupOf returns the backup of a manifest, without captured changes.
+func (ar *archive) backupOf(m catalog.Manifest) lineage.Backup {
+	b := lineage.BackupOf(m)
+	b.Voters, b.Unsigned = len(votersOf(m)), !m.Signed && changes.Of(ar.backupRepository()).Trust.Enforces()
+	return b
+}
+
+// noteUnencrypted returns a note if a backup is not encrypted but other recent ones are: another configuration may have
+// taken it. Else it returns "".
+func noteUnencrypted(snaps []catalog.Snapshot, chosen catalog.Snapshot) string {
+	if chosen.Encrypted {
+		return ""
+	}
+	for _, s := range slices.Backward(snaps) {
+		age := chosen.Time.Sub(s.Time)
+		if s.Encrypted && s.Line == chosen.Line && age >= 0 && age <= decide.Recent {
+			return fmt.Sprintf("it is not encrypted, and %s of %s is", s.ID, stamp(s.Time))
+		}
+	}
+	return ""
+}
+
+// checkDrill reports what the latest drill found about the chosen backup, or nothing without a drill. A failed drill
+// is a warning: the restore compares every byte itself, and there may be no better backup.
+func (ar *archive) checkDrill(ctx context.Context, history *storedHistory, src *databaseSource) []Check {
+	if src == nil || src.Kind != "store" {
+		return nil
+	}
+	i := slices.IndexFunc(history.snaps, func(s catalog.Snapshot) bool { return s.ID == src.ID })
+	if i < 0 || !history.snaps[i].Drilled.Known() {
+		return nil
+	}
+	chosen := history.snaps[i]
+	check := Check{Name: "drill", Status: CheckOK, Detail: fmt.Sprintf("backup %s was restored in drill %s at %s",
+		chosen.ID, chosen.Drilled.ID, stamp(chosen.Drilled.Time))}
+	if !chosen.Drilled.Failed {
+		return []Check{check}
+	}
+	why, err := ar.backupRepository().DrillFailure(ctx, chosen.Drilled.Drill)
+	if err != nil {
+		why = "why is in its report, for the record cannot be read: " + err.Error()
+	}
+	check.Status = CheckWarning
+	check.Detail = fmt.Sprintf("the latest drill of backup %s, %s at %s, failed: %s; ", chosen.ID, chosen.Drilled.ID,
+		stamp(chosen.Drilled.Time), why)
+	if better := newestRestored(history.snaps, chosen); better != nil {
+		check.Detail += fmt.Sprintf("the newest backup that a drill restored is %s of %s, revision %d: --at %s",
+			better.ID, stamp(better.Time), better.Revision, ar.refInstead(ctx, history, *better, src.Source))
+	} else {
+		check.Detail += "no other backup was restored in a drill"
+	}
+	return []Check{check}
+}
+
+// newestRestored returns the newest backup that its latest drill restored, preferably of the same line as chosen. It
+// returns nil if there is none.
+func newestRestored(snaps []catalog.Snapshot, chosen catalog.Snapshot) (best *catalog.Snapshot) {
+	for _, s := range snaps { // the oldest first
+		if s.Failed() || s.Drilled.Failed || !s.Drilled.Known() || best != nil && best.Line == chosen.Line &&
+			s.Line != chosen.Line {
+			continue
+		}
+		best = &s
+	}
+	return best
+}
+
+// newFinder returns a finder of the backups in a store, or in all stores if store is empty.
+func (ar *archive) newFinder(history *storedHistory, store string) *state.Finder {
+	f := &state.Finder{Backups: ar.backupRepository(), Lines: history.lines, Snaps: history.backupsIn(store),
+		Unlisted: history.err, Now: ar.asked, Store: store, Create: ar.spool.createTemp}
+	if drill, ok := f.Backups.(interface{ FetchesFrom() Backups }); ok {
+		f.Backups = drill.FetchesFrom()
+	} else if store == "" {
+		f.Listed = history.captured
+	}
+	return f
+}

@@ -1,0 +1,407 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// An archive reads what the stores have of the cluster.
+type archive struct {
+	*call
+	spool *spool
+}
+
+// storedHistory is everything that the stores contain about the cluster.
+type storedHistory struct {
+	snaps    []catalog.Snapshot
+	lines    []catalog.Line
+	runs     []catalog.Run
+	captured changes.Listing // at least after the last backups of the recent lines
+	// proven has the clusters that runs built, by id, with the time of their proof. A killed run has left no record.
+	proven map[string]time.Time
+	// before is the history of the new cluster's own name, with Elsewhere
+	before *storedHistory
+	err    error // of stores that did not answer
+}
+
+// backupRun is the kind of the records of backups.
+const backupRun = "backup"
+
+// recordsFor is the age up to which records are read. Older revisions are in backups, too.
+const recordsFor = 35 * 24 * time.Hour
+
+// loadStores loads the history. An unreachable store is noted in it. If all are unreachable, the choice of a source
+// fails later.
+func (ar *archive) loadStores(ctx context.Context) (*storedHistory, error) {
+	h, err := ar.loadRepository(ctx, ar.backupRepository())
+	if err == nil {
+		err = ar.addOwnHistory(ctx, h)
+	}
+	return h, err
+}
+
+func (ar *archive) loadRepository(ctx context.Context, repo Repository) (*storedHistory, error) {
+	h := &storedHistory{}
+	var errs [3]error
+	var listings sync.WaitGroup
+	listings.Go(func() { h.snaps, errs[0] = repo.Snapshots(ctx) })
+	listings.Go(func() { h.lines, errs[1] = repo.Lines(ctx) })
+	listings.Go(func() { h.runs, errs[2] = repo.Runs(ctx, ar.Now().Add(-recordsFor)) })
+	listings.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	h.err = errors.Join(errs[:]...)
+	h.listCaptured(ctx, repo)
+	return h, nil
+}
+
+func (h *storedHistory) describe(ctx context.Context, store string, queue changes.Queue) string {
+	s := catalog.Count(len(h.snaps), "backup") + " in " + catalog.Count(len(h.lines), "line")
+	if store != "" {
+		s += " of store " + store
+	}
+	if h.err != nil {
+		s += "; not every store answered, so there may be more: bring the store back, and repeat this command"
+	}
+	if h.err != nil && queue.HasChanges(ctx) {
+		s += "\n  keep spool_dir: its queue has captured changes, which a restore adds to their backup from a store"
+	}
+	return s
+}
+
+// highestRevision returns the highest revision that was ever known, and where.
+func (h *storedHistory) highestRevision() (rev int64, from string) {
+	take := func(r int64, format string, args ...any) {
+		if r > rev {
+			rev, from = r, fmt.Sprintf(format, args...)
+		}
+	}
+	for _, s := range h.snaps {
+		take(s.Revision, "backup %s", s.ID)
+	}
+	for _, s := range h.captured.Streams {
+		take(s.End().Last, "the captured changes")
+	}
+	for _, l := range h.lines {
+		take(l.FirstRevision, "line %s", l.Line)
+	}
+	for _, run := range h.runs {
+		if run.Seen != nil {
+			take(run.Seen.Revision, "record of run %s", run.ID)
+		}
+	}
+	if h.before != nil {
+		if r, where := h.before.highestRevision(); r > rev {
+			return r, where
+		}
+	}
+	return rev, from
+}
+
+// restoredSince reports whether a restore after a moment opened the cluster with this id.
+func (h *storedHistory) restoredSince(after time.Time, clusterID string) bool {
+	return h.proven[clusterID].After(after) || slices.ContainsFunc(h.runs, func(run catalog.Run) bool {
+		return slices.Contains([]PlanKind{PlanRestore, PlanRollback}, PlanKind(run.Kind)) && run.Seen != nil &&
+			run.Seen.ClusterID == clusterID && run.Ended.After(after)
+	})
+}
+
+// lastServed returns the last moment at which the cluster served, according to the stores. The record of the run that
+// took the backup source does not count: it is as old as the backup.
+func (h *storedHistory) lastServed(source string) Moment {
+	var m Moment
+	take := func(t time.Time, format string, args ...any) {
+		if t.After(m.Time) {
+			m = Moment{Time: t.UTC(), Basis: fmt.Sprintf(format, args...)}
+		}
+	}
+	imports := h.importLines()
+	for _, s := range h.snaps {
+		if !imports[s.Line] {
+			take(s.Time, "backup %s", s.ID)
+		}
+	}
+	for _, run := range h.runs {
+		if run.Seen != nil && (run.Snapshot != source || run.Kind != backupRun) {
+			take(run.Seen.Time, "record of run %s", run.ID)
+		}
+	}
+	return m
+}
+
+// findRivals returns the backups that may be of another history than m, although no line shows that.
+func (ar *archive) findRivals(ctx context.Context, h *storedHistory, m catalog.Manifest) []catalog.Snapshot {
+	return identity.Rivals(ctx, ar.backupRepository(), h.lines, h.snaps, m, ar.Now())
+}
+
+// lineOf returns the newest line with the cluster id of a survivor, or "". An empty restart keeps the id, so its line
+// does not count for a survivor that has reached the end of the line before, if that has the higher revisions, or if
+// the survivor has stopped before the new line began.
+func (h *storedHistory) lineOf(s lineage.Disk) (line string) {
+	reached := map[string]int64{}
+	for _, b := range h.snaps {
+		reached[b.Line] = max(reached[b.Line], b.Revision)
+	}
+	for _, l := range h.lines {
+		hasEnd := line != "" && reached[line] <= s.MaxRevision()
+		stoppedBefore := s.Log.Written.Unix() <= l.Time.Unix() && s.MaxRevision() < h.endOf(l.Line)
+		isBefore := l.Unconfirmed() && hasEnd && (reached[l.Line] < reached[line] || stoppedBefore)
+		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID && !isBefore {
+			line = l.Line
+		}
+	}
+	return line
+}
+
+// hasEndOf reports whether the last line with the cluster id of a survivor is stored up to its revision.
+func (h *storedHistory) hasEndOf(s lineage.Disk) bool {
+	for _, l := range slices.Backward(h.lines) {
+		if l.Source != catalog.LineImport && l.ClusterID == s.Log.ClusterID {
+			return h.endOf(l.Line) >= s.Revision
+		}
+	}
+	return true
+}
+
+// endOf returns the last stored revision of a line, or 0.
+func (h *storedHistory) endOf(line string) int64 {
+	end := h.captured.End(line, h.snaps).Last
+	for _, b := range h.snaps {
+		if b.Line == line {
+			end = max(end, b.Revision)
+		}
+	}
+	return end
+}
+
+// descendsFrom reports whether a backup is of the cluster of a disk, or of a cluster that restores have made from it.
+// Only then do their revisions show which is earlier.
+func (h *storedHistory) descendsFrom(m catalog.Manifest, s lineage.Disk) bool {
+	id := s.Log.ClusterID // a disk without a readable log has no id
+	return id == "" || id == m.ClusterID || slices.Contains(h.ancestry(m.Line), id)
+}
+
+// ancestry returns the cluster id of a line, and those of the clusters from which restores have made it.
+func (h *storedHistory) ancestry(line string) (ids []string) {
+	for _, l := range slices.Backward(h.lines) {
+		if l.Line == line {
+			if ids = append(ids, l.ClusterID); l.Run != "" {
+				line = l.Parent
+			}
+		}
+	}
+	return ids
+}
+
+// replacedLast returns ranked disks with those at the end that a restore has left behind on its way to a source, which
+// has reached a revision. Their raft logs can be longer than the source's, and are still older.
+func (h *storedHistory) replacedLast(disks []lineage.Disk, src *state.Source, revision int64) []lineage.Disk {
+	var others, replaced []lineage.Disk
+	for _, d := range disks {
+		id := d.Log.ClusterID
+		if id != src.ClusterID && slices.Contains(h.ancestry(src.Line), id) && d.MaxRevision() < revision {
+			replaced = append(replaced, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return append(others, replaced...)
+}
+
+// newestBackup returns the last good backup in the line of the source or that in the current line, whichever has the
+// higher revision, or a zero value. A restore raises the revision, so the clusters that were restored since count.
+func (h *storedHistory) newestBackup(src *databaseSource) catalog.Snapshot {
+	current, _ := catalog.Current(h.lines)
+	last := map[string]catalog.Snapshot{}
+	for _, s := range h.snaps {
+		if isNewer(s, last[s.Line]) && !s.Failed() {
+			last[s.Line] = s
+		}
+	}
+	if last[src.Line].Revision > last[current.Line].Revision {
+		return last[src.Line]
+	}
+	return last[current.Line]
+}
+
+// laterHistory returns the id of the newest backup with writes of a history that revisions do not show to be later, or
+// "": that of a cluster which was started empty after the current line began, or the current one if it went back, or
+// if the source is of a line that no one has confirmed.
+func (h *storedHistory) laterHistory(src Source) string {
+	line := src.Line
+	if src.Kind == state.KindStore {
+		line = catalog.HistoryOf(h.lines, catalog.Snapshot{Line: line, Time: src.Time})
+	}
+	current, _ := catalog.Current(h.lines)
+	isUnconfirmed := slices.ContainsFunc(h.lines, func(l catalog.Line) bool { return l.Line == line && l.Unconfirmed() })
+	var last catalog.Snapshot
+	for _, s := range h.snaps {
+		if s.Line != line && h.captured.Reach(s).Revision > 1 && isNewer(s, last) &&
+			slices.ContainsFunc(h.lines, func(l catalog.Line) bool {
+				wentBack := l.Line == current.Line && l.Run == "" && s.Revision <= src.Revision &&
+					src.Kind == state.KindStore && !s.Time.Before(src.Time)
+				return l.Line == s.Line && (wentBack || isUnconfirmed && l.Line == current.Line ||
+					l.Empty && l.Unconfirmed() && l.Time.After(current.Time))
+			}) {
+			last = s
+		}
+	}
+	return last.ID
+}
+
+// dateByBackup gives a survivor that may lack writes the time of the last backup that it contains, or no time. Its
+// files do not show since when it lacks them, because every start of etcd writes to these.
+func (h *storedHistory) dateByBackup(plan *Plan, revision int64) {
+	s := &plan.Source
+	var last catalog.Snapshot
+	for _, b := range h.snaps {
+		if b.Line == s.Line && b.Revision <= revision && isNewer(b, last) && !plan.Effect.Forked {
+			last = b
+		}
+	}
+	if reach := h.captured.Reach(last); reach.Revision > last.Revision && reach.Revision <= revision {
+		s.Time = reach.Time
+		s.Note = state.JoinNotes(s.Note, "the disk has all captured changes, but may lack later writes")
+	} else if s.Time = last.Time; last.ID != "" {
+		s.Note = state.JoinNotes(s.Note, "the disk is at least as new as backup "+last.ID+", but may lack later writes")
+	}
+}
+
+// importLines returns the lines of imports.
+func (h *storedHistory) importLines() map[string]bool {
+	imports := map[string]bool{}
+	for _, l := range h.lines {
+		imports[l.Line] = l.Source == catalog.LineImport
+	}
+	return imports
+}
+
+// backupsIn returns the backups in a store, or all of them if store is empty.
+func (h *storedHistory) backupsIn(store string) []catalog.Snapshot {
+	if store == "" {
+		return h.snaps
+	}
+	snaps := slices.DeleteFunc(slices.Clone(h.snaps), func(s catalog.Snapshot) bool {
+		return !slices.Contains(s.Stores, store)
+	})
+	for i := range snaps {
+		snaps[i] = snaps[i].In(store)
+	}
+	return snaps
+}
+
+// addJournals adds which clusters our runs built. A run that was killed after the start has not opened its line: the
+// next backup did, and did not know the cluster.
+func (h *storedHistory) addJournals(states map[string]State) {
+	h.proven = map[string]time.Time{}
+	for _, s := range states {
+		if s.Journal == nil || s.Journal.Plan.Prepared == nil {
+			continue
+		}
+		if proof := s.Journal.Plan.step(StepProve); proof != nil && !proof.Done.IsZero() {
+			h.proven[s.Journal.Plan.Prepared.ClusterID] = proof.Done
+		}
+		for i := range h.lines {
+			if l := &h.lines[i]; l.Run == "" && l.ClusterID == s.Journal.Plan.Prepared.ClusterID {
+				l.Run = s.Journal.Run
+			}
+		}
+	}
+}
+
+// compareHistory compares the cluster that serves with its backups.
+func (fl *fleet) compareHistory(ctx context.Context, o *observation) identity.Continuity {
+	if len(o.healthy) == 0 || fl.Elsewhere != nil {
+		return identity.Continuity{}
+	}
+	c, err := fl.Connect(o.healthy)
+	if err != nil {
+		return identity.Continuity{Unknown: true}
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return identity.CompareHistory(ctx, c, o.statuses, fl.Repository, fl.Now())
+}
+
+// This file has what a restore must consider if changes were captured after its backup.
+
+// listCaptured lists the changes after the last backups of the lines that have recent ones.
+func (h *storedHistory) listCaptured(ctx context.Context, repo Repository) {
+	current, _ := catalog.Current(h.lines)
+	last, after := map[string]int64{}, int64(changes.Newest)
+	for _, s := range h.snaps {
+		if !s.Failed() && (s.Line == current.Line || h.snaps[len(h.snaps)-1].Time.Sub(s.Time) <= decide.Recent) {
+			last[s.Line] = s.Revision
+		}
+	}
+	for _, revision := range last {
+		after = min(after, revision)
+	}
+	h.captured = (&state.Finder{Backups: repo, Lines: h.lines, Snaps: h.snaps, Unlisted: h.err}).Captured(ctx, after)
+}
+
+// lastSeenAt returns the last time at which the cluster is known to have had no more than a point.
+func (h *storedHistory) lastSeenAt(p state.Point) time.Time {
+	for _, run := range h.runs {
+		if s := run.Seen; s != nil && s.Line == p.Line && s.Revision == p.Revision && s.Time.After(p.Time) {
+			p.Time = s.Time
+		}
+	}
+	return p.Time
+}
+
+// ref returns how a person names a whole backup with its captured changes.
+func (s Source) ref() string {
+	if s.Captured > 0 {
+		return changes.RefAt(s.ID, s.Revision)
+	}
+	return s.ID
+}
+
+// refInstead returns how a person names a backup with its captured changes, as a replacement for src. In the line of
+// src they end at its revision, because later ones can be the mistake that the restore undoes.
+func (ar *archive) refInstead(ctx context.Context, h *storedHistory, b catalog.Snapshot, src Source) string {
+	reach := ar.newFinder(h, "").Captured(ctx, b.Revision).Reach(b).Revision
+	if b.Line == src.Line {
+		reach = min(reach, src.Revision)
+	}
+	return changes.RefUpTo(b, reach)
+}
+
+// withReadableChanges returns a backup with its captured changes, as far as a restore can read them. The listing alone
+// does not show a damaged object.
+func (ar *archive) withReadableChanges(ctx context.Context, h *storedHistory, b lineage.Backup,
+	listed catalog.Snapshot) lineage.Backup {
+	f := ar.newFinder(h, "")
+	defer f.Close()
+	reach := f.Captured(ctx, b.Revision).Reach(listed)
+	if reach.Revision > b.Revision {
+		// A refusal comes with the last good revision.
+		if p, _ := f.Resolve(ctx, state.Request{At: changes.RefAt(b.ID, reach.Revision), Replaces: true}); p.Source != nil {
+			reach.Revision = p.Revision
+		}
+	}
+	return withChanges(b, reach)
+}
+
+// withChanges returns a backup with the captured changes up to a revision.
+func withChanges(b lineage.Backup, reach catalog.Moment) lineage.Backup {
+	b.Captured, b.CapturedAt = max(0, reach.Revision-b.Revision), reach.Time
+	return b
+}
+
+// listedBackup returns what the listing of a store shows of a backup.
+func listedBackup(s catalog.Snapshot) lineage.Backup {
+	return lineage.Backup{ID: s.ID, Line: s.Line, Time: s.Time, Revision: s.Revision}
+}

@@ -1,0 +1,356 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/sys/clock"
+)
+
+// A fleet asks the hosts and the running members. It changes nothing.
+type fleet struct {
+	*call
+
+	listed int // the number of voters in the cluster's own list, once that was read
+	// leaderlessAt is when inspectFirst saw a member without a leader. It is zero once probeMembers has used it.
+	leaderlessAt time.Time
+}
+
+// An observation is what the hosts and the running members report before anything is changed.
+type observation struct {
+	states   map[string]State // by member; without those that could not be inspected
+	errs     map[string]error
+	statuses []cluster.MemberStatus
+	healthy  []string // client URLs of members that serve with a quorum
+	// hidden are the members that serve but could not be asked from here, by reason.
+	hidden map[string][]string
+	// unnamed are the members that serve and are not configured.
+	unnamed []string
+	// pids are the processes that each member was seen with: a member that crashes repeatedly has many.
+	pids map[string][]int
+	// last is the newest list of the cluster's members in backups and on disks, or nil.
+	last *memberList
+	// disks and unreadable are the result of [diskReader.present], once it was called.
+	disks      []lineage.Disk
+	unreadable []error
+}
+
+const (
+	// electionPatience is how long members that run without a leader may be electing one. If the servers have a longer
+	// election timeout, twice that timeout counts.
+	electionPatience = 15 * time.Second
+	electionPoll     = 500 * time.Millisecond
+)
+
+// probeMembers inspects every host and asks every configured member. A member that runs but does not answer from here
+// is asked on its own host.
+func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*observation, error) {
+	o := &observation{pids: map[string][]int{}}
+	var err error
+	if o.states, o.errs, err = fl.inspectFirst(ctx, run, deep); err != nil {
+		return nil, err
+	}
+	c, err := fl.Connect(clientURLs(fl.Members))
+	if err != nil {
+		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	defer fl.announce("waiting for the members of %s to answer", fl.Cluster)()
+	begun := time.Now()
+	if begun.Sub(fl.leaderlessAt) < electionPatience { // an earlier sight may be of another election
+		begun = fl.leaderlessAt
+	}
+	fl.leaderlessAt = time.Time{}
+	for {
+		if err := fl.askQuorum(ctx, c, run, o); err != nil {
+			return nil, err
+		}
+		if len(o.healthy) > 0 || !fl.configuredVoters(o).MayElect() || time.Since(begun) > o.patience() {
+			return o, nil
+		}
+		if err := clock.Sleep(ctx, electionPoll); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// inspectFirst inspects hosts that may not have been reached yet. If that takes a while, it asks the members meanwhile.
+// So the waits for silent hosts, for silent members and for an election run together.
+func (fl *fleet) inspectFirst(ctx context.Context, run string, deep bool) (map[string]State, map[string]error, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	meanwhile, stop := context.WithCancel(ctx)
+	defer stop()
+	asking.Go(func() {
+		if clock.Sleep(meanwhile, time.Second) == nil {
+			fl.noteLeaderless(meanwhile)
+		}
+	})
+	return fl.inspectHosts(ctx, run, deep, false)
+}
+
+// noteLeaderless sets leaderlessAt. It ignores errors, because probeMembers asks again.
+func (fl *fleet) noteLeaderless(ctx context.Context) {
+	c, err := fl.Connect(clientURLs(fl.Members))
+	if err != nil {
+		return
+	}
+	defer func() { _ = c.Close() }() // only reads
+	asked := time.Now()
+	statuses, _ := c.Status(ctx)
+	if slices.ContainsFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil && s.Leader == 0 }) {
+		fl.leaderlessAt = cmp.Or(fl.leaderlessAt, asked)
+	}
+}
+
+// patience is how long members that run without a leader may be electing one.
+func (o *observation) patience() time.Duration {
+	longest := electionPatience
+	for _, s := range o.states {
+		if s.Flags != nil {
+			longest = max(longest, 2*s.Flags.ElectionTimeout)
+		}
+	}
+	return longest
+}
+
+// hostDelay is how long members have to answer from here before they are asked on their hosts, too.
+const hostDelay = 2 * time.Second
+
+// errAskedOnHost is the error of a member that did not answer from here before its host did.
+var errAskedOnHost = errors.New("no answer so far, and its own host was asked instead")
+
+// askQuorum asks every member whether it has a quorum: first from here, then those that run and do not answer on their
+// hosts. An etcd that has found no quorum since its start accepts connections and does not respond. It is not waited
+// for once its host has proven that.
+func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o *observation) error {
+	o.healthy, o.hidden = nil, map[string][]string{}
+	running := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
+		s, inspected := o.states[m.Name]
+		return !inspected || s.Stopped() && len(o.pids[m.Name]) == 0
+	})
+	fromHere, stopHere := context.WithCancelCause(ctx)
+	defer stopHere(nil)
+	onHosts, stopHosts := context.WithCancel(ctx)
+	defer stopHosts()
+	var answers map[string]State
+	var hosts sync.WaitGroup
+	answered := make(chan struct{})
+	hosts.Go(func() {
+		select {
+		case <-answered:
+		case <-time.After(hostDelay):
+			if answers = askHosts(onHosts, running, run); fl.haveNoQuorum(o.states, answers) {
+				stopHere(errAskedOnHost)
+			}
+		}
+	})
+	statuses, _ := c.Status(fromHere) // the error is that of fromHere
+	close(answered)
+	healthy, err := fl.findServing(ctx, statuses)
+	if len(healthy) > 0 || err != nil {
+		stopHosts()
+	}
+	hosts.Wait()
+	o.statuses, o.healthy = statuses, healthy
+	o.addRejected(fl.targets())
+	if len(healthy) > 0 || err != nil {
+		return err
+	}
+	silent := slices.DeleteFunc(running, func(m Placed) bool { return o.answered(m.ClientURL) })
+	if answers == nil {
+		answers = askHosts(ctx, silent, run)
+	}
+	for _, m := range silent {
+		if s, ok := answers[m.Name]; ok {
+			o.addHostAnswer(m, s)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// findServing returns the endpoints that serve with a quorum. It asks only those that answered a status request.
+func (fl *fleet) findServing(ctx context.Context, statuses []cluster.MemberStatus) ([]string, error) {
+	var endpoints []string
+	for _, s := range statuses {
+		if s.Err == nil || errors.Is(s.Err, cluster.ErrAuth) {
+			endpoints = append(endpoints, s.Endpoint)
+		}
+	}
+	if len(endpoints) == 0 {
+		return nil, context.Cause(ctx)
+	}
+	c, err := fl.Connect(endpoints)
+	if err != nil {
+		return nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return servingEndpoints(c.Health(ctx)), context.Cause(ctx)
+}
+
+// askHosts asks members on their own hosts, and returns the answers by name. Hosts that do not answer are missing.
+func askHosts(ctx context.Context, members []Placed, run string) map[string]State {
+	answers, _, _ := inspectMembers(ctx, members, InspectRequest{Run: run, Ask: true}) // no answer is unknown
+	return answers
+}
+
+// haveNoQuorum reports whether the hosts prove of every configured member that it has no quorum.
+func (fl *fleet) haveNoQuorum(states, answers map[string]State) bool {
+	return !slices.ContainsFunc(fl.Members, func(m Placed) bool {
+		if s, asked := answers[m.Name]; asked {
+			return !s.Stopped() && (s.Answer == nil || s.Answer.Quorum != QuorumNo)
+		}
+		s, inspected := states[m.Name]
+		return !inspected || !s.Stopped()
+	})
+}
+
+// addRejected adds why members that serve rejected the request.
+func (o *observation) addRejected(members []Placed) {
+	for _, m := range members {
+		if err := o.errorAt(m.ClientURL); errors.Is(err, cluster.ErrAuth) && slices.Contains(o.healthy, m.ClientURL) {
+			why := describeCause(err)
+			o.hidden[why] = append(o.hidden[why], m.Name)
+		}
+	}
+}
+
+// addHostAnswer adds what the host of a member found that does not answer from here.
+func (o *observation) addHostAnswer(m Placed, s State) {
+	now := o.states[m.Name]
+	now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports, now.Answer = s.Active, s.StatusOutput, s.Exits,
+		s.Running, s.Ports, s.Answer
+	if now.LastWrite.IsZero() { // its first start may have been since
+		now.Exists, now.LastWrite = s.Exists, s.LastWrite
+	}
+	o.states[m.Name] = now
+	for _, p := range s.Running {
+		if !slices.Contains(o.pids[m.Name], p.PID) {
+			o.pids[m.Name] = append(o.pids[m.Name], p.PID)
+		}
+	}
+	if s.Answer != nil && s.Answer.Quorum == QuorumYes {
+		o.healthy = append(o.healthy, m.ClientURL)
+		why := describeCause(o.errorAt(m.ClientURL))
+		o.hidden[why] = append(o.hidden[why], m.Name)
+	}
+}
+
+// servingEndpoints returns the endpoints that answer as only a member with a quorum does.
+func servingEndpoints(health []cluster.MemberHealth) (endpoints []string) {
+	for _, h := range health {
+		if cluster.AnswerOf(h.Err) == cluster.AnswerQuorum {
+			endpoints = append(endpoints, h.Endpoint)
+		}
+	}
+	return endpoints
+}
+
+// answered reports whether a member answered from here, with or without a leader.
+func (o *observation) answered(clientURL string) bool {
+	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Endpoint == clientURL && (s.Err == nil || cluster.AnswerOf(s.Err) == cluster.AnswerNoLeader)
+	})
+}
+
+// servedRevision returns the highest revision of the members that serve, or 0 if none has reported one.
+func (o *observation) servedRevision() (served int64) {
+	for _, s := range o.statuses {
+		if s.Err == nil && slices.Contains(o.healthy, s.Endpoint) {
+			served = max(served, s.Revision)
+		}
+	}
+	return served
+}
+
+// errorAt returns why a member did not answer from here.
+func (o *observation) errorAt(clientURL string) error {
+	for _, s := range o.statuses {
+		if s.Endpoint == clientURL {
+			return s.Err
+		}
+	}
+	return nil
+}
+
+// describeCause returns why a member did not answer, without its address, so that members with the same cause are
+// reported together.
+func describeCause(err error) string {
+	if e, ok := errors.AsType[*cluster.Error](err); ok {
+		if e.Advice != "" {
+			return e.What + " (" + e.Advice + ")"
+		}
+		return e.What
+	}
+	return fmt.Sprint(err)
+}
+
+// keepsCrashing reports whether the etcd of a member ends each time that its service starts it.
+func (o *observation) keepsCrashing(name string) bool {
+	return max(o.states[name].Exits, len(o.pids[name])) >= EndsAgain
+}
+
+// leaderless reports whether a member that answered knows no leader.
+func (o *observation) leaderless(clientURL string) bool {
+	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Endpoint == clientURL && (s.Err != nil || s.Leader == 0)
+	})
+}
+
+// inspectHosts inspects all members of the run. See [inspectMembers].
+func (fl *fleet) inspectHosts(ctx context.Context, run string, deep, verify bool) (map[string]State,
+	map[string]error, error) {
+	return inspectMembers(ctx, fl.targets(), InspectRequest{Run: run, Deep: deep, Verify: verify})
+}
+
+// inspectMembers inspects the members at the same time, each with req. The error is that of the context; those of the
+// hosts are in the second map.
+func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (map[string]State, map[string]error,
+	error) {
+	states := make([]State, len(members))
+	errs := make([]error, len(members))
+	_ = each(ctx, members, func(ctx context.Context, i int, m Placed) error {
+		req := req
+		req.Member = m.Member
+		states[i], errs[i] = m.On.Inspect(ctx, req)
+		return nil
+	})
+	if err := context.Cause(ctx); err != nil {
+		return nil, nil, err
+	}
+	found, failed := map[string]State{}, map[string]error{}
+	for i, m := range members {
+		if errs[i] != nil {
+			failed[m.Name] = errs[i]
+		} else {
+			found[m.Name] = states[i]
+		}
+	}
+	return found, failed, nil
+}
+
+// servesAs reports whether a member of the cluster with this id serves.
+func (o *observation) servesAs(clusterID string) bool {
+	return slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Err == nil && cluster.HexID(s.ClusterID) == clusterID && slices.Contains(o.healthy, s.Endpoint)
+	})
+}
+
+// servesOther reports whether members serve, and all that report a cluster id report another one.
+func (o *observation) servesOther(clusterID string) bool {
+	return !o.servesAs(clusterID) && slices.ContainsFunc(o.statuses, func(s cluster.MemberStatus) bool {
+		return s.Err == nil && slices.Contains(o.healthy, s.Endpoint)
+	})
+}
+
+// servesIn reports whether the run's new cluster serves.
+func (p *Plan) servesIn(o *observation) bool {
+	return p.Prepared != nil && o.servesAs(p.Prepared.ClusterID)
+}

@@ -1,0 +1,243 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/salvage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file turns the data dir of a member into a database, on a copy.
+
+// recoverCopy writes the database of a survivor to dst, and applies the rest of its raft log. The survivor is not
+// changed. replayed describes what was applied, and doubt why the result may lack acknowledged writes.
+func (dr *diskReader) recoverCopy(ctx context.Context, s lineage.Disk, dst *os.File, progress func(int64)) (
+	replayed, doubt string, err error) {
+	if s.Log.DBMissing && s.Server == nil {
+		damage := &dbfile.CheckError{Stage: dbfile.StageSize, Err: errors.New(s.Log.DBDamage)}
+		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, damage)
+	}
+	if err := dr.fetchDB(ctx, s, dst, progress); err != nil {
+		return "", "", err
+	}
+	streamed := s.Server != nil // only then does it end with a checksum
+	if !streamed && s.Log.DBHash != "" && s.Log.Problem == "" && s.Log.Index <= s.Log.DBIndex {
+		return "", "", nil // nothing is applied, its host has checked it, and the caller checks the copy
+	}
+	report, err := dbfile.CheckInChild(ctx, dst, dbfile.CheckOptions{TrailerRequired: streamed, Unhashed: !streamed})
+	if err != nil {
+		return "", "", fmt.Errorf("check the database of %s: %w", s.Name, err)
+	}
+	if s.Log.Problem != "" {
+		return "its raft log could not be read (" + s.Log.Problem + "), so that what only the log held is lost", "", nil
+	}
+	if s.Log.Index <= report.ConsistentIndex {
+		return "", "", nil
+	}
+	if dr.Replay == nil {
+		return "", "", fmt.Errorf("%s has writes in its raft log alone, and nothing was given to apply them with", s.Name)
+	}
+	dr.Progress.Start("replay", 0)
+	dir, err := makeReplayDir(dst)
+	if err != nil {
+		return "", "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	data := filepath.Join(dir, "data")
+	recovery, err := dr.stageLog(ctx, s, dst, report.ConsistentIndex, data)
+	if err != nil {
+		return "", "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
+	}
+	if recovery.Log.Term < s.Log.Term || recovery.Log.Index < s.Log.Index {
+		return "", "", fmt.Errorf("recover %s on a copy: its log ended at term %d, index %d when it was looked at, "+
+			"and now at %d, %d", s.Name, s.Log.Term, s.Log.Index, recovery.Log.Term, recovery.Log.Index)
+	}
+	if err := dr.Replay(ctx, data); err != nil {
+		return "", "", fmt.Errorf("recover %s on a copy: %w", s.Name, err)
+	}
+	path, err := recovery.Finish(data)
+	if err != nil {
+		return "", "", err
+	}
+	if err := overwrite(ctx, dst, path); err != nil {
+		return "", "", err
+	}
+	replayed = fmt.Sprintf("entries applied from its raft log: %d", recovery.Replayed)
+	dr.Progress.Done("replay", replayed)
+	return replayed, recovery.Doubt(), nil
+}
+
+// makeReplayDir makes an empty directory beside a file in the spool.
+func makeReplayDir(beside *os.File) (string, error) {
+	dir := strings.TrimSuffix(beside.Name(), filepath.Ext(beside.Name())) + ".replay"
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return "", fmt.Errorf("make a directory in the spool: %w", err)
+	}
+	return dir, nil
+}
+
+// overwrite replaces the contents of dst with the recovered database at path.
+func overwrite(ctx context.Context, dst *os.File, path string) (err error) {
+	if err = dst.Truncate(0); err == nil {
+		_, err = dst.Seek(0, io.SeekStart)
+	}
+	if err == nil {
+		err = state.File(path, 0).Write(ctx, dst, func(int64) {})
+	}
+	if err != nil {
+		return fmt.Errorf("copy the recovered database: %w", err)
+	}
+	return nil
+}
+
+// fetchDB copies the survivor's database. A running etcd that answers streams it, and so includes its last writes. If
+// it does not answer - without a quorum it checks no password, or its certificate has expired - the host reads the
+// file.
+func (dr *diskReader) fetchDB(ctx context.Context, s lineage.Disk, dst *os.File, progress func(int64)) error {
+	m := dr.member(s.Name)
+	if s.Server == nil {
+		return m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Running: s.Running},
+			progressWriter{dst, progress})
+	}
+	connect := func() (*cluster.Client, error) { return dr.Connect([]string{m.ClientURL}) }
+	if err := state.WriteSnapshot(ctx, connect, m.ClientURL, dst, progress); err != nil {
+		return fmt.Errorf("the database of %s, which runs without a quorum: %w; stop its etcd and call this again: a "+
+			"stopped member's data dir is read", s.Name, err)
+	}
+	return nil
+}
+
+// stageLog builds a data dir from the database in db and the later entries of the survivor's log.
+func (dr *diskReader) stageLog(ctx context.Context, s lineage.Disk, db *os.File, at uint64, data string) (
+	dbfile.Recovery,
+	error) {
+	if _, err := db.Seek(0, io.SeekStart); err != nil {
+		return dbfile.Recovery{}, err
+	}
+	m := dr.member(s.Name)
+	read, write := io.Pipe()
+	fetched := make(chan error, 1)
+	go func() {
+		err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true, After: at}, write)
+		write.CloseWithError(err)
+		fetched <- err
+	}()
+	recovery, err := dbfile.StageRecovery(ctx, data, db, at, read, writerOf(ctx, m, s))
+	read.CloseWithError(err) // else the writer would block
+	if fetchErr := <-fetched; err == nil {
+		err = fetchErr
+	}
+	return recovery, err
+}
+
+// writerOf describes the etcd that wrote the survivor's log. That of kept dirs may have been updated since.
+func writerOf(ctx context.Context, m Placed, s lineage.Disk) dbfile.Writer {
+	return dbfile.Writer{ClusterVersion: s.Log.Version, Version: func() string {
+		if s.Server != nil {
+			return s.Server.Version
+		}
+		if s.KeptBy != "" {
+			return ""
+		}
+		host, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Deep: true}) // without an answer, it is unknown
+		return host.Version
+	}}
+}
+
+// open is openBriefly for the data of a member, with what only its raft log has.
+func (dr *diskReader) open(ctx context.Context, s lineage.Disk) (db *state.Database, remove func(), err error) {
+	return dr.spool.openBriefly(ctx, &state.Source{Kind: "data dir of", ID: s.Name,
+		Write: func(ctx context.Context, dst *os.File, progress func(int64)) error {
+			_, _, err := dr.recoverCopy(ctx, s, dst, progress)
+			return err
+		}})
+}
+
+type progressWriter struct {
+	w        *os.File
+	progress func(int64)
+}
+
+func (p progressWriter) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	if p.progress != nil {
+		p.progress(int64(n))
+	}
+	return n, err
+}
+
+// This file makes a source of a member whose database is damaged, and whose raft log is not.
+
+// canSalvage reports whether an error of [diskReader.recoverCopy] is damage that the raft log may make up for.
+func (dr *diskReader) canSalvage(s lineage.Disk, err error) bool {
+	damage, isDamage := errors.AsType[*dbfile.CheckError](err)
+	return isDamage && damage.Stage != dbfile.StageOpen && s.Log.ClusterID != "" && dr.Replay != nil
+}
+
+// salvage replaces the copy of a damaged database in dst with one that is built from the member's raft log.
+func (dr *diskReader) salvage(ctx context.Context, src *databaseSource, s lineage.Disk, dst *os.File) (
+	result salvage.Result, err error) {
+	dr.Progress.Start("replay", 0)
+	dir, err := makeReplayDir(dst)
+	if err != nil {
+		return result, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	log, err := dr.spool.createTemp(0)
+	if err != nil {
+		return result, err
+	}
+	defer log.Close()
+	m := dr.member(s.Name)
+	if err := m.On.Fetch(ctx, FetchRequest{Member: m.Member, Before: s.KeptBy, Log: true}, log); err != nil {
+		return result, err
+	}
+	backups := state.Load(ctx, dr.backupRepository(), dr.Now())
+	backups.Create = dr.spool.createTemp
+	defer backups.Close()
+	remains := salvage.Member{
+		Damaged: dst, ClusterID: s.Log.ClusterID, Backups: backups, AcceptUnproven: src.isNamed,
+		IsMissing: s.Log.DBMissing,
+		Log:       dbfile.LongLog{File: log, Writer: writerOf(ctx, m, s), Replay: dr.Replay, PartSize: salvage.PartSize},
+	}
+	if err := remains.Log.Continues(s.Log.Index); err != nil { // it has lost entries since it was inspected
+		return result, err
+	}
+	path := filepath.Join(dir, "db")
+	if result, err = remains.Rebuild(ctx, path); err != nil {
+		return result, err
+	}
+	src.isSalvaged = true
+	dr.Progress.Done("replay", result.Note)
+	return result, overwrite(ctx, dst, path)
+}
+
+// explainUnsalvaged adds why the log has not made up for the damage, and returns the further choices that a person has.
+func (dr *diskReader) explainUnsalvaged(s lineage.Disk, damage, err error) ([]advice.Choice, error) {
+	err = fmt.Errorf("%w; it cannot be rebuilt from its raft log: %w", damage, err)
+	if errors.Is(err, salvage.ErrUnproven) {
+		return []advice.Choice{advice.Repeat(decide.SurvivorFlag(s.Name)).Keeping("the writes in its raft log").
+			OnlyIf("the cluster was never created again, or restored by hand")}, err
+	}
+	return nil, fmt.Errorf("%w; if you have a snapshot of etcdctl, store it with %q and repeat this, or restore it "+
+		"without the log from file:PATH", err, dr.commandLine("import", "PATH"))
+}
+
+// markSalvaged notes that the database of a member was rebuilt, so that its raft log counts as read.
+func markSalvaged(disks []lineage.Disk, name string) {
+	if i := slices.IndexFunc(disks, func(d lineage.Disk) bool { return d.Name == name }); i >= 0 {
+		disks[i].Salvaged = true
+	}
+}

@@ -1,0 +1,211 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A databaseSource is a chosen source, whose database is not fetched yet.
+type databaseSource struct {
+	Source
+	from          *state.Source
+	serverVersion string      // of the servers it was taken from, empty if unknown
+	members       []string    // voting members of the cluster it was taken from, if known
+	broken        state.Break // of its captured changes
+	// latest is the newest backup, if the source is a survivor or a file.
+	latest *databaseSource
+
+	isNamed    bool // a person has chosen this survivor
+	isSalvaged bool // its damaged database was rebuilt
+}
+
+// addNote adds to what a person reads about the source. note may be empty.
+func (s *databaseSource) addNote(note string) { s.Note = state.JoinNotes(s.Note, note) }
+
+// candidateOf returns the row of a disk in the table of candidates.
+func (dr *diskReader) candidateOf(d lineage.Disk, kind string) Candidate {
+	m := dr.member(d.Name)
+	return Candidate{Kind: kind, ID: d.Name, Where: m.Host + " " + m.DataDir, Term: d.Log.Term, Index: d.Log.Index,
+		Revision: d.Revision, Time: d.Log.Written, Proven: d.Proof()}
+}
+
+// describeUnreadable returns that members could not be compared, or "".
+func describeUnreadable(errs []error) string {
+	if len(errs) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("not every member's data could be looked at: %v", errors.Join(errs...))
+}
+
+// chooseSurvivor returns the survivor that --from names.
+func (dr *diskReader) chooseSurvivor(ctx context.Context, history *storedHistory, o *observation,
+	name string) (*databaseSource, error) {
+	served := o.servedRevision()
+	mayBeAhead := func(s lineage.Disk) bool { // perhaps only in its raft log
+		return s.Revision > served || s.Name == name &&
+			(s.Log.DBIndex < s.Log.Change && s.MaxRevision() > served || dr.fleet.compareHistory(ctx, o).WentBack != "")
+	}
+	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(dr.stopped(ctx, o), mayBeAhead)) {
+		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and no stopped disk shows a later "+
+			"revision: take a backup with %q. If the cluster went back and has passed that disk since, stop etcd on all "+
+			"members, and repeat this", name, dr.Cluster, dr.commandLine("backup"))
+	}
+	found, unreadable, err := dr.present(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(found, func(s lineage.Disk) bool { return s.Name == name })
+	if i < 0 {
+		return nil, errors.Join(fmt.Errorf("%w: --from survivor:%s: no member of that name has data; those "+
+			"that have:%s",
+			ErrNothingToRestore, name, cmp.Or(lineage.Table(found), " none")), errors.Join(unreadable...))
+	}
+	src := dr.survivorSource(history, found[i], found)
+	src.isNamed = true
+	if last := history.newestBackup(src); src.serverVersion == "" && last.ID != "" { // it was lost with the database
+		if m, err := dr.backupRepository().Manifest(ctx, last); err == nil && m.ClusterID == found[i].Log.ClusterID {
+			src.serverVersion = m.Member.ServerVersion
+		}
+	}
+	src.addNote(describeUnreadable(unreadable))
+	return src, nil
+}
+
+// survivorSource returns a survivor as a source.
+func (dr *diskReader) survivorSource(history *storedHistory, s lineage.Disk, all []lineage.Disk) *databaseSource {
+	src := dr.recoveredSource(s, all, "survivor")
+	src.ID, src.Where = s.Name, dr.candidateOf(s, src.Kind).Where
+	src.Line = history.lineOf(s)
+	src.from.Line = src.Line
+	return src
+}
+
+// recoveredSource returns a source that recovers a survivor's data on a copy.
+func (dr *diskReader) recoveredSource(s lineage.Disk, all []lineage.Disk, kind string) *databaseSource {
+	src := &databaseSource{Source: Source{Kind: kind, Revision: s.Revision, Time: s.Log.Written, Term: s.Log.Term,
+		Index: s.Log.Index,
+		Note:  fmt.Sprintf("the data of %s, raft term %d, index %d", s.Name, s.Log.Term, s.Log.Index)},
+		from: &state.Source{Kind: kind, ID: s.Name, ClusterID: s.Log.ClusterID,
+			Last: s.Revision, Size: s.Log.DBBytes},
+		serverVersion: s.Log.Version}
+	if s.Server != nil {
+		src.serverVersion, src.from.Size = s.Server.Version, s.Server.DBSize
+	}
+	if s.Log.Damage != "" {
+		src.Note += "; its log is damaged (" + s.Log.Damage + "), and what came after is lost"
+	}
+	var others []advice.Choice
+	for _, other := range all {
+		if other.Name != s.Name && kind == "survivor" && !other.IsDamaged() && !other.IsProvenBlank() {
+			others = append(others, advice.Repeat(decide.SurvivorFlag(other.Name)).
+				Keeping("all that is on the disk of "+other.Name).Losing("what only "+s.Name+" has"))
+		}
+		src.serverVersion = cmp.Or(src.serverVersion, other.Log.Version)
+		c := dr.candidateOf(other, kind)
+		switch order := other.Log.Compare(s.Log); {
+		case other.Name == s.Name:
+			c.Chosen, c.Why = true, "chosen"
+		case other.Passed != "":
+			c.Why = other.Passed
+		case order == 0:
+			c.Why = "as far on as the chosen one"
+		case order < 0:
+			c.Why = "behind: by term and index of its log"
+		default:
+			c.Why = "further on, but not asked for"
+		}
+		src.Candidates = append(src.Candidates, c)
+	}
+	src.Gap = dr.describeGap(all)
+	src.from.Write = func(ctx context.Context, dst *os.File, progress func(int64)) error {
+		replayed, doubt, err := dr.recoverCopy(ctx, s, dst, progress)
+		var further []advice.Choice
+		if kind == "survivor" && dr.canSalvage(s, err) {
+			if result, failure := dr.salvage(ctx, src, s, dst); failure != nil {
+				further, err = dr.explainUnsalvaged(s, err, failure)
+			} else {
+				replayed, doubt, err = result.Note, result.Doubt, nil
+				markSalvaged(all, s.Name)
+				src.Gap = dr.describeGap(all)
+			}
+		}
+		if err != nil && kind == "survivor" {
+			return dr.offerOtherSources(ctx, err, slices.Concat(further, others))
+		}
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(src.Gap, doubt) {
+			src.Gap = state.JoinNotes(src.Gap, doubt)
+		}
+		if replayed != "" {
+			src.Note += "; " + replayed
+		}
+		return nil
+	}
+	return src
+}
+
+// offerOtherSources adds to the error of a survivor the choices of disks, and that of a backup unless there is none.
+func (dr *diskReader) offerOtherSources(ctx context.Context, err error, choices []advice.Choice) error {
+	backups, unlisted := dr.backupRepository().Snapshots(ctx)
+	if unlisted != nil || slices.ContainsFunc(backups, func(s catalog.Snapshot) bool { return !s.Failed() }) {
+		choices = append(choices,
+			advice.Repeat(advice.From("store")).Keeping("the newest backup").Losing("every later write"))
+	}
+	if len(choices) == 0 {
+		choices = append(choices, advice.Repeat(advice.From("file:FILE")).OnlyIf("you have a snapshot, as FILE"))
+	}
+	offer := advice.Of(choices...)
+	return &advice.Error{Err: fmt.Errorf("%w; for another source give %s", err, offer), Offer: offer}
+}
+
+// reloadSurvivor returns the survivor of a resumed run: in the present dirs, or in those that this run or the undone
+// one kept.
+func (dr *diskReader) reloadSurvivor(ctx context.Context, plan *Plan) (*databaseSource, error) {
+	p := plan.Source
+	holder, name, run := dr, p.ID, plan.Run
+	var statuses []cluster.MemberStatus
+	if p.Kind == "before" {
+		name, run = p.Where, p.ID
+	} else {
+		var err error
+		if holder, run, err = dr.survivorCluster(run); err != nil {
+			return nil, err
+		}
+		c, err := holder.Connect(clientURLs(holder.targets()))
+		if err != nil {
+			return nil, fmt.Errorf("connect to cluster %s: %w", holder.Cluster, err)
+		}
+		defer func() { _ = c.Close() }() // only reads
+		if statuses, err = c.Status(ctx); err != nil {
+			return nil, err
+		}
+	}
+	found, unreadable, err := holder.survivors(ctx, statuses, run)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range found {
+		if s.Name == name && s.Log.Compare(lineage.Log{Term: p.Term, Index: p.Index}) >= 0 {
+			src := holder.recoveredSource(s, found, p.Kind)
+			src.isNamed = plan.Request.From != ""
+			return src, nil
+		}
+	}
+	return nil, errors.Join(fmt.Errorf("%s no longer holds what was to be restored, raft term %d, index %d; "+
+		"those that have data:%s", name, p.Term, p.Index, cmp.Or(lineage.Table(found), " none")),
+		errors.Join(unreadable...))
+}

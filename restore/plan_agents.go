@@ -1,0 +1,163 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/requorum/requorum/agents"
+)
+
+// planAgents asks the agents for their state, and for the keys that they know better than the source does.
+func (ro *roster) planAgents(ctx context.Context, plan *Plan, p *preparedFile) (err error) {
+	index, asked := p.index, slices.Concat(ro.remindAgents(ctx, plan), p.found)
+	if plan.Gate, err = agents.Gate(ctx, asked, index.Keys, nil); err != nil {
+		return err
+	}
+	for _, warning := range p.warnings {
+		plan.Checks = append(plan.Checks, Check{Name: postgresCheck, Status: CheckWarning, Detail: warning})
+		ro.warnIfUnseen(warning)
+	}
+	for name, b := range plan.Gate {
+		b.Served = plan.Request.ReplaceHealthy || plan.Kind == PlanRollback
+		plan.Gate[name] = b
+	}
+	ro.warnUnasked(plan.Gate)
+	held := ro.heldAgents(plan)
+	if len(held) == 0 {
+		return nil
+	}
+	plan.Format = max(plan.Format, heldFormat)
+	if plan.Source.Kind == FromEmpty { // it consists of these keys
+		return nil
+	}
+	seeds := make([]agents.Seed, len(held))
+	all := ro.agentOptions()
+	all.Source, all.SourceTime = index, plan.Source.Time
+	if e := plan.Effect; e != nil {
+		all.Undoes = !e.IsClean()
+		all.Latest = len(plan.Disks) > 0 && plan.isComplete()
+	}
+	if plan.Gate[held[0].Name].Served {
+		if c, err := ro.Connect(clientURLs(ro.targets())); err == nil { // else it is unknown
+			defer func() { _ = c.Close() }() // only reads
+			all.Replaced = c
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range held {
+		group.Go(func() (err error) {
+			opt, base := all, plan.Gate[c.Name]
+			opt.Baseline = &base
+			if seeds[i], err = c.Agent.(agents.Seeder).Seed(ctx, opt); err != nil {
+				return fmt.Errorf("ask agent %s for its settings: %w", c.Name, err)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	plan.addSeeds(held, seeds, index)
+	return nil
+}
+
+// warnUnasked prints the warnings of the first agents if no one sees the plan.
+func (ro *roster) warnUnasked(gate map[string]agents.Baseline) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(gate)), func(n string) bool { return len(gate[n].Warnings) == 0 })
+	for _, name := range names[:min(len(names), fewAgents)] {
+		ro.warnIfUnseen(name + ": " + strings.Join(gate[name].Warnings, ". "))
+	}
+}
+
+// addSeeds adds the keys of the agents to the plan, and each different note once. The key that --before names keeps the
+// value of the source, because its last change is what the operator wants to undo.
+func (p *Plan) addSeeds(held []agents.Configured, seeds []agents.Seed, source agents.Reader) {
+	p.Source.Keys = map[string][]byte{}
+	noted := map[string][]string{}
+	before, undoes := strings.CutPrefix(p.Request.At, BeforeKey)
+	var earlier []byte
+	if undoes {
+		earlier = valueOf(source, before)
+	}
+	for i, seed := range seeds {
+		maps.Copy(p.Source.Keys, seed.Keys)
+		if earlier != nil && seed.Keys[before] != nil {
+			p.Source.Keys[before], seed.Note = earlier, "" // the note is about the other value
+			p.Notes = append(p.Notes, before+" gets its earlier value, as --before asks: the agents may delete what "+
+				"only the present one names, such as a replication slot")
+		}
+		if seed.Note != "" {
+			noted[seed.Note] = append(noted[seed.Note], held[i].Name)
+		}
+	}
+	for _, note := range slices.Sorted(maps.Keys(noted)) {
+		p.Notes = append(p.Notes, nameSome(noted[note])+": "+note)
+	}
+}
+
+// valueOf returns the value of a key, or nil.
+func valueOf(source agents.Reader, key string) []byte {
+	for kv := range source.Keys(key) {
+		if string(kv.Key) == key {
+			return kv.Value
+		}
+	}
+	return nil
+}
+
+// checkSettings fails a new plan that would ignore settings of the operator.
+func (ro *roster) checkSettings(plan *Plan) (checks []Check) {
+	var held []string
+	for _, c := range ro.heldAgents(plan) {
+		held = append(held, c.Name)
+	}
+	for _, scope := range ro.unusedSettings(plan) {
+		checks = append(checks, Check{Name: "settings", Status: CheckFailed, Detail: fmt.Sprintf("--patroni-config %s "+
+			"would not be used: correct the scope, or leave the flag out. The restore holds %s", scope,
+			cmp.Or(nameSome(held), "no scope"))})
+	}
+	return checks
+}
+
+// checkPrimaries warns of each agent whose primary will step down, and returns their names. gate can be nil.
+func (ro *roster) checkPrimaries(ctx context.Context, asked []agents.Configured, gate map[string]agents.Baseline) (
+	checks []Check, unkept []string, err error) {
+	c, err := ro.Connect(clientURLs(ro.targets()))
+	if err != nil {
+		return nil, nil, fmt.Errorf("connect to cluster %s: %w", ro.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	for _, a := range asked {
+		why := ""
+		if k, ok := a.Agent.(keeper); ok {
+			why = k.WhyNotKept(ctx, agents.Restored{Live: c})
+		} else if a.Kind == "patroni" && len(gate[a.Name].Data) > 0 {
+			why = "it is not among the configured agents, so its failsafe mode is not switched on"
+		}
+		if why != "" {
+			unkept = append(unkept, a.Name)
+			checks = append(checks, Check{Name: "primary", Status: CheckWarning,
+				Detail: fmt.Sprintf("PostgreSQL of %s may take NO WRITES while etcd is away: %s", a.Name, why)})
+		}
+	}
+	return checks, unkept, context.Cause(ctx)
+}
+
+// planPrimaries adds to the plan of a live drill which primaries cannot be kept.
+func (ro *roster) planPrimaries(ctx context.Context, plan *Plan) error {
+	if plan.Live == nil {
+		return nil
+	}
+	checks, unkept, err := ro.checkPrimaries(ctx, ro.agentsOf(plan), plan.Gate)
+	for _, c := range checks {
+		ro.warnIfUnseen(c.Detail)
+	}
+	plan.Checks, plan.Live.Unkept = append(plan.Checks, checks...), unkept
+	return err
+}

@@ -1,0 +1,122 @@
+package restore
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// listsMembers reports whether the manifest lists the members of the source's cluster. If not, only the database does.
+func (s *databaseSource) listsMembers() bool {
+	return s.from.Manifest != nil && len(s.from.Manifest.Members) > 0
+}
+
+// addForeign adds to the facts whether the source, which lists these members, is another cluster's. If they share no
+// address with the configured ones, it compares them with those on the members' disks and in the backups.
+func (ga *gatherer) addForeign(ctx context.Context, g *groundwork, members []identity.Member) {
+	src := g.src
+	c := identity.Cluster{Where: "in file " + src.ID, Members: members}
+	switch src.Kind {
+	case state.KindFile:
+	case state.KindStore:
+		c.Where, c.ID = "in backup "+src.ID, src.from.ClusterID
+	default: // the members' own data
+		return
+	}
+	g.facts.Source.Foreign = ga.describeForeign(ctx, g, c, src.Line)
+}
+
+// describeForeign returns what shows that a copy is of another cluster, or "". It then adds this cluster's own newest
+// backup to the facts.
+func (ga *gatherer) describeForeign(ctx context.Context, g *groundwork, c identity.Cluster, line string) string {
+	if ga.OtherCluster || ga.Elsewhere != nil || ga.Sandbox {
+		return ""
+	}
+	found := ga.findForeign(ctx, g.history, g.o, c, line)
+	if found == nil {
+		return ""
+	}
+	if m := ga.newestOwnManifest(ctx, g.history, g.o, time.Time{}); m != nil {
+		g.facts.Stores.Own = new(ga.archive.withReadableChanges(ctx, g.history, ga.archive.backupOf(*m), m.Snapshot()))
+	}
+	return found.What
+}
+
+// findForeign is [identity.History.FindForeign] with what the configuration and the disks contain.
+func (ga *gatherer) findForeign(
+	ctx context.Context, history *storedHistory, o *observation, c identity.Cluster, line string,
+) *identity.Finding {
+	e := ga.fleet.evidence(ctx, o)
+	e.Source = c
+	h := identity.History{Backups: ga.backupRepository(), Lines: history.lines, Snaps: history.snaps}
+	return h.FindForeign(ctx, e, line)
+}
+
+// newestOwnManifest returns the manifest of the newest backup of this cluster that is newer than after. It skips
+// backups of another cluster under the same name. It returns nil if there is none, or if it cannot be read.
+func (ga *gatherer) newestOwnManifest(ctx context.Context, history *storedHistory, o *observation,
+	after time.Time) *catalog.Manifest {
+	foreign := history.importLines()
+	for {
+		newest := catalog.Snapshot{Time: after}
+		for _, s := range history.snaps {
+			if !foreign[s.Line] && s.Time.After(newest.Time) {
+				newest = s
+			}
+		}
+		if newest.ID == "" {
+			return nil
+		}
+		m, err := ga.backupRepository().Manifest(ctx, newest)
+		if err != nil {
+			return nil
+		}
+		if ga.findForeign(ctx, history, o, identity.Stored(m), newest.Line) == nil {
+			return &m
+		}
+		foreign[newest.Line] = true
+	}
+}
+
+// describeForeignDisk returns what shows that a disk is of another cluster than the one that it is to join, or "".
+func (fl *fleet) describeForeignDisk(ctx context.Context, o *observation, joined identity.Cluster) string {
+	e := fl.evidence(ctx, o)
+	e.Source, e.Configured = joined, nil // most of the configured members are in the cluster
+	if found := identity.Find(identity.Compare(e), identity.Foreign); found != nil {
+		return found.What
+	}
+	return ""
+}
+
+// evidence returns what the configuration and the members' disks contain about the cluster.
+func (fl *fleet) evidence(ctx context.Context, o *observation) identity.Evidence {
+	e := identity.Evidence{Resolve: identity.Lookup(ctx)}
+	for _, m := range fl.Members {
+		e.Configured = append(e.Configured, identity.Member{Name: m.Name, PeerURLs: []string{m.PeerURL}})
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.states)) {
+		c := identity.Cluster{Where: "on the disk of " + name}
+		for _, m := range o.states[name].Listed {
+			c.Members = append(c.Members, identity.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs})
+		}
+		if len(c.Members) > 0 {
+			e.Members = append(e.Members, c)
+		}
+	}
+	return e
+}
+
+// listedIn returns the members that a database lists.
+func listedIn(report dbfile.Report) (members []identity.Member) {
+	for _, m := range report.Members {
+		members = append(members, identity.Member{ID: cluster.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs})
+	}
+	return members
+}

@@ -1,0 +1,64 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+)
+
+// orLaterBackup ends the detail of a wrong password. Only a restore has these flags.
+const orLaterBackup = ", or choose a later backup with --at, or keep the configured one with restore " + passwordFlag
+
+// checkStoredLogin returns a failed check if no user is configured and the manifest shows that the restored cluster
+// needs one.
+func (pl *planner) checkStoredLogin(src *databaseSource) []Check {
+	if src.from.Manifest == nil || !src.from.Manifest.AuthEnabled || pl.Credentials.Username != "" ||
+		pl.Credentials.CommonName != "" {
+		return nil
+	}
+	return []Check{failedLogin(dbfile.ErrLoginMissing)}
+}
+
+// checkLogin checks that the configured user can log in to the restored cluster. Otherwise nothing could be proven.
+func (pl *planner) checkLogin(p *preparedFile, report dbfile.Report) Check {
+	c := Check{Name: "credentials", Status: CheckOK}
+	if !report.AuthEnabled {
+		c.Detail = "authentication is off in the source"
+		return c
+	}
+	user, certificate := pl.Credentials.Username, false
+	if user == "" {
+		user, certificate = pl.Credentials.CommonName, true
+	}
+	err := dbfile.CheckLogin(p.path, user, pl.Credentials.Password, certificate)
+	if errors.Is(err, dbfile.ErrWrongCreds) && pl.answers.SetPassword {
+		if err = dbfile.CheckLogin(p.path, user, "", true); err == nil { // which checks only its role
+			c.Status, c.Detail = CheckWarning, "user "+user+" gets the configured password instead of that in the source"
+			return c
+		}
+	}
+	if err == nil {
+		c.Detail = fmt.Sprintf("user %s may log in to the restored cluster, with the root role", user)
+		return c
+	}
+	return failedLogin(err)
+}
+
+// failedLogin returns the check for an error of [dbfile.CheckLogin].
+func failedLogin(err error) Check {
+	c := Check{Name: "credentials", Status: CheckFailed,
+		Detail: fmt.Sprintf("the restored cluster could not be proven: %v", err)}
+	switch {
+	case errors.Is(err, dbfile.ErrLoginMissing):
+		c.Detail += "; set username and password_file of a user with the root role as it was when the backup was taken"
+	case errors.Is(err, dbfile.ErrNoUser):
+		c.Detail += "; configure one of them as username, or a certificate with that common name"
+	case errors.Is(err, dbfile.ErrWrongCreds):
+		c.Detail += "; the password was changed after this backup: configure the one of then (it is valid again " +
+			"after the restore)" + orLaterBackup
+	case errors.Is(err, dbfile.ErrNotRoot):
+		c.Detail += "; configure a user that had it when the backup was taken"
+	}
+	return c
+}

@@ -1,0 +1,353 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A planner writes new plans. It gathers facts, asks package decide, and prepares the database.
+type planner struct {
+	*call
+	spool    *spool
+	fleet    *fleet
+	archive  *archive
+	roster   *roster
+	disks    *diskReader
+	gatherer *gatherer
+	sources  *sourceFinder
+	preparer *preparer
+	// stepsOf returns the steps of a new plan, by its kind of run.
+	stepsOf func(*Plan) []Step
+}
+
+// newPlan returns a plan without a source.
+func (pl *planner) newPlan(kind PlanKind) (Plan, error) {
+	token := make([]byte, 16)
+	if _, err := rand.Read(token); err != nil {
+		return Plan{}, err
+	}
+	plan := Plan{Format: PlanFormat, Run: catalog.NewID(catalog.KindRun), Kind: kind, Cluster: pl.Cluster,
+		Started: pl.Now().UTC(),
+		Request: Request{At: pl.At, From: pl.From, Answers: pl.answers, ReplaceHealthy: pl.ReplaceHealthy == pl.Cluster},
+		Without: pl.without, Bump: Bump, Token: "requorum-" + hex.EncodeToString(token)}
+	if pl.Elsewhere != nil {
+		plan.Elsewhere = pl.Elsewhere.Cluster
+	}
+	for _, m := range pl.targets() {
+		plan.Members = append(plan.Members, m.Member)
+	}
+	if pl.isLive {
+		plan.Live, plan.Format = &liveState{}, liveFormat
+	}
+	plan.Steps = pl.stepsOf(&plan)
+	plan.Commands = pl.commandsOf(&plan).Names()
+	return plan, nil
+}
+
+// A chooser returns the source of a plan, and adds its facts to the groundwork. Its error may contain the [Refusal]s of
+// other packages.
+type chooser func(*groundwork) (*databaseSource, error)
+
+// spoolName returns the name of a new plan's files in the spool. A plan that is only shown leaves those of its run
+// alone.
+func (pl *planner) spoolName(plan *Plan) string { return cmp.Or(pl.rehearsal, plan.Run) }
+
+// planOn completes a plan with the source that choose returns. Before the database is fetched, it collects all checks
+// and refusals that do not need it, and returns them as an error. It does the same with the others afterwards.
+func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*preparedFile, error) {
+	if len(plan.Members) == 0 {
+		return nil, errors.New("every member is left out with --without: nothing would be rebuilt")
+	}
+	if err := pl.checkAskable(*plan); err != nil {
+		return nil, err
+	}
+	begun := pl.Now()
+	defer pl.spool.closeProbe()
+	g, err := pl.planSource(ctx, plan, choose)
+	if err != nil {
+		return nil, err
+	}
+	p, db, err := pl.preparer.openInSpool(ctx, pl.spoolName(plan), g.src)
+	if err != nil {
+		return nil, errors.Join(pl.archive.adviseEarlier(ctx, g, err), pl.assess(plan.Kind.action(), g.facts).Err())
+	}
+	plan.Source = g.src.Source // fetching may have added to it
+	plan.Source.Revision = db.State.Revision
+	if g.src.isSalvaged {
+		plan.Format = max(plan.Format, salvagedFormat)
+	}
+	g.facts.Source.Revision, g.facts.Source.Gap = db.State.Revision, g.src.Gap
+	err = pl.compareWithKnown(ctx, plan, g, p.path, db)
+	pl.spool.closeProbe()
+	if err == nil {
+		err = pl.disks.noteDisks(ctx, plan, g.o)
+	}
+	if err == nil {
+		plan.raiseRevision(g.o, db.Whole.Revision)
+		err = pl.planDatabase(ctx, plan, g, p, db.State)
+	}
+	if err != nil {
+		p.close()
+		return nil, err
+	}
+	plan.recordStep(StepPrepare, begun, pl.Now())
+	return p, nil
+}
+
+// planSource chooses the source. It makes all checks and refusals that need only the stores' manifests, the
+// configuration and the state of the hosts.
+func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (*groundwork, error) {
+	g, err := pl.gatherer.gather(ctx)
+	if err != nil {
+		return nil, err
+	}
+	history, o := g.history, g.o
+	if err := pl.fleet.refuseBusy(o, plan.Kind, plan.Run, plan.Ends); err != nil {
+		return nil, err
+	}
+	if err := pl.fleet.checkFenced(o); err != nil {
+		return nil, err
+	}
+	plan.Checks = slices.Concat(pl.fleet.checkUnconfigured(ctx, o), pl.fleet.checkHosts(o), pl.fleet.checkHooks(o),
+		pl.fleet.checkOldCluster(ctx))
+	for _, c := range plan.Checks {
+		if c.Name == "service" && c.Status == CheckWarning {
+			pl.warnIfUnseen(c.Member + ": " + c.Detail)
+		}
+	}
+	g.src, err = choose(g)
+	if ambiguity, ok := errors.AsType[*state.AmbiguityError](err); ok {
+		pl.gatherer.addAmbiguity(ctx, g, ambiguity)
+		err = nil // package decide words the refusal
+	}
+	refusals, err := agents.SplitRefusals(err)
+	if err != nil {
+		return nil, err
+	}
+	if pl.ReplaceHealthy != pl.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
+		pl.gatherer.addWentBack(ctx, o, &g.facts)
+	}
+	if g.src != nil {
+		pl.gatherer.addSource(ctx, g)
+	}
+	if plan.Kind == PlanRestore {
+		pl.gatherer.addDeletion(ctx, g)
+	}
+	stores, doubts := pl.archive.checkStores(history)
+	if !pl.Sandbox {
+		g.facts.Stores.Doubts = doubts
+	}
+	d := pl.assess(plan.Kind.action(), g.facts)
+	if d.Refuses(decide.OtherHistory, decide.WrongState) { // the person has to choose first
+		g.src = nil
+	}
+	plan.Checks = slices.Concat(plan.Checks, stores, pl.archive.checkDrill(ctx, history, g.src))
+	plan.addHistory(history, o, g.src, pl.Now())
+	if g.src == nil {
+		return nil, obstacles(plan.Checks, d, refusals...)
+	}
+	plan.Checks = append(plan.Checks, pl.checkVersion(plan, o, g.src))
+	plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
+	isOnlyServing := len(o.healthy) > 0 && failedChecks(plan.Checks) == nil &&
+		!d.Refuses(decide.ForeignData, decide.LostWrites)
+	// A file is on this machine, and only its database lists the members.
+	if pl.rehearsal != "" && isOnlyServing || g.src.Kind == state.KindFile {
+		return g, nil
+	}
+	return g, obstacles(plan.Checks, d)
+}
+
+// addHistory adds what the stores and the hosts know of the cluster's past. src may be nil.
+func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseSource, now time.Time) {
+	source := ""
+	if src != nil {
+		source = src.ID
+		p.Source = src.Source
+		if src.Past {
+			p.Format = pastFormat
+		}
+		if src.Past && src.Kind != "store" {
+			p.Format = pointFormat
+		}
+		if src.Captured > 0 {
+			p.Format = max(p.Format, capturedFormat)
+		}
+	}
+	p.LastServed = refineLastServed(history.lastServed(source), o, now)
+	p.Highest, p.HighestFrom = history.highestRevision()
+	p.listed = map[string]bool{}
+	for _, s := range history.snaps {
+		p.listed[s.ID] = true
+	}
+	for _, s := range history.captured.Streams {
+		p.listed[fmt.Sprint(s.Name, s.End().Last)] = true
+	}
+	if history.err != nil {
+		p.Notes = append(p.Notes, "not every store answered: "+history.err.Error())
+	}
+}
+
+// checkVersion finds the version of the servers and writes it into the plan.
+func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource) Check {
+	version, check, err := pl.fleet.findVersion(o, src)
+	if err != nil {
+		return Check{Name: versionCheck, Status: CheckFailed, Detail: err.Error()}
+	}
+	plan.TargetVersion = version
+	return check
+}
+
+// databaseFindings are the refusals that need the database.
+type databaseFindings struct {
+	decision decide.Decision
+	unfit    []agents.Refusal // of hosts whose certificates and keys do not fit it
+	keys     keyDecision
+}
+
+// checkDatabase adds the checks that need the database to the plan, and returns the refusals.
+func (pl *planner) checkDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+	report dbfile.Report) (found databaseFindings, err error) {
+	// The agents are asked only now, because the backup may contain their addresses.
+	if err := pl.roster.planAgents(ctx, plan, p); err != nil {
+		return found, err
+	}
+	plan.Checks = append(plan.Checks, pl.roster.checkSettings(plan)...)
+	if err := pl.roster.planPrimaries(ctx, plan); err != nil {
+		return found, err
+	}
+	if found.unfit, err = pl.compareControlPlane(ctx, plan, g, p.path, report); err != nil {
+		return found, err
+	}
+	if !g.src.listsMembers() {
+		pl.gatherer.addForeign(ctx, g, listedIn(report))
+	}
+	plan.Checks = append(plan.Checks, g.checkDeletion()...)
+	found.decision = pl.assess(plan.Kind.action(), g.facts)
+	for _, w := range found.decision.Warnings() {
+		plan.Checks = append(plan.Checks, Check{Name: string(w.Rule), Status: CheckWarning, Detail: w.String()})
+		pl.warnIfUnseen(w.String())
+	}
+	plan.Checks = slices.Concat(plan.Checks, pl.checkFile(p, report), pl.fleet.checkSizes(g.o, report.CompactSize))
+	pl.planLocks(plan, g.o)
+	found.keys, err = pl.preparer.decideKeys(plan, report.Index)
+	return found, err
+}
+
+// planDatabase makes the checks and refusals that need the database, and prepares it for the new members.
+func (pl *planner) planDatabase(ctx context.Context, plan *Plan, g *groundwork, p *preparedFile,
+	report dbfile.Report) error {
+	found, err := pl.checkDatabase(ctx, plan, g, p, report)
+	if err != nil {
+		return err
+	}
+	d := found.keys
+	if err := obstacles(plan.Checks, found.decision, append(found.unfit, d.Refusals...)...); err != nil {
+		return err
+	}
+	if len(plan.endedLeases(report.Index, d)) > 0 {
+		plan.Format = max(plan.Format, pointFormat)
+	}
+	if err := pl.preparer.editDatabase(ctx, plan, p, report, d); err != nil {
+		return err
+	}
+	// The estimate above is accurate to a few percent.
+	return failedChecks(pl.fleet.checkSizes(g.o, plan.Prepared.Size))
+}
+
+func (pl *planner) checkAskable(plan Plan) error {
+	if pl.Askable == nil {
+		return nil
+	}
+	return pl.Askable(plan)
+}
+
+// raiseRevision sets the target revision above every known one: of the stores, which the plan has already, of its
+// database, of disks, running members and earlier runs.
+func (p *Plan) raiseRevision(o *observation, database int64) {
+	var seen []decide.Sighting
+	add := func(revision int64, from string) {
+		seen = append(seen, decide.Sighting{Revision: revision, From: from})
+	}
+	add(p.Highest, p.HighestFrom)
+	add(database, "the database itself")
+	for _, s := range o.statuses {
+		if s.Err == nil {
+			add(s.Revision, "member at "+s.Endpoint)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.states)) {
+		if j := o.states[name].Journal; j != nil && j.Run != p.Run {
+			add(j.Plan.TargetRevision, "run "+j.Run)
+		}
+	}
+	var disks []lineage.Disk
+	for _, name := range slices.Sorted(maps.Keys(p.Disks)) {
+		disks = append(disks, lineage.Disk{Name: name, Revision: p.Disks[name].DBRevision})
+	}
+	for _, c := range p.Source.Candidates { // they can be kept dirs, or those of another cluster
+		disks = append(disks, lineage.Disk{Name: c.ID, Revision: c.Revision})
+	}
+	highest := decide.Highest(disks, seen...)
+	p.Highest, p.HighestFrom, p.TargetRevision = highest.Revision, highest.From, highest.Revision+p.Bump
+}
+
+// checkFile checks what only the database file contains: alarms, a downgrade, users.
+func (pl *planner) checkFile(p *preparedFile, report dbfile.Report) (checks []Check) {
+	checks = append(checks, Check{Name: "database", Status: CheckOK, Detail: fmt.Sprintf("revision %d, %s, %s",
+		report.Revision, catalog.Count(report.Keys, "key"), catalog.Size(report.Size))})
+	for _, a := range report.Alarms {
+		c := Check{Name: "alarms", Status: CheckWarning, Detail: "the source has alarm " + a.Type + "; it is cleared"}
+		switch a.Type {
+		case cluster.AlarmNoSpace:
+			c.Detail += fmt.Sprintf(". It had reached its quota with %s, and has some %s without its history: "+
+				"the members' --quota-backend-bytes must be well above that", catalog.Size(report.Size),
+				catalog.Size(report.CompactSize))
+		case cluster.AlarmCorrupt:
+			c.Status, c.Detail = CheckFailed, "the source has a CORRUPT alarm: one member's data differed from "+
+				"the others', and nobody knows which was right; choose an earlier backup with --at"
+		}
+		if !slices.Contains(checks, c) { // each member raises its own alarm
+			checks = append(checks, c)
+		}
+	}
+	if report.Downgrade {
+		checks = append(checks, Check{Name: "downgrade", Status: CheckWarning,
+			Detail: "a downgrade was under way in the " +
+				"source; its mark is removed"})
+	}
+	return append(checks, pl.checkLogin(p, report))
+}
+
+// failedChecks returns an error if a check has failed.
+func failedChecks(checks []Check) error {
+	if slices.ContainsFunc(checks, func(c Check) bool { return c.Status == CheckFailed }) {
+		return &ChecksError{Checks: checks}
+	}
+	return nil
+}
+
+// obstacles joins failed checks, the refusals of a decision and those of other packages to one error, or nil.
+func obstacles(checks []Check, d decide.Decision, others ...agents.Refusal) error {
+	failed := failedChecks(checks)
+	needsRepair := slices.ContainsFunc(checks, func(c Check) bool { return c.Status == CheckFailed && c.Name != "host" })
+	if failed != nil && d.Fails() && !needsRepair {
+		failed = &advice.Error{Err: failed, Offer: d.Offer}
+	}
+	return errors.Join(failed, agents.JoinRefusals(append(d.Refusals(), others...)))
+}

@@ -1,0 +1,190 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/identity"
+)
+
+// planReplace plans the replacement, from the cluster and the member's host.
+func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
+	plan, err := pl.newPlan(PlanReplace)
+	if err != nil {
+		return plan, err
+	}
+	plan.Bump = 0
+	plan.Replace = &Replace{Member: name}
+	plan.Source = Source{Kind: "cluster", ID: pl.Cluster, Where: "the members that serve", Time: plan.Started}
+	if err := pl.checkAskable(plan); err != nil {
+		return plan, err
+	}
+	o, err := pl.fleet.probeMembers(ctx, "", true)
+	if err != nil {
+		return plan, err
+	}
+	if err := pl.fleet.refuseBusy(o, plan.Kind); err != nil {
+		return plan, err
+	}
+	if len(o.healthy) == 0 {
+		return plan, fmt.Errorf("cluster %s has no quorum: no member can be replaced, the cluster has to be "+
+			"restored: %s",
+			pl.Cluster, pl.commandLine("restore"))
+	}
+	clusterID, members, err := pl.fleet.loadMembership(ctx, o)
+	if err != nil {
+		return plan, err
+	}
+	plan.Replace.ClusterID = cluster.HexID(clusterID)
+	checks := pl.checkReplacement(&plan, o, members)
+	data, err := pl.checkData(ctx, o, members)
+	if err != nil {
+		return plan, err
+	}
+	checks = append(checks, data...)
+	facts := decide.Facts{Cluster: decide.Cluster{Revision: o.servedRevision()}, Replacement: &decide.Replacement{
+		Serves:  slices.ContainsFunc(members, func(m cluster.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }),
+		Foreign: pl.fleet.describeForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members)),
+	}}
+	if failedChecks(data) == nil { // else no flag would help
+		facts.Replacement.Revision = pl.readReplaced(ctx, &plan, o)
+	}
+	size := int64(0)
+	for _, s := range o.statuses {
+		size = max(size, s.DBSize)
+		if plan.TargetVersion == "" && slices.Contains(o.healthy, s.Endpoint) {
+			plan.TargetVersion = s.Version
+		}
+		plan.TargetRevision = max(plan.TargetRevision, s.Revision)
+	}
+	plan.Source.Revision = plan.TargetRevision
+	plan.Checks = slices.Concat(checks, pl.fleet.checkHosts(o), pl.fleet.checkSizes(o, size))
+	request := pl.requestFor(decide.ReplaceMember)
+	request.Member = name
+	return plan, obstacles(plan.Checks, decide.Assess(facts, request))
+}
+
+// checkReplacement finds the member in the cluster, and checks that the others have a quorum without it.
+func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluster.Member) (checks []Check) {
+	target := pl.targets()[0]
+	add := func(status CheckStatus, name, format string, args ...any) {
+		checks = append(checks, Check{Name: name, Status: status, Detail: fmt.Sprintf(format, args...)})
+	}
+	rep := plan.Replace
+	for _, m := range members {
+		switch {
+		case target.is(m):
+			rep.OldID = cluster.HexID(m.ID)
+		case m.IsLearner:
+			add(CheckWarning, "learners", "member %s is a learner already: etcd allows one at a time unless "+
+				"--max-learners says otherwise", labelOf(m))
+		default:
+			rep.Voters = append(rep.Voters, labelOf(m))
+			if o.serves(m.ID) {
+				rep.Serving = append(rep.Serving, labelOf(m))
+			}
+		}
+	}
+	quorum := len(rep.Voters)/2 + 1
+	switch {
+	case len(rep.Voters) == 0:
+		add(CheckFailed, "quorum", "%s is the only member: a restore rebuilds it: %s", target.Name,
+			pl.commandLine("restore"))
+	case len(rep.Serving) < quorum:
+		add(CheckFailed, "quorum", "without %s the cluster has %d voting members, of which %d serve (%s), and %d are "+
+			"needed: bring one back first",
+			target.Name, len(rep.Voters), len(rep.Serving), strings.Join(rep.Serving, ", "), quorum)
+	default:
+		add(CheckOK, "quorum", "without %s, %d of %d voting members serve, %d are needed; until the new one "+
+			"has its vote %d more may be lost",
+			target.Name, len(rep.Serving), len(rep.Voters), quorum, len(rep.Serving)-quorum)
+		checks = append(checks, pl.fleet.checkAdditionRule(target.Member, o, members))
+	}
+	if rep.OldID == "" {
+		add(CheckWarning, "member", "the cluster has no member %s, and none with its peer URL %s: one is added",
+			target.Name,
+			target.PeerURL)
+	}
+	return checks
+}
+
+// checkData checks that a new member gets the right data: the cluster continues its backups, and the members that stay
+// agree. It compares their data, because a CORRUPT alarm can name any member, or none.
+func (pl *planner) checkData(ctx context.Context, o *observation, members []cluster.Member) ([]Check, error) {
+	failed := func(format string, args ...any) ([]Check, error) {
+		return []Check{{Name: "data", Status: CheckFailed, Detail: fmt.Sprintf(format, args...)}}, nil
+	}
+	facts := decide.Facts{Cluster: decide.Cluster{Serving: o.healthy}}
+	if pl.gatherer.addWentBack(ctx, o, &facts); facts.Cluster.WentBack != nil {
+		restore := pl.requestFor(decide.Restore)
+		restore.Flags = nil
+		return failed("%s. A new member would join this history: %s", facts.Cluster.WentBack.What,
+			decide.Assess(facts, restore).Commands(restore))
+	}
+	c, err := pl.Connect(o.healthy)
+	if err != nil {
+		return nil, fmt.Errorf("connect to cluster %s: %w", pl.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	d := c.CompareData(ctx, o.statuses)
+	isTarget := func(s cluster.MemberStatus) bool { return pl.targets()[0].is(memberOf(members, s.MemberID)) }
+	outvoted := slices.ContainsFunc(d.Outvoted, isTarget)
+	for _, s := range d.Outvoted {
+		if !isTarget(s) && (!outvoted || s.IsLeader()) {
+			return failed("the data of %s differs from that of the majority (%s), and the new member could get it; "+
+				"replace that member first: %s", s.Label(), d.What,
+				pl.replaceCommand(s.Label(), "--replace-healthy", s.Label()))
+		}
+	}
+	if d.What != "" && !outvoted {
+		return failed("members have different data, and no majority agrees: %s; start the members that are down, "+
+			"or: %s", d.What, pl.commandLine("restore", "--plan", "--replace-healthy", pl.Cluster))
+	}
+	i := slices.IndexFunc(o.statuses, cluster.MemberStatus.KnowsCorruption)
+	if i < 0 {
+		return nil, nil
+	}
+	for _, a := range o.statuses[i].Alarms { // if the data shows nothing, the alarm is all that is known
+		m := memberOf(members, a.MemberID)
+		if a.Type == cluster.AlarmCorrupt && !outvoted && m.ID != 0 && !pl.targets()[0].is(m) {
+			return failed("member %s has a CORRUPT alarm: its data differs from the others', and the new member "+
+				"could get the wrong one; replace that member first", labelOf(m))
+		}
+	}
+	return []Check{{Name: "alarms", Status: CheckWarning,
+		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + pl.disarmCommand()}}, nil
+}
+
+// readReplaced returns the revision of the member's disk if the member does not serve, or 0. A disk with a lower
+// revision than the cluster's can be of another history, which the plan notes.
+func (pl *planner) readReplaced(ctx context.Context, plan *Plan, o *observation) int64 {
+	disks, served := pl.disks.stopped(ctx, o), o.servedRevision()
+	if len(disks) == 0 {
+		return 0
+	}
+	d := disks[0]
+	if d.MaxRevision() > 1 {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the old data of %s is kept, and may have changes that the "+
+			"cluster lacks: %s compares it, and saves them", d.Name, pl.commandLine("runs prune")))
+	}
+	hasUnapplied := d.Log.DBIndex < d.Log.Change && d.Log.Change <= d.Log.Commit
+	logDecides := hasUnapplied && served > 0 && d.Revision <= served && d.MaxRevision() > served
+	if !logDecides || pl.ReplaceHealthy == d.Name {
+		return d.Revision
+	}
+	db, remove, err := pl.disks.open(ctx, d)
+	if err != nil {
+		return d.Revision
+	}
+	defer remove()
+	return db.Whole.Revision
+}
+
+// disarmCommand returns the command that ends the alarms of the cluster.
+func (r *call) disarmCommand() string {
+	return r.Etcdctl + " --endpoints " + r.targets()[0].ClientURL + " alarm disarm"
+}

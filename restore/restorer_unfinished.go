@@ -1,0 +1,327 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/state"
+)
+
+// An outdatedRun is an unfinished run that a restore does not resume, but replaces by a new plan.
+type outdatedRun struct {
+	plan Plan
+	why  string // for a person
+	// opened reports whether clients may have used the run's new cluster. Such a run is ended, and the new plan is
+	// another run's. A run that was not opened has exchanged nothing either: it keeps its id, journals and locks, and
+	// gets the new plan.
+	opened bool
+	serves bool // the cluster has a quorum
+	// installed means that the members have what this call asks for, and perhaps later writes.
+	installed bool
+}
+
+// note describes for a person what happens to the run.
+func (u *outdatedRun) note() string {
+	if u.opened {
+		return fmt.Sprintf("run %s of %s had started its cluster and cannot be resumed: %s. "+
+			"It is ended, and the restore is planned anew", u.plan.Run, stamp(u.plan.Started), u.why)
+	}
+	return fmt.Sprintf("run %s of %s had changed no data dir and is planned anew: %s",
+		u.plan.Run, stamp(u.plan.Started), u.why)
+}
+
+// mark writes into a new plan which unfinished run it replaces. u can be nil.
+func (u *outdatedRun) mark(plan *Plan) {
+	switch {
+	case u == nil:
+		return
+	case u.opened:
+		plan.Ends = u.plan.Run
+	default:
+		plan.Run = u.plan.Run
+	}
+	plan.Notes = append(plan.Notes, u.note())
+}
+
+// judgeUnfinished decides whether a restore resumes an unfinished run. It returns nil if so, and if resuming it reports
+// what to do instead. The error is a [Refusal] if a person has to decide.
+func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outdatedRun, error) {
+	plan := last.Plan
+	isAtWork := last.Lock != nil && !last.LockDead && r.TakeOver != plan.Run
+	if plan.Format > newestFormat || plan.Abandoned || isAtWork {
+		return nil, nil
+	}
+	if err := r.roster.checkHeldAgents(&plan); err != nil {
+		return nil, err
+	}
+	states, errs, err := r.fleet.inspectHosts(ctx, plan.Run, false, true)
+	if err != nil || len(errs) > 0 {
+		return nil, err
+	}
+	if by, err := r.findLeftBehind(ctx, plan, states); err != nil || by != "" {
+		if err != nil || slices.ContainsFunc(last.Members, func(n string) bool { return states[n].Place != PlaceUnknown }) {
+			return nil, err
+		}
+		return &outdatedRun{plan: plan, opened: true, why: "the members that it left behind have other data by now"}, nil
+	}
+	u := &outdatedRun{plan: plan, opened: plan.opened(states)}
+	if plan.Live != nil && !u.opened && r.findDifference(plan) == "" && !r.isLive && noneExchanged(states) {
+		return nil, nil // it adds whatever was written since
+	}
+	if u.opened {
+		if u.why = r.findObstacle(plan, states); u.why == "" {
+			u.why = r.findDamage(ctx, plan, states)
+		}
+		mayLackQuorum := plan.Kind == PlanReplace && slices.ContainsFunc(r.targets(), func(m Placed) bool {
+			return m.Name != plan.Replace.Member && states[m.Name].Stopped()
+		})
+		if u.why == "" && !mayLackQuorum && !r.roster.needsNewHold(&plan, states) {
+			return nil, nil
+		}
+	}
+	now := r.with(func(c *call) { c.answers = c.answers.or(plan.Request.Answers) })
+	o, err := now.fleet.probeMembers(ctx, plan.Run, false)
+	if err != nil || !u.opened && plan.servesIn(o) { // the new members were started by hand a moment ago
+		return nil, err
+	}
+	quorum := now.fleet.configuredVoters(o).Quorum()
+	u.serves = quorum == decide.QuorumYes
+	switch {
+	case u.why != "":
+		return u, nil
+	case r.roster.needsNewHold(&plan, states) && !u.serves:
+		u.why, u.installed = stoppedAfterRelease, plan.Kind == PlanRestore
+		return u, nil
+	case u.opened && plan.Kind != PlanReplace:
+		return nil, nil
+	case plan.Kind == PlanReplace && (quorum == decide.QuorumNo || len(o.healthy) == 0): // as in checkResumable
+		u.opened, u.why = true, "the cluster has lost its quorum, so no member can be replaced"
+		return u, nil
+	case plan.Kind == PlanReplace && o.servesOther(plan.Replace.ClusterID):
+		u.opened, u.why = true, "another cluster serves now than the one whose member it replaces"
+		return u, nil
+	case plan.Kind == PlanReplace && r.ReplaceHealthy == r.Cluster:
+		u.opened, u.why = true, "the whole cluster is to be replaced"
+		return u, nil
+	case plan.Kind != PlanRestore:
+		return nil, nil
+	}
+	c, err := r.collectInterim(ctx, plan, states)
+	if err != nil {
+		return nil, err
+	}
+	c.MayServe, c.Serving = quorum != decide.QuorumNo, o.healthy
+	if err := r.assess(decide.Restore, decide.Facts{Unfinished: &c}).Err(); err != nil {
+		return nil, err
+	}
+	if u.why = c.WhyPlanAnew(r.requestFor(decide.Restore)); u.why != "" {
+		return u, nil
+	}
+	return nil, nil
+}
+
+const stoppedAfterRelease = "it has stopped since, and its agents must be held again before it starts"
+
+// findObstacle returns why a run that has started its cluster cannot be resumed, or "".
+func (r *restoration) findObstacle(plan Plan, states map[string]State) string {
+	if lost := plan.lostDir(states); lost != "" {
+		return lost
+	}
+	if _, err := r.fit(plan); err != nil {
+		return "the members are configured otherwise now"
+	}
+	if plan.Kind == PlanRestore && (!r.asksFor(plan) || plan.step(StepProve).Done.IsZero()) {
+		return r.findDifference(plan) // after the proof, another version of etcd is only rejected
+	}
+	return ""
+}
+
+// findDamage returns which stopped member of a started cluster cannot start again, or "". No answer is no damage.
+func (r *restoration) findDamage(ctx context.Context, plan Plan, states map[string]State) string {
+	stopped := slices.DeleteFunc(plan.memberNames(), func(name string) bool { return !states[name].Stopped() })
+	disks, _, _ := inspectMembers(ctx, r.on(stopped...).targets(), InspectRequest{Log: true})
+	for _, name := range stopped {
+		if l := disks[name].Log; l != nil && l.Problem+l.Damage != "" {
+			return fmt.Sprintf("the data dir of %s is damaged (%s)", name, cmp.Or(l.Problem, l.Damage))
+		}
+	}
+	return ""
+}
+
+// findDifference returns what this call asks for that a plan does not do, or "".
+func (r *restoration) findDifference(plan Plan) string {
+	switch {
+	case !r.asksFor(plan):
+		return "another source is asked for"
+	case r.changesVersion(plan):
+		return fmt.Sprintf("etcd %s is asked for instead of %s", r.TargetVersion, plan.TargetVersion)
+	}
+	return ""
+}
+
+// changesVersion reports whether this call asks for servers that need another database than those of a plan.
+func (r *restoration) changesVersion(plan Plan) bool {
+	return r.TargetVersion != "" && minor(r.TargetVersion) != minor(plan.TargetVersion)
+}
+
+// asksFor reports whether this call asks for the source of a plan.
+func (r *restoration) asksFor(plan Plan) bool {
+	return (r.At == "" || state.Repeats(r.At, plan.Request.At, plan.Started) || r.namesSource(plan)) &&
+		(r.From == "" || r.From == plan.Request.From)
+}
+
+// keepsPoint reports whether the plan that replaces an outdated run restores the same state. u can be nil. A moment
+// such as "5m ago" and the last change of a key would be later ones now, perhaps after the mistake. Another version of
+// etcd is no reason for another state, once it was named or installed.
+func (r *restoration) keepsPoint(u *outdatedRun) bool {
+	if u == nil || u.plan.Kind != PlanRestore || !r.asksFor(u.plan) {
+		return false
+	}
+	asked := u.plan.Request
+	return r.At != "" && asked.moves(u.plan.Started) && !r.namesSource(u.plan) ||
+		r.changesVersion(u.plan) && (u.opened || asked.At+asked.From != "")
+}
+
+// moves reports whether the same request means another state later.
+func (q Request) moves(asked time.Time) bool {
+	return strings.HasPrefix(q.At, BeforeKey) || state.IsRelative(q.At, asked)
+}
+
+// reloadPoint returns the source of an outdated run, for the plan that replaces it.
+func (sf *sourceFinder) reloadPoint(ctx context.Context, u *outdatedRun) (*databaseSource, error) {
+	s := &u.plan.Source
+	if u.opened && sf.Elsewhere == nil && (s.Kind == "survivor" || s.Kind == state.KindCluster) {
+		old := u.plan // its members have other data by now
+		old.Source.Kind, old.Source.ID, old.Source.Where = "before", old.Run, s.ID
+		return sf.reloadSource(ctx, &old)
+	}
+	return sf.reloadSource(ctx, &u.plan)
+}
+
+// namesSource reports whether --at names the whole backup that the plan restores, with its captured changes.
+func (r *restoration) namesSource(plan Plan) bool {
+	return r.At != "" && r.At == plan.Source.ref() && !plan.Source.Past
+}
+
+// lostDir returns which member of a started cluster lacks its data, or "". Such a run stages no member again: a member
+// that forgets what it has acknowledged can make a quorum forget it.
+func (p *Plan) lostDir(states map[string]State) string {
+	for _, m := range p.Members {
+		s, ok := states[m.Name]
+		switch {
+		case !ok:
+			return m.Name + " is left out"
+		case s.Journal == nil, s.Place != PlaceNew, !s.Exists && p.Replace == nil:
+			return fmt.Sprintf("%s no longer contains the data of %s", s.DataDir, m.Name)
+		}
+	}
+	return ""
+}
+
+// collectInterim collects what happened after a run was planned. A run is resumed even if a store does not answer; this
+// is reported.
+func (r *restoration) collectInterim(ctx context.Context, plan Plan, states map[string]State) (
+	decide.Unfinished, error) {
+	c := decide.Unfinished{
+		Run: plan.Run, Started: plan.Started, Revision: plan.Source.Revision,
+		Other: r.findDifference(plan),
+		Named: r.namesSource(plan),
+		Chosen: r.At == "" && plan.Request.At != "" || r.From == "" && plan.Request.From != "" ||
+			plan.Request.ReplaceHealthy || plan.Request.moves(plan.Started),
+		Written: plan.writtenSince(states),
+	}
+	for _, s := range states {
+		c.Exchanged = c.Exchanged || s.Place != PlaceOld
+	}
+	if r.Elsewhere != nil { // the backups are those of another cluster, which may still serve
+		return c, nil
+	}
+	history, err := r.archive.loadStores(ctx)
+	if err != nil {
+		return c, err
+	}
+	if history.err != nil {
+		r.Progress.Say("it is unknown whether there are newer backups than that of run %s: %v", plan.Run, history.err)
+	}
+	c.Backup = plan.findLaterStored(history)
+	return c, nil
+}
+
+// findLaterStored returns what in the stores shows that the cluster has served beyond the plan, or "".
+func (p *Plan) findLaterStored(history *storedHistory) string {
+	known := max(p.Highest, p.Source.Revision) // a live drill adds the writes up to its stop to the source
+	if end := history.captured.End(p.Source.Line, history.snaps); end.Last > known {
+		return fmt.Sprint("the captured revision ", end.Last)
+	}
+	if since := p.backedUpSince(history.lastServed(p.Source.ID)); since != "" {
+		return since
+	}
+	for _, b := range history.snaps { // its store may not have answered the plan
+		if b.Revision > known && b.Line == p.Source.Line {
+			return "backup " + b.ID
+		}
+	}
+	return ""
+}
+
+// backedUpSince returns the newest proof in the stores that the cluster served after the run was planned or had stopped
+// it, or "".
+func (p *Plan) backedUpSince(seen Moment) string {
+	if seen.Time.After(p.stoppedAt()) && seen.Time.After(p.LastServed.Time) {
+		return fmt.Sprintf("%s of %s", seen.Basis, stamp(seen.Time))
+	}
+	return ""
+}
+
+// endOutdated ends the latest run if that started its cluster, cannot be resumed, and the cluster serves. It reports
+// whether it did.
+func (r *restoration) endOutdated(ctx context.Context) (bool, error) {
+	last, err := r.fleet.latest(ctx)
+	if err != nil || last == nil || last.Ended {
+		return false, err
+	}
+	u, err := r.judgeUnfinished(ctx, last)
+	if _, rest := agents.SplitRefusals(err); rest != nil {
+		return false, rest
+	}
+	if u == nil || !u.opened || !u.serves {
+		return false, nil
+	}
+	r.Progress.Say("run %s of %s had started its cluster, which serves, and is ended: %s",
+		u.plan.Run, stamp(u.plan.Started), u.why)
+	return true, r.endRun(ctx, u.plan)
+}
+
+// endRun ends a run whose new cluster serves. It releases the agents that the run holds, and starts the control planes
+// again that were stopped with etcd.
+func (r *restoration) endRun(ctx context.Context, plan Plan) error {
+	x := &execution{parts: r.parts, plan: &plan, begun: r.Now()}
+	if plan.mayHold() {
+		continued := r.with(func(c *call) { c.later = new(c.agentOptions()) })
+		release := &execution{parts: continued.parts, plan: &plan, healthyAt: r.Now()}
+		if err := release.askAgents(ctx); err != nil {
+			err = fmt.Errorf("nothing that this command asks for was done; repeat it "+
+				"after the run, or with --replace-healthy %s for a restore: %w", r.Cluster, err)
+			return x.reporter().describeStop(ctx, StepAgents, err)
+		}
+		for _, v := range release.verdicts { // this run gets no report
+			r.Progress.Say("%s is released: %s", v.Name, state.JoinNotes(v.Verdict, v.Next))
+		}
+	}
+	if plan.step(StepResume) != nil {
+		if err := x.lockAll(ctx); err != nil {
+			return err
+		}
+		if err := x.applyAll(ctx, ActResume); err != nil {
+			x.releaseLocks(ctx, x.targets())
+			return fmt.Errorf("end run %s: %w", plan.Run, err)
+		}
+	}
+	return x.supersede(ctx, plan)
+}

@@ -1,0 +1,124 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file has the commands that follow a run that has stopped.
+
+// repeat returns the choice to call a command with the answers of this run.
+func (x reporter) repeat(verb, note string) advice.Choice {
+	return advice.Choice{Command: x.command(verb).With(x.repeatFlags()...), Note: note}
+}
+
+// nextOfRestore returns the commands for a restore that has stopped.
+func (x reporter) nextOfRestore(begun bool) []advice.Choice {
+	if !begun {
+		return []advice.Choice{x.repeat("restore", "begins anew; nothing was changed")}
+	}
+	back := "puts everything back as it was; no new member has run"
+	switch {
+	case x.opened() && x.plan.Disks != nil && len(x.plan.Disks) == 0: // there is no old data
+		return x.offerResume("restore")
+	case x.opened():
+		back = "restores what was there before; it says first which writes that would discard"
+	case x.plan.holdsAgents():
+		back = "puts the old data dirs back; a stopped etcd stays down until a restore"
+	}
+	return append(x.offerResume("restore"), x.repeat("rollback", back))
+}
+
+// nextWithout returns the commands for a restore that has lost the way to some hosts.
+func (x reporter) nextWithout(lost []string, states map[string]State) []advice.Choice {
+	next := []advice.Choice{x.repeat("rollback", "undoes it on the others")}
+	if x.plan.opened(states) { // whose old dirs may have been lost before the run
+		next = append(next, x.repeat("restore", "ends this run, and plans anew without it"))
+	}
+	for i, c := range next {
+		next[i] = c.With(advice.Each("--without", lost...)...).OnlyIf(strings.Join(lost, ", ") + " is lost")
+	}
+	return next
+}
+
+// nextOfRollback returns the commands for a restore from old data dirs that has stopped.
+func (x reporter) nextOfRollback(begun bool) []advice.Choice {
+	switch {
+	case !begun:
+		return []advice.Choice{x.repeat("rollback", "begins anew; nothing was changed")}
+	case x.DiscardWrites:
+		return x.offerResume("rollback", advice.Switch("--discard-writes"))
+	}
+	return x.offerResume("rollback")
+}
+
+// offerResume returns the commands that resume the run. A cluster that may still serve is asked about again. If agents
+// wait for what cannot come, the command with their flags is the first.
+func (x reporter) offerResume(verb string, flags ...advice.Flag) (next []advice.Choice) {
+	resume := x.repeat(verb, "continues from here").With(flags...)
+	if s := x.plan.step(StepStop); s != nil && s.Done.IsZero() && x.ReplaceHealthy == x.Cluster {
+		resume = resume.With(advice.Flag{Name: "--replace-healthy", Value: x.Cluster})
+	}
+	if x.opened() { // the next call could give up other rows with it; an agent that needs it says so
+		givesUp := func(f advice.Flag) bool { return f.Name == acceptFlag }
+		resume.Command.Flags = slices.DeleteFunc(resume.Command.Flags, givesUp)
+	}
+	var offers []*advice.Offer
+	for _, v := range x.verdicts {
+		if v.Offer != nil {
+			offers = append(offers, v.Offer)
+		}
+	}
+	for _, c := range advice.Combine(offers...) {
+		next = append(next, resume.With(c.Command.Flags...).OnlyIf(c.If).Losing(c.Loses))
+	}
+	if len(next) > 0 {
+		resume = resume.After("start the missing nodes, but not the old etcd on their machines")
+	}
+	return append(next, resume)
+}
+
+// nextOfRevert returns the command for a rollback by renames that has stopped.
+func (x reporter) nextOfRevert(bool) []advice.Choice {
+	return []advice.Choice{x.repeat("rollback", "continues to put the old data dirs back")}
+}
+
+// nextOfRetirement returns the command for a retirement that has stopped.
+func (x reporter) nextOfRetirement(bool) []advice.Choice {
+	return []advice.Choice{{Command: x.command("rollback"), Note: "continues to put the old data dir back"}}
+}
+
+// nextOfReplacement returns the commands for a replacement that has stopped.
+func (x reporter) nextOfReplacement(bool) []advice.Choice {
+	next := []advice.Choice{{Command: x.command("replace-member", x.plan.Replace.Member), Note: "continues from here"}}
+	if !x.plan.isRemovalBegun() {
+		next = append(next, advice.Choice{Command: x.command("rollback"),
+			Note: "starts what was there before; the cluster has not removed it yet"})
+	}
+	return next
+}
+
+// This file has what follows from members that a restore leaves out.
+
+// newControlPlane is the remark on the members of a control plane that are left out.
+const newControlPlane = "; a new machine needs kubectl delete node and kubeadm join --control-plane instead"
+
+// offerAdding returns the error of a run that lacks only these members, with the one way to add them.
+func (x reporter) offerAdding(names []string) error {
+	var next *advice.Choice
+	for _, name := range slices.Backward(names) {
+		next = &advice.Choice{Command: x.command("replace-member", name), Then: next}
+	}
+	step := "install etcd on new machines, and put them into the configuration"
+	if slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(x.AgentOptions.Gone, name) }) {
+		step = "bring each machine back, or put a new one into the configuration"
+	}
+	err := fmt.Errorf("%w: %s left out", ErrPartly, strings.Join(names, ", "))
+	if x.stopsControlPlane() {
+		err = fmt.Errorf("%w; add them with replace-member%s", err, newControlPlane)
+	}
+	return &advice.Error{Err: err, Offer: advice.Of(next.After(step))}
+}

@@ -1,0 +1,347 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// This file looks again at the last moment. Minutes can pass between a plan and its first change, and meanwhile a
+// colleague can start the cluster.
+
+// An overtakenError means that the old cluster has served since the plan. The run is undone.
+type overtakenError struct{ agents.Refusal }
+
+func (e overtakenError) Unwrap() error { return e.Refusal }
+
+// withoutIdleClusters returns the disks without those of other clusters that are as the plan saw them, and the highest
+// revision that the plan saw on the rest. After some members have started empty, only one of two clusters takes writes.
+func (p *Plan) withoutIdleClusters(disks []lineage.Disk) (active []lineage.Disk, planned int64) {
+	isActive := map[string]bool{}
+	for _, d := range disks {
+		seen := p.Disks[d.Name]
+		isSame := d.Log.ClusterID == seen.ClusterID && d.Log.Change == seen.Change && d.Log.ChangeSum == seen.ChangeSum
+		isActive[d.Log.ClusterID] = isActive[d.Log.ClusterID] || !isSame || !d.IsWhole()
+	}
+	for _, seen := range p.Disks {
+		if isActive[seen.ClusterID] {
+			planned = max(planned, seen.DBRevision)
+		}
+	}
+	if planned == 0 { // the plan has not seen the cluster that took the writes
+		return disks, p.diskRevision()
+	}
+	return slices.DeleteFunc(slices.Clone(disks), func(d lineage.Disk) bool { return !isActive[d.Log.ClusterID] }), planned
+}
+
+// A recheck compares a plan with the cluster, just before the run changes it.
+type recheck struct{ *execution }
+
+func (x *execution) recheck() recheck { return recheck{x} }
+
+// checkAgain repeats the checks of the hosts after a question was open. A replacement has nothing to put back, so it
+// repeats all of its plan.
+func (x recheck) checkAgain(ctx context.Context) error {
+	if x.plan.Kind == PlanReplace {
+		_, err := x.planner.planReplace(ctx, x.plan.Replace.Member)
+		return err
+	}
+	if !slices.ContainsFunc(x.plan.Checks, func(c Check) bool { return c.Name == "host" }) {
+		return nil
+	}
+	states, errs, err := x.fleet.inspectHosts(ctx, "", true, false)
+	if err != nil {
+		return err
+	}
+	return failedChecks(x.fleet.checkHosts(&observation{states: states, errs: errs}))
+}
+
+// noteInterim adds to the effect of a resumed run that the old cluster has run since the plan.
+func (x recheck) noteInterim(ctx context.Context) {
+	e := x.plan.Effect
+	if !x.resumed || e == nil || e.Later != "" || x.ReplaceHealthy != x.Cluster && !x.DiscardWrites {
+		return // without a flag, later writes put the run back
+	}
+	if states, _, _ := x.fleet.inspectHosts(ctx, x.plan.Run, false, false); len(x.plan.writtenSince(states)) > 0 {
+		e.Later = "whatever was written after the plan"
+		e.Summarize()
+	}
+}
+
+// stopUnlessOutdated stops the members, unless those that still run show that the plan is outdated. What is found only
+// after the stop leaves a cluster with agents down.
+func (x recheck) stopUnlessOutdated(ctx context.Context) error {
+	mayServe := x.plan.Kind != PlanRestore || x.ReplaceHealthy == x.Cluster
+	if x.Sandbox || mayServe && (len(x.plan.Source.Keys) == 0 || x.awaitsCatchUp()) {
+		return x.stop(ctx)
+	}
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	o, err := x.askOldMembers(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(o.healthy) == 0:
+	case !mayServe:
+		err = x.assessAgain(decide.Facts{Cluster: x.fleet.describeCluster(ctx, o)})
+	default:
+		err = x.assessAgain(decide.Facts{Interim: decide.Interim{ChangedSettings: x.findChangedSettings(ctx, o.healthy)}})
+	}
+	if err != nil {
+		return err
+	}
+	return x.stop(ctx)
+}
+
+// askOldMembers asks the members for a quorum that ran on their old dirs when they were last inspected.
+func (x *execution) askOldMembers(ctx context.Context) (*observation, error) {
+	o := &observation{states: x.states, pids: map[string][]int{}}
+	running := slices.DeleteFunc(x.targets(), func(m Placed) bool { return !x.runs(m) || isNew(x.states[m.Name]) })
+	if len(running) == 0 {
+		return o, nil
+	}
+	c, err := x.Connect(clientURLs(running))
+	if err != nil {
+		return nil, fmt.Errorf("connect to cluster %s: %w", x.Cluster, err)
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return o, x.fleet.askQuorum(ctx, c, x.plan.Run, o)
+}
+
+// findChangedSettings returns a key or an agent whose settings have changed since the plan, or "". Errors are ignored,
+// because the disks and the gate decide after the stop.
+func (x recheck) findChangedSettings(ctx context.Context, serving []string) string {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if c, err := x.Connect(serving); err == nil {
+		defer func() { _ = c.Close() }() // only reads
+		planned := x.plan.diskRevision()
+		for key := range x.plan.Source.Keys {
+			if kv, _ := c.GetKey(ctx, key); planned > 0 && kv.GetModRevision() > planned {
+				return key
+			}
+		}
+	}
+	answers, _ := agents.Gate(ctx, x.roster.heldAgents(x.plan), nil, x.plan.Gate)
+	for name, b := range answers {
+		if b.Outdated {
+			return name
+		}
+	}
+	return ""
+}
+
+// assessAgain applies the rules to what has happened since the plan. It notes their warnings, and returns the first
+// refusal as an overtakenError.
+func (x recheck) assessAgain(f decide.Facts) error {
+	d := x.assess(x.plan.Kind.action(), f)
+	for _, w := range d.Warnings() {
+		x.plan.Source.KeysInDoubt = x.plan.Source.KeysInDoubt || w.Harm == decide.OlderSettings
+		x.addNote("%s", w)
+	}
+	if refusals := d.Refusals(); len(refusals) > 0 {
+		return overtakenError{refusals[0]}
+	}
+	return nil
+}
+
+// refuseOvertaken compares the disks with what the plan saw. All members must be stopped. If clients have written
+// since, it returns an overtakenError, or adds a note if a flag has given these writes up.
+func (x recheck) refuseOvertaken(ctx context.Context) error {
+	if x.plan.Disks == nil || x.plan.reverts() || x.awaitsCatchUp() {
+		return nil
+	}
+	holder, run, err := x.disks.watchedCluster(x.plan)
+	if err != nil {
+		return err
+	}
+	found, unreadable, err := holder.survivors(ctx, nil, run)
+	if err == nil && run != "" { // of an old cluster elsewhere, a member may be lost for good
+		err = errors.Join(unreadable...)
+	}
+	if err != nil {
+		return fmt.Errorf("look once more at what the members hold: %w", err)
+	}
+	witness, revision, err := x.findNewWrites(ctx, found)
+	if witness == "" {
+		return err
+	}
+	if x.isLive { // --replace-healthy was not a person's answer
+		return overtakenError{agents.Refusal{What: witness + " has writes from after the stop, so others have started etcd",
+			Risk: "the drill would lose these writes"}}
+	}
+	interim := decide.Interim{Witness: witness, OfSource: run == ""}
+	if err := x.assessAgain(decide.Facts{Interim: interim}); err != nil {
+		return err
+	}
+	if err := x.refuseOutdatedKeys(ctx, found); err != nil {
+		return err
+	}
+	if e := x.plan.Effect; e != nil {
+		e.Later = fmt.Sprintf("what was written after the plan, up to revision %d or more", revision)
+		e.Summarize()
+	}
+	x.addNote("%s, and is kept", interim.DescribeWrites())
+	return nil
+}
+
+// refuseOutdatedKeys returns an overtakenError if the best disk shows that a key has changed since the plan has taken
+// its value from the agents.
+func (x recheck) refuseOutdatedKeys(ctx context.Context, disks []lineage.Disk) error {
+	disks, planned := x.plan.withoutIdleClusters(disks)
+	if len(x.plan.Source.Keys) == 0 || planned == 0 {
+		return nil
+	}
+	if len(disks) == 0 {
+		return x.assessUnseenKeys("no disk is left")
+	}
+	changed := ""
+	db, remove, err := x.disks.open(ctx, disks[0])
+	if err == nil {
+		defer remove()
+		err = dbfile.ReadChanges(db.Name(), planned, func(e *mvccpb.Event) {
+			if x.plan.Source.Keys[string(e.Kv.Key)] != nil {
+				changed = string(e.Kv.Key)
+			}
+		})
+	}
+	if gap := x.disks.describeGap(disks); err == nil && gap != "" {
+		err = errors.New(gap)
+	} else if err == nil && disks[0].MaxRevision() < planned {
+		err = errors.New("the disks are older than those that it saw")
+	}
+	if cause := context.Cause(ctx); cause != nil || changed == "" && err == nil {
+		return cause
+	} else if changed == "" {
+		return x.assessUnseenKeys(err.Error())
+	}
+	return x.assessAgain(decide.Facts{Interim: decide.Interim{ChangedSettings: changed}})
+}
+
+// assessUnseenKeys is assessAgain for the fact that the keys of the agents may have changed since the plan.
+func (x recheck) assessUnseenKeys(why string) error {
+	interim := decide.Interim{UnseenSettings: why, LastCopy: x.plan.Source.Kind == "survivor"}
+	return x.assessAgain(decide.Facts{Interim: interim})
+}
+
+// findNewWrites returns what has changes that the plan has not seen, and its revision, or "". If too few disks are as
+// the plan saw them, the backups stand in; for a resumed run, collectInterim has looked at these.
+func (x recheck) findNewWrites(ctx context.Context, disks []lineage.Disk) (witness string, revision int64, err error) {
+	known := max(x.plan.Source.Revision, x.plan.diskRevision())
+	var unchanged []lineage.Disk
+	for _, s := range disks {
+		seen, ok := x.plan.Disks[s.Name]
+		isOther := !ok || s.Log.ClusterID != "" && s.Log.ClusterID != seen.ClusterID
+		switch {
+		case s.Log.Change != 0 && (s.Log.Change != seen.Change || seen.ChangeSum != 0 && s.Log.ChangeSum != seen.ChangeSum):
+			return "the raft log of " + s.Name, s.Revision, nil
+		case isOther && s.Revision > 1, s.Revision > known && (!s.IsWhole() || s.Log.Change != seen.Change):
+			return "the database of " + s.Name, s.Revision, nil
+		case ok && s.Log.Change == seen.Change && s.Log.Problem == seen.Problem && s.Log.Damage == seen.Damage:
+			unchanged = append(unchanged, s)
+		}
+	}
+	if x.disks.describeGap(unchanged) == "" || x.Elsewhere != nil {
+		return "", 0, nil
+	}
+	if x.resumed {
+		return "", 0, x.noteUnreadable(ctx, unchanged)
+	}
+	history, err := x.archive.loadStores(ctx)
+	if err != nil {
+		return "", 0, err
+	}
+	for _, b := range history.snaps {
+		if !x.plan.listed[b.ID] && b.Revision > 1 && (b.Revision >= known || !b.Time.Before(x.plan.Source.Time)) {
+			return "backup " + b.ID, b.Revision, nil
+		}
+	}
+	for _, s := range history.captured.Streams {
+		if end := s.End(); end.Last > known && !x.plan.listed[fmt.Sprint(s.Name, end.Last)] {
+			return "the capture", end.Last, nil
+		}
+	}
+	for _, e := range repository.StoreErrors(history.err) {
+		x.addDoubt("store " + e.Store + " does not answer, and may have newer backups")
+	}
+	return "", 0, x.noteUnreadable(ctx, unchanged)
+}
+
+// noteUnreadable adds a doubt for each disk that differs from what the plan saw, and does not show how. That puts a
+// run back only for the agents' sake.
+func (x recheck) noteUnreadable(ctx context.Context, unchanged []lineage.Disk) error {
+	if err := x.refresh(ctx); err != nil {
+		return err
+	}
+	for _, m := range x.targets() {
+		seen, ok := x.plan.Disks[m.Name]
+		written := x.states[m.Name].LastWrite
+		switch {
+		case slices.ContainsFunc(unchanged, func(s lineage.Disk) bool { return s.Name == m.Name }):
+			continue
+		case seen.Change > 0:
+			lost := "the data of " + m.Name + " was damaged or lost after the plan"
+			if x.addDoubt(lost + ", and may have had more"); len(x.plan.Source.Keys) > 0 {
+				if err := x.assessUnseenKeys(lost); err != nil {
+					return err
+				}
+			}
+		case !ok && !x.states[m.Name].Exists && written.After(x.plan.Source.Time):
+			x.addDoubt("the damaged data of " + m.Name + " may have had more")
+		default:
+			continue
+		}
+		x.plan.Source.Gap = cmp.Or(x.plan.Source.Gap, "it is not proven: see the effect")
+	}
+	return nil
+}
+
+// addDoubt adds to the effect what the last look has left unknown, unless the plan has named it.
+func (x recheck) addDoubt(doubt string) {
+	if e := x.plan.Effect; e != nil && !strings.Contains(e.Doubt, doubt) {
+		e.Doubt = state.JoinNotes(e.Doubt, doubt)
+		e.Summarize()
+	}
+}
+
+// putBack undoes a run that the old cluster has overtaken, and returns the refusal.
+func (x recheck) putBack(ctx context.Context, refusal overtakenError) (Report, error) {
+	x.Progress.Say("the plan is outdated, so everything is put back")
+	report, err := executeRevert(ctx, x.parts, *x.plan, true, x.begun)
+	if err != nil && !errors.Is(err, ErrPartly) {
+		return report, fmt.Errorf("%s; then, putting everything back: %w", refusal.What, err)
+	}
+	q, source := x.plan.Request, x.plan.Source
+	var back decide.PutBack
+	if key, ok := strings.CutPrefix(q.At, BeforeKey); ok {
+		back.Key, back.IsSettings, back.Revision = key, source.Keys[key] != nil, source.Revision
+	}
+	if q.ReplaceHealthy && q.At == "" && q.From == "" && source.Kind == state.KindStore {
+		back.Backup = source.ref()
+	}
+	for i, kind := range report.PartlyKinds {
+		if kind == "down" {
+			back.IsDown = true
+		} else {
+			x.Progress.Say("%s", report.Partly[i])
+		}
+	}
+	return Report{}, back.Amend(refusal.Refusal)
+}
+
+// wasPutBack reports whether the plan is a rollback that has undone itself, so that its run is still to be rolled back.
+func (p *Plan) wasPutBack() bool { return p.Kind == PlanRollback && p.reverts() && !p.retires() }

@@ -1,0 +1,199 @@
+package restore
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// A recorder writes to the stores for a run: its holds, its line, its first backup and its record.
+type recorder struct{ *execution }
+
+func (x *execution) recorder() recorder { return recorder{x} }
+
+// firstBackup opens the new line and takes its first backup. Before that, it reports that the cluster can be used.
+func (x recorder) firstBackup(ctx context.Context) (string, error) {
+	switch {
+	case !x.areAgentsBack():
+	case x.narrator() != nil:
+		x.Progress.Say("      the checks have ended; only a new backup follows")
+	case len(x.verdicts) == 0:
+		x.Progress.Say("etcd is back; its first backup follows")
+	default:
+		x.Progress.Say("etcd and all agents are back; the first backup follows")
+	}
+	if err := x.openLine(ctx); err != nil {
+		x.partly = append(x.partly, omit("other", "the new line could not be opened in every store: %v", err))
+	}
+	id, err := x.Backup(ctx, x.plan.Run)
+	if cause := context.Cause(ctx); cause != nil {
+		return "", cause
+	}
+	if err != nil && id != "" {
+		x.backup = id
+		x.partly = append(x.partly, omit("no_first_backup", "the first backup is not in every store: %v", err))
+		return id, nil
+	}
+	if err != nil {
+		// The new cluster's own command, also if its backups came from another cluster.
+		x.partly = append(x.partly, omit("no_first_backup", "%s: %v; take one with %s backup %s", NoFirstBackup, err,
+			x.Command, x.Cluster))
+		return "failed", nil
+	}
+	x.backup = id
+	return id, nil
+}
+
+// announceProof opens the line of a cluster with capture. Then serve takes the backup that new changes follow, even if
+// this run never reaches its own.
+func (x recorder) announceProof(ctx context.Context) {
+	if x.Backup == nil || !changes.Of(x.Repository).IsCaptured() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the agents must not wait for a store
+	defer cancel()
+	_ = x.openLine(ctx) // firstBackup tries again, and reports a failure
+}
+
+func (x recorder) openLine(ctx context.Context) error {
+	lines, err := x.Repository.Lines(ctx)
+	if err != nil && len(lines) == 0 { // otherwise, one store has answered
+		return err
+	}
+	for _, l := range lines {
+		if l.Run == x.plan.Run {
+			return nil
+		}
+	}
+	parent := x.plan.Source.Line
+	return x.Repository.OpenLine(ctx, catalog.Line{Format: catalog.Format, Line: catalog.NewID(catalog.KindLine),
+		Cluster:   x.Cluster,
+		ClusterID: x.plan.Prepared.ClusterID, Time: catalog.OpenTime(lines, x.Now()),
+		FirstRevision: x.plan.Prepared.Revision,
+		RaftTerm:      x.raftTerm, Parent: parent, ParentKnown: parent != "", Reason: x.lineReason(),
+		Run: x.plan.Run, Source: catalog.LineRestore})
+}
+
+// lineReason returns why the new line is opened, for a person.
+func (x recorder) lineReason() string {
+	reason := fmt.Sprintf("%s of %s", x.plan.Kind, x.plan.Source.ID)
+	if x.plan.Elsewhere != "" {
+		reason += " of cluster " + x.plan.Elsewhere
+	}
+	return reason
+}
+
+// end writes the record, releases the holds, and unlocks every member.
+func (x recorder) end(ctx context.Context) error {
+	report := x.reporter().report(nil)
+	if err := x.Repository.Record(ctx, x.runRecord(report, "")); err != nil {
+		x.partly = append(x.partly, omit("other", "the record of this run could not be written to every store: %v", err))
+	}
+	if err := x.releaseHolds(ctx, x.plan.Run); err != nil {
+		x.partly = append(x.partly, omit("other", "a hold could not be released in every store: %v", err))
+	}
+	x.releaseEarlierHolds(ctx)
+	if err := x.spool.remove(x.plan.Run); err != nil {
+		x.partly = append(x.partly, omit("other", "%v", err))
+	}
+	for i := range x.plan.Steps {
+		if x.plan.Steps[i].Kind == StepEnd {
+			x.plan.Steps[i].Done = x.Now().UTC()
+		}
+	}
+	return each(ctx, x.targets(), func(ctx context.Context, _ int, m Placed) error {
+		req := x.request(ActUnlock, m)
+		req.Plan = x.plan
+		return m.On.Apply(ctx, req)
+	})
+}
+
+// runRecord returns the record of this run for the stores.
+func (x recorder) runRecord(report Report, failure string) catalog.Run {
+	outcome := "ok"
+	switch {
+	case failure != "":
+		outcome = "stopped"
+	case !x.areAgentsBack():
+		outcome = "agents"
+	case x.reporter().reverted():
+		outcome = "reverted"
+	}
+	detail, err := json.Marshal(report)
+	if err != nil {
+		detail = []byte(strconv.Quote(err.Error()))
+	}
+	run := catalog.Run{ID: x.plan.Run, Kind: string(report.Kind), Outcome: outcome, Cluster: x.Cluster,
+		Host:    x.Owner.Host,
+		User:    x.Owner.User,
+		Version: x.Version, Started: x.begun.UTC(), Ended: x.Now().UTC(), Snapshot: x.plan.Source.ID, Error: failure,
+		Detail: detail}
+	if x.plan.Source.Kind != "store" {
+		run.Snapshot = ""
+	}
+	if p := x.plan.Prepared; p != nil && x.opened() {
+		run.Seen = &catalog.Seen{ClusterID: p.ClusterID, Revision: p.Revision, RaftTerm: x.raftTerm,
+			Time: x.Now().UTC()}
+		for _, m := range x.members {
+			run.Seen.Revision = max(run.Seen.Revision, m.Revision)
+		}
+	}
+	return run
+}
+
+// createHolds keeps the stores from expiring backups of either cluster. If a store is unreachable, the restore
+// continues.
+func (x recorder) createHolds(ctx context.Context) {
+	hold := catalog.Hold{Run: x.plan.Run, Cluster: x.Cluster, Started: x.plan.Started,
+		Owner:   fmt.Sprintf("%s on %s, pid %d", x.Owner.User, x.Owner.Host, x.Owner.PID),
+		Command: x.resumeCommand(*x.plan)}
+	if x.plan.Replace != nil {
+		hold.Member = x.plan.Replace.Member
+	}
+	for _, repo := range x.archive.repositories() {
+		if x.plan.reverts() { // the run's hold names the command that would have continued it
+			_ = repo.ReleaseHold(ctx, hold.Run) // if it stays, that command names the rollback
+		}
+		if err := repo.CreateHold(ctx, hold); err != nil && ctx.Err() == nil {
+			x.addNote("scheduled backups and expiry are not paused during this run: %v", err)
+		}
+	}
+}
+
+// releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster. Such a run has lost
+// its journals, or ended while a store was unreachable. No command can finish it, and its hold stops scheduled backups.
+func (x recorder) releaseEarlierHolds(ctx context.Context) {
+	repo, ok := x.Repository.(interface {
+		Holds(context.Context) ([]catalog.Hold, error)
+	})
+	if !ok || x.plan.Replace != nil || !x.plan.proven() {
+		return
+	}
+	holds, _ := repo.Holds(ctx) // check reports those that cannot be read
+	for _, h := range holds {
+		if h.Cluster != x.Cluster || !h.Started.Before(x.plan.Started) {
+			continue
+		}
+		if err := x.releaseHolds(ctx, h.Run); err != nil {
+			x.addNote("the hold of run %s could not be released, so nothing is expired until it is: %v", h.Run, err)
+		}
+	}
+}
+
+// releaseHolds removes what createHolds created.
+func (x recorder) releaseHolds(ctx context.Context, run string) error {
+	var failed error
+	for _, repo := range x.archive.repositories() {
+		failed = errors.Join(failed, repo.ReleaseHold(ctx, run))
+	}
+	return failed
+}
+
+// NoFirstBackup begins the entry of [Report].Partly about a first backup that failed.
+const NoFirstBackup = "the first backup of the new cluster failed"

@@ -1,0 +1,322 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/clock"
+)
+
+const (
+	// membershipWait is how long a change of the membership is retried: after an election, a leader refuses it until it
+	// has heard from all other members.
+	membershipWait = 30 * time.Second
+	membershipPoll = 250 * time.Millisecond
+)
+
+// A replacer takes the steps that replace one member.
+type replacer struct{ *execution }
+
+// connectOthers connects to all members except the replaced one.
+func (x replacer) connectOthers() (*cluster.Client, error) {
+	var rest []Placed
+	for _, m := range x.Members {
+		if m.Name != x.plan.Replace.Member {
+			rest = append(rest, m)
+		}
+	}
+	c, err := x.Connect(clientURLs(rest))
+	if err != nil {
+		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", x.Cluster, err)
+	}
+	return c, nil
+}
+
+// changeMembership calls f, which changes the membership, until it succeeds: a leader can refuse changes for a while.
+func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Context, c *cluster.Client,
+	members []cluster.Member) error) error {
+	c, err := x.connectOthers()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // only reads and confirmed writes
+	defer x.announce("waiting for cluster %s to accept a change of its members", x.Cluster)()
+	deadline := time.NewTimer(membershipWait)
+	defer deadline.Stop()
+	for {
+		id, members, err := c.CurrentMembers(ctx)
+		if err == nil && cluster.HexID(id) != x.plan.Replace.ClusterID {
+			return fmt.Errorf("the members that answer are of cluster %s, the plan is of %s: somebody rebuilt "+
+				"the cluster meanwhile", cluster.HexID(id), x.plan.Replace.ClusterID)
+		}
+		if err == nil {
+			err = f(ctx, c, members)
+		}
+		var host *HostError
+		if err == nil || errors.As(err, &host) || errors.Is(err, cluster.ErrAuth) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-deadline.C:
+			return err
+		case <-time.After(membershipPoll):
+		}
+	}
+}
+
+// removeMember removes the old member from the cluster, unless an earlier attempt has.
+func (x replacer) removeMember(ctx context.Context) (string, error) {
+	rep := x.plan.Replace
+	if rep.OldID == "" {
+		return "the cluster knows no such member", nil
+	}
+	step := x.plan.step(StepRemove)
+	tried := step.Begun.Before(x.begun)
+	if tried && x.isRemoved(ctx) {
+		return "member id " + rep.OldID, nil
+	}
+	if err := x.awaitAddition(ctx); err != nil {
+		if !tried {
+			step.Begun = time.Time{}
+		}
+		return "", err
+	}
+	if err := x.savePlan(ctx); err != nil { // that it has begun: from now on it cannot be undone
+		return "", err
+	}
+	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
+		for _, m := range members {
+			if cluster.HexID(m.ID) == rep.OldID {
+				return c.RemoveMember(ctx, m.ID)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return "", fmt.Errorf("remove member %s (%s): %w", rep.Member, rep.OldID, err)
+	}
+	return "member id " + rep.OldID, nil
+}
+
+// isRemoved reports whether the other members answer that the old member is not in the cluster. It does not ask the
+// member itself, whose etcd may accept connections and not respond until it has joined.
+func (x replacer) isRemoved(ctx context.Context) bool {
+	c, err := x.connectOthers()
+	if err != nil {
+		return false
+	}
+	defer func() { _ = c.Close() }() // only reads
+	id, members, err := c.CurrentMembers(ctx)
+	return err == nil && cluster.HexID(id) == x.plan.Replace.ClusterID &&
+		!slices.ContainsFunc(members, func(m cluster.Member) bool { return cluster.HexID(m.ID) == x.plan.Replace.OldID })
+}
+
+// addLearner adds the new member. If an earlier attempt has added it, addLearner finds it by its peer URL.
+func (x replacer) addLearner(ctx context.Context) (string, error) {
+	rep, target := x.plan.Replace, x.targets()[0]
+	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
+		for _, m := range members {
+			if slices.Contains(m.PeerURLs, target.PeerURL) {
+				rep.NewID = cluster.HexID(m.ID)
+				return nil
+			}
+		}
+		if x.states == nil {
+			if err := x.refresh(ctx); err != nil {
+				return err
+			}
+		}
+		if s := x.states[target.Name]; s.Place != PlaceOld {
+			return &HostError{Code: HostChanged, Member: target.Name,
+				What: fmt.Sprintf("somebody removed the new member (%s) from the cluster; its identity is "+
+					"already in %s", rep.NewID,
+					s.DataDir),
+				Advice: "stop its etcd, move that dir away and " + s.Before + " back, remove " +
+					strings.TrimSuffix(s.Marker, "inhibited") + " and plan anew"}
+		}
+		id, err := c.AddLearner(ctx, []string{target.PeerURL})
+		if err == nil {
+			rep.NewID = cluster.HexID(id)
+		}
+		return err
+	})
+	if err != nil {
+		// A run of an earlier version may have removed the old member without this check.
+		return "", errors.Join(fmt.Errorf("add %s at %s as a learner: %w", rep.Member, target.PeerURL, err),
+			x.checkAddition(ctx))
+	}
+	return "member id " + rep.NewID, nil
+}
+
+// stageIdentity stages the new member beside the old data dir.
+func (x replacer) stageIdentity(ctx context.Context) error {
+	rep, target := x.plan.Replace, x.targets()[0]
+	if x.states == nil {
+		if err := x.refresh(ctx); err != nil {
+			return err
+		}
+	}
+	if x.states[target.Name].Place != PlaceOld {
+		return nil
+	}
+	return target.On.Stage(ctx, StageRequest{Member: target.Member, Run: x.plan.Run, Owner: x.Owner,
+		Checksum: rep.ClusterID + "-" + rep.NewID,
+		Join:     &Join{ClusterID: rep.ClusterID, MemberID: rep.NewID}}, strings.NewReader(""))
+}
+
+// awaitAddition waits until etcd would add a member. The stop of the old one may have caused an election.
+func (x replacer) awaitAddition(ctx context.Context) error {
+	for begun := time.Now(); ; {
+		err := x.checkAddition(ctx)
+		if err == nil || time.Since(begun) > membershipWait {
+			return err
+		}
+		if err := clock.Sleep(ctx, membershipPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// checkAddition returns an error if the new member is missing in the cluster and etcd would not add it now.
+func (x replacer) checkAddition(ctx context.Context) error {
+	o, err := x.fleet.probeMembers(ctx, x.plan.Run, false)
+	if err != nil {
+		return err
+	}
+	if len(o.healthy) == 0 {
+		return fmt.Errorf("cluster %s has lost its quorum since the plan was made", x.Cluster)
+	}
+	_, members, err := x.fleet.loadMembership(ctx, o)
+	if err != nil {
+		return err
+	}
+	target := x.targets()[0].Member
+	for _, m := range members {
+		if slices.Contains(m.PeerURLs, target.PeerURL) && cluster.HexID(m.ID) != x.plan.Replace.OldID {
+			return nil
+		}
+	}
+	if c := x.fleet.checkAdditionRule(target, o, members); c.Status == CheckFailed {
+		return errors.New(c.Detail)
+	}
+	return nil
+}
+
+// promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.
+func (x replacer) promote(ctx context.Context) (string, error) {
+	rep, target := x.plan.Replace, x.targets()[0]
+	c, err := x.connectOthers()
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = c.Close() }() // only reads and confirmed writes
+	own, err := x.Connect([]string{target.ClientURL})
+	if err != nil {
+		return "", fmt.Errorf("connect to %s: %w", rep.Member, err)
+	}
+	defer func() { _ = own.Close() }() // only reads
+	watch := learnerWatch{member: target, client: own, moved: x.Now(), exits: map[string]exitRecord{}}
+	for {
+		waiting, err := x.giveVote(ctx, c)
+		if err != nil {
+			return "", err
+		}
+		if waiting == nil {
+			return "it has its vote", nil
+		}
+		silent, err := x.watchLearner(ctx, &watch)
+		if err != nil {
+			return "", err
+		}
+		if x.Now().Sub(watch.moved) > x.HealthDeadline {
+			return "", fmt.Errorf("%s got no further for %s: %w; look at the log of its etcd", rep.Member,
+				x.HealthDeadline, errors.Join(waiting, silent))
+		}
+		if err := clock.Sleep(ctx, membershipPoll); err != nil {
+			return "", err
+		}
+	}
+}
+
+// giveVote promotes the learner. It returns why to try again, and an error if that does not help.
+func (x replacer) giveVote(ctx context.Context, c *cluster.Client) (waiting, err error) {
+	rep := x.plan.Replace
+	_, members, err := c.CurrentMembers(ctx)
+	if err != nil {
+		return err, nil
+	}
+	i := slices.IndexFunc(members, func(m cluster.Member) bool { return cluster.HexID(m.ID) == rep.NewID })
+	switch {
+	case i < 0:
+		return nil, fmt.Errorf("somebody removed the new member %s (%s) from the cluster", rep.Member, rep.NewID)
+	case !members[i].IsLearner:
+		return nil, nil
+	}
+	return c.Promote(ctx, members[i].ID), nil
+}
+
+const (
+	// learnerPatience is how long a learner may take to answer before its host is inspected. An etcd that has not
+	// joined yet accepts connections and does not respond.
+	learnerPatience = 2 * time.Second
+	// diskInterval is how often the host of a silent member is inspected.
+	diskInterval = 5 * time.Second
+)
+
+// A learnerWatch finds out whether a learner makes progress: by its answers or, if it does not answer, by its disk.
+type learnerWatch struct {
+	member    Placed
+	client    *cluster.Client // of the learner alone
+	last      learnerProgress
+	moved     time.Time // when last changed
+	inspected time.Time
+	exits     map[string]exitRecord
+}
+
+type learnerProgress struct {
+	applied    uint64
+	size, free int64
+	written    time.Time
+}
+
+// watchLearner asks the learner for its progress. It returns why the learner did not answer, and an error if its etcd
+// has ended.
+func (x replacer) watchLearner(ctx context.Context, w *learnerWatch) (silent, err error) {
+	asking, cancel := context.WithTimeoutCause(ctx, learnerPatience, fmt.Errorf("no answer within %s", learnerPatience))
+	defer cancel()
+	statuses, _ := w.client.Status(asking) // the error is that of asking
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	now, status := w.last, statuses[0]
+	switch {
+	case status.Err == nil:
+		now.applied, now.size = status.RaftAppliedIndex, status.DBSize
+		clear(w.exits)
+	case x.Now().Sub(w.inspected) > diskInterval:
+		// The disk, because a learner checks no passwords, and does not report how much of a snapshot has arrived.
+		w.inspected = x.Now()
+		st, err := w.member.On.Inspect(ctx, InspectRequest{Member: w.member.Member, Run: x.plan.Run, Deep: true})
+		if err != nil {
+			clear(w.exits)
+			break
+		}
+		if err := checkExit(w.member, st, w.exits); err != nil {
+			return nil, err
+		}
+		if !st.Stopped() {
+			now.free, now.written = st.FreeBytes, st.LastWrite
+		}
+	}
+	if now != w.last {
+		w.last, w.moved = now, x.Now()
+	}
+	return status.Err, nil
+}

@@ -1,0 +1,244 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/application"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// Options describe what to restore, where, and with which functions. Fields that are not marked as needed have a
+// sensible zero value. A run does not change them.
+type Options struct {
+	Cluster string   // needed
+	Members []Placed // needed: every configured member, also those in Without
+
+	// The operator's answers; each is the flag of the same name. At can also be [BeforeKey] and a key.
+	At, From       string
+	Without        []string // members left out
+	Fenced         []string // members that are surely powered off
+	ReplaceHealthy string   // the cluster's name; set after [New] to a member's for [Restorer.ReplaceMember]
+	OtherCluster   bool     // another cluster's data may be installed
+	SetPassword    bool     // the user of Credentials gets its password in the restored cluster
+	DiscardBackups bool     // with FromEmpty: backups that exist and cannot be read are given up
+	DiscardWrites  bool     // a rollback may give up what clients wrote since, and Prune what no backup has
+	WithoutHold    bool     // a rollback may open etcd on the old data dirs, which hold no agents
+	PruneUnproven  bool     // Prune may remove what runs kept that did not end well
+	DryRun         bool     // a rollback changes nothing; its plan is what Confirm is given, and answers with no
+	Resume         bool     // there must be an unfinished run to resume
+	TakeOver       string   // the run whose dead owner's locks may be taken
+	TargetVersion  string   // of the servers; empty: asked on the hosts, else the manifest's
+	Agents         []agents.Configured
+	AgentOptions   agents.Options // Baselines are filled in here
+	AgentDeadline  time.Duration  // for their verdicts, from etcd healthy; default 2 minutes
+	HealthDeadline time.Duration  // for all members to be healthy, from the start; default 2 minutes
+
+	// Commands run when the restored etcd is healthy, except in a sandbox and in a copy.
+	Commands application.Commands
+
+	// Finder, if set, finds further agents in the data.
+	Finder agentFinder
+
+	Owner      Owner      // needed: this process, as the owner of locks
+	Repository Repository // needed
+	// Connect makes a client of the named endpoints, with the cluster's TLS and credentials. Needed.
+	Connect func(endpoints []string) (*cluster.Client, error)
+	// Credentials are what Connect logs in with; they are compared with the users in the backup.
+	Credentials Credentials
+	// Predict proves in a child process that etcd accepts the prepared database, and returns its HashKV at
+	// revision rev. It must not change the file.
+	Predict func(ctx context.Context, db string, rev int64) (dbfile.HashKV, error) // needed
+	// RevisionBefore returns the revision before the last change of a key.
+	//
+	// Deprecated: a restore finds the change itself, and does not call this function.
+	RevisionBefore func(ctx context.Context, key string) (int64, error)
+	// Replay starts an etcd once, in a child process, on a data dir of dbfile.StageRecovery, and stops it when it has
+	// applied its raft log. Without Replay only stored backups can be restored, not members' data, and no rollback is
+	// possible.
+	Replay func(ctx context.Context, dataDir string) error
+	// Backup takes the first backup of the new line for a run, and returns its id. With an error too, not every store has
+	// it. nil means no backup.
+	Backup func(ctx context.Context, run string) (id string, err error)
+	// Save stores a checked database as a saved import, and returns it. [Restorer.Prune] calls it for old data dirs that
+	// no backup has. Without Save, it refuses to remove these.
+	Save func(ctx context.Context, db *os.File, reason string) (catalog.Snapshot, error)
+	// Unproven returns what an ended run did not prove and no one has acknowledged, or "". [Restorer.Prune] calls it.
+	// It can be nil.
+	Unproven func(ctx context.Context, run string) (string, error)
+	// Askable returns an error if Confirm cannot ask, such as without a terminal. The plan has only its kind and
+	// members yet: it is called before anything is fetched. nil means that Confirm can ask.
+	Askable func(plan Plan) error
+	// Confirm shows the plan and asks whether to execute it. nil means yes.
+	Confirm func(ctx context.Context, plan Plan) (bool, error)
+
+	// ControlPlane allows hosts whose certificates and keys do not fit a state of Kubernetes.
+	ControlPlane kubeadm.Answers
+
+	// Elsewhere, if set, is another cluster, of which this one becomes a copy.
+	Elsewhere *Elsewhere
+	// Sandbox means that the members exist only for this run. The cluster of the backups continues, and is neither
+	// asked nor replaced.
+	Sandbox bool
+
+	SpoolDir string // needed: databases pass through it in plain text
+	// Needed: how this program is called for this cluster's configuration, for the commands that messages name:
+	// "requorum -c FILE".
+	Command  string
+	Etcdctl  string // the same for etcdctl, with the flags to connect to this cluster; default "etcdctl"
+	Version  string // of this program, for records
+	Progress Progress
+	Log      *slog.Logger
+	Now      func() time.Time
+}
+
+// Placed is a member together with its host.
+type Placed struct {
+	Member
+	On Host
+}
+
+// Credentials are those of the cluster's clients. CommonName is that of the client certificate: etcd uses it for
+// clients that give no user name.
+type Credentials struct {
+	Username, Password, CommonName string
+}
+
+// Backups are the stored backups. *repository.Repository implements it.
+type Backups interface {
+	// Snapshots returns the committed backups of all stores that answer. The others make an error beside them.
+	Snapshots(ctx context.Context) ([]catalog.Snapshot, error)
+	Lines(ctx context.Context) ([]catalog.Line, error)
+	Manifest(ctx context.Context, snap catalog.Snapshot) (catalog.Manifest, error)
+	// Fetch writes the checked database to dst.
+	Fetch(ctx context.Context, snap catalog.Snapshot, m catalog.Manifest, dst *os.File, progress func(n int64)) error
+}
+
+// Records are the records of runs in the stores. *repository.Repository implements it.
+type Records interface {
+	Runs(ctx context.Context, since time.Time) ([]catalog.Run, error)
+	Record(ctx context.Context, run catalog.Run) error
+	OpenLine(ctx context.Context, line catalog.Line) error
+	// DrillFailure returns why a drill failed.
+	DrillFailure(ctx context.Context, d catalog.Drill) (string, error)
+}
+
+// Holds keep backups from being expired during a restore. *repository.Repository implements it.
+type Holds interface {
+	CreateHold(ctx context.Context, hold catalog.Hold) error
+	ReleaseHold(ctx context.Context, run string) error
+}
+
+// Repository is the part of a repository that a restore needs.
+type Repository interface {
+	Backups
+	Records
+	Holds
+}
+
+// Progress receives the stages of a run. Its methods are called from several goroutines.
+type Progress interface {
+	Start(stage string, total int64) // bytes, 0 if unknown
+	Advance(stage string, n int64)
+	Done(stage, detail string)
+	Say(format string, args ...any) // a line between the stages
+}
+
+func (o *Options) setDefaults() {
+	if o.AgentDeadline <= 0 {
+		o.AgentDeadline = 2 * time.Minute
+	}
+	if o.HealthDeadline <= 0 {
+		o.HealthDeadline = 2 * time.Minute
+	}
+	if o.Log == nil {
+		o.Log = slog.New(slog.NewTextHandler(io.Discard, nil))
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Etcdctl == "" {
+		o.Etcdctl = "etcdctl"
+	}
+	if o.Progress == nil {
+		o.Progress = progress.Discard{}
+	}
+}
+
+func (o *Options) complete() error {
+	o.setDefaults()
+	var errs []error
+	if o.Cluster == "" || o.SpoolDir == "" || o.Command == "" || o.Connect == nil || o.Predict == nil ||
+		o.Repository == nil || o.Owner.Token == "" {
+		errs = append(errs, errors.New("options are incomplete: cluster, spool dir, command, owner, "+
+			"repository, connect and predict are needed"))
+	}
+	if len(o.Members) == 0 {
+		errs = append(errs, fmt.Errorf("cluster %s has no members configured: a restore needs to know where to "+
+			"rebuild them",
+			o.Cluster))
+	}
+	errs = append(errs, checkMembers(o.Members))
+	for _, name := range o.Without {
+		if !slices.ContainsFunc(o.Members, func(m Placed) bool { return m.Name == name }) {
+			errs = append(errs, fmt.Errorf("--without %s: cluster %s has no such member", name, o.Cluster))
+		}
+	}
+	if o.ReplaceHealthy != "" && o.ReplaceHealthy != o.Cluster {
+		errs = append(errs, fmt.Errorf("--replace-healthy %s: the cluster to restore is %s",
+			o.ReplaceHealthy, o.Cluster))
+	}
+	return errors.Join(errs...)
+}
+
+// Elsewhere is the cluster whose backups, or members' data, are restored under another name. Lines, records and the
+// first backup of the restore belong to the new cluster, so the two histories stay apart.
+type Elsewhere struct {
+	Cluster    string     // its name; the new one's is Options.Cluster
+	Repository Repository // with its backups
+	// Connect makes a client of its members, to see whether they still serve.
+	Connect func() (*cluster.Client, error)
+	// Members are its own, with their hosts: where a survivor is read, if the new cluster is made of one. nil: they are
+	// not known.
+	Members func() ([]Placed, error)
+	Flags   []string // the words that name the new cluster on the command line
+}
+
+// FromEmpty is the value of Options.From for a new, empty cluster: nothing is restored, and the agents' programs write
+// their keys again. It is refused as long as anything of the old cluster can be read.
+const FromEmpty = "empty"
+
+// BeforeKey begins an [Options.At] that names a key. It means the state before the last change of this key.
+const BeforeKey = "before:"
+
+// Answers are the operator's answers to refusals. A resumed run takes them from its plan.
+type Answers struct {
+	Fenced           []string `json:"fenced,omitempty"`
+	KeepLeased       []string `json:"keep_leased,omitempty"`
+	DropLeased       []string `json:"drop_leased,omitempty"`
+	PatroniSync      string   `json:"patroni_sync,omitempty"`
+	OpenPaused       bool     `json:"open_paused,omitempty"`
+	AcceptUnverified []string `json:"accept_unverified,omitempty"`
+	SetPassword      bool     `json:"set_password,omitempty"`
+}
+
+// An agentFinder finds agents that need no configuration.
+type agentFinder interface {
+	agents.Selector
+	// Find returns the agents in a database, and warnings about programs without an agent.
+	Find(ctx context.Context, db *state.Database) ([]agents.Configured, []string, error)
+	// Planned returns those of them that a plan has asked, also if Find was not called.
+	Planned(gate map[string]agents.Baseline) []agents.Configured
+}
