@@ -84,7 +84,7 @@ func keepersOf(configured []agents.Configured) map[string]keeper {
 	return keepers
 }
 
-// This file decides whether an unfinished run still fits the agents that it must hold.
+// The following functions decide whether an unfinished run still fits the agents that it must hold.
 
 // checkHeldAgents returns an error if an unfinished run holds agents that are no longer configured. No command may
 // continue or replace it then: the hold would be lost, or stay for ever. Putting its dirs back needs no agent.
@@ -155,8 +155,8 @@ func (ro *roster) needsNewHold(p *Plan, states map[string]State) bool {
 		slices.ContainsFunc(p.Members, func(m Member) bool { return states[m.Name].Stopped() })
 }
 
-// This file tells agents what the recent backups know of their programs. Programs that fail a little before etcd does
-// have no registration in the newest state, and would look abandoned.
+// The rest of this file gives agents what the recent backups know of their programs. Programs that fail a little before
+// etcd does have no registration in the newest state, and would look abandoned.
 
 // recentTime is how long before the newest backup a registration shows that a program is still in use.
 const recentTime = 24 * time.Hour

@@ -334,7 +334,7 @@ func (fl *fleet) compareHistory(ctx context.Context, o *observation) identity.Co
 	return identity.CompareHistory(ctx, c, o.statuses, fl.Repository, fl.Now())
 }
 
-// This file has what a restore must consider if changes were captured after its backup.
+// The rest of this file has what a restore must consider if changes were captured after its backup.
 
 // listCaptured lists the changes after the last backups of the lines that have recent ones.
 func (h *storedHistory) listCaptured(ctx context.Context, repo Repository) {

@@ -178,7 +178,7 @@ func (p progressWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// This file makes a source of a member whose database is damaged, and whose raft log is not.
+// The rest of this file makes a source of a member whose database is damaged, and whose raft log is not.
 
 // canSalvage reports whether an error of [diskReader.recoverCopy] is damage that the raft log may make up for.
 func (dr *diskReader) canSalvage(s lineage.Disk, err error) bool {

@@ -169,8 +169,9 @@ func (r *restoration) findUnproven(ctx context.Context, of, last Plan) (why stri
 	return r.Unproven(ctx, of.Run)
 }
 
-// This file decides by contents whether a backup has what an old data dir has, and saves the dir otherwise. Revisions
-// and times only select the backups that are worth a comparison, so a wrong selection saves too much, never too little.
+// The rest of this file decides by contents whether a backup has what an old data dir has, and saves the dir otherwise.
+// Revisions and times only select the backups that are worth a comparison, so a wrong selection saves too much, never
+// too little.
 
 // A dirCopy describes where else the contents of an old data dir are. It is zero if an ordinary backup has them.
 type dirCopy struct {

@@ -101,7 +101,7 @@ func (x reporter) nextOfReplacement(bool) []advice.Choice {
 	return next
 }
 
-// This file has what follows from members that a restore leaves out.
+// The rest of this file has what follows from members that a restore leaves out.
 
 // newControlPlane is the remark on the members of a control plane that are left out.
 const newControlPlane = "; a new machine needs kubectl delete node and kubeadm join --control-plane instead"

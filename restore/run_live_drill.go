@@ -68,7 +68,7 @@ func (x *execution) awaitsCatchUp() bool {
 	return x.plan.Live != nil && !x.plan.reverts() && x.step.Kind == StepStop && !x.isExchangeBegun()
 }
 
-// This file keeps the primaries of agents writable while a live drill stops etcd.
+// The rest of this file keeps the primaries of agents writable while a live drill stops etcd.
 
 // changeWith returns [agents.Restored].Change for a client.
 func changeWith(c *cluster.Client) func(context.Context, ...agents.Change) (bool, error) {

@@ -141,8 +141,8 @@ func (ro *roster) revertNotes(undone Plan) []string {
 	return []string{"if etcd has no quorum now, it stays down until a restore, which protects the primary"}
 }
 
-// This file lets old members join a cluster with agents. They must never be what gives it a quorum, because etcd would
-// then open without a hold.
+// The rest of this file lets old members join a cluster with agents. They must never be what gives it a quorum, because
+// etcd would then open without a hold.
 
 // electionTime is how long the other members may not answer. Every lease begins anew after an election, so the agents
 // do not lose their leader in this time.
