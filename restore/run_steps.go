@@ -30,14 +30,14 @@ var (
 		steps: restoreRun.steps,
 		next:  reporter.nextOfRollback,
 	}
-	// revertDirs puts the old data dirs back, before the new cluster was started. Its plan is that of the run that it
+	// revertRun puts the old data dirs back, before the new cluster was started. Its plan is that of the run that it
 	// undoes, with other steps.
 	revertRun = runKind{
 		steps: []*stepDefinition{&stopExchangedStep, &revertStep, &discardStep, &allowRevertedStep, &startAgainStep,
 			&resumeStep, &endRevertedStep},
 		next: reporter.nextOfRevert,
 	}
-	// retireRun is revertDirs for members that a rollback could not reach. They belong to no present cluster, and stay
+	// retireRun is revertRun for members that a rollback could not reach. They belong to no present cluster, and stay
 	// stopped.
 	retireRun = runKind{
 		steps: []*stepDefinition{&stopRetiredStep, &revertStep, &discardStep, &endStep},
