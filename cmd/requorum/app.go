@@ -12,7 +12,6 @@ import (
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/ssh"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // streams are the input and output of a command. Data goes to out, text for people and progress to err.
@@ -101,11 +100,3 @@ func (a *app) newReporter(to io.Writer) *progress.Reporter {
 
 // now returns the time for commands. Scheduled work has a clock that tests can replace.
 func now() time.Time { return time.Now() }
-
-// ageOf returns the time from t to now, such as 3h.
-func ageOf(now, t time.Time) string {
-	if t.IsZero() {
-		return "never"
-	}
-	return catalog.Age(now.Sub(t))
-}

@@ -2,32 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
-
-// takeFlags configure a backup.
-type takeFlags struct {
-	prove bool
-	held  bool   // refuse while a restore is under way
-	run   string // the restore that this backup belongs to
-	id    string // of this run; "" makes one
-
-	unencrypted bool // although earlier backups are encrypted
-
-	moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
-}
 
 func newBackupCommand(a *app) *cobra.Command {
 	var from sourceFlags
@@ -111,56 +95,6 @@ func storedBytes(m catalog.Manifest) int64 {
 	return m.Snapshot().StoredBytes + int64(len(text))
 }
 
-// take takes a backup of the cluster.
-func (t *target) take(ctx context.Context, repo *repository.Repository, f takeFlags,
-	reporter backup.Progress) (backup.Result, error) {
-	if err := t.refuseUnencrypted(ctx, repo, f); err != nil {
-		return backup.Result{}, err
-	}
-	if missed := t.describeMissedRotation(); missed != "" {
-		t.log().Warn(missed)
-	}
-	client, err := t.dial()
-	if err != nil {
-		return backup.Result{}, err
-	}
-	defer client.Close()
-	client.Follow(ctx)
-	sanitized, err := t.manifestConfig()
-	if err != nil {
-		return backup.Result{}, err
-	}
-	facts, err := t.agentFacts()
-	if err != nil {
-		return backup.Result{}, err
-	}
-	return backup.Take(ctx, backup.TakeOptions{
-		Cluster: t.cluster.Name, Client: client, Configured: t.configured(), Repository: repo, Spool: t.spool(),
-		Agents: facts, Files: t.collectFiles,
-		Prove: f.prove, Idle: time.Duration(t.cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.held,
-		Moments: f.moments,
-		Run:     f.run, ID: f.id, Command: t.command(),
-		Version: version, Host: hostname(), User: username(), Progress: reporter, Log: t.log(),
-	})
-}
-
-// manifestConfig returns the configuration of the cluster for manifests, without secrets. It returns nothing if flags
-// describe the cluster, or if it was just built under a new name: config recover must not return such a configuration.
-func (t *target) manifestConfig() (json.RawMessage, error) {
-	if t.cfg.Clusters[t.cluster.Name] == nil || t.cfg.File == config.CommandLine {
-		return nil, nil
-	}
-	text, err := t.cfg.Sanitized(t.cluster.Name)
-	if err != nil {
-		return nil, fmt.Errorf("keeping the configuration of %s in the manifest: %w", t.cluster.Name, err)
-	}
-	return text, nil
-}
-
-func (t *target) spool() backup.Spool {
-	return backup.Spool{Dir: string(t.cfg.SpoolDir), AllowMemory: t.cfg.AllowTmpfsSpool}
-}
-
 func (t *target) backupDryRun(ctx context.Context) error {
 	client, err := t.dial()
 	if err != nil {
@@ -194,6 +128,21 @@ func (t *target) backupDryRun(ctx context.Context) error {
 	}
 	for _, r := range rejected {
 		t.printNote("  not %s at %s: %s", r.Name, r.Endpoint, r.Why)
+	}
+	return nil
+}
+
+// refuseUnencryptedFlags rejects an unencrypted backup from flags if the configuration sets recipients for the cluster.
+func (a *app) refuseUnencryptedFlags(from *sourceFlags, name string) error {
+	if !from.given() || len(from.recipients) > 0 {
+		return nil
+	}
+	cfg := a.configured()
+	for _, cl := range cfg.Sorted() {
+		if (name == "" || name == cl.Name) && len(cl.Recipients) > 0 {
+			return usage("%s encrypts the backups of %s, and does not count beside --endpoints and --store: leave "+
+				"these out, or give --recipient too", cfg.File, cl.Name)
+		}
 	}
 	return nil
 }

@@ -11,22 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage/catalog"
-)
-
-// The exit codes of check, for monitoring systems.
-const (
-	checkOK       = 0
-	checkWarning  = 1
-	checkCritical = 2
-	checkUnknown  = 3
 )
 
 // checkCodes has the exit code for the severity of the worst problem.
@@ -78,23 +68,6 @@ func (a *app) check(ctx context.Context, args []string, wait time.Duration) erro
 		return codeError{code}
 	}
 	return nil
-}
-
-// checkTarget returns the cluster for package check.
-func (t *target) checkTarget() check.Target {
-	isKubernetes := func(a config.Agent) bool { return a.Kubernetes != nil }
-	c := check.Target{Name: t.cluster.Name, Thresholds: t.cluster.HealthThresholds(),
-		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
-		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture),
-		Create: t.spool().Create, Kubernetes: slices.ContainsFunc(t.cluster.Agents, isKubernetes)}
-	c.Command, c.MembersDigest = t.adviceProgram(), t.cluster.MembersDigest()
-	if t.restorable() {
-		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.restorer(ctx, restoreFlags{}) }
-	}
-	if len(t.cluster.Agents) > 0 {
-		c.Agents = t.allAgents
-	}
-	return c
 }
 
 func (a *app) showCheck(c *check.Result) {

@@ -2,13 +2,10 @@ package main
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/requorum/requorum/internal/app/config"
 )
 
 // addCompletion makes shells complete the arguments of cmd and of all commands below it: CLUSTER with the clusters in
@@ -30,14 +27,4 @@ func (a *app) addCompletion(cmd *cobra.Command) {
 		}
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-}
-
-// configured returns what can be read of the configuration. Without a file, it is empty.
-func (a *app) configured() *config.Config {
-	if path, err := config.Find(a.configFile); err == nil {
-		if cfg, _ := config.Load(path, os.LookupEnv); cfg != nil {
-			return cfg
-		}
-	}
-	return &config.Config{}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -141,24 +140,4 @@ func (a *app) showRotation(result rotated, r rotation.Rotation) {
 		}
 		fmt.Fprintf(out, "%s: %s\n", need, next)
 	}
-}
-
-// describeMissedRotation returns that the identity file has a new key which the recipients lack, or "". So it is on a
-// machine that has got the file from another one.
-func (t *target) describeMissedRotation() string {
-	file := string(t.cluster.IdentityFile)
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
-		return ""
-	}
-	keys, err := rotation.Read(file)
-	if err != nil { // a backup needs no identity file
-		return ""
-	}
-	recipients := setting.Texts(t.cluster.Recipients)
-	r := keys.Last(recipients)
-	if !r.IsOpen() || slices.Contains(recipients, r.New) {
-		return ""
-	}
-	return fmt.Sprintf("this machine still encrypts backups for an old key, and not for the new key in %s. To change "+
-		"that, run `%sconfig rotate-key %s`", file, t.commandPrefix(), t.cluster.Name)
 }

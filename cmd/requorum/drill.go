@@ -198,3 +198,19 @@ func (t *target) finishDrill(r drills.Report, err error, page string) error {
 	}
 	return codeError{code}
 }
+
+// warnPatience limits how long a drill waits for the running cluster, because the drill does not need it.
+const warnPatience = 5 * time.Second
+
+// warnOfOtherClusters warns before a drill if the newest backup may be of another cluster than the running one.
+func (t *target) warnOfOtherClusters(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, warnPatience)
+	defer cancel()
+	repo, err := t.repository(ctx)
+	if err != nil {
+		return // the drill reports it
+	}
+	for _, f := range t.configured().CompareRunning(ctx, repo) {
+		t.printNote("warning: %s", f.What)
+	}
+}

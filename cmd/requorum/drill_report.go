@@ -183,14 +183,6 @@ func (w drillWriter) objectives() {
 	}
 }
 
-// formatSeconds returns a short time in seconds, and a long time in larger units.
-func formatSeconds(seconds float64) string {
-	if d := clock.Seconds(seconds); d >= 2*time.Minute {
-		return catalog.Age(d)
-	}
-	return fmt.Sprintf("%.1f s", seconds)
-}
-
 // files writes where the report is stored, and the commands that continue from here.
 func (w drillWriter) files() {
 	if w.Kind == drills.Live && w.Restore != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"os"
 	"slices"
 	"strings"
 
@@ -65,45 +64,4 @@ func isFlag(cmd *cobra.Command, arg string) bool {
 		return long == "" || cmd.Flag(long) != nil
 	}
 	return len(name) == 2 && name[0] == '-' && cmd.Flags().ShorthandLookup(name[1:]) != nil
-}
-
-// readEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names
-// the cluster. Variables add nothing to a login that flags describe.
-func (a *app) readEtcdctl(f *sourceFlags, name string) error {
-	if f.connects && a.configured().Clusters[name] == nil {
-		var used []string
-		read := func(value *string, variable string) {
-			if text := os.Getenv("ETCDCTL_" + variable); *value == "" && text != "" {
-				*value, used = text, append(used, "ETCDCTL_"+variable)
-			}
-		}
-		endpoints := strings.Join(f.endpoints, ",")
-		read(&endpoints, "ENDPOINTS")
-		f.endpoints = strings.FieldsFunc(endpoints, func(r rune) bool { return r == ',' })
-		if f.username+f.crt == "" {
-			read(&f.user, "USER")
-		}
-		if f.user != "" && !strings.Contains(f.user, ":") && f.passwordFile == "" {
-			read(&f.password, "PASSWORD")
-		}
-		if !strings.Contains(endpoints, "http://") {
-			read(&f.ca, "CACERT")
-			read(&f.crt, "CERT")
-			read(&f.key, "KEY")
-		}
-		if len(used) > 0 {
-			a.printNote("using %s", strings.Join(used, ", "))
-		}
-	}
-	switch {
-	case f.user == "":
-	case f.username != "":
-		return usage("either --user or --username")
-	case f.password != "": // the name can contain a colon then
-		f.username = f.user
-	default:
-		f.username, f.password, _ = strings.Cut(f.user, ":")
-	}
-	f.user = ""
-	return nil
 }

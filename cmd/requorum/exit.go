@@ -98,3 +98,11 @@ func exitCode(err error, caught syscall.Signal) int {
 	}
 	return exitError
 }
+
+// The exit codes of check, for monitoring systems.
+const (
+	checkOK       = 0
+	checkWarning  = 1
+	checkCritical = 2
+	checkUnknown  = 3
+)

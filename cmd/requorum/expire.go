@@ -214,3 +214,15 @@ func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o b
 	}
 	return err
 }
+
+// otherCluster returns a function that finds out whether the configured cluster may be another one than that of the
+// newest backup. The function returns the reason with advice, or "".
+func (t *target) otherCluster(repo *repository.Repository) func(ctx context.Context) string {
+	return func(ctx context.Context) string {
+		findings := t.configured().CompareRunning(ctx, repo)
+		if len(findings) == 0 {
+			return ""
+		}
+		return findings[0].What + "; " + findings[0].Advice(t.cluster.Name)
+	}
+}

@@ -47,11 +47,6 @@ Metadata is in -o json.`,
 	return cmd
 }
 
-func addAt(cmd *cobra.Command, at *string) {
-	cmd.Flags().StringVar(at, "at", "",
-		"`REVISION`, moment such as \"2h ago\", or ID of a backup (default the newest backup)")
-}
-
 func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if f.keysOnly && f.valueOnly {
 		return usage("either --keys-only or --print-value-only")

@@ -106,3 +106,9 @@ func agentError(err error) error {
 	_, _ = os.Stderr.WriteString("requorum: " + err.Error() + "\n") // the coordinator reads it
 	return codeError{ssh.ExitCode(err)}
 }
+
+// newDescribeNodesCommand returns the command of the host agent that readPatroniNodes runs.
+func newDescribeNodesCommand(a *app) *cobra.Command {
+	return newDescribeCommand(a, "patroni", "Describe the Patroni nodes on this machine, for a restore",
+		local.PatroniNodes)
+}

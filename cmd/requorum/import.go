@@ -61,25 +61,6 @@ func (a *app) importFile(ctx context.Context, name, path string, dryRun bool) er
 	return a.printBackup(result, err)
 }
 
-func (t *target) importOptions(ctx context.Context) (o backup.TakeOptions, err error) {
-	repo, err := t.repository(ctx)
-	if err != nil {
-		return o, err
-	}
-	sanitized, err := t.manifestConfig()
-	if err != nil {
-		return o, err
-	}
-	facts, err := t.agentFacts()
-	if err != nil {
-		return o, err
-	}
-	return backup.TakeOptions{Cluster: t.cluster.Name, Repository: repo, Spool: t.spool(), Agents: facts,
-		Config:  sanitized,
-		Command: t.command(),
-		Version: version, Host: hostname(), User: username(), Progress: t.reporter, Log: t.log()}, nil
-}
-
 // protectImport protects a stored import, because its age does not show whether it is still needed.
 func (t *target) protectImport(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot) error {
 	err := backup.Protect(ctx, repo, snap, describeAction("imported, and so protected,"))

@@ -13,11 +13,8 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
-	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/restore/ssh"
 )
 
 // initFlags are the flags of init. They replace questions, and what init would find out.
@@ -172,31 +169,6 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 	path := signingKeyPath(a.configFile)
 	d.SigningKey, d.Signer = filepath.Base(path), signer
 	return disk.WriteNew(path, private)
-}
-
-// inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
-func (a *app) inspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
-	found, err := setup.Inspect(ctx, f, setup.Options{
-		User: username(), Search: search,
-		Announce: func(hosts []string) {
-			a.printNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
-		},
-		Dial: func(cfg *config.Config) (*cluster.Client, error) {
-			t, err := a.targetIn(cfg, f.Cluster)
-			if err != nil {
-				return nil, err
-			}
-			return t.dial()
-		},
-		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
-			err := a.prepareHosts(cfg, a.reporter)
-			return a.ssh, err
-		},
-	})
-	if errors.As(err, new(setup.ChoiceError)) {
-		return nil, usage("%v", err)
-	}
-	return found, err
 }
 
 // finishInit continues after the files of a draft are written.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
-	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -169,14 +168,6 @@ func (a *app) checkNewConfig(ctx context.Context) error {
 	}
 	defer func() { a.out, a.output = out, output }()
 	return a.checkConfigTo(ctx, depthConnections) // readiness needs a backup
-}
-
-// commandPrefix returns how commands that use the new configuration begin.
-func (a *app) commandPrefix() string {
-	if found, _ := config.Find(""); found == a.configFile {
-		return "requorum "
-	}
-	return safetext.Command("requorum", "-c", a.configFile) + " "
 }
 
 // repeatInit returns the command that continues this init.

@@ -16,9 +16,6 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// moreOutputs is the annotation of a command with further values of --output.
-const moreOutputs = "outputs"
-
 func newKubeGetCommand(a *app) *cobra.Command {
 	var k kubeCall
 	var at string

@@ -13,7 +13,6 @@ import (
 
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -86,38 +85,6 @@ func drilled(s catalog.Snapshot) *drilledBy {
 	return &drilledBy{ID: s.Drilled.ID, Time: s.Drilled.Time, OK: !s.Drilled.Failed}
 }
 
-// targets are the named cluster, or all of them.
-func (a *app) targets(from *sourceFlags, args []string) ([]*target, error) {
-	if from.given() || len(args) == 1 {
-		t, err := a.targetOr(from, strings.Join(args, ""))
-		return []*target{t}, err
-	}
-	cfg, err := a.load()
-	if err != nil {
-		return nil, from.suggestFlags(err)
-	}
-	var all []*target
-	stores := make(map[string]storage.Store)
-	for _, cl := range cfg.Sorted() {
-		all = append(all, &target{app: a, cfg: cfg, cluster: cl, stores: stores})
-	}
-	return all, nil
-}
-
-// all returns the clusters with backups in the stores of t, each by its path, or else t itself.
-func (t *target) all(ctx context.Context) []*target {
-	var all []*target
-	for _, path := range t.storedPaths(ctx) {
-		cl := *t.cluster
-		cl.Name, cl.Path = path, path
-		all = append(all, &target{app: t.app, cfg: t.cfg, cluster: &cl, urls: t.urls})
-	}
-	if all == nil {
-		return []*target{t}
-	}
-	return all
-}
-
 func (a *app) list(ctx context.Context, targets []*target) error {
 	rows := []listed{}
 	var repo *repository.Repository // of the last cluster
@@ -188,15 +155,6 @@ func (a *app) noteLines(snaps []catalog.Snapshot) {
 		}
 		a.printNote("  %s%s  %s at revision %d, %s old", s.Line, note, s.ID, s.Revision, ageOf(time.Now(), s.Time))
 	}
-}
-
-// warnUnread warns that a part of the stores could not be read. It returns the error that the command ends with.
-func (a *app) warnUnread(unread error) error {
-	if unread == nil {
-		return nil
-	}
-	a.printNote("warning: %v", unread)
-	return codeError{exitPartly}
 }
 
 // backupRows returns the rows of a cluster's backups.

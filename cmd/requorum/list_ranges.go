@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -51,12 +50,4 @@ func (a *app) noteRanges(ctx context.Context, repo *repository.Repository, snaps
 	if len(ranges) > 0 {
 		a.printNote("restorable: %s (see --ranges)", ranges.Summary())
 	}
-}
-
-// timeOrDash returns a time for a table, or a dash if the time is unknown.
-func timeOrDash(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return t.Format(time.RFC3339)
 }

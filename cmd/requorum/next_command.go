@@ -139,3 +139,8 @@ func (a *app) meantCluster() []string {
 	}
 	return nil
 }
+
+// notInBackups is the error of a command that reads backups and restores nothing.
+type notInBackups struct{ error }
+
+func (e notInBackups) Unwrap() error { return e.error }

@@ -41,3 +41,17 @@ func (t *target) adviseOtherClusters(ctx context.Context) string {
 func (t *target) storedPaths(ctx context.Context) []string {
 	return setup.StoredPaths(ctx, t.cfg, t.cluster)
 }
+
+// all returns the clusters with backups in the stores of t, each by its path, or else t itself.
+func (t *target) all(ctx context.Context) []*target {
+	var all []*target
+	for _, path := range t.storedPaths(ctx) {
+		cl := *t.cluster
+		cl.Name, cl.Path = path, path
+		all = append(all, &target{app: t.app, cfg: t.cfg, cluster: &cl, urls: t.urls})
+	}
+	if all == nil {
+		return []*target{t}
+	}
+	return all
+}

@@ -100,3 +100,12 @@ func columns(w io.Writer) func() int {
 		return width
 	}
 }
+
+// warnUnread warns that a part of the stores could not be read. It returns the error that the command ends with.
+func (a *app) warnUnread(unread error) error {
+	if unread == nil {
+		return nil
+	}
+	a.printNote("warning: %v", unread)
+	return codeError{exitPartly}
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/spf13/cobra"
+
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/storage/catalog"
@@ -84,11 +86,6 @@ func (t *target) findPointIn(ctx context.Context, repo *repository.Repository, r
 	return f, point, nil
 }
 
-// notInBackups is the error of a command that reads backups and restores nothing.
-type notInBackups struct{ error }
-
-func (e notInBackups) Unwrap() error { return e.error }
-
 // pointJSON returns the fields of a point in JSON. backup is empty if the state is from the running cluster.
 func pointJSON(p state.Point) map[string]any {
 	fields := map[string]any{"revision": p.Revision, "backup": p.Backup.ID, "exact": p.Exact()}
@@ -96,4 +93,9 @@ func pointJSON(p state.Point) map[string]any {
 		fields["partial"] = true
 	}
 	return fields
+}
+
+func addAt(cmd *cobra.Command, at *string) {
+	cmd.Flags().StringVar(at, "at", "",
+		"`REVISION`, moment such as \"2h ago\", or ID of a backup (default the newest backup)")
 }

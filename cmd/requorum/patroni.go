@@ -169,12 +169,6 @@ func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare f
 	return nil, failed
 }
 
-// newDescribeNodesCommand returns the command of the host agent that readPatroniNodes runs.
-func newDescribeNodesCommand(a *app) *cobra.Command {
-	return newDescribeCommand(a, "patroni", "Describe the Patroni nodes on this machine, for a restore",
-		local.PatroniNodes)
-}
-
 // hostsOf returns how to reach a machine: as a member's in the configuration, or else by one of the returned SSH URLs.
 func (t *target) hostsOf(machine string) []string {
 	for _, m := range t.cluster.Members {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/readiness"
@@ -89,4 +90,21 @@ func (t *target) adviceProgram() string {
 		return ""
 	}
 	return t.command()
+}
+
+// checkTarget returns the cluster for package check.
+func (t *target) checkTarget() check.Target {
+	isKubernetes := func(a config.Agent) bool { return a.Kubernetes != nil }
+	c := check.Target{Name: t.cluster.Name, Thresholds: t.cluster.HealthThresholds(),
+		Objectives: t.cluster.HealthObjectives(), MemberNames: t.cluster.MemberNames(),
+		Configuration: t.configured(), Repository: t.repository, Capture: time.Duration(t.cluster.Capture),
+		Create: t.spool().Create, Kubernetes: slices.ContainsFunc(t.cluster.Agents, isKubernetes)}
+	c.Command, c.MembersDigest = t.adviceProgram(), t.cluster.MembersDigest()
+	if t.restorable() {
+		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.restorer(ctx, restoreFlags{}) }
+	}
+	if len(t.cluster.Agents) > 0 {
+		c.Agents = t.allAgents
+	}
+	return c
 }

@@ -6,15 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 )
-
-func addDataDir(flags *pflag.FlagSet, dir *string) {
-	flags.StringVar(dir, "data-dir", "", "data `DIR` of the etcd on this machine, if no unit or manifest names it")
-}
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
 // one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, it

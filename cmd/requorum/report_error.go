@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
@@ -145,4 +148,10 @@ func adviceFor(err error) string {
 			"--identity-file FILE"
 	}
 	return ""
+}
+
+// isBrokenPipe reports whether an error means that the reader of stdout has ended, as with | head.
+func isBrokenPipe(err error) bool {
+	var path *fs.PathError
+	return errors.As(err, &path) && path.Path == os.Stdout.Name() && errors.Is(err, syscall.EPIPE)
 }

@@ -3,13 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/history/state"
-	"github.com/requorum/requorum/internal/recovery/summary"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -145,32 +143,4 @@ func (t *target) showRestore(report restore.Report, err error) error {
 	}
 	t.showReport(report)
 	return err
-}
-
-// narrate makes the next restorer describe its run briefly, unless all detail is asked for.
-func (t *target) narrate() {
-	if t.isDetailed() {
-		return
-	}
-	out := t.out
-	switch {
-	case t.json() && t.quiet:
-		out = io.Discard
-	case t.json():
-		out = t.err
-	}
-	t.brief = &summary.Writer{Reporter: t.reporter, Out: t.prose(out), Now: now(),
-		Undo: safetext.Command("requorum", "rollback", t.cluster.Name)}
-	t.progress = t.brief
-}
-
-func (t *target) printPlan(to io.Writer, plan restore.Plan) {
-	if t.brief == nil {
-		fmt.Fprint(to, plan.Text())
-		return
-	}
-	out := t.brief.Out
-	t.brief.Out = t.prose(to)
-	t.brief.Plan(plan)
-	t.brief.Out = out
 }

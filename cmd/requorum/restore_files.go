@@ -3,28 +3,21 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/store/trust"
-	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore"
-	"github.com/requorum/requorum/restore/local"
-	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -149,46 +142,4 @@ func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
 	t.printNote("warning: run no other kubeadm init: workers would trust its empty cluster, and end all their pods")
 	t.printNote("Next, on %s:\n  %s\nthen here:\n  %s %s\nthen on %[1]s:\n  %[5]s", on, kubeadm.InitCommand, t.command(),
 		safetext.Command(words...), kubeadm.FinalizeCommand)
-}
-
-// collectFiles reads the files for a backup: those of files, and those that the API server of files_from names.
-func (t *target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
-	manifest := string(t.cluster.FilesFrom)
-	api, err := restorefiles.ReadAPIServer(ctx, local.New(local.Options{}), manifest)
-	var found map[string][]byte
-	var failed map[string]error
-	if listed := setting.Texts(t.cluster.Files); len(t.cluster.Recipients) > 0 {
-		found, failed = t.readFiles(ctx, slices.Concat(listed, api.Shared))
-	} else { // new certificates can be made, but no new key for the Secrets
-		failed = restorefiles.FailAll(slices.Concat(listed, api.EncryptionFiles),
-			errors.New("files are only stored encrypted, and there are no recipients"))
-	}
-	if err != nil {
-		failed[manifest] = err
-	}
-	return found, failed
-}
-
-// readFiles reads files on the members' hosts, this machine first, or here if there are no members. It has its own
-// connections, because serve takes several backups at once.
-func (t *target) readFiles(ctx context.Context, paths []string) (map[string][]byte, map[string]error) {
-	if len(paths) == 0 {
-		return nil, map[string]error{}
-	}
-	remote, err := ssh.New(t.sshOptions(t.cfg))
-	if err != nil {
-		return nil, restorefiles.FailAll(paths, err)
-	}
-	defer remote.Close()
-	open := func(host string) (restore.Host, error) {
-		if host == restore.HostLocal {
-			return local.New(local.Options{}), nil
-		}
-		return remote.Host(host)
-	}
-	copied := copies.In(filepath.Dir(t.cfg.File)).Read(paths)
-	paths = slices.DeleteFunc(paths, func(path string) bool { return copied[path] != nil })
-	found, failed := restorefiles.Collect(ctx, config.Restored(t.cluster.Members), paths, open)
-	maps.Copy(found, copied)
-	return found, failed
 }

@@ -175,26 +175,3 @@ func prefixes(keys []config.KeyPrefix) []string {
 	}
 	return all
 }
-
-// askable returns an error if the restore must be confirmed and there is no terminal for the question.
-func (t *target) askable(plan restore.Plan) error {
-	if isTerminal(t.in) {
-		return nil
-	}
-	what := "every member"
-	if plan.Replace != nil {
-		what = "member " + plan.Replace.Member
-	}
-	return needsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
-		"--dry-run shows the plan", plan.Kind, what, t.cluster.Name)
-}
-
-// confirm shows the plan and asks whether to execute it.
-func (t *target) confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
-	t.printPlan(t.err, plan)
-	if err := t.askable(plan); err != nil { // going back to the old dirs needs no planning, and so was not asked before
-		return false, err
-	}
-	t.reporter.Aside(func() { yes, err = t.askName(ctx) })
-	return yes, err
-}

@@ -12,9 +12,6 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// fewVerdicts is the number of agents up to which a report describes each of them in full.
-const fewVerdicts = 3
-
 // reportWriter writes the report of a restore, rollback or replacement with all detail.
 type reportWriter struct {
 	restore.Report
@@ -149,14 +146,6 @@ func (w reportWriter) agents() {
 			w.line("             next: %s", v.Next)
 		}
 	}
-}
-
-// describeCheck returns the result of one check of an agent.
-func describeCheck(c agents.Check) string {
-	if !c.OK {
-		return "NO " + safetext.Unproven(c.Name, c.Detail)
-	}
-	return "ok " + c.Name + ": " + c.Detail
 }
 
 // times writes the duration of each stage, and RPO and RTO of a restore that is proven.

@@ -187,10 +187,3 @@ func (a *app) showLeasedKeys(g catalog.LeasedPrefix) {
 func isBinary(r rune) bool {
 	return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r)
 }
-
-func shorten(s string, n int) string {
-	if r := []rune(s); len(r) > n {
-		return string(r[:n-1]) + "…"
-	}
-	return s
-}

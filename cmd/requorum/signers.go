@@ -9,27 +9,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
-	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 )
-
-// addAllowUnsigned adds the flag to the commands that write a stored state somewhere.
-func (a *app) addAllowUnsigned(root *cobra.Command) {
-	for _, name := range []string{"restore", "restore-keys", "restore-files", "export", "drill", "kube undelete",
-		"config recover"} {
-		cmd, _, _ := root.Find(strings.Fields(name)) // the reference shows that each exists
-		cmd.Flags().BoolVar(&a.allowUnsigned, trust.Flag[2:], false, "also use backups and changes without a valid signature")
-	}
-}
 
 // newSigningKey returns the file of a new key for backups, and its public half.
 func newSigningKey() ([]byte, config.Signer, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"time"
 
 	"filippo.io/age"
@@ -46,44 +45,6 @@ func (t *target) withLog(log *slog.Logger) *target {
 	a, own := *t.app, *t
 	a.logger, own.app = log, &a
 	return &own
-}
-
-// load reads the configuration, and sweeps its spool directory. Only config check continues with a wrong configuration,
-// and only config check and serve print its warnings.
-// Files that do not exist are an error only where they are used.
-func (a *app) load() (*config.Config, error) { return a.loadBy(config.LoadTolerant) }
-
-// loadWhole is like load for serve and its messages, which need every file.
-func (a *app) loadWhole() (*config.Config, error) { return a.loadBy(config.Load) }
-
-func (a *app) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
-	path, err := config.Find(a.configFile)
-	if err != nil {
-		return nil, err
-	}
-	cfg, err := read(path, os.LookupEnv)
-	if err != nil {
-		return nil, err
-	}
-	a.sweep(context.Background(), string(cfg.SpoolDir)) // which is a matter of a moment
-	return cfg, nil
-}
-
-// target returns the cluster with a name. The name can be empty if there is only one.
-func (a *app) target(name string) (*target, error) {
-	cfg, err := a.load()
-	if err != nil {
-		return nil, err
-	}
-	return a.targetIn(cfg, name)
-}
-
-func (a *app) targetIn(cfg *config.Config, name string) (*target, error) {
-	cl, err := cfg.Cluster(name)
-	if err != nil {
-		return nil, usage("%v", err)
-	}
-	return (&target{app: a, cfg: cfg, cluster: cl}).withPods(), nil
 }
 
 // key returns the complete name of a key of the cluster.

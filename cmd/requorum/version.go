@@ -67,10 +67,3 @@ func newVersionCommand(a *app) *cobra.Command {
 		},
 	}
 }
-
-func orUnknown(s string) string {
-	if s == "" {
-		return "unknown"
-	}
-	return s
-}

@@ -44,16 +44,3 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 	other := (&target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
 	return other, other.noPods
 }
-
-// memberHosts returns the members of the cluster with their hosts. It opens no connection.
-func (t *target) memberHosts() ([]restore.Placed, error) {
-	hosts, err := t.hosts(t.reporter)
-	if err != nil {
-		return nil, err
-	}
-	var all []restore.Placed
-	for i, m := range t.cluster.Members {
-		all = append(all, restore.Placed{On: hosts[i], Member: m.Restored()})
-	}
-	return all, nil
-}
