@@ -1,12 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/progress"
@@ -24,6 +29,7 @@ type streams struct {
 type app struct {
 	streams
 	call
+	build      build
 	configFile string
 	output     string // table or json
 	quiet      bool
@@ -40,6 +46,33 @@ type app struct {
 	// reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. err writes through it, so
 	// that no text gets into the bars. It is nil with -q, and shows nothing then.
 	reporter *progress.Reporter
+}
+
+// newApp returns the app for the arguments of a command line. Its streams replace control characters.
+func newApp(args []string, std streams) *app {
+	std.out, std.err = &safetext.Writer{To: std.out}, &safetext.Writer{To: std.err}
+	return &app{streams: std, call: call{args: args, began: now()}, said: new(sync.Map)}
+}
+
+// attach gives the root command the global flags, and checks the command line before any command runs.
+func (a *app) attach(root *cobra.Command) {
+	a.addGlobalFlags(root)
+	root.SetFlagErrorFunc(a.flagError)
+	root.PersistentPreRunE = a.begin
+}
+
+// begin rejects mistakes that all commands have in common, and prepares the output.
+func (a *app) begin(cmd *cobra.Command, args []string) error {
+	outputs := strings.Fields("table json " + cmd.Annotations[moreOutputs])
+	if !slices.Contains(outputs, a.output) && a.output != "simple" { // etcdctl calls its default simple
+		return usage("-o %s: the output is %s", a.output, joinOr(outputs))
+	}
+	if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
+		return err
+	}
+	a.flags, a.named = cmd.Flags(), namedCluster(cmd)
+	a.startReporter()
+	return a.rejectClusterAsPrefix(cmd, args)
 }
 
 func (a *app) json() bool { return a.output == "json" }

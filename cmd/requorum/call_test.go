@@ -28,7 +28,7 @@ func TestRepeat(t *testing.T) {
 		if err != nil || cmd.ParseFlags(rest) != nil {
 			t.Fatal(tc.call, err)
 		}
-		c := call{args, cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
+		c := call{args: args, flags: cmd.Flags(), began: time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
 		if got := c.repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
 			t.Errorf("%+v: got %q", tc, got)
 		}

@@ -105,9 +105,8 @@ func (t *target) showDefrag(report defrag.Report, err error) error {
 // defragScheduled is the work of schedules.defrag.
 func (t *target) defragScheduled(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report,
 	error) {
-	own := t.withLog(log)
-	own.ssh = nil // other runs must not share its logins
-	defer own.closeSSH()
+	own, logOut := t.withOwnLogins(log)
+	defer logOut()
 	client, err := own.dial()
 	if err != nil {
 		return defrag.Report{}, err

@@ -35,7 +35,7 @@ func (t *target) drillCommon(ctx context.Context, how, id string) (drills.Common
 	}
 	sum := sha256.Sum256(sanitized)
 	o := t.cluster.Objectives
-	v := thisVersion()
+	v := t.build
 	c := drills.Common{
 		ID: id, Cluster: t.cluster.Name, Repository: repo,
 		Asked: drills.Asked{RPO: time.Duration(o.RPO), RTO: time.Duration(o.RTO), DrillAge: time.Duration(o.DrillAge)},
@@ -81,7 +81,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 	o := drills.Options{
 		Common: common, At: f.at, QuotaBytes: int64(t.cluster.Thresholds.Quota), Dir: string(t.cfg.SpoolDir),
 		Restore: restore.Options{
-			Owner: runOwner(), Predict: trial.Predict, Replay: embedded.Replay, Command: t.command(), Version: version,
+			Owner: runOwner(), Predict: trial.Predict, Replay: embedded.Replay, Command: t.command(), Version: t.build.Version,
 			AgentOptions: agents.Options{KeepPrefixes: prefixes(t.cluster.KeepLeased)},
 		},
 	}

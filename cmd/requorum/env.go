@@ -92,3 +92,12 @@ func (a *app) addAllowUnsigned(root *cobra.Command) {
 		cmd.Flags().BoolVar(&a.allowUnsigned, trust.Flag[2:], false, "also use backups and changes without a valid signature")
 	}
 }
+
+// A build describes this program. It is the JSON contract of version.
+type build struct {
+	Version string `json:"version"`
+	Commit  string `json:"commit"`
+	Etcd    string `json:"etcd"` // version of the etcd library built in
+	Go      string `json:"go"`
+	Target  string `json:"target"`
+}

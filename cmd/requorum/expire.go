@@ -169,7 +169,7 @@ func describeRecords(r expiry.Records, dryRun bool) string {
 func (t *target) expireOptions(repo *repository.Repository) backup.ExpireOptions {
 	o := backup.ExpireOptions{
 		Repository: repo, ClusterID: t.configured().RunningID, OtherCluster: t.otherCluster(repo), Cautious: true,
-		ChangesFor: t.cluster.ChangesFor(), Version: version, Host: hostname(), User: username(),
+		ChangesFor: t.cluster.ChangesFor(), Version: t.build.Version, Host: hostname(), User: username(),
 	}
 	if t.cluster.Retention != nil {
 		o.DeleteAfter = time.Duration(t.cluster.Retention.DeleteAfter)

@@ -46,7 +46,7 @@ func (t *target) podHost(set *statefulset.Set, m config.Member, reporter *progre
 		p.sets = map[*statefulset.Set]*hostrpc.Pool{}
 	}
 	if p.sets[set] == nil {
-		p.sets[set] = &hostrpc.Pool{Version: version, Setting: "statefulset.image", SpoolDir: string(t.cfg.SpoolDir),
+		p.sets[set] = &hostrpc.Pool{Version: t.build.Version, Setting: "statefulset.image", SpoolDir: string(t.cfg.SpoolDir),
 			Dead: local.Dead, Log: t.log()}
 		if reporter != nil {
 			p.sets[set].Progress = reporter
@@ -109,7 +109,7 @@ func (a *app) prepareHosts(cfg *config.Config, reporter *progress.Reporter) erro
 func (a *app) sshOptions(cfg *config.Config) ssh.Options {
 	o := cfg.SSH.Options()
 	o.Version, o.SpoolDir, o.Dead, o.Log, o.Cache =
-		version, string(cfg.SpoolDir), local.Dead, a.log(), &a.tunnels.sshConfig
+		a.build.Version, string(cfg.SpoolDir), local.Dead, a.log(), &a.tunnels.sshConfig
 	return o
 }
 

@@ -110,7 +110,7 @@ func (k *kubeCall) addShowSecrets(cmd *cobra.Command) {
 
 func (k *kubeCall) openReader(ctx context.Context) (err error) {
 	k.places.Take = backup.TakeOptions{Cluster: k.cluster.Name, Spool: k.spool(), Command: k.command(),
-		Version: version, Host: hostname(), User: username()}
+		Version: k.build.Version, Host: hostname(), User: username()}
 	if k.places.Stores, err = k.repositoryOptions(ctx); err != nil {
 		return err
 	}

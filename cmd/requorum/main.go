@@ -8,17 +8,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"sync"
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/embedded"
-	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 func main() {
@@ -43,20 +40,14 @@ func main() {
 
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
-	std.out, std.err = &safetext.Writer{To: std.out}, &safetext.Writer{To: std.err}
-	app := &app{streams: std, call: call{args: args, began: now()}, tunnels: &tunnels{}, said: new(sync.Map)}
-	root := newRoot(app)
+	a := newApp(args, std)
+	a.build, a.tunnels = thisBuild(), &tunnels{}
+	root := newRoot(a)
 	root.SetArgs(markBarePrefix(root, args))
-	root.SetIn(std.in)
-	root.SetOut(std.out)
-	root.SetErr(std.err)
+	root.SetIn(a.in)
+	root.SetOut(a.out)
+	root.SetErr(a.err)
 	cmd, err := root.ExecuteContextC(ctx)
-	app.disconnectHosts()
-	if err != nil && !errors.Is(err, errReported) && cmd.CommandPath() == "requorum check" {
-		err = checkError{err}
-	}
-	if err != nil && !errors.Is(err, errReported) && !isBrokenPipe(err) {
-		app.report(ctx, err)
-	}
-	return err
+	a.disconnectHosts()
+	return a.finish(ctx, cmd, err)
 }

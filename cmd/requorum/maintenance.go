@@ -63,7 +63,7 @@ func (a *app) announceMaintenance(ctx context.Context, name string, lasts time.D
 	began := now().UTC().Truncate(time.Second)
 	until := began.Add(lasts)
 	err = repo.Record(ctx, catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.MaintenanceRecords,
-		Outcome: "announced", Cluster: t.cluster.Name, Host: hostname(), User: username(), Version: version,
+		Outcome: "announced", Cluster: t.cluster.Name, Host: hostname(), User: username(), Version: t.build.Version,
 		Started: began,
 		Ended:   until})
 	switch {

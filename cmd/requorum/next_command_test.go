@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/requorum/requorum/agents"
@@ -20,11 +19,10 @@ import (
 func reported(t *testing.T, err error) string {
 	t.Setenv("REQUORUM_DETAIL", "")
 	var out strings.Builder
-	a := &app{streams: streams{err: &out}, said: new(sync.Map), named: "dcs"}
-	a.args = []string{"restore", "dcs"}
+	a := newApp([]string{"restore", "dcs"}, streams{err: &out})
 	cmd, _, _ := newRoot(a).Find(a.args)
-	a.flags = cmd.Flags()
-	a.report(t.Context(), err)
+	a.flags, a.named = cmd.Flags(), "dcs"
+	_ = a.finish(t.Context(), cmd, err) // which returns err
 	return strings.ReplaceAll(out.String(), safetext.Command(os.Args[0]), "requorum")
 }
 

@@ -27,7 +27,7 @@ func (t *target) adviseOtherClusters(ctx context.Context) string {
 	if t.urls == nil {
 		return ""
 	}
-	names, where := t.storedPaths(ctx), strings.Join(t.urls, ", ")
+	names, where := setup.StoredPaths(ctx, t.cfg, t.cluster), strings.Join(t.urls, ", ")
 	switch {
 	case slices.Contains(names, t.cluster.Path):
 		return ""
@@ -37,15 +37,10 @@ func (t *target) adviseOtherClusters(ctx context.Context) string {
 	return fmt.Sprintf("%s has backups of %s: use this name, or --path", where, strings.Join(names, ", "))
 }
 
-// storedPaths returns the paths of all clusters in the stores of this cluster.
-func (t *target) storedPaths(ctx context.Context) []string {
-	return setup.StoredPaths(ctx, t.cfg, t.cluster)
-}
-
 // all returns the clusters with backups in the stores of t, each by its path, or else t itself.
 func (t *target) all(ctx context.Context) []*target {
 	var all []*target
-	for _, path := range t.storedPaths(ctx) {
+	for _, path := range setup.StoredPaths(ctx, t.cfg, t.cluster) {
 		cl := *t.cluster
 		cl.Name, cl.Path = path, path
 		all = append(all, &target{app: t.app, cfg: t.cfg, cluster: &cl, urls: t.urls})

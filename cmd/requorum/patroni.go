@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
@@ -74,7 +75,7 @@ type emptyFlags struct {
 	discardBackups bool
 }
 
-func (f *emptyFlags) add(cmd *cobra.Command) {
+func (f *emptyFlags) addEmpty(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.empty, "empty", false,
 		"build a new, empty cluster for Patroni; refused while a backup or a member's disk can be read")
@@ -143,7 +144,7 @@ func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare f
 	error) {
 	ctx, cancel := patience.Limit(ctx, setup.HostTimeout, fmt.Errorf("no answer for %s", setup.HostTimeout))
 	defer cancel()
-	hosts := t.hostsOf(machine)
+	hosts := hostsOf(t.cluster.Members, machine)
 	if slices.Contains(hosts, restore.HostLocal) {
 		nodes, err := local.PatroniNodes(ctx)
 		return agentNodes(nodes), err
@@ -170,8 +171,8 @@ func (t *target) readPatroniNodes(ctx context.Context, machine string, prepare f
 }
 
 // hostsOf returns how to reach a machine: as a member's in the configuration, or else by one of the returned SSH URLs.
-func (t *target) hostsOf(machine string) []string {
-	for _, m := range t.cluster.Members {
+func hostsOf(members []config.Member, machine string) []string {
+	for _, m := range members {
 		for _, raw := range []string{string(m.ClientURL), string(m.PeerURL), string(m.Host)} {
 			if u, err := url.Parse(raw); err == nil && u.Hostname() == machine {
 				if m.Host.Local() {

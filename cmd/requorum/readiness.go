@@ -37,16 +37,15 @@ func (t *target) restorersReadiness(ctx context.Context) *readiness.Result {
 
 // scheduledReadiness is readiness for serve. It leaves the hosts when it is done, and starts no helper pods.
 func (t *target) scheduledReadiness(ctx context.Context) *readiness.Result {
-	own := t.withLog(t.log())
-	own.ssh = nil
-	defer own.closeSSH()
+	own, logOut := t.withOwnLogins(t.log())
+	defer logOut()
 	return own.attemptReadiness(ctx, true, nil)
 }
 
 func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool, noMembers error) *readiness.Result {
 	r, err := t.checkTarget().Readiness(ctx, check.Attempt{
 		NoMembers:  noMembers,
-		LacksLogin: lacksLogin, Host: hostname(), Needs: t.cluster.Needs(), Notes: t.noteUnnamedSigners(),
+		LacksLogin: lacksLogin, Host: hostname(), Needs: t.cluster.Needs(), Notes: noteUnnamedSigners(t.cluster),
 		Restore: func(ctx context.Context) (restore.Options, error) {
 			o, err := t.restoreOptions(ctx, restoreFlags{yes: true})
 			if lacksLogin && t.cluster.StatefulSet != nil {
@@ -63,13 +62,13 @@ func (t *target) attemptReadiness(ctx context.Context, lacksLogin bool, noMember
 }
 
 // noteUnnamedSigners notes the signers that config recover would not find in the key file.
-func (t *target) noteUnnamedSigners() (notes []readiness.Finding) {
-	text, err := disk.ReadFile(string(t.cluster.IdentityFile))
+func noteUnnamedSigners(cl *config.Cluster) (notes []readiness.Finding) {
+	text, err := disk.ReadFile(string(cl.IdentityFile))
 	if err != nil { // the check of the keys reports it
 		return nil
 	}
 	named, _ := config.ReadSigners(nil, &seal.IdentityFile{Text: text}) // a damaged line makes all useless
-	for _, signer := range t.cluster.Signers {
+	for _, signer := range cl.Signers {
 		if slices.Contains(named, signer) {
 			continue
 		}

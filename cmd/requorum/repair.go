@@ -28,7 +28,12 @@ type repairFlags struct {
 	dataDir   string
 }
 
-func newRepairCommand(a *app) *cobra.Command {
+// A program runs a whole command line, and reports its error.
+type program func(ctx context.Context, args []string, std streams) error
+
+// newRepairCommand returns the command repair. Its remedies go through run, so that they meet the same refusals as
+// commands that a person types.
+func newRepairCommand(a *app, run program) *cobra.Command {
 	var f repairFlags
 	plain := streams{in: a.in, out: safetext.Raw(a.out), err: safetext.Raw(a.err)}
 	cmd := &cobra.Command{
@@ -43,7 +48,7 @@ It also asks what only you can know, such as whether a machine is gone. --yes do
 Without a configuration, run it as root on the machine of a member.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r := &repairRun{repairFlags: f, plain: plain}
+			r := &repairRun{repairFlags: f, program: run, plain: plain}
 			return r.run(cmd.Context(), a)
 		},
 	}
@@ -61,6 +66,7 @@ Without a configuration, run it as root on the machine of a member.`,
 type repairRun struct {
 	*target
 	repairFlags
+	program    program
 	plain      streams        // for the commands that it runs
 	discovered *setup.Cluster // nil unless this call has written the only configuration
 
@@ -202,7 +208,7 @@ func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command a
 		args, std.out = append(args, "-o", "json"), &output
 	}
 	var err error
-	r.reporter.Aside(func() { err = run(ctx, args, std) })
+	r.reporter.Aside(func() { err = r.program(ctx, args, std) })
 	step := repairStep{Cause: c, Command: r.spell(command), Code: exitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
 	if r.steps = append(r.steps, step); step.Code != exitOK && step.Code != exitPartly {

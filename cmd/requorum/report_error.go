@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -19,6 +21,20 @@ import (
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/storage"
 )
+
+// finish reports the error of a command, unless it is printed already. It returns the error for the exit code.
+func (a *app) finish(ctx context.Context, cmd *cobra.Command, err error) error {
+	if err == nil || errors.Is(err, errReported) {
+		return err
+	}
+	if cmd.CommandPath() == "requorum check" {
+		err = checkError{err}
+	}
+	if !isBrokenPipe(err) {
+		a.report(ctx, err)
+	}
+	return err
+}
 
 // report writes an error to stderr, and as JSON to stdout with -o json.
 func (a *app) report(ctx context.Context, err error) {

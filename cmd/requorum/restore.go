@@ -56,7 +56,7 @@ command that continues. --yes does not override that. After an interruption, the
 	flags.BoolVar(&f.setPassword, "set-password", false,
 		"give the configured user the configured password, instead of that in the backup")
 	addGone(flags, &f.gone)
-	f.emptyFlags.add(cmd)
+	f.addEmpty(cmd)
 	f.add(cmd)
 	return cmd
 }

@@ -110,7 +110,7 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 	}
 	defer client.Close()
 	places := safetycopy.Places{Take: backup.TakeOptions{Cluster: t.cluster.Name, Spool: t.spool(), Command: t.command(),
-		Version: version, Host: hostname(), User: username()}}
+		Version: t.build.Version, Host: hostname(), User: username()}}
 	if places.Stores, err = t.repositoryOptions(ctx); err != nil {
 		return err
 	}

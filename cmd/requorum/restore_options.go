@@ -66,7 +66,7 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 
 		Agents: configured, AgentOptions: agentOptions,
 		AgentDeadline: cmp.Or(f.agentDeadline, longest(deadlines)),
-		Commands:      t.applicationCommands(f),
+		Commands:      applicationCommands(t.cluster, f.agentDeadline),
 
 		Connect: t.dialTo,
 		Credentials: restore.Credentials{Username: conn.Username, Password: conn.Password,
@@ -77,7 +77,7 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 			return result.ID, err
 		},
 
-		SpoolDir: string(t.cfg.SpoolDir), Command: t.command(), Etcdctl: etcdctl(t.cluster.Access), Version: version,
+		SpoolDir: string(t.cfg.SpoolDir), Command: t.command(), Etcdctl: etcdctl(t.cluster.Access), Version: t.build.Version,
 		Progress: t.reporter, Log: t.log(),
 	}
 	if f.elsewhere == nil { // the pods in the data of a copy belong to the original
@@ -96,10 +96,10 @@ func (t *target) restoreOptions(ctx context.Context, f restoreFlags) (o restore.
 }
 
 // applicationCommands returns the configured commands. --agent-deadline also counts for the probes.
-func (t *target) applicationCommands(f restoreFlags) application.Commands {
-	c := application.Commands{Hook: t.cluster.AfterRestore.Hook(), Probes: t.cluster.Probes()}
+func applicationCommands(cl *config.Cluster, agentDeadline time.Duration) application.Commands {
+	c := application.Commands{Hook: cl.AfterRestore.Hook(), Probes: cl.Probes()}
 	for i, p := range c.Probes {
-		c.Probes[i].Deadline = cmp.Or(f.agentDeadline, p.Deadline)
+		c.Probes[i].Deadline = cmp.Or(agentDeadline, p.Deadline)
 	}
 	return c
 }

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"cmp"
-	"slices"
-	"strings"
-
 	"github.com/spf13/cobra"
 )
 
@@ -15,25 +11,12 @@ func newRoot(a *app) *cobra.Command {
 		Use:           "requorum",
 		Short:         "etcd backup and restore with proof",
 		Long:          rootHelp,
-		Version:       thisVersion().Version,
+		Version:       a.build.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			outputs := strings.Fields("table json " + cmd.Annotations[moreOutputs])
-			if !slices.Contains(outputs, a.output) && a.output != "simple" { // etcdctl calls its default simple
-				return usage("-o %s: the output is %s", a.output, joinOr(outputs))
-			}
-			if err := cmp.Or(rejectMissingValue(cmd, markBarePrefix(cmd.Root(), a.args)), rejectBlank(cmd, args)); err != nil {
-				return err
-			}
-			a.flags, a.named = cmd.Flags(), namedCluster(cmd)
-			a.startReporter()
-			return a.rejectClusterAsPrefix(cmd, args)
-		},
 	}
-	a.addGlobalFlags(root)
+	a.attach(root)
 	groupCommand(root)
-	root.SetFlagErrorFunc(a.flagError)
 	formatHelp(root)
 	a.addCommands(root)
 	a.addCompletion(root)
@@ -54,7 +37,7 @@ func (a *app) addCommands(root *cobra.Command) {
 			newExportCommand(a), newImportCommand(a)}},
 		{"keys", "Keys:", []*cobra.Command{newGetCommand(a), newLogCommand(a), newDiffCommand(a),
 			newOpenCommand(a), newRestoreKeysCommand(a), newKubeCommand(a)}},
-		{"restore", "Restore:", []*cobra.Command{newRepairCommand(a), newRestoreCommand(a), newRollbackCommand(a),
+		{"restore", "Restore:", []*cobra.Command{newRepairCommand(a, run), newRestoreCommand(a), newRollbackCommand(a),
 			newReplaceMemberCommand(a), newDefragCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
 		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
 			newNotifyCommand(a), newDrillCommand(a), newDrillsCommand(a), newSchedulesCommand(a)}},

@@ -108,7 +108,7 @@ func (a *app) serve(ctx context.Context, f serveFlags) error {
 			return (&target{app: a, cfg: cfg, cluster: cl, stores: stores}).served(ctx, &moments)
 		},
 		Progress: func(log *slog.Logger) backup.Progress { return &stageLog{log: log} },
-		Host:     hostname(), User: username(), Version: version, Commit: thisVersion().Commit, Log: log,
+		Host:     hostname(), User: username(), Version: a.build.Version, Commit: a.build.Commit, Log: log,
 	})
 }
 

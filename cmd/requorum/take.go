@@ -67,7 +67,7 @@ func (t *target) take(ctx context.Context, repo *repository.Repository, f takeFl
 		Prove: f.prove, Idle: time.Duration(t.cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.held,
 		Moments: f.moments,
 		Run:     f.run, ID: f.id, Command: t.command(),
-		Version: version, Host: hostname(), User: username(), Progress: reporter, Log: t.log(),
+		Version: t.build.Version, Host: hostname(), User: username(), Progress: reporter, Log: t.log(),
 	})
 }
 
@@ -104,7 +104,7 @@ func (t *target) importOptions(ctx context.Context) (o backup.TakeOptions, err e
 	return backup.TakeOptions{Cluster: t.cluster.Name, Repository: repo, Spool: t.spool(), Agents: facts,
 		Config:  sanitized,
 		Command: t.command(),
-		Version: version, Host: hostname(), User: username(), Progress: t.reporter, Log: t.log()}, nil
+		Version: t.build.Version, Host: hostname(), User: username(), Progress: t.reporter, Log: t.log()}, nil
 }
 
 // describeMissedRotation returns that the identity file has a new key which the recipients lack, or "". So it is on a

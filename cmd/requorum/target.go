@@ -47,6 +47,13 @@ func (t *target) withLog(log *slog.Logger) *target {
 	return &own
 }
 
+// withOwnLogins is like withLog, for a scheduled run that must not share its SSH logins with other runs.
+func (t *target) withOwnLogins(log *slog.Logger) (own *target, logOut func()) {
+	own = t.withLog(log)
+	own.ssh = nil
+	return own, own.closeSSH
+}
+
 // key returns the complete name of a key of the cluster.
 func (t *target) key(name string) string { return "clusters." + t.cluster.Name + "." + name }
 

@@ -126,8 +126,9 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 // verifyEach verifies the chosen backups, the newest first, and shows each result.
 func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, chosen toVerify,
 	f verifyFlags) ([]backup.Verification, error) {
-	o := backup.VerifyOptions{Repository: repo, Spool: t.spool(), Version: version, Host: hostname(), User: username(),
-		Log: t.log(), Deep: t.deepCheck(chosen)}
+	o := backup.VerifyOptions{Repository: repo, Spool: t.spool(), Version: t.build.Version, Host: hostname(),
+		User: username(),
+		Log:  t.log(), Deep: t.deepCheck(chosen)}
 	var errs []error
 	if chosen.listErr != nil {
 		errs = append(errs, fmt.Errorf("%w: %w", backup.ErrPartial, chosen.listErr))

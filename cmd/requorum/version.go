@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The Makefile sets both when it links the program. main sets version for other builds.
+// The Makefile sets both when it links the program. main sets version for other builds. They must stay in package main,
+// because the linker ignores -X main.version without such a variable.
 var (
 	version string
 	commit  string
@@ -23,16 +24,9 @@ func moduleVersion(info *debug.BuildInfo) string {
 	return info.Main.Version
 }
 
-type versionInfo struct {
-	Version string `json:"version"`
-	Commit  string `json:"commit"`
-	Etcd    string `json:"etcd"` // version of the etcd library built in
-	Go      string `json:"go"`
-	Target  string `json:"target"`
-}
-
-func thisVersion() versionInfo {
-	v := versionInfo{Version: version, Commit: commit, Go: runtime.Version(), Target: runtime.GOOS + "/" +
+// thisBuild returns the description of this program.
+func thisBuild() build {
+	v := build{Version: version, Commit: commit, Go: runtime.Version(), Target: runtime.GOOS + "/" +
 		runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -57,7 +51,7 @@ func newVersionCommand(a *app) *cobra.Command {
 		Short: "Say which requorum and which etcd library this is",
 		Args:  a.exactArgs(),
 		RunE: func(*cobra.Command, []string) error {
-			v := thisVersion()
+			v := thisBuild()
 			if a.json() {
 				return a.printJSON(v)
 			}
