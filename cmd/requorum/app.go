@@ -16,7 +16,6 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/restore/ssh"
 )
 
 // streams are the input and output of a command. Data goes to out, text for people and progress to err.
@@ -29,19 +28,13 @@ type streams struct {
 type app struct {
 	streams
 	call
-	build      build
 	configFile string
 	output     string // table or json
 	quiet      bool
 	verbose    bool
 	logger     *slog.Logger // of serve; nil: log makes one
-	ssh        *ssh.Hosts   // that members live on; nil until one is asked for
-	tunnels    *tunnels     // through members' machines
 	said       *sync.Map    // the warnings and causes that were printed; can be nil
 	named      string       // the cluster that the command line names; can be empty
-	resumes    bool         // the command may resume an unfinished run
-
-	allowUnsigned bool // see addAllowUnsigned
 
 	// reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. err writes through it, so
 	// that no text gets into the bars. It is nil with -q, and shows nothing then.

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newBackupCommand(a *app) *cobra.Command {
+func newBackupCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var f takeFlags
 	var dryRun bool
@@ -25,7 +25,7 @@ func newBackupCommand(a *app) *cobra.Command {
 encrypted. The backup is listed only after the store has confirmed that it is complete.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.backup(cmd.Context(), from, strings.Join(args, ""), f, dryRun)
+			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
 		},
 	}
 	from.addEndpoints(cmd)
@@ -38,29 +38,29 @@ encrypted. The backup is listed only after the store has confirmed that it is co
 	return cmd
 }
 
-func (a *app) backup(ctx context.Context, from sourceFlags, name string, f takeFlags, dryRun bool) error {
-	t, err := a.targetOr(&from, name)
+func runBackup(ctx context.Context, env *Env, from sourceFlags, name string, f takeFlags, dryRun bool) error {
+	t, err := env.targetOr(&from, name)
 	if err == nil {
-		err = a.refuseUnencryptedFlags(&from, name)
+		err = refuseUnencryptedFlags(env.app, &from, name)
 	}
 	if err != nil {
 		return err
 	}
 	if dryRun {
-		return t.backupDryRun(ctx)
+		return backupDryRun(ctx, t)
 	}
 	ctx = t.waitWhileBusy(ctx)
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return err
 	}
-	result, err := t.take(ctx, repo, f, a.reporter)
-	a.reporter.Close()
-	return a.printBackup(result, err)
+	result, err := t.take(ctx, repo, f, env.reporter)
+	env.reporter.Close()
+	return printBackup(env.app, result, err)
 }
 
 // printBackup shows the backup that a command has made.
-func (a *app) printBackup(result backup.Result, err error) error {
+func printBackup(a *app, result backup.Result, err error) error {
 	if result.ID == "" {
 		return err
 	}
@@ -95,7 +95,7 @@ func storedBytes(m catalog.Manifest) int64 {
 	return m.Snapshot().StoredBytes + int64(len(text))
 }
 
-func (t *target) backupDryRun(ctx context.Context) error {
+func backupDryRun(ctx context.Context, t *target) error {
 	client, err := t.dial()
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (t *target) backupDryRun(ctx context.Context) error {
 }
 
 // refuseUnencryptedFlags rejects an unencrypted backup from flags if the configuration sets recipients for the cluster.
-func (a *app) refuseUnencryptedFlags(from *sourceFlags, name string) error {
+func refuseUnencryptedFlags(a *app, from *sourceFlags, name string) error {
 	if !from.given() || len(from.recipients) > 0 {
 		return nil
 	}

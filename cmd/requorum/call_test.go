@@ -24,12 +24,13 @@ func TestRepeat(t *testing.T) {
 		{"backup c --user me:secret", "--unencrypted", "", "backup c --unencrypted --user me"},
 	} {
 		args := strings.Fields(tc.call)
-		cmd, rest, err := newRoot(&app{}).Find(args)
+		cmd, rest, err := newRoot(&Env{app: &app{}}).Find(args)
 		if err != nil || cmd.ParseFlags(rest) != nil {
 			t.Fatal(tc.call, err)
 		}
-		c := call{args: args, flags: cmd.Flags(), began: time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)}
-		if got := c.repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
+		a := newApp(args, streams{})
+		a.flags, a.began = cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)
+		if got := a.repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
 			t.Errorf("%+v: got %q", tc, got)
 		}
 	}

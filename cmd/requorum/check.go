@@ -24,7 +24,7 @@ var checkCodes = map[problem.Severity]int{
 	"": checkOK, problem.Warning: checkWarning, problem.Critical: checkCritical, problem.Unknown: checkUnknown,
 }
 
-func newCheckCommand(a *app) *cobra.Command {
+func newCheckCommand(env *Env) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:        "check CLUSTER",
@@ -33,7 +33,7 @@ func newCheckCommand(a *app) *cobra.Command {
 		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
 0 ok, 1 warning, 2 critical, 3 unknown.`,
 		Args: maxArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.check(cmd.Context(), args, wait) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, args, wait) },
 	}
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second,
 		"how long to watch agents until they are seen renewing their leases, which most do every third of the TTL; 0 "+
@@ -41,12 +41,12 @@ func newCheckCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) check(ctx context.Context, args []string, wait time.Duration) error {
+func runCheck(ctx context.Context, env *Env, args []string, wait time.Duration) error {
 	name := ""
 	if len(args) == 1 {
 		name = args[0]
 	}
-	t, err := a.target(name)
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -57,20 +57,20 @@ func (a *app) check(ctx context.Context, args []string, wait time.Duration) erro
 	if err != nil {
 		return err
 	}
-	if a.json() {
-		if err := a.printJSON(c); err != nil {
+	if env.json() {
+		if err := env.printJSON(c); err != nil {
 			return err
 		}
 	} else {
-		a.showCheck(c)
+		showCheck(env.app, c)
 	}
 	if code := checkCodes[c.Worst()]; code != checkOK {
-		return codeError{code}
+		return codeError{code: code}
 	}
 	return nil
 }
 
-func (a *app) showCheck(c *check.Result) {
+func showCheck(a *app, c *check.Result) {
 	members := check.DescribeMembers(c.Members, c.Serving)
 	last := "no backup"
 	if c.Unread {

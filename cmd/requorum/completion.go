@@ -10,9 +10,9 @@ import (
 
 // addCompletion makes shells complete the arguments of cmd and of all commands below it: CLUSTER with the clusters in
 // the configuration, and FILE with files. It reads no store.
-func (a *app) addCompletion(cmd *cobra.Command) {
+func addCompletion(a *app, cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
-		a.addCompletion(c)
+		addCompletion(a, c)
 	}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		word := ""

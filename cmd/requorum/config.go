@@ -4,10 +4,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newConfigCommand(a *app) *cobra.Command {
+func newConfigCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Check or update the configuration, or rebuild it from a bucket"}
 	groupCommand(cmd)
-	cmd.AddCommand(newConfigCheckCommand(a), newConfigRecoverCommand(a), newConfigAddSignerCommand(a),
-		newConfigUpdateCommand(a), newConfigRotateKeyCommand(a))
+	cmd.AddCommand(newConfigCheckCommand(env), newConfigRecoverCommand(env), newConfigAddSignerCommand(env),
+		newConfigUpdateCommand(env), newConfigRotateKeyCommand(env))
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newConfigCheckCommand(a *app) *cobra.Command {
+func newConfigCheckCommand(env *Env) *cobra.Command {
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -31,18 +31,18 @@ Then it answers for each cluster whether a restore would work today. For that it
 the checks of a restore without changing the cluster. The answer is stored beside the backups, for check and serve.
 
 Exit code 2 if the configuration has a mistake, 3 if it has none and a restore would not work.`,
-		Args: a.exactArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.configCheck(cmd.Context(), offline) },
+		Args: env.exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runConfigCheck(cmd.Context(), env, offline) },
 	}
 	cmd.Flags().BoolVar(&offline, "offline", false, "connect to nothing")
 	return cmd
 }
 
-func (a *app) configCheck(ctx context.Context, offline bool) error {
+func runConfigCheck(ctx context.Context, env *Env, offline bool) error {
 	if offline {
-		return a.checkConfigTo(ctx, depthFiles)
+		return checkConfigTo(ctx, env, depthFiles)
 	}
-	return a.checkConfigTo(ctx, depthReadiness)
+	return checkConfigTo(ctx, env, depthReadiness)
 }
 
 // A checkDepth is how far a configuration is checked. Each includes those before it.
@@ -54,9 +54,9 @@ const (
 	depthReadiness
 )
 
-func (a *app) checkConfigTo(ctx context.Context, depth checkDepth) error {
+func checkConfigTo(ctx context.Context, env *Env, depth checkDepth) error {
 	offline := depth == depthFiles
-	path, err := config.Find(a.configFile)
+	path, err := config.Find(env.configFile)
 	if err != nil {
 		return err
 	}
@@ -69,76 +69,77 @@ func (a *app) checkConfigTo(ctx context.Context, depth checkDepth) error {
 	if cfg != nil {
 		problems = configcheck.Run(ctx, cfg, problems, configcheck.Options{
 			Offline: offline, Host: hostname(),
-			PrepareHosts: func() error { return a.prepareHosts(cfg, a.reporter) },
+			PrepareHosts: func() error { return env.prepareHosts(cfg, env.reporter) },
 			Cluster: func(cl *config.Cluster) configcheck.Cluster {
-				t := &target{app: a, cfg: cfg, cluster: cl}
+				t := &target{Env: env, cfg: cfg, cluster: cl}
 				if !offline && t.withPods().noPods != nil {
-					a.printNote("warning: %s cannot be restored from here: %v", cl.Name, t.noPods)
+					env.printNote("warning: %s cannot be restored from here: %v", cl.Name, t.noPods)
 				}
 				*cl = *t.cluster // so that its pods are checked
-				return configcheck.Cluster{Target: t.checkTarget(), ProbeDrills: t.probeDrills,
-					Host: func(m config.Member) (restore.Host, error) { return t.host(m, nil) }}
+				return configcheck.Cluster{Target: t.checkTarget(),
+					ProbeDrills: func(ctx context.Context) []config.Problem { return probeDrills(ctx, t) },
+					Host:        func(m config.Member) (restore.Host, error) { return t.host(m, nil) }}
 			},
-			Say: a.printNote,
+			Say: env.printNote,
 			Warn: func(format string, args ...any) {
 				if ctx.Err() == nil { // after an interrupt, every check fails
-					a.printNote("warning: "+format, args...)
+					env.printNote("warning: "+format, args...)
 				}
 			},
 		})
 	}
 	if isLoaded && depth == depthReadiness {
-		results = a.checkReadiness(ctx, cfg, problems)
+		results = checkReadiness(ctx, env, cfg, problems)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if a.json() {
-		if err := a.printJSON(map[string]any{"ok": len(problems) == 0, "file": path,
+	if env.json() {
+		if err := env.printJSON(map[string]any{"ok": len(problems) == 0, "file": path,
 			"problems": append(config.Problems{}, problems...), "readiness": results}); err != nil {
 			return err
 		}
 	}
 	switch {
 	case len(problems) > 0:
-		fmt.Fprintln(a.prose(a.err), problems.Error())
-		a.printNote("%s: %s", path, catalog.Count(len(problems), "problem"))
-		return codeError{exitUsage}
+		fmt.Fprintln(env.prose(env.err), problems.Error())
+		env.printNote("%s: %s", path, catalog.Count(len(problems), "problem"))
+		return codeError{code: exitUsage}
 	case slices.ContainsFunc(results, (*readiness.Result).HasFailed):
-		a.printNote("%s has no mistake, but a restore would not work as it should", path)
-		return codeError{exitPartly}
-	case a.json():
+		env.printNote("%s has no mistake, but a restore would not work as it should", path)
+		return codeError{code: exitPartly}
+	case env.json():
 		return nil
 	}
 	how := "every endpoint, host and store answers"
 	if offline {
 		how = "nothing was connected to"
 	}
-	fmt.Fprintf(a.out, "%s: ok, %s, %s, %s\n", path, catalog.Count(len(cfg.Clusters), "cluster"),
+	fmt.Fprintf(env.out, "%s: ok, %s, %s, %s\n", path, catalog.Count(len(cfg.Clusters), "cluster"),
 		catalog.Count(len(cfg.Stores), "store"), how)
 	return nil
 }
 
 // checkReadiness returns and prints the readiness of each cluster whose stores, spool and SSH settings can be used.
-func (a *app) checkReadiness(ctx context.Context, cfg *config.Config, known config.Problems) []*readiness.Result {
+func checkReadiness(ctx context.Context, env *Env, cfg *config.Config, known config.Problems) []*readiness.Result {
 	results := []*readiness.Result{}
 	for _, cl := range cfg.Sorted() {
 		isBroken := func(store string) bool { return known.Within("stores." + store) }
 		if known.Within("spool_dir") || known.Within("ssh") || slices.ContainsFunc(cl.Stores, isBroken) {
 			continue
 		}
-		t := &target{app: a, cfg: cfg, cluster: cl}
+		t := &target{Env: env, cfg: cfg, cluster: cl}
 		r := t.restorersReadiness(ctx)
 		t.preparePatroniMachines(ctx)
-		if results = append(results, r); !a.json() && ctx.Err() == nil {
-			safetext.Linef(a.prose(a.out), "%s: %s", cl.Name, r.Verdict())
-			r.Write(a.prose(a.out), t.adviceProgram())
+		if results = append(results, r); !env.json() && ctx.Err() == nil {
+			safetext.Linef(env.prose(env.out), "%s: %s", cl.Name, r.Verdict())
+			r.Write(env.prose(env.out), t.adviceProgram())
 		}
 		if missed := t.describeMissedRotation(); missed != "" {
-			a.printNote("warning: %s", missed)
+			env.printNote("warning: %s", missed)
 		}
 		for _, warning := range setup.DescribeUnshared(ctx, cfg, cl) {
-			a.printNote("warning: %s", warning)
+			env.printNote("warning: %s", warning)
 		}
 	}
 	return results

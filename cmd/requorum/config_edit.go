@@ -14,16 +14,16 @@ import (
 )
 
 // targetToEdit returns the cluster that the arguments name or, without any, the only one.
-func (a *app) targetToEdit(args []string) (*target, error) {
-	t, err := a.target(strings.Join(args, ""))
+func targetToEdit(env *Env, args []string) (*target, error) {
+	t, err := env.target(strings.Join(args, ""))
 	if err == nil {
-		a.configFile = t.cfg.File // for the commands that are printed
+		env.configFile = t.cfg.File // for the commands that are printed
 	}
 	return t, err
 }
 
 // editConfig changes keys of the cluster in the configuration file; see saveConfig.
-func (t *target) editConfig(ctx context.Context, change func(*config.Edit)) error {
+func editConfig(ctx context.Context, t *target, change func(*config.Edit)) error {
 	old, err := disk.ReadFile(t.cfg.File)
 	if err != nil {
 		return err
@@ -34,12 +34,12 @@ func (t *target) editConfig(ctx context.Context, change func(*config.Edit)) erro
 	if err != nil {
 		return fmt.Errorf("edit %s: %w", t.cfg.File, err)
 	}
-	return t.saveConfig(ctx, old, text)
+	return saveConfig(ctx, t, old, text)
 }
 
 // saveConfig replaces the configuration if the new text is valid, and keeps the old text beside it. Then t and the
 // installed service use the new one.
-func (t *target) saveConfig(ctx context.Context, old, text []byte) error {
+func saveConfig(ctx context.Context, t *target, old, text []byte) error {
 	file := t.cfg.File
 	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)
 	if err != nil {
@@ -78,7 +78,7 @@ func unusedPath(stem, extension string) string {
 
 // storeConfig takes a backup, because config recover returns the configuration of the newest one. It returns the id.
 // An error is already printed, and has the exit code of a partial success.
-func (t *target) storeConfig(ctx context.Context) (string, error) {
+func storeConfig(ctx context.Context, t *target) (string, error) {
 	repo, err := t.repository(ctx)
 	var taken backup.Result
 	if err == nil {
@@ -88,7 +88,7 @@ func (t *target) storeConfig(ctx context.Context) (string, error) {
 	if err != nil {
 		t.printNote("warning: the configuration is changed, but a store has no backup with it yet: %v", err)
 		t.printNote("next: %sbackup %s", t.commandPrefix(), t.cluster.Name)
-		return taken.ID, codeError{exitPartly}
+		return taken.ID, codeError{code: exitPartly}
 	}
 	t.printNote("backup %s has the new configuration", taken.ID)
 	return taken.ID, nil

@@ -24,7 +24,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newConfigRecoverCommand(a *app) *cobra.Command {
+func newConfigRecoverCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var to string
 	cmd := &cobra.Command{
@@ -41,17 +41,17 @@ whoever can write to the store could have written the file: read it before you u
 If backups are signed, this machine gets a signing key of its own. If the package is installed and has no
 configuration, root writes that of the service: it gets a copy of the key, and what lacks a secret and is not needed
 for backups, such as a webhook, is switched off.`,
-		Args: a.exactArgs("CLUSTER"),
+		Args: env.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if service := setup.DefaultFile(); !cmd.Flags().Changed("file") && setup.ServiceFor(service) != nil {
 				if _, err := os.Lstat(service); err != nil {
 					to = service
 				} else {
-					a.printNote("warning: %s exists, so ./%s is written, and counts instead while you are in this directory",
+					env.printNote("warning: %s exists, so ./%s is written, and counts instead while you are in this directory",
 						service, to)
 				}
 			}
-			return a.configRecover(cmd.Context(), args[0], from, to)
+			return runConfigRecover(cmd.Context(), env, args[0], from, to)
 		},
 	}
 	from.addStores(cmd)
@@ -61,12 +61,12 @@ for backups, such as a webhook, is switched off.`,
 	return cmd
 }
 
-func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, to string) error {
+func runConfigRecover(ctx context.Context, env *Env, name string, from sourceFlags, to string) error {
 	if len(from.stores) == 0 {
 		return usage("--store is missing: the URL of the bucket or directory that contains the backups, such as " +
 			"s3://bucket/prefix?region=…")
 	}
-	t, err := a.clusterFromFlags(&from, name)
+	t, err := env.clusterFromFlags(&from, name)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		return err
 	}
 	m, err := setup.NewestConfigured(ctx, repo, func(err error) {
-		a.printNote("warning: %v; the backup before it is read", err)
+		env.printNote("warning: %v; the backup before it is read", err)
 	})
 	if err != nil {
 		return t.addOtherClusters(ctx, err)
@@ -93,7 +93,7 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 			m.ID, seal.ErrCannotDecrypt, safetext.Line(strings.Join(m.Recipients, " or ")))
 	}
 	var files recoveredKeys
-	text, missing, err := t.recoverText(ctx, repo, m, to, &files)
+	text, missing, err := recoverText(ctx, t, repo, m, to, &files)
 	if err != nil {
 		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
 	}
@@ -101,27 +101,27 @@ func (a *app) configRecover(ctx context.Context, name string, from sourceFlags, 
 		text = config.MarkSigned(text)
 	}
 	if to == "-" {
-		_, err = safetext.Raw(a.out).Write(text)
+		_, err = safetext.Raw(env.out).Write(text)
 	} else if err = disk.WriteNew(to, text); err == nil {
-		err = a.writeRecoveredKeys(files)
+		err = writeRecoveredKeys(env.app, files)
 	}
 	if err != nil {
 		return err
 	}
-	if a.json() && to != "-" {
+	if env.json() && to != "-" {
 		if missing == nil {
 			missing = []string{}
 		}
-		err = a.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
+		err = env.printJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
 	} else {
-		a.printRecovered(m, missing, to)
-		a.printPodSigners(m, files)
+		printRecovered(env.app, m, missing, to)
+		printPodSigners(env.app, m, files)
 	}
-	a.warnOutdatedKey(repo.Changes().Trust.Last().Newer(), to)
+	warnOutdatedKey(env.app, repo.Changes().Trust.Last().Newer(), to)
 	return err
 }
 
-func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
+func printRecovered(a *app, m catalog.Manifest, missing []string, to string) {
 	a.printNote("the configuration as it was at backup %s (%s)", m.ID, m.Time.Format(time.RFC3339))
 	for _, key := range missing {
 		a.printNote("  fill in: %s", safetext.Line(key))
@@ -131,7 +131,7 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 			a.printNote("warning: the file is untrusted: its head lists the commands and addresses in it")
 		}
 		if setup.ServiceFor(to) != nil {
-			a.printRestoreSteps(m, to)
+			printRestoreSteps(a, m, to)
 		} else {
 			a.printNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
 		}
@@ -142,7 +142,7 @@ func (a *app) printRecovered(m catalog.Manifest, missing []string, to string) {
 }
 
 // printRestoreSteps prints what follows when the service has its configuration back.
-func (a *app) printRestoreSteps(m catalog.Manifest, file string) {
+func printRestoreSteps(a *app, m catalog.Manifest, file string) {
 	restore := []string{"requorum", "restore", m.Cluster}
 	for _, member := range m.Members {
 		if !member.Learner && member.Name != "" { // one that has never started has no name
@@ -156,16 +156,16 @@ func (a *app) printRestoreSteps(m catalog.Manifest, file string) {
 }
 
 // recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
-func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m catalog.Manifest,
+func recoverText(ctx context.Context, t *target, repo *repository.Repository, m catalog.Manifest,
 	to string, files *recoveredKeys) (text []byte, missing []string, err error) {
 	var keyErr error
 	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
-		t.recoverIdentity(keys, to, files)
-		keyErr = t.recoverSigners(keys, to, files)
+		recoverIdentity(t, keys, to, files)
+		keyErr = recoverSigners(t, keys, to, files)
 		config.DropListedEndpoints(keys)
 		setup.ListStoredFiles(keys, m)
 		if keys["members"] == nil {
-			if err := t.recoverMembers(ctx, repo, m, top, keys); err != nil {
+			if err := recoverMembers(ctx, t, repo, m, top, keys); err != nil {
 				t.printNote("warning: it has no members, and the backup cannot supply them: %v", err)
 			}
 		}
@@ -178,16 +178,16 @@ func (t *target) recoverText(ctx context.Context, repo *repository.Repository, m
 	}
 	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
 	if !setup.UsesStores(recovered, t.cfg) {
-		if raw, err = t.addGivenStores(raw, recovered); err != nil {
+		if raw, err = addGivenStores(t, raw, recovered); err != nil {
 			return nil, nil, err
 		}
 	}
-	return t.adaptRecovered(raw, to)
+	return adaptRecovered(t, raw, to)
 }
 
 // addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
 // after parsing, or nil.
-func (t *target) addGivenStores(raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
+func addGivenStores(t *target, raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
 	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ func (t *target) addGivenStores(raw json.RawMessage, recovered *config.Config) (
 }
 
 // adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
-func (t *target) adaptRecovered(raw json.RawMessage, to string) (text []byte, missing []string, err error) {
+func adaptRecovered(t *target, raw json.RawMessage, to string) (text []byte, missing []string, err error) {
 	if text, missing, err = config.FromManifest(raw); err != nil {
 		return nil, nil, err
 	}
@@ -242,7 +242,7 @@ func (t *target) adaptRecovered(raw json.RawMessage, to string) (text []byte, mi
 
 // recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API
 // servers are registered in it.
-func (t *target) recoverMembers(ctx context.Context, repo *repository.Repository, m catalog.Manifest,
+func recoverMembers(ctx context.Context, t *target, repo *repository.Repository, m catalog.Manifest,
 	top, keys map[string]any) error {
 	finder, point, err := t.findPointIn(ctx, repo, state.Request{At: m.ID, Whole: true})
 	if err != nil {

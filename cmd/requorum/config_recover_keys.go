@@ -25,7 +25,7 @@ type recoveredKeys struct {
 }
 
 // recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
-func (t *target) recoverIdentity(keys map[string]any, to string, files *recoveredKeys) {
+func recoverIdentity(t *target, keys map[string]any, to string, files *recoveredKeys) {
 	if t.identity == nil {
 		return
 	}
@@ -43,7 +43,7 @@ func (t *target) recoverIdentity(keys map[string]any, to string, files *recovere
 
 // recoverSigners gives a cluster the signers that the person gave. A signing key that this machine lacks is replaced
 // by a new one, because an unsigned backup would look like that of an intruder.
-func (t *target) recoverSigners(keys map[string]any, to string, files *recoveredKeys) (err error) {
+func recoverSigners(t *target, keys map[string]any, to string, files *recoveredKeys) (err error) {
 	signers := t.cluster.Signers
 	key, _ := keys["signing_key_file"].(string)
 	if !filepath.IsAbs(key) {
@@ -66,7 +66,7 @@ func (t *target) recoverSigners(keys map[string]any, to string, files *recovered
 	return err
 }
 
-func (a *app) writeRecoveredKeys(files recoveredKeys) (err error) {
+func writeRecoveredKeys(a *app, files recoveredKeys) (err error) {
 	if files.identityCopy != nil {
 		err = disk.WriteNew(files.identity, files.identityCopy)
 	}
@@ -74,14 +74,14 @@ func (a *app) writeRecoveredKeys(files recoveredKeys) (err error) {
 		return err
 	}
 	if err = errors.Join(err, disk.WriteNew(files.signing, files.private)); err == nil {
-		a.recordSigner(files.identity, files.signer)
+		recordSigner(a, files.identity, files.signer)
 	}
 	return err
 }
 
 // printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
 // after the restore as that of an intruder.
-func (a *app) printPodSigners(m catalog.Manifest, files recoveredKeys) {
+func printPodSigners(a *app, m catalog.Manifest, files recoveredKeys) {
 	isOfKubeadm := func(file string) bool { return strings.HasPrefix(file, "/etc/kubernetes/") }
 	if slices.ContainsFunc(m.Files, isOfKubeadm) && files.signing != "" {
 		a.printNote("if you use requorum's Helm chart, let it trust this machine after the restore:\n"+
@@ -92,7 +92,7 @@ func (a *app) printPodSigners(m catalog.Manifest, files recoveredKeys) {
 
 // warnOutdatedKey warns of newer backups that no given signer has signed. They are no error, because anyone who can
 // write to the store can put them there. to is the recovered configuration.
-func (a *app) warnOutdatedKey(unsigned []catalog.Snapshot, to string) {
+func warnOutdatedKey(a *app, unsigned []catalog.Snapshot, to string) {
 	if len(unsigned) == 0 {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 type rotateFlags struct{ confirm, status bool }
 
-func newConfigRotateKeyCommand(a *app) *cobra.Command {
+func newConfigRotateKeyCommand(env *Env) *cobra.Command {
 	var f rotateFlags
 	cmd := &cobra.Command{
 		Use:   "rotate-key [CLUSTER]",
@@ -31,11 +31,11 @@ Other recipients and the signers stay. The old key stays in identity_file, so th
 			if f.confirm && f.status {
 				return usage("give one of --confirm and --status")
 			}
-			t, err := a.targetToEdit(args)
+			t, err := targetToEdit(env, args)
 			if err != nil {
 				return err
 			}
-			return t.rotateKey(cmd.Context(), f)
+			return rotateKey(cmd.Context(), t, f)
 		},
 	}
 	cmd.Flags().BoolVar(&f.confirm, "confirm", false,
@@ -54,7 +54,7 @@ type rotated struct {
 	OldKeys    []rotation.Need `json:"old_keys,omitempty"` // once it is confirmed
 }
 
-func (t *target) rotateKey(ctx context.Context, f rotateFlags) error {
+func rotateKey(ctx context.Context, t *target, f rotateFlags) error {
 	was := setting.Texts(t.cluster.Recipients)
 	if len(was) == 0 || t.cluster.IdentityFile == "" {
 		return usage("cluster %s needs recipients and identity_file: rotate the key on a machine that has it",
@@ -80,37 +80,37 @@ func (t *target) rotateKey(ctx context.Context, f rotateFlags) error {
 		}
 		result.Recipients = r.Both(was)
 		for _, signer := range t.cluster.Signers { // the copy must prove who wrote the backups
-			t.recordSigner(keys.Path, signer)
+			recordSigner(t.app, keys.Path, signer)
 		}
 	}
 	if !slices.Equal(was, result.Recipients) {
-		if err := t.editConfig(ctx, func(e *config.Edit) { e.SetList("recipients", was, result.Recipients) }); err != nil {
+		if err := editConfig(ctx, t, func(e *config.Edit) { e.SetList("recipients", was, result.Recipients) }); err != nil {
 			return err
 		}
-		result.Backup, err = t.storeConfig(ctx)
+		result.Backup, err = storeConfig(ctx, t)
 	}
 	if result.Open = r.IsOpen(); !result.Open {
 		var unread error
-		if result.OldKeys, unread = t.findKeyNeeds(ctx, keys); unread != nil {
+		if result.OldKeys, unread = findKeyNeeds(ctx, t, keys); unread != nil {
 			t.printNote("warning: %v", unread)
-			err = codeError{exitPartly}
+			err = codeError{code: exitPartly}
 		}
 	}
 	if t.json() {
 		return t.printResult(result, err)
 	}
-	t.showRotation(result, r)
+	showRotation(t.app, result, r)
 	return err
 }
 
 // findKeyNeeds asks the stores of all clusters that have the identity file.
-func (t *target) findKeyNeeds(ctx context.Context, keys *rotation.KeyFile) ([]rotation.Need, error) {
+func findKeyNeeds(ctx context.Context, t *target, keys *rotation.KeyFile) ([]rotation.Need, error) {
 	var users []rotation.User
 	for _, cl := range t.cfg.Sorted() {
 		if !disk.IsSameFile(string(cl.IdentityFile), keys.Path) {
 			continue
 		}
-		repo, err := (&target{app: t.app, cfg: t.cfg, cluster: cl}).repository(ctx)
+		repo, err := (&target{Env: t.Env, cfg: t.cfg, cluster: cl}).repository(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +119,7 @@ func (t *target) findKeyNeeds(ctx context.Context, keys *rotation.KeyFile) ([]ro
 	return keys.Needs(ctx, users)
 }
 
-func (a *app) showRotation(result rotated, r rotation.Rotation) {
+func showRotation(a *app, result rotated, r rotation.Rotation) {
 	command := a.commandPrefix() + "config rotate-key " + result.Cluster
 	out := a.prose(a.out)
 	switch {

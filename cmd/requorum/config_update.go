@@ -18,7 +18,7 @@ type updateFlags struct {
 	dryRun, otherCluster bool
 }
 
-func newConfigUpdateCommand(a *app) *cobra.Command {
+func newConfigUpdateCommand(env *Env) *cobra.Command {
 	var f updateFlags
 	cmd := &cobra.Command{
 		Use:   "update [CLUSTER]",
@@ -30,11 +30,11 @@ kept beside the new one. Then it reloads the installed service, and takes a back
 It changes nothing in etcd. The exit code is 3 if a host could not be inspected: repeat the command later.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := a.targetToEdit(args)
+			t, err := targetToEdit(env, args)
 			if err != nil {
 				return err
 			}
-			return t.updateConfig(cmd.Context(), f)
+			return updateConfig(cmd.Context(), t, f)
 		},
 	}
 	flags := cmd.Flags()
@@ -54,7 +54,7 @@ type updated struct {
 	Backup  string `json:"backup,omitempty"`
 }
 
-func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
+func updateConfig(ctx context.Context, t *target, f updateFlags) error {
 	old, err := disk.ReadFile(t.cfg.File)
 	if err != nil {
 		return err
@@ -70,21 +70,21 @@ func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
 	if err != nil {
 		return err
 	}
-	t.showUpdate(update)
+	showUpdate(t.app, update)
 	result := updated{File: t.cfg.File, Cluster: t.cluster.Name, Update: update}
 	if len(update.Changes) > 0 && !f.dryRun {
 		var text []byte
 		if text, err = update.Text(); err == nil {
-			err = t.saveConfig(ctx, old, text)
+			err = saveConfig(ctx, t, old, text)
 		}
 		if err != nil {
 			return err
 		}
 		result.Written = true
-		result.Backup, err = t.storeConfig(ctx)
+		result.Backup, err = storeConfig(ctx, t)
 	}
 	if len(update.Unknown) > 0 {
-		err = codeError{exitPartly}
+		err = codeError{code: exitPartly}
 	}
 	changes := catalog.Count(len(update.Changes), "change")
 	switch {
@@ -100,7 +100,7 @@ func (t *target) updateConfig(ctx context.Context, f updateFlags) error {
 	return err
 }
 
-func (a *app) showUpdate(update *setup.Update) {
+func showUpdate(a *app, update *setup.Update) {
 	if !a.json() {
 		for _, change := range update.Changes {
 			fmt.Fprintln(a.out, safetext.Line(change.String()))

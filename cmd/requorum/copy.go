@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newCopyCommand(a *app) *cobra.Command {
+func newCopyCommand(env *Env) *cobra.Command {
 	var to string
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -24,14 +24,14 @@ func newCopyCommand(a *app) *cobra.Command {
 		Short: "Copy all backups to another store",
 		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
 backup is protected in STORE too. After an interruption, the same command continues.`,
-		Args: a.exactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.copy(cmd.Context(), args[0], to, dryRun) },
+		Args: env.exactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runCopy(cmd.Context(), env, args[0], to, dryRun) },
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the `STORE`, by its name in the configuration")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be copied")
 	_ = cmd.RegisterFlagCompletionFunc("to", func(_ *cobra.Command, args []string, _ string) ([]string,
 		cobra.ShellCompDirective) {
-		cl, err := a.configured().Cluster(strings.Join(args, ""))
+		cl, err := env.configured().Cluster(strings.Join(args, ""))
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -40,12 +40,12 @@ backup is protected in STORE too. After an interruption, the same command contin
 	return cmd
 }
 
-func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
-	t, err := a.target(name)
+func runCopy(ctx context.Context, env *Env, name, to string, dryRun bool) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
-	if err := t.refuseOtherStore(to); err != nil {
+	if err := refuseOtherStore(t, to); err != nil {
 		return err
 	}
 	ctx = t.waitWhileBusy(ctx)
@@ -60,11 +60,11 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 	missing, copied := lack.Missing, []string{}
 	switch {
 	case !dryRun:
-		copied, err = t.copyEach(ctx, repo, missing, to)
+		copied, err = copyEach(ctx, t.app, repo, missing, to)
 		err = errors.Join(err, mirror.Protect(ctx, repo, to), lack.Unknown)
-	case !a.json():
+	case !env.json():
 		for _, s := range missing {
-			fmt.Fprintf(a.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
+			fmt.Fprintf(env.out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
 				catalog.Size(s.StoredBytes), strings.Join(s.Stores, ", "))
 		}
 	}
@@ -84,28 +84,28 @@ func (a *app) copy(ctx context.Context, name, to string, dryRun bool) error {
 		t.printNote("copied %s of runs, drills and verifications", catalog.Count(records, "record"))
 	}
 	switch {
-	case a.json():
-		if err := a.printJSON(map[string]any{"to": to, "copied": copied,
+	case env.json():
+		if err := env.printJSON(map[string]any{"to": to, "copied": copied,
 			"missing": len(missing) - len(copied)}); err != nil {
 			return err
 		}
 	case dryRun && lack.Unknown != nil:
 		t.printNote("%v", lack.Unknown)
 	case len(missing) == 0 && lack.Unknown == nil:
-		fmt.Fprintf(a.prose(a.out), "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
+		fmt.Fprintf(env.prose(env.out), "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
 	case len(missing) > 0 && !dryRun:
-		fmt.Fprintf(a.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
+		fmt.Fprintf(env.out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
 			catalog.Count(len(missing), "good backup"))
 	}
 	if err != nil && len(copied) > 0 {
-		fmt.Fprintf(a.prose(a.err), "requorum: %v\n", err)
-		return codeError{exitPartly}
+		fmt.Fprintf(env.prose(env.err), "requorum: %v\n", err)
+		return codeError{code: exitPartly}
 	}
 	return err
 }
 
 // refuseOtherStore returns an error if the cluster does not use the store that --to names.
-func (t *target) refuseOtherStore(to string) error {
+func refuseOtherStore(t *target, to string) error {
 	if slices.Contains(t.cluster.Stores, to) {
 		return nil
 	}
@@ -121,19 +121,19 @@ func (t *target) refuseOtherStore(to string) error {
 }
 
 // copyEach copies backups to a store, and returns the ids of those that were copied. It continues after errors.
-func (t *target) copyEach(ctx context.Context, repo *repository.Repository, backups []catalog.Snapshot,
+func copyEach(ctx context.Context, a *app, repo *repository.Repository, backups []catalog.Snapshot,
 	to string) ([]string, error) {
 	copied := []string{}
 	var failed []error
 	for _, s := range backups {
-		t.reporter.Start(s.ID, s.StoredBytes)
-		err := repo.Copy(ctx, s, to, func(n int64) { t.reporter.Advance(s.ID, n) })
+		a.reporter.Start(s.ID, s.StoredBytes)
+		err := repo.Copy(ctx, s, to, func(n int64) { a.reporter.Advance(s.ID, n) })
 		if err == nil {
-			t.reporter.Done(s.ID, "copied to "+to)
+			a.reporter.Done(s.ID, "copied to "+to)
 			copied = append(copied, s.ID)
 			continue
 		}
-		t.reporter.Done(s.ID, "not copied")
+		a.reporter.Done(s.ID, "not copied")
 		failed = append(failed, fmt.Errorf("copy %s to %s: %w", s.ID, to, err))
 		if ctx.Err() != nil {
 			break

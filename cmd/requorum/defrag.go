@@ -22,7 +22,7 @@ import (
 
 type defragFlags struct{ compact, plan, yes, acceptRisk bool }
 
-func newDefragCommand(a *app) *cobra.Command {
+func newDefragCommand(env *Env) *cobra.Command {
 	var f defragFlags
 	cmd := &cobra.Command{
 		Use:        "defrag CLUSTER",
@@ -35,11 +35,12 @@ leader hands over first. With fewer than three healthy members, clients pause, s
 interruption, repeat the command.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := a.target(strings.Join(args, ""))
+			t, err := env.target(strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
-			return t.showDefrag(t.defrag(cmd.Context(), f))
+			report, err := runDefrag(cmd.Context(), t, f)
+			return showDefrag(t.app, report, err)
 		},
 	}
 	flags := cmd.Flags()
@@ -51,8 +52,8 @@ interruption, repeat the command.`,
 	return cmd
 }
 
-// defrag shows the plan and the steps. The caller shows the result.
-func (t *target) defrag(ctx context.Context, f defragFlags) (defrag.Report, error) {
+// runDefrag shows the plan and the steps. The caller shows the result.
+func runDefrag(ctx context.Context, t *target, f defragFlags) (defrag.Report, error) {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return defrag.Report{}, err
@@ -62,14 +63,14 @@ func (t *target) defrag(ctx context.Context, f defragFlags) (defrag.Report, erro
 		return defrag.Report{}, err
 	}
 	defer client.Close()
-	o := t.defragOptions(client, repo, barsOnly{t.reporter})
+	o := defragOptions(t, client, repo, barsOnly{Reporter: t.reporter})
 	o.Compact, o.AcceptRisk = f.compact, f.acceptRisk
-	o.Confirm = func(ctx context.Context, plan defrag.Report) (bool, error) { return t.confirmDefrag(ctx, plan, f) }
+	o.Confirm = func(ctx context.Context, plan defrag.Report) (bool, error) { return confirmDefrag(ctx, t, plan, f) }
 	o.Done = func(step string) { t.printNote("  ok  %s", step) }
 	return defrag.Run(ctx, o)
 }
 
-func (t *target) confirmDefrag(ctx context.Context, plan defrag.Report, f defragFlags) (bool, error) {
+func confirmDefrag(ctx context.Context, t *target, plan defrag.Report, f defragFlags) (bool, error) {
 	switch {
 	case f.plan && t.json():
 		return false, nil
@@ -90,20 +91,20 @@ func (t *target) confirmDefrag(ctx context.Context, plan defrag.Report, f defrag
 	return true, nil
 }
 
-func (t *target) showDefrag(report defrag.Report, err error) error {
+func showDefrag(a *app, report defrag.Report, err error) error {
 	hasResult := err == nil || errors.Is(err, defrag.ErrPartly)
 	switch {
-	case hasResult && t.json():
-		return t.printResult(report, err)
+	case hasResult && a.json():
+		return a.printResult(report, err)
 	case err == nil && report.Backup != "":
-		fmt.Fprintf(t.out, "%s is defragmented: %s freed on %s.\n", report.Cluster, catalog.Size(report.Freed()),
+		fmt.Fprintf(a.out, "%s is defragmented: %s freed on %s.\n", report.Cluster, catalog.Size(report.Freed()),
 			catalog.Count(len(report.Members), "member"))
 	}
 	return err
 }
 
 // defragScheduled is the work of schedules.defrag.
-func (t *target) defragScheduled(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report,
+func defragScheduled(ctx context.Context, t *target, log *slog.Logger, repo *repository.Repository) (defrag.Report,
 	error) {
 	own, logOut := t.withOwnLogins(log)
 	defer logOut()
@@ -112,16 +113,16 @@ func (t *target) defragScheduled(ctx context.Context, log *slog.Logger, repo *re
 		return defrag.Report{}, err
 	}
 	defer client.Close()
-	o := own.defragOptions(client, repo, &stageLog{log: log})
+	o := defragOptions(own, client, repo, &stageLog{log: log})
 	o.Done = func(step string) { log.Info(step) }
 	return defrag.RunScheduled(ctx, o)
 }
 
-func (t *target) defragOptions(client *cluster.Client, repo *repository.Repository,
+func defragOptions(t *target, client *cluster.Client, repo *repository.Repository,
 	progress backup.Progress) defrag.Options {
 	return defrag.Options{
-		Cluster: t.cluster.Name, Client: client, Quota: int64(t.cluster.Thresholds.Quota), FreeBytes: t.freeBytes,
-		Log: t.log(),
+		Cluster: t.cluster.Name, Client: client, Quota: int64(t.cluster.Thresholds.Quota), Log: t.log(),
+		FreeBytes: func(ctx context.Context, name string) (int64, error) { return freeBytes(ctx, t, name) },
 		Backup: func(ctx context.Context) (catalog.Manifest, error) {
 			result, err := t.take(ctx, repo, takeFlags{prove: true, held: true}, progress)
 			if errors.Is(err, backup.ErrPartial) { // one store is enough
@@ -142,7 +143,7 @@ func (t *target) defragOptions(client *cluster.Client, repo *repository.Reposito
 }
 
 // freeBytes asks the host of a member for the free space beside its data dir.
-func (t *target) freeBytes(ctx context.Context, name string) (int64, error) {
+func freeBytes(ctx context.Context, t *target, name string) (int64, error) {
 	i := slices.IndexFunc(t.cluster.Members, func(m config.Member) bool { return m.Name == name })
 	if i < 0 || t.cluster.StatefulSet != nil {
 		return 0, errors.New("the configuration names no host for it")

@@ -22,7 +22,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newDemoCommand(a *app) *cobra.Command {
+func newDemoCommand(env *Env) *cobra.Command {
 	var store string
 	var keep bool
 	cmd := &cobra.Command{
@@ -34,8 +34,8 @@ and their data are destroyed. The restore rebuilds the cluster from the backup a
 the demo checks its promises: no outdated locks, every agent back, the last leader still leads, and this key
 and all earlier writes are there. Then a few keys are deleted by mistake, found in the backups, and put back.
 Nothing needs to be installed, and nothing is left behind.`,
-		Args: a.exactArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.demo(cmd.Context(), store, keep) },
+		Args: env.exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), env, store, keep) },
 	}
 	cmd.Flags().StringVar(&store, "store", "", "`URL` of another store than a directory of the demo's own")
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the demo's directory, with configuration, keys, store "+
@@ -43,17 +43,17 @@ Nothing needs to be installed, and nothing is left behind.`,
 	return cmd
 }
 
-func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) {
-	shown := *a // shows the report of the restore where the story is, which is stderr for -o json
+func runDemo(ctx context.Context, env *Env, storeURL string, keep bool) (err error) {
+	shown := env.clone() // shows the report of the restore where the story is, which is stderr for -o json
 	shown.output = "table"
 	switch {
-	case a.quiet:
+	case env.quiet:
 		shown.out = io.Discard
-	case a.json():
-		shown.out = a.err
+	case env.json():
+		shown.out = env.err
 	default:
-		a.reporter = a.newReporter(a.out)
-		shown.reporter = a.reporter
+		env.reporter = env.newReporter(env.out)
+		shown.reporter = env.reporter
 	}
 	dir, err := os.MkdirTemp("", "requorum-demo-")
 	if err != nil {
@@ -68,7 +68,8 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
-	o := demo.Options{Dir: dir, Open: shown.demoProduct, Out: shown.prose(shown.out), Log: a.log()}
+	o := demo.Options{Dir: dir, Out: shown.prose(shown.out), Log: env.log()}
+	o.Open = func(ctx context.Context, file string) (demo.Product, error) { return demoProduct(ctx, shown, file) }
 	if storeURL != "" {
 		store, err := config.ParseStoreURL(storeURL)
 		if err != nil {
@@ -80,29 +81,29 @@ func (a *app) demo(ctx context.Context, storeURL string, keep bool) (err error) 
 	}
 	result, err := demo.Run(ctx, o)
 	if err == nil && !result.OK {
-		err = codeError{exitError}
+		err = codeError{code: exitError}
 	}
-	if a.json() {
+	if env.json() {
 		line, jsonErr := json.Marshal(result)
 		if jsonErr != nil {
 			return jsonErr
 		}
-		fmt.Fprintf(a.out, "%s\n", line)
+		fmt.Fprintf(env.out, "%s\n", line)
 		if err != nil && !errors.Is(err, errReported) {
-			fmt.Fprintf(a.err, "requorum: %v\n", err)
-			err = codeError{exitCode(err, 0)}
+			fmt.Fprintf(env.err, "requorum: %v\n", err)
+			err = codeError{code: exitCode(err, 0)}
 		}
 	}
 	return err
 }
 
 // demoProduct returns what the commands do with the configuration of the demo.
-func (a *app) demoProduct(ctx context.Context, configFile string) (p demo.Product, err error) {
+func demoProduct(ctx context.Context, env *Env, configFile string) (p demo.Product, err error) {
 	cfg, err := config.Load(configFile, os.LookupEnv)
 	if err != nil {
 		return p, err
 	}
-	t, err := a.targetIn(cfg, "demo")
+	t, err := env.targetIn(cfg, "demo")
 	if err != nil {
 		return p, err
 	}
@@ -154,19 +155,19 @@ func (a *app) demoProduct(ctx context.Context, configFile string) (p demo.Produc
 		report, err := r.Run(ctx)
 		t.reporter.Close()
 		if report.Run != "" {
-			t.showReport(report)
+			showReport(t, report)
 		}
 		return report, err
 	}
-	keys := *t.app // the history commands load the configuration themselves
-	keys.configFile = configFile
+	history := t.clone() // the history commands load the configuration themselves
+	history.configFile = configFile
 	p.Log = func(ctx context.Context, prefix string) error {
-		keys.args = []string{"log", "demo", prefix, "--prefix"} // for its advice
-		return keys.changes(ctx, changesFlags{}, "demo", dbfile.WithPrefix(prefix))
+		history.args = []string{"log", "demo", prefix, "--prefix"} // for its advice
+		return runLog(ctx, history, changesFlags{}, "demo", dbfile.WithPrefix(prefix))
 	}
 	p.RestoreKeys = func(ctx context.Context, prefix string, revision int64) error {
-		return keys.restoreKeys(ctx, restoreKeysFlags{prefixes: []string{prefix}, at: fmt.Sprint(revision), yes: true},
-			"demo")
+		f := restoreKeysFlags{prefixes: []string{prefix}, at: fmt.Sprint(revision), yes: true}
+		return runRestoreKeys(ctx, history, f, "demo")
 	}
 	return p, nil
 }

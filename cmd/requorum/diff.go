@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
-func newDiffCommand(a *app) *cobra.Command {
+func newDiffCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var prefix string
 	var isPrefix bool
@@ -28,14 +28,14 @@ func newDiffCommand(a *app) *cobra.Command {
 			if len(args) == 3 || len(args) == 4 {
 				return nil
 			}
-			return a.exactArgs("CLUSTER", "A")(cmd, args)
+			return env.exactArgs("CLUSTER", "A")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			refs, keys, err := splitDiffArgs(args[1:], prefix, isPrefix)
 			if err != nil {
 				return err
 			}
-			return a.diff(cmd.Context(), from, args[0], keys, refs)
+			return runDiff(cmd.Context(), env, from, args[0], keys, refs)
 		},
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with KEY, or with `PREFIX`")
@@ -65,8 +65,8 @@ func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, 
 	return args[:len(args)-1], dbfile.OneKey(last), nil
 }
 
-func (a *app) diff(ctx context.Context, from sourceFlags, name string, keys dbfile.KeyRange, refs []string) error {
-	t, err := a.targetOr(&from, name)
+func runDiff(ctx context.Context, env *Env, from sourceFlags, name string, keys dbfile.KeyRange, refs []string) error {
+	t, err := env.targetOr(&from, name)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name string, keys dbfi
 		}
 	}
 	if len(points) == 1 {
-		return t.diffRunning(ctx, f, points[0], keys)
+		return diffRunning(ctx, t, f, points[0], keys)
 	}
 	state.Share(&points[0], &points[1])
 	var states [2]dbfile.State
@@ -92,12 +92,12 @@ func (a *app) diff(ctx context.Context, from sourceFlags, name string, keys dbfi
 			return err
 		}
 	}
-	head := map[string]any{"from": a.noteSide("from", points[0]), "to": a.noteSide("to", points[1])}
-	return a.showDifferences(head, keydiff.CompareFiles(ctx, states[0], states[1], keys))
+	head := map[string]any{"from": noteSide(env.app, "from", points[0]), "to": noteSide(env.app, "to", points[1])}
+	return showDifferences(env.app, head, keydiff.CompareFiles(ctx, states[0], states[1], keys))
 }
 
 // diffRunning prints the differences from a point to the running cluster.
-func (t *target) diffRunning(ctx context.Context, f *state.Finder, point state.Point, keys dbfile.KeyRange) error {
+func diffRunning(ctx context.Context, t *target, f *state.Finder, point state.Point, keys dbfile.KeyRange) error {
 	client, err := t.dial()
 	if err != nil {
 		return err
@@ -117,13 +117,13 @@ func (t *target) diffRunning(ctx context.Context, f *state.Finder, point state.P
 	if err != nil {
 		return err
 	}
-	head := map[string]any{"from": t.noteSide("from", point), "to": map[string]any{"revision": revision}}
+	head := map[string]any{"from": noteSide(t.app, "from", point), "to": map[string]any{"revision": revision}}
 	t.printNote("to:   revision %d, of the running cluster", revision)
-	return t.showDifferences(head, keydiff.Compare(before, after))
+	return showDifferences(t.app, head, keydiff.Compare(before, after))
 }
 
 // noteSide prints which point one side of the comparison is, and returns the same for JSON.
-func (a *app) noteSide(side string, point state.Point) map[string]any {
+func noteSide(a *app, side string, point state.Point) map[string]any {
 	a.printNote("%-5s %s", side+":", point)
 	return pointJSON(point)
 }
@@ -139,9 +139,9 @@ func nameOf(d keydiff.Difference) string {
 	return "changed"
 }
 
-func (a *app) showDifferences(head map[string]any, differences iter.Seq2[keydiff.Difference, error]) error {
+func showDifferences(a *app, head map[string]any, differences iter.Seq2[keydiff.Difference, error]) error {
 	if a.json() {
-		return a.streamJSON(head, "differences", func(add func(any) error) error {
+		return streamJSON(a, head, "differences", func(add func(any) error) error {
 			for d, err := range differences {
 				if err != nil {
 					return err

@@ -19,22 +19,22 @@ func addDataDir(flags *pflag.FlagSet, dir *string) {
 }
 
 // inspectCluster finds out how the cluster of the flags runs, or the one on this machine.
-func (a *app) inspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
+func (env *Env) inspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
 	found, err := setup.Inspect(ctx, f, setup.Options{
 		User: username(), Search: search,
 		Announce: func(hosts []string) {
-			a.printNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
+			env.printNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
 		},
 		Dial: func(cfg *config.Config) (*cluster.Client, error) {
-			t, err := a.targetIn(cfg, f.Cluster)
+			t, err := env.targetIn(cfg, f.Cluster)
 			if err != nil {
 				return nil, err
 			}
 			return t.dial()
 		},
 		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
-			err := a.prepareHosts(cfg, a.reporter)
-			return a.ssh, err
+			err := env.prepareHosts(cfg, env.reporter)
+			return env.ssh, err
 		},
 	})
 	if errors.As(err, new(setup.ChoiceError)) {

@@ -31,7 +31,7 @@ func TestReferenceIsWhole(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s has lost the line %q", reference, generated)
 	}
-	root := newRoot(&app{})
+	root := newRoot(&Env{app: &app{}})
 	var want strings.Builder
 	for _, g := range root.Groups() {
 		for _, c := range root.Commands() {
@@ -164,7 +164,7 @@ func TestCommandsOfTheManual(t *testing.T) {
 		}
 		for _, c := range commands {
 			found++
-			root := newRoot(&app{})
+			root := newRoot(&Env{app: &app{}})
 			cmd, rest, err := root.Find(markBarePrefix(root, argument.FindAllString(string(c[1]), -1)))
 			if err == nil {
 				err = cmd.ParseFlags(rest)

@@ -27,7 +27,7 @@ type drillFlags struct {
 	page    string
 }
 
-func newDrillCommand(a *app) *cobra.Command {
+func newDrillCommand(env *Env) *cobra.Command {
 	var f drillFlags
 	cmd := &cobra.Command{
 		Use:   "drill CLUSTER",
@@ -47,8 +47,8 @@ running cluster whether it has more.
 With --live, the drill runs on the real members of a cluster that has "live_drills: allowed": it takes a backup,
 stops etcd, restores the cluster from that backup and the later writes in a member's raft log, and waits for the real
 agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and leases end. The old data dirs are kept.`,
-		Args: a.exactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.drill(cmd.Context(), args[0], f) },
+		Args: env.exactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runDrill(cmd.Context(), env, args[0], f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "",
@@ -64,7 +64,7 @@ agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and lease
 	return cmd
 }
 
-func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
+func runDrill(ctx context.Context, env *Env, name string, f drillFlags) error {
 	switch {
 	case f.live && (f.at != "" || f.compare):
 		return usage("--live takes a backup of its own and restores that: without --at and --compare")
@@ -76,15 +76,15 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 	if _, err := state.ParseRef(f.at, now()); err != nil {
 		return err
 	}
-	lostAt, err := a.parseLoss(f.lostAt)
+	lostAt, err := parseLoss(env.app, f.lostAt)
 	if err != nil {
 		return err
 	}
-	t, err := a.target(name)
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
-	if err := t.drillable(); err != nil {
+	if err := checkDrillable(t); err != nil {
 		return err
 	}
 	if t.progress = t.reporter; !t.isDetailed() && !t.quiet {
@@ -94,9 +94,9 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 		return usage("--live restores a backup of its own, which this machine cannot sign: give %s", trust.Flag)
 	}
 	if f.live {
-		return t.drillLive(ctx, f)
+		return drillLive(ctx, t, f)
 	}
-	o, err := t.drillOptions(ctx, f, "command", "")
+	o, err := drillOptions(ctx, t, f, "command", "")
 	if err != nil {
 		return err
 	}
@@ -106,20 +106,20 @@ func (a *app) drill(ctx context.Context, name string, f drillFlags) error {
 		if err != nil {
 			return err
 		}
-		return t.showPlannedDrill(report)
+		return showPlannedDrill(t, report)
 	}
 	if err := t.spool().Ready(0); err != nil {
 		return err
 	}
-	t.warnOfOtherClusters(ctx)
+	warnOfOtherClusters(ctx, t)
 	o.Progress = t.progress
 	report, err := drills.Run(ctx, o)
 	t.reporter.Close()
-	return t.finishDrill(report, err, f.page)
+	return finishDrill(t, report, err, f.page)
 }
 
 // parseLoss parses the value of --lost-at, and reports how it understood a time without a zone. "" means the zero time.
-func (a *app) parseLoss(text string) (time.Time, error) {
+func parseLoss(a *app, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
@@ -134,8 +134,8 @@ func (a *app) parseLoss(text string) (time.Time, error) {
 	return at, nil
 }
 
-// drillable returns an error if no drill of the cluster can succeed.
-func (t *target) drillable() error {
+// checkDrillable returns an error if no drill of the cluster can succeed.
+func checkDrillable(t *target) error {
 	if len(t.cluster.Recipients) > 0 && t.cluster.IdentityFile == "" {
 		return usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
 			"add it, or run the drill on a machine that has the key", t.cluster.Name)
@@ -144,7 +144,7 @@ func (t *target) drillable() error {
 }
 
 // showPlannedDrill shows what a drill would do.
-func (t *target) showPlannedDrill(r drills.Report) error {
+func showPlannedDrill(t *target, r drills.Report) error {
 	if t.json() {
 		return t.printJSON(r)
 	}
@@ -160,7 +160,7 @@ func (t *target) showPlannedDrill(r drills.Report) error {
 }
 
 // finishDrill shows the report of a drill, also if the drill failed, and returns the exit code as an error.
-func (t *target) finishDrill(r drills.Report, err error, page string) error {
+func finishDrill(t *target, r drills.Report, err error, page string) error {
 	if r.Ended.IsZero() { // interrupted
 		return err
 	}
@@ -191,19 +191,19 @@ func (t *target) finishDrill(r drills.Report, err error, page string) error {
 			return printErr
 		}
 	} else {
-		t.showDrill(r)
+		showDrill(t, r)
 	}
 	if code == exitOK {
 		return nil
 	}
-	return codeError{code}
+	return codeError{code: code}
 }
 
 // warnPatience limits how long a drill waits for the running cluster, because the drill does not need it.
 const warnPatience = 5 * time.Second
 
 // warnOfOtherClusters warns before a drill if the newest backup may be of another cluster than the running one.
-func (t *target) warnOfOtherClusters(ctx context.Context) {
+func warnOfOtherClusters(ctx context.Context, t *target) {
 	ctx, cancel := context.WithTimeout(ctx, warnPatience)
 	defer cancel()
 	repo, err := t.repository(ctx)

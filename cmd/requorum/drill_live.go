@@ -18,7 +18,7 @@ const liveEffects = "No acknowledged write of a key without a lease is lost. But
 	"watches and leases end, and programs that do not read again need a restart."
 
 // drillLive runs a drill on the real members, after a question.
-func (t *target) drillLive(ctx context.Context, f drillFlags) error {
+func drillLive(ctx context.Context, t *target, f drillFlags) error {
 	name := t.cluster.Name
 	if !t.cluster.LiveDrills {
 		return agents.Refusal{
@@ -29,30 +29,30 @@ func (t *target) drillLive(ctx context.Context, f drillFlags) error {
 			" can bear that"))
 	}
 	if f.dryRun {
-		return t.showPlannedLive(ctx)
+		return showPlannedLive(ctx, t)
 	}
 	if err := t.spool().Ready(0); err != nil {
 		return err
 	}
-	if err := t.checkConfirmable(f.confirm); err != nil {
+	if err := checkConfirmable(t, f.confirm); err != nil {
 		return err
 	}
-	o, err := t.liveOptions(ctx, t.reporter)
+	o, err := liveOptions(ctx, t, t.reporter)
 	if err != nil {
 		return err
 	}
 	if f.confirm == "" {
-		o.Restorer.Confirm = t.confirmLive
+		o.Restorer.Confirm = func(ctx context.Context, plan restore.Plan) (bool, error) { return confirmLive(ctx, t, plan) }
 	} else {
 		t.printNote("%s", liveEffects)
 	}
 	report, err := drills.RunLive(ctx, o)
 	t.reporter.Close()
-	return t.finishDrill(report, err, f.page)
+	return finishDrill(t, report, err, f.page)
 }
 
 // showPlannedLive shows what a live drill would do.
-func (t *target) showPlannedLive(ctx context.Context) error {
+func showPlannedLive(ctx context.Context, t *target) error {
 	r, err := t.restorer(ctx, restoreFlags{yes: true})
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func writeLiveEffects(w io.Writer, checks []restore.Check) {
 
 // checkConfirmable returns an error unless --confirm has the name of the cluster, or a person can be asked for it.
 // --yes does not answer this question.
-func (t *target) checkConfirmable(given string) error {
+func checkConfirmable(t *target, given string) error {
 	switch name := t.cluster.Name; {
 	case given != "" && given != name:
 		return agents.Refusal{
@@ -95,7 +95,7 @@ func (t *target) checkConfirmable(given string) error {
 }
 
 // confirmLive shows the plan of a live drill, and asks for the name of the cluster.
-func (t *target) confirmLive(ctx context.Context, plan restore.Plan) (yes bool, err error) {
+func confirmLive(ctx context.Context, t *target, plan restore.Plan) (yes bool, err error) {
 	t.reporter.Aside(func() {
 		w := t.prose(t.err)
 		safetext.Linef(w, "A live drill of %s stops etcd on all members, and restores them from backup %s and the "+

@@ -24,7 +24,7 @@ import (
 )
 
 // drillCommon returns the options that both kinds of drills have. how is "command" or "schedule".
-func (t *target) drillCommon(ctx context.Context, how, id string) (drills.Common, error) {
+func drillCommon(ctx context.Context, t *target, how, id string) (drills.Common, error) {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return drills.Common{}, err
@@ -58,8 +58,8 @@ func (t *target) drillCommon(ctx context.Context, how, id string) (drills.Common
 }
 
 // drillOptions returns the options of a drill in a sandbox.
-func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string) (drills.Options, error) {
-	common, err := t.drillCommon(ctx, how, id)
+func drillOptions(ctx context.Context, t *target, f drillFlags, how, id string) (drills.Options, error) {
+	common, err := drillCommon(ctx, t, how, id)
 	if err != nil {
 		return drills.Options{}, err
 	}
@@ -68,7 +68,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 		return drills.Options{}, err
 	}
 	servers := etcd.Options{
-		Program: t.drillProgram(ctx, common.Repository),
+		Program: drillProgram(ctx, t, common.Repository),
 		Login: restore.Credentials{Username: conn.Username, Password: conn.Password,
 			CommonName: commonName(conn.TLS)},
 	}
@@ -91,7 +91,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 	for _, m := range t.cluster.Members {
 		o.Names = append(o.Names, m.Name)
 	}
-	if o.Agents, err = t.drillAgents(); err != nil {
+	if o.Agents, err = drillAgents(t); err != nil {
 		return o, err
 	}
 	if t.cluster.Capture > 0 {
@@ -111,7 +111,7 @@ func (t *target) drillOptions(ctx context.Context, f drillFlags, how, id string)
 
 // drillProgram returns the etcd for a sandbox: etcd_binary, else one on this machine with the minor version of the
 // newest backup. "" means the built-in one.
-func (t *target) drillProgram(ctx context.Context, backups restore.Backups) string {
+func drillProgram(ctx context.Context, t *target, backups restore.Backups) string {
 	installed, err := exec.LookPath("etcd")
 	if t.cluster.EtcdBinary != "" || err != nil {
 		return string(t.cluster.EtcdBinary)
@@ -134,7 +134,7 @@ func (t *target) drillProgram(ctx context.Context, backups restore.Backups) stri
 }
 
 // drillAgents returns the agents together with the keys that their programs register.
-func (t *target) drillAgents() ([]drills.Rehearsed, error) {
+func drillAgents(t *target) ([]drills.Rehearsed, error) {
 	configured, _, err := t.agents()
 	if err != nil {
 		return nil, err
@@ -151,8 +151,8 @@ func (t *target) drillAgents() ([]drills.Rehearsed, error) {
 }
 
 // liveOptions returns the options of a drill on the real members.
-func (t *target) liveOptions(ctx context.Context, reporter restore.Progress) (drills.LiveOptions, error) {
-	common, err := t.drillCommon(ctx, "command", "")
+func liveOptions(ctx context.Context, t *target, reporter restore.Progress) (drills.LiveOptions, error) {
+	common, err := drillCommon(ctx, t, "command", "")
 	if err != nil {
 		return drills.LiveOptions{}, err
 	}
@@ -178,7 +178,7 @@ func (t *target) liveOptions(ctx context.Context, reporter restore.Progress) (dr
 }
 
 // probeDrills checks that drills can start their etcd and sign their reports.
-func (t *target) probeDrills(ctx context.Context) (problems []config.Problem) {
+func probeDrills(ctx context.Context, t *target) (problems []config.Problem) {
 	add := func(key string, err error) {
 		if err != nil {
 			p := t.cfg.At("clusters." + t.cluster.Name + "." + key)

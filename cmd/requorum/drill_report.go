@@ -23,7 +23,7 @@ type drillWriter struct {
 }
 
 // showDrill prints the report of a drill.
-func (t *target) showDrill(r drills.Report) {
+func showDrill(t *target, r drills.Report) {
 	w := drillWriter{r, t}
 	verdict := map[drills.Outcome]string{
 		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
@@ -60,7 +60,7 @@ func (t *target) showDrill(r drills.Report) {
 		r.Readiness.Write(t.prose(t.out), t.adviceProgram())
 	}
 	if f := r.Failure; f != nil {
-		w.line("  failed    step %s (exit code %d)", w.of.nameStep(f.Step), f.Code)
+		w.line("  failed    step %s (exit code %d)", nameStep(w.of.app, f.Step), f.Code)
 		w.line("  expected  %s", f.Expected)
 		w.line("  found     %s", f.Found)
 		w.line("  try       %s", f.Try)
@@ -120,7 +120,7 @@ func (w drillWriter) agents() {
 }
 
 // nameStep returns the name of a drill's step. The detailed output has the names of the JSON.
-func (a *app) nameStep(stored string) string {
+func nameStep(a *app, stored string) string {
 	if a.isDetailed() {
 		return stored
 	}

@@ -20,7 +20,7 @@ func TestDrillIsShownInPlainWords(t *testing.T) {
 	}
 	var out strings.Builder
 	out.Write(regexp.MustCompile(`(?s)<style.*</style>|<.*?>`).ReplaceAll(page, []byte(" ")))
-	(&target{app: &app{streams: streams{out: &out}}, cluster: &config.Cluster{}}).showDrill(r)
+	showDrill((&target{Env: &Env{app: &app{streams: streams{out: &out}}}, cluster: &config.Cluster{}}), r)
 	private := regexp.MustCompile(`(?i)\b(probe|verdict|proof|gate|exchange|predict)s?\b.*`)
 	if found := private.FindAllString(out.String(), -1); found != nil {
 		t.Errorf("words that are not explained: %q", found)
@@ -33,7 +33,7 @@ func TestLongObjectivesAreNotInSeconds(t *testing.T) {
 		{Name: "drill_age", Asked: 8_640_000, Measured: 8_726_400, Judged: true},
 		{Name: "rto", Asked: 300, Measured: 2.5, Judged: true, Met: true},
 	}}
-	(&target{app: &app{streams: streams{out: &out}}, cluster: &config.Cluster{}}).showDrill(r)
+	showDrill((&target{Env: &Env{app: &app{streams: streams{out: &out}}}, cluster: &config.Cluster{}}), r)
 	for _, want := range []string{"101d, MISSED (objective: 100d)", "2.5 s, met (objective: 5m)"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())

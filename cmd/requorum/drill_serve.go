@@ -24,12 +24,12 @@ func (e drillFailure) Error() string { return e.text }
 func (e drillFailure) Unwrap() error { return e.err }
 
 // drillWork returns the work of a scheduled drill.
-func (t *target) drillWork() daemon.Work {
+func drillWork(t *target) daemon.Work {
 	return func(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
 		if err := t.spool().Ready(0); err != nil {
 			return daemon.Report{}, err
 		}
-		o, err := t.withLog(log).drillOptions(ctx, drillFlags{}, "schedule", run)
+		o, err := drillOptions(ctx, t.withLog(log), drillFlags{}, "schedule", run)
 		if err != nil {
 			return daemon.Report{}, err
 		}
@@ -75,7 +75,7 @@ type drillLog struct{ stageLog }
 func (d *drillLog) Say(format string, args ...any) { d.log.Info(fmt.Sprintf(format, args...)) }
 
 // lastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
-func (t *target) lastDrill(repo *repository.Repository) func(context.Context) (*daemon.LastDrill, error) {
+func lastDrill(t *target, repo *repository.Repository) func(context.Context) (*daemon.LastDrill, error) {
 	if len(t.cluster.Schedules.Drill) == 0 && t.cluster.Objectives.DrillAge == 0 {
 		return nil
 	}

@@ -27,22 +27,22 @@ type clusterDrills struct {
 	unknown bool // whether a drill was ever successful, because a store does not answer
 }
 
-func newDrillsCommand(a *app) *cobra.Command {
+func newDrillsCommand(env *Env) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "drills [CLUSTER]",
 		Short: "Past drills and trends, and when the next is due",
 		Args:  maxArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.drills(cmd.Context(), args, count) },
+		RunE:  func(cmd *cobra.Command, args []string) error { return runDrills(cmd.Context(), env, args, count) },
 	}
 	cmd.Flags().IntVar(&count, "last", 20, "how many to show of each cluster")
-	cmd.AddCommand(newDrillsShowCommand(a), newDrillsQuarterCommand(a), newDrillsVerifyCommand(a),
-		newDrillsExportCommand(a))
+	cmd.AddCommand(newDrillsShowCommand(env), newDrillsQuarterCommand(env), newDrillsVerifyCommand(env),
+		newDrillsExportCommand(env))
 	return cmd
 }
 
-func (a *app) drills(ctx context.Context, args []string, count int) error {
-	targets, err := a.targets(&sourceFlags{}, args)
+func runDrills(ctx context.Context, env *Env, args []string, count int) error {
+	targets, err := env.targets(&sourceFlags{}, args)
 	if err != nil {
 		return err
 	}
@@ -80,18 +80,18 @@ func (a *app) drills(ctx context.Context, args []string, count int) error {
 		}
 		all = append(all, of)
 	}
-	partly := a.warnUnread(storeErr)
-	if a.json() {
-		return errors.Join(a.printJSON(all), partly)
+	partly := env.warnUnread(storeErr)
+	if env.json() {
+		return errors.Join(env.printJSON(all), partly)
 	}
-	if err := a.showDrills(all); err != nil {
+	if err := showDrills(env.app, all); err != nil {
 		return err
 	}
 	return partly
 }
 
 // showDrills prints a table of the drills, and a line about each cluster.
-func (a *app) showDrills(all []clusterDrills) error {
+func showDrills(a *app, all []clusterDrills) error {
 	var rows [][]string
 	for _, of := range all {
 		var before *drills.Past
@@ -107,7 +107,7 @@ func (a *app) showDrills(all []clusterDrills) error {
 			outcome := string(d.Outcome)
 			switch {
 			case d.Failed != "" && d.Outcome == drills.Failed:
-				outcome = "FAILED at " + a.nameStep(d.Failed)
+				outcome = "FAILED at " + nameStep(a, d.Failed)
 			case d.Outcome == drills.Missed:
 				outcome = "objective missed"
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newDrillsExportCommand(a *app) *cobra.Command {
+func newDrillsExportCommand(env *Env) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "export CLUSTER [DRILL]",
@@ -23,9 +23,9 @@ names as in the store.`,
 		Args: maxArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return a.missingArgument(cmd, "CLUSTER")
+				return env.missingArgument(cmd, "CLUSTER")
 			}
-			return a.exportDrill(cmd.Context(), args, dir)
+			return exportDrill(cmd.Context(), env, args, dir)
 		},
 	}
 	cmd.Flags().StringVarP(&dir, "directory", "d", ".", "`DIR` to write to")
@@ -33,12 +33,12 @@ names as in the store.`,
 }
 
 // exportDrill writes the files of a report to dir, and prints their paths.
-func (a *app) exportDrill(ctx context.Context, args []string, dir string) error {
-	t, err := a.target(args[0])
+func exportDrill(ctx context.Context, env *Env, args []string, dir string) error {
+	t, err := env.target(args[0])
 	if err != nil {
 		return err
 	}
-	all, err := t.storedDrills(ctx)
+	all, err := storedDrills(ctx, t)
 	if err != nil && len(all) == 0 {
 		return err
 	}
@@ -54,7 +54,7 @@ func (a *app) exportDrill(ctx context.Context, args []string, dir string) error 
 	for _, kind := range []string{catalog.DrillJSON, catalog.DrillHTML, catalog.DrillSignature} {
 		text, err := d.repo.DrillFile(ctx, d.Drill, kind, "")
 		if errors.Is(err, os.ErrNotExist) && kind == catalog.DrillSignature {
-			a.printNote("the report is not signed")
+			env.printNote("the report is not signed")
 			continue
 		}
 		if err != nil {
@@ -66,11 +66,11 @@ func (a *app) exportDrill(ctx context.Context, args []string, dir string) error 
 		}
 		written = append(written, path)
 	}
-	if a.json() {
-		return a.printJSON(map[string]any{"drill": d.ID, "files": written})
+	if env.json() {
+		return env.printJSON(map[string]any{"drill": d.ID, "files": written})
 	}
 	for _, path := range written {
-		fmt.Fprintln(a.out, path)
+		fmt.Fprintln(env.out, path)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newDrillsQuarterCommand(a *app) *cobra.Command {
+func newDrillsQuarterCommand(env *Env) *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
 		Use:   "quarter [QUARTER]",
@@ -35,19 +35,19 @@ Exit code 3 if a store does not answer. The clusters whose drills are unknown fo
 			if len(args) == 1 {
 				name = args[0]
 			}
-			return a.drillsOfQuarter(cmd.Context(), name, page)
+			return drillsOfQuarter(cmd.Context(), env, name, page)
 		},
 	}
 	cmd.Flags().StringVar(&page, "html", "", "write the summary as a page to `FILE`")
 	return cmd
 }
 
-func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
+func drillsOfQuarter(ctx context.Context, env *Env, name, page string) error {
 	quarter, err := drills.ParseQuarter(name, now())
 	if err != nil {
 		return usage("%v", err)
 	}
-	targets, err := a.targets(&sourceFlags{}, nil)
+	targets, err := env.targets(&sourceFlags{}, nil)
 	if err != nil {
 		return err
 	}
@@ -66,14 +66,14 @@ func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
 		quarter.AddReadiness(last)
 		keyFile = cmp.Or(keyFile, string(t.cluster.DrillSigning))
 	}
-	partly := a.warnUnread(storeErr)
+	partly := env.warnUnread(storeErr)
 	if page != "" {
-		if err := a.writeQuarter(&quarter, page, keyFile); err != nil {
+		if err := writeQuarter(env.app, &quarter, page, keyFile); err != nil {
 			return err
 		}
 	}
-	if a.json() {
-		return errors.Join(a.printJSON(quarter), partly)
+	if env.json() {
+		return errors.Join(env.printJSON(quarter), partly)
 	}
 	var rows [][]string
 	for _, c := range quarter.Clusters {
@@ -83,21 +83,21 @@ func (a *app) drillsOfQuarter(ctx context.Context, name, page string) error {
 		}
 		rows = append(rows, []string{c.Cluster, fmt.Sprint(len(c.Drills)), last, rto, c.Text()})
 	}
-	if err := a.table([]string{"CLUSTER", "DRILLS", "LAST PROVEN", "RTO", "RESULT"}, rows); err != nil {
+	if err := env.table([]string{"CLUSTER", "DRILLS", "LAST PROVEN", "RTO", "RESULT"}, rows); err != nil {
 		return err
 	}
 	for _, c := range quarter.Clusters {
-		safetext.Linef(a.prose(a.out), "%s: %s", c.Cluster, c.Readiness.Summary())
+		safetext.Linef(env.prose(env.out), "%s: %s", c.Cluster, c.Readiness.Summary())
 		if why := c.Readiness.Failures(); why != "" {
-			safetext.Linef(a.prose(a.out), "  failed: %s", why)
+			safetext.Linef(env.prose(env.out), "  failed: %s", why)
 		}
 	}
-	a.printNote("%s: %s", quarter.Name, quarter.Headline())
+	env.printNote("%s: %s", quarter.Name, quarter.Headline())
 	return partly
 }
 
 // writeQuarter writes the page of a quarter. With a signing key, it writes the JSON and its signature beside it.
-func (a *app) writeQuarter(quarter *drills.Quarter, page, keyFile string) error {
+func writeQuarter(a *app, quarter *drills.Quarter, page, keyFile string) error {
 	stem, isHTML := strings.CutSuffix(page, "."+catalog.DrillHTML)
 	if keyFile == "" || !isHTML {
 		a.printNote("%s is not signed: that needs drill_signing_key_file, and a name that ends with .html", page)

@@ -16,15 +16,17 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newDrillsShowCommand(a *app) *cobra.Command {
+func newDrillsShowCommand(env *Env) *cobra.Command {
 	var page string
 	cmd := &cobra.Command{
 		Use:   "show DRILL",
 		Short: "Show the report of a drill",
 		Long: `Shows the stored report of a drill of any cluster. DRILL is an id, at least its first four characters,
 or latest. With --html it also writes the page of the report, for a browser.`,
-		Args: a.exactArgs("DRILL"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.showStoredDrill(cmd.Context(), args[0], page) },
+		Args: env.exactArgs("DRILL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return showStoredDrill(cmd.Context(), env, args[0], page)
+		},
 	}
 	cmd.Flags().StringVar(&page, "html", "", "write the page to `FILE`")
 	return cmd
@@ -38,7 +40,7 @@ type storedDrill struct {
 }
 
 // storedDrills returns the drills of a cluster, the oldest first, also if some stores do not answer.
-func (t *target) storedDrills(ctx context.Context) ([]storedDrill, error) {
+func storedDrills(ctx context.Context, t *target) ([]storedDrill, error) {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return nil, err
@@ -52,15 +54,15 @@ func (t *target) storedDrills(ctx context.Context) ([]storedDrill, error) {
 }
 
 // findDrill returns the drill of any cluster to which ref refers. An error of a store counts only if no drill is found.
-func (a *app) findDrill(ctx context.Context, ref string) (storedDrill, error) {
-	targets, err := a.targets(&sourceFlags{}, nil)
+func findDrill(ctx context.Context, env *Env, ref string) (storedDrill, error) {
+	targets, err := env.targets(&sourceFlags{}, nil)
 	if err != nil {
 		return storedDrill{}, err
 	}
 	var found []storedDrill
 	var storeErr error
 	for _, t := range targets {
-		all, err := t.storedDrills(ctx)
+		all, err := storedDrills(ctx, t)
 		found, storeErr = append(found, all...), errors.Join(storeErr, err)
 	}
 	one, err := pickDrill(found, ref)
@@ -70,8 +72,8 @@ func (a *app) findDrill(ctx context.Context, ref string) (storedDrill, error) {
 	return one, err
 }
 
-func (a *app) showStoredDrill(ctx context.Context, ref, page string) error {
-	d, err := a.findDrill(ctx, ref)
+func showStoredDrill(ctx context.Context, env *Env, ref, page string) error {
+	d, err := findDrill(ctx, env, ref)
 	if err != nil {
 		return err
 	}
@@ -88,13 +90,13 @@ func (a *app) showStoredDrill(ctx context.Context, ref, page string) error {
 			return err
 		}
 	}
-	if a.json() {
-		return a.printJSON(report)
+	if env.json() {
+		return env.printJSON(report)
 	}
 	if f := report.Failure; f != nil && !safetext.IsOwnCommand(f.Try) { // any writer of the store can have changed it
 		f.Try = safetext.Command(f.Try)
 	}
-	d.of.showDrill(report)
+	showDrill(d.of, report)
 	return nil
 }
 

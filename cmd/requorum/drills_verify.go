@@ -11,7 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
-func newDrillsVerifyCommand(a *app) *cobra.Command {
+func newDrillsVerifyCommand(env *Env) *cobra.Command {
 	var key, file string
 	cmd := &cobra.Command{
 		Use:   "verify [CLUSTER [DRILL]]",
@@ -23,7 +23,9 @@ one report and needs no configuration, store or network.
 Exit code 13 if a signature or a page is wrong or missing, 3 if all signatures are right and some reports were never
 signed.`,
 		Args: maxArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.verifyDrills(cmd.Context(), args, key, file) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return verifyDrills(cmd.Context(), env, args, key, file)
+		},
 	}
 	cmd.Flags().StringVar(&key, "public-key", "", "`KEY`: ed25519:… or a file with it, in one line or PEM")
 	cmd.Flags().StringVar(&file, "file", "", "`FILE`.json of a report; FILE.sig and FILE.html are in the "+
@@ -32,7 +34,7 @@ signed.`,
 }
 
 // verifyDrills checks the signatures of the reports in the stores, or of the one in file.
-func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file string) error {
+func verifyDrills(ctx context.Context, env *Env, args []string, keyText, file string) error {
 	var key drills.PublicKey
 	if keyText != "" {
 		text := []byte(keyText)
@@ -55,9 +57,9 @@ func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file str
 		stem := strings.TrimSuffix(file, ".json")
 		found = append(found, drills.VerifyFiles(file, key,
 			func(kind string) ([]byte, error) { return disk.ReadFile(stem + "." + kind) }))
-		return a.showSignatures(found)
+		return showSignatures(env.app, found)
 	}
-	targets, err := a.targets(&sourceFlags{}, args[:min(len(args), 1)])
+	targets, err := env.targets(&sourceFlags{}, args[:min(len(args), 1)])
 	if err != nil {
 		return err
 	}
@@ -74,7 +76,7 @@ func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file str
 			}
 			own = signer.Public()
 		}
-		all, err := t.storedDrills(ctx)
+		all, err := storedDrills(ctx, t)
 		storeErr = errors.Join(storeErr, err)
 		if len(args) == 2 {
 			one, err := pickDrill(all, args[1])
@@ -89,11 +91,11 @@ func (a *app) verifyDrills(ctx context.Context, args []string, keyText, file str
 			}
 		}
 	}
-	return errors.Join(a.showSignatures(found), storeErr)
+	return errors.Join(showSignatures(env.app, found), storeErr)
 }
 
 // showSignatures prints the verdict about each signature, and returns the exit code as an error.
-func (a *app) showSignatures(found []drills.Signature) error {
+func showSignatures(a *app, found []drills.Signature) error {
 	code := exitOK
 	var rows [][]string
 	for _, s := range found {
@@ -115,7 +117,7 @@ func (a *app) showSignatures(found []drills.Signature) error {
 		return err
 	}
 	if code != exitOK {
-		return codeError{code}
+		return codeError{code: code}
 	}
 	return nil
 }

@@ -41,6 +41,6 @@ func (t *target) elsewhere(ctx context.Context, f *restoreFlags) (*target, error
 		}
 		f.elsewhere.Flags = append(f.elsewhere.Flags, "--members", file)
 	}
-	other := (&target{app: t.app, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
+	other := (&target{Env: t.Env, cfg: t.cfg, cluster: to, stores: t.stores}).withPods()
 	return other, other.noPods
 }

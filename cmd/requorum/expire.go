@@ -25,7 +25,7 @@ type expireFlags struct {
 	dryRun, atOnce, yes, acceptUnusual bool
 }
 
-func newExpireCommand(a *app) *cobra.Command {
+func newExpireCommand(env *Env) *cobra.Command {
 	var f expireFlags
 	cmd := &cobra.Command{
 		Use:   "expire CLUSTER",
@@ -42,7 +42,7 @@ It also removes the records of runs after 90 days. These stay: records of restor
 each kind and result, and all since the newest backup.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.expire(cmd.Context(), strings.Join(args, ""), f)
+			return runExpire(cmd.Context(), env, strings.Join(args, ""), f)
 		},
 	}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show why each backup stays or goes, and delete nothing")
@@ -53,8 +53,8 @@ each kind and result, and all since the newest backup.`,
 	return cmd
 }
 
-func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
-	t, err := a.target(name)
+func runExpire(ctx context.Context, env *Env, name string, f expireFlags) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -62,34 +62,34 @@ func (a *app) expire(ctx context.Context, name string, f expireFlags) error {
 	if err != nil {
 		return err
 	}
-	o := t.expireOptions(repo)
-	o.Log, o.AcceptUnusual = a.log(), f.acceptUnusual
+	o := expireOptions(t, repo)
+	o.Log, o.AcceptUnusual = env.log(), f.acceptUnusual
 	policy, configured := t.cluster.Policy()
 	if !configured {
-		a.printNote("cluster %s has no retention: every backup is kept", t.cluster.Name)
+		env.printNote("cluster %s has no retention: every backup is kept", t.cluster.Name)
 	}
 	if f.atOnce {
 		o.DeleteAfter = 0
-		if err := t.confirmDeletion(ctx, policy, o, f); err != nil {
+		if err := confirmDeletion(ctx, t, policy, o, f); err != nil {
 			return err
 		}
 	}
 	result, err := backup.Expire(ctx, policy, f.dryRun, o)
 	if errors.Is(err, backup.ErrUnusual) {
-		return t.refuseUnusual(err)
+		return refuseUnusual(t, err)
 	}
 	report := expiry.NewReport(result, f.dryRun)
-	if a.json() {
-		return a.printResult(report, err)
+	if env.json() {
+		return env.printResult(report, err)
 	}
-	if printErr := t.showExpiry(report); printErr != nil {
+	if printErr := showExpiry(t, report); printErr != nil {
 		return printErr
 	}
 	return err
 }
 
 // showExpiry prints a table with the verdict about each backup, and then everything else as notes.
-func (t *target) showExpiry(report expiry.Report) error {
+func showExpiry(t *target, report expiry.Report) error {
 	var rows [][]string
 	marked := map[string]bool{}
 	for _, b := range report.Backups {
@@ -166,9 +166,9 @@ func describeRecords(r expiry.Records, dryRun bool) string {
 }
 
 // expireOptions returns the options that expire and serve have in common.
-func (t *target) expireOptions(repo *repository.Repository) backup.ExpireOptions {
+func expireOptions(t *target, repo *repository.Repository) backup.ExpireOptions {
 	o := backup.ExpireOptions{
-		Repository: repo, ClusterID: t.configured().RunningID, OtherCluster: t.otherCluster(repo), Cautious: true,
+		Repository: repo, ClusterID: t.configured().RunningID, OtherCluster: otherCluster(t, repo), Cautious: true,
 		ChangesFor: t.cluster.ChangesFor(), Version: t.build.Version, Host: hostname(), User: username(),
 	}
 	if t.cluster.Retention != nil {
@@ -177,7 +177,7 @@ func (t *target) expireOptions(repo *repository.Repository) backup.ExpireOptions
 	return o
 }
 
-func (t *target) refuseUnusual(err error) error {
+func refuseUnusual(t *target, err error) error {
 	return agents.Refusal{
 		What: err.Error(),
 		Risk: "backups that are needed may be deleted; requorum expire " + t.cluster.Name + " --dry-run shows which",
@@ -185,7 +185,7 @@ func (t *target) refuseUnusual(err error) error {
 }
 
 // confirmDeletion asks before backups are deleted without delay. If no backup would be deleted, it does not ask.
-func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o backup.ExpireOptions,
+func confirmDeletion(ctx context.Context, t *target, policy catalog.Policy, o backup.ExpireOptions,
 	f expireFlags) error {
 	if f.dryRun || f.yes {
 		return nil
@@ -195,7 +195,7 @@ func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o b
 		return err
 	}
 	if len(plan.Unusual) > 0 && !f.acceptUnusual {
-		return t.refuseUnusual(&backup.UnusualError{Findings: plan.Unusual})
+		return refuseUnusual(t, &backup.UnusualError{Findings: plan.Unusual})
 	}
 	leaving := expiry.NewReport(plan, true).Leaving()
 	if leaving == 0 {
@@ -217,7 +217,7 @@ func (t *target) confirmDeletion(ctx context.Context, policy catalog.Policy, o b
 
 // otherCluster returns a function that finds out whether the configured cluster may be another one than that of the
 // newest backup. The function returns the reason with advice, or "".
-func (t *target) otherCluster(repo *repository.Repository) func(ctx context.Context) string {
+func otherCluster(t *target, repo *repository.Repository) func(ctx context.Context) string {
 	return func(ctx context.Context) string {
 		findings := t.configured().CompareRunning(ctx, repo)
 		if len(findings) == 0 {

@@ -24,7 +24,7 @@ type exportFlags struct {
 	answers  restoreFlags // about the keys of agents
 }
 
-func newExportCommand(a *app) *cobra.Command {
+func newExportCommand(env *Env) *cobra.Command {
 	var f exportFlags
 	cmd := &cobra.Command{
 		Use:   "export CLUSTER [ID] -f FILE",
@@ -39,7 +39,7 @@ history of them. --before KEY finds the revision before a mistake: the last one 
 deleted.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return a.missingArgument(cmd, "CLUSTER")
+				return env.missingArgument(cmd, "CLUSTER")
 			}
 			return maxArgs(2)(cmd, args)
 		},
@@ -53,7 +53,7 @@ deleted.`,
 			if len(args) == 2 {
 				r.At = args[1]
 			}
-			return a.export(cmd.Context(), f, args[0], r)
+			return runExport(cmd.Context(), env, f, args[0], r)
 		},
 	}
 	f.from.addStores(cmd)
@@ -67,7 +67,7 @@ deleted.`,
 	return cmd
 }
 
-func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Request) error {
+func runExport(ctx context.Context, env *Env, f exportFlags, name string, r state.Request) error {
 	if f.to == "" {
 		return usage("-f is missing: the file to write")
 	}
@@ -77,7 +77,7 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 	if !f.prepared && len(f.answers.keepLeased)+len(f.answers.dropLeased)+len(f.answers.acceptUnverified) > 0 {
 		return usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
 	}
-	t, err := a.targetOr(&f.from, name)
+	t, err := env.targetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -95,27 +95,27 @@ func (a *app) export(ctx context.Context, f exportFlags, name string, r state.Re
 		"exact": point.Exact()}, ""
 	if f.prepared {
 		var done export.Result
-		done, err = t.exportPrepared(ctx, f, repo, finder, point)
+		done, err = exportPrepared(ctx, t, f, repo, finder, point)
 		result["prepared"], remarks = done, fmt.Sprintf(", raised to revision %d, without %s", done.Revision,
 			catalog.Count(done.Removed, "leased key"))
 	} else {
-		err = state.Export(ctx, point, f.to, a.reporter)
+		err = state.Export(ctx, point, f.to, env.reporter)
 	}
-	a.reporter.Close()
+	env.reporter.Close()
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from, err)
 	}
-	if a.json() {
-		return a.printJSON(result)
+	if env.json() {
+		return env.printJSON(result)
 	}
 	if !point.Exact() {
 		remarks += ": it is the last known state BEFORE the one that was asked for"
 	}
-	fmt.Fprintf(a.out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, remarks)
+	fmt.Fprintf(env.out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, remarks)
 	return nil
 }
 
-func (t *target) exportPrepared(ctx context.Context, f exportFlags, repo *repository.Repository, finder *state.Finder,
+func exportPrepared(ctx context.Context, t *target, f exportFlags, repo *repository.Repository, finder *state.Finder,
 	p state.Point) (done export.Result, err error) {
 	o := export.Options{Pods: t.podFinder(), Repository: repo,
 		Request: decide.Request{Action: decide.Export, Cluster: t.cluster.Name, Program: t.command()}}

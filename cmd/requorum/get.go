@@ -23,7 +23,7 @@ type getFlags struct {
 	valueOnly bool
 }
 
-func newGetCommand(a *app) *cobra.Command {
+func newGetCommand(env *Env) *cobra.Command {
 	var f getFlags
 	cmd := &cobra.Command{
 		Use:   "get CLUSTER KEY",
@@ -32,8 +32,8 @@ func newGetCommand(a *app) *cobra.Command {
 backup contains every revision since the last compaction. For a moment, it is the last revision that is
 known before it. If this revision is compacted, the next backup has the keys that did not change.
 Metadata is in -o json.`,
-		Args: a.exactArgs("CLUSTER", "KEY"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.get(cmd.Context(), f, args[0], args[1]) },
+		Args: env.exactArgs("CLUSTER", "KEY"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runGet(cmd.Context(), env, f, args[0], args[1]) },
 	}
 	flags := cmd.Flags()
 	addAt(cmd, &f.at)
@@ -47,7 +47,7 @@ Metadata is in -o json.`,
 	return cmd
 }
 
-func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
+func runGet(ctx context.Context, env *Env, f getFlags, name, key string) error {
 	if f.keysOnly && f.valueOnly {
 		return usage("either --keys-only or --print-value-only")
 	}
@@ -57,7 +57,7 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	if key == "" && !f.prefix {
 		return usage("KEY is empty: for all keys, add --prefix")
 	}
-	t, err := a.targetOr(&f.from, name)
+	t, err := env.targetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -72,40 +72,40 @@ func (a *app) get(ctx context.Context, f getFlags, name, key string) error {
 	}
 	point, err := t.resolve(ctx, finder, state.Request{At: f.at})
 	if errors.Is(err, catalog.ErrNothingToRestore) {
-		if done, gapErr := a.getInGap(ctx, f, finder, nil, selected); done {
+		if done, gapErr := getInGap(ctx, env.app, f, finder, nil, selected); done {
 			return gapErr
 		}
 	}
 	if err != nil {
 		return err
 	}
-	a.printNote("%s", point)
-	if done, err := a.getInGap(ctx, f, finder, &point, selected); done {
+	env.printNote("%s", point)
+	if done, err := getInGap(ctx, env.app, f, finder, &point, selected); done {
 		return err
 	}
 	keys, err := keydiff.Keys(ctx, finder, point, selected)
 	if err != nil {
 		return err
 	}
-	if a.json() {
-		return a.getJSON(f, getHead(point), keys)
+	if env.json() {
+		return getJSON(env.app, f, getHead(point), keys)
 	}
-	if count, err := a.printKeys(f, keys); err != nil || count > 0 {
+	if count, err := printKeys(env.app, f, keys); err != nil || count > 0 {
 		return err
 	}
 	last, err := finder.LastChangeOf(ctx, point, selected)
 	if last.Deleted {
-		a.printNote("%s was deleted at revision %d; to see it before that, add --at %d", safetext.Line(last.Key),
+		env.printNote("%s was deleted at revision %d; to see it before that, add --at %d", safetext.Line(last.Key),
 			last.ModRevision, last.ModRevision-1)
 	} else if err == nil {
-		a.printNote("there is no key %s", safetext.Line(key))
+		env.printNote("there is no key %s", safetext.Line(key))
 	}
 	return err
 }
 
 // getInGap prints the keys at a revision that was compacted before the next backup, and notes which are not exact.
 // point is the last state before it, or nil. done is false if no later backup adds anything to this state.
-func (a *app) getInGap(ctx context.Context, f getFlags, finder *state.Finder, point *state.Point,
+func getInGap(ctx context.Context, a *app, f getFlags, finder *state.Finder, point *state.Point,
 	selected dbfile.KeyRange) (done bool, err error) {
 	revision, next, err := finder.After(ctx, f.at, point)
 	if revision == 0 {
@@ -136,9 +136,9 @@ func (a *app) getInGap(ctx context.Context, f getFlags, finder *state.Finder, po
 	if a.json() {
 		head := getHead(next)
 		head["revision"], head["compacted"], head["exact"] = revision, true, false
-		return true, a.getJSON(f, head, keys)
+		return true, getJSON(a, f, head, keys)
 	}
-	_, err = a.printKeys(f, keys)
+	_, err = printKeys(a, f, keys)
 	return true, err
 }
 
@@ -149,8 +149,8 @@ func getHead(point state.Point) map[string]any {
 	return head
 }
 
-func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[keydiff.Key, error]) error {
-	return a.streamJSON(head, "keys", func(add func(any) error) error {
+func getJSON(a *app, f getFlags, head map[string]any, keys iter.Seq2[keydiff.Key, error]) error {
+	return streamJSON(a, head, "keys", func(add func(any) error) error {
 		for k, err := range keys {
 			if err != nil {
 				return err
@@ -173,7 +173,7 @@ func (a *app) getJSON(f getFlags, head map[string]any, keys iter.Seq2[keydiff.Ke
 }
 
 // printKeys prints keys and values as etcdctl does. On a terminal, it replaces control characters.
-func (a *app) printKeys(f getFlags, keys iter.Seq2[keydiff.Key, error]) (count int, err error) {
+func printKeys(a *app, f getFlags, keys iter.Seq2[keydiff.Key, error]) (count int, err error) {
 	w := bufio.NewWriter(safetext.Raw(a.out))
 	terminal := isTerminal(safetext.Raw(a.out))
 	print := func(text, end string, clean func(string) string) {

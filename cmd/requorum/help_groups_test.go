@@ -8,7 +8,7 @@ import (
 )
 
 func TestRestoreHelpHasGroups(t *testing.T) {
-	root := newRoot(&app{})
+	root := newRoot(&Env{app: &app{}})
 	var out strings.Builder
 	root.SetOut(&out)
 	root.SetArgs([]string{"restore", "--help"})

@@ -12,7 +12,8 @@ import (
 
 func TestHelpIsPlainAndFits(t *testing.T) {
 	private := regexp.MustCompile(`(?i)\b(ghost|gate|verdict|barrier|predict|stage|exchange)s?\b`)
-	for todo := []*cobra.Command{newRoot(&app{})}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands()...) {
+	for todo := []*cobra.Command{newRoot(&Env{app: &app{}})}; len(todo) > 0; todo = append(todo[1:],
+		todo[0].Commands()...) {
 		var help strings.Builder
 		todo[0].SetOut(&help)
 		if err := todo[0].Help(); err != nil {

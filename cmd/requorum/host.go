@@ -87,29 +87,29 @@ func (t *target) hosts(reporter *progress.Reporter) ([]restore.Host, error) {
 }
 
 // prepareHosts prepares SSH for members on other machines. It opens no connection.
-func (a *app) prepareHosts(cfg *config.Config, reporter *progress.Reporter) error {
-	if a.ssh != nil {
+func (env *Env) prepareHosts(cfg *config.Config, reporter *progress.Reporter) error {
+	if env.ssh != nil {
 		return nil
 	}
 	if err := cfg.Require("ssh"); err != nil {
 		return err
 	}
-	o := a.sshOptions(cfg)
+	o := env.sshOptions(cfg)
 	if reporter != nil {
 		o.Progress = reporter
 	}
 	var err error
-	if a.ssh, err = ssh.New(o); err != nil {
+	if env.ssh, err = ssh.New(o); err != nil {
 		return usage("ssh: %v", err)
 	}
 	return nil
 }
 
 // sshOptions returns the configuration's options for SSH.
-func (a *app) sshOptions(cfg *config.Config) ssh.Options {
+func (env *Env) sshOptions(cfg *config.Config) ssh.Options {
 	o := cfg.SSH.Options()
 	o.Version, o.SpoolDir, o.Dead, o.Log, o.Cache =
-		a.build.Version, string(cfg.SpoolDir), local.Dead, a.log(), &a.tunnels.sshConfig
+		env.build.Version, string(cfg.SpoolDir), local.Dead, env.log(), &env.tunnels.sshConfig
 	return o
 }
 
@@ -146,22 +146,22 @@ func (ts *tunnels) close() {
 }
 
 // disconnectHosts ends the SSH connections.
-func (a *app) disconnectHosts() {
-	a.tunnels.close()
-	if err := a.tunnels.pods.close(); err != nil {
-		a.log().Warn("remove the helper pods", "error", err)
+func (env *Env) disconnectHosts() {
+	env.tunnels.close()
+	if err := env.tunnels.pods.close(); err != nil {
+		env.log().Warn("remove the helper pods", "error", err)
 	}
-	a.closeSSH()
+	env.closeSSH()
 }
 
-func (a *app) closeSSH() {
-	if a.ssh == nil {
+func (env *Env) closeSSH() {
+	if env.ssh == nil {
 		return
 	}
-	if err := a.ssh.Close(); err != nil {
-		a.log().Warn("leave the hosts", "error", err)
+	if err := env.ssh.Close(); err != nil {
+		env.log().Warn("leave the hosts", "error", err)
 	}
-	a.ssh = nil
+	env.ssh = nil
 }
 
 // memberHosts returns the members of the cluster with their hosts. It opens no connection.

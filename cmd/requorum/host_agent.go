@@ -104,7 +104,7 @@ func agentError(err error) error {
 		return nil
 	}
 	_, _ = os.Stderr.WriteString("requorum: " + err.Error() + "\n") // the coordinator reads it
-	return codeError{ssh.ExitCode(err)}
+	return codeError{code: ssh.ExitCode(err)}
 }
 
 // newDescribeNodesCommand returns the command of the host agent that readPatroniNodes runs.

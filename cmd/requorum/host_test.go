@@ -25,9 +25,9 @@ func TestHostSettings(t *testing.T) {
 		cluster.Members = append(cluster.Members, config.Member{Name: fmt.Sprint("m", i),
 			Host: config.Host(fmt.Sprint("ssh://10.0.0.", i))})
 	}
-	a := &app{streams: streams{out: io.Discard, err: io.Discard}, tunnels: &tunnels{}}
-	target := &target{app: a, cfg: &config.Config{SpoolDir: config.Path(dir)}, cluster: cluster}
-	defer a.disconnectHosts()
+	env := newEnv(&app{streams: streams{out: io.Discard, err: io.Discard}}, build{})
+	target := &target{Env: env, cfg: &config.Config{SpoolDir: config.Path(dir)}, cluster: cluster}
+	defer env.disconnectHosts()
 	hosts, err := target.hosts(nil)
 	if err != nil || len(hosts) != 3 {
 		t.Fatalf("%d hosts: %v", len(hosts), err)

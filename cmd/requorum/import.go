@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newImportCommand(a *app) *cobra.Command {
+func newImportCommand(env *Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "import CLUSTER FILE",
@@ -21,17 +21,17 @@ func newImportCommand(a *app) *cobra.Command {
 		Long: `Checks the file as a backup is checked, unpacks it if it is a .gz, .bz2, .zst or .zip, and stores it. A
 restore uses it only with --at ID. A raw member/snap/db must be a copy, or of a member that is stopped. No
 retention deletes the backup until "requorum keep --release" releases it.`,
-		Args: a.exactArgs("CLUSTER", "FILE"),
+		Args: env.exactArgs("CLUSTER", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.importFile(cmd.Context(), args[0], args[1], dryRun)
+			return runImport(cmd.Context(), env, args[0], args[1], dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check the file")
 	return cmd
 }
 
-func (a *app) importFile(ctx context.Context, name, path string, dryRun bool) error {
-	t, err := a.target(name)
+func runImport(ctx context.Context, env *Env, name, path string, dryRun bool) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -41,31 +41,31 @@ func (a *app) importFile(ctx context.Context, name, path string, dryRun bool) er
 	}
 	if dryRun {
 		report, err := backup.Examine(ctx, path, o)
-		a.reporter.Close()
+		env.reporter.Close()
 		if err != nil {
 			return err
 		}
-		if a.json() {
-			return a.printJSON(map[string]any{"file": path, "revision": report.Revision, "keys": report.Keys,
+		if env.json() {
+			return env.printJSON(map[string]any{"file": path, "revision": report.Revision, "keys": report.Keys,
 				"trailer": report.Trailer, "hash": report.HashKV.Hash})
 		}
-		fmt.Fprintf(a.out, "%s is good: revision %d, %s; it would be stored in %s\n", path, report.Revision,
+		fmt.Fprintf(env.out, "%s is good: revision %d, %s; it would be stored in %s\n", path, report.Revision,
 			catalog.Count(report.Keys, "key"), strings.Join(t.cluster.Stores, ", "))
 		return nil
 	}
 	result, err := backup.Import(ctx, path, o)
-	a.reporter.Close()
+	env.reporter.Close()
 	if result.ID != "" {
-		err = errors.Join(err, t.protectImport(ctx, o.Repository, result.Snapshot()))
+		err = errors.Join(err, protectImport(ctx, t, o.Repository, result.Snapshot()))
 	}
-	return a.printBackup(result, err)
+	return printBackup(env.app, result, err)
 }
 
 // protectImport protects a stored import, because its age does not show whether it is still needed.
-func (t *target) protectImport(ctx context.Context, repo *repository.Repository, snap catalog.Snapshot) error {
+func protectImport(ctx context.Context, t *target, repo *repository.Repository, snap catalog.Snapshot) error {
 	err := backup.Protect(ctx, repo, snap, describeAction("imported, and so protected,"))
 	if err == nil || errors.Is(err, backup.ErrPartial) {
-		t.printNote("%s", t.protected(snap.ID))
+		t.printNote("%s", describeProtected(t, snap.ID))
 		return err
 	}
 	return fmt.Errorf("%w: the retention may delete the import, because it is not protected; try: requorum "+

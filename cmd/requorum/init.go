@@ -27,7 +27,7 @@ type initFlags struct {
 	dataDir              string
 }
 
-func newInitCommand(a *app) *cobra.Command {
+func newInitCommand(env *Env) *cobra.Command {
 	f := initFlags{pods: &config.StatefulSet{}}
 	cmd := &cobra.Command{
 		Use:   "init [CLUSTER]",
@@ -50,7 +50,7 @@ cluster is called etcd unless you give another name.`,
   requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.init(cmd.Context(), strings.Join(args, ""), f)
+			return runInit(cmd.Context(), env, strings.Join(args, ""), f)
 		},
 	}
 	f.addEndpoints(cmd)
@@ -81,35 +81,35 @@ type initialized struct {
 	Service bool   `json:"service"` // the service has taken the backup, and is enabled
 }
 
-func (a *app) init(ctx context.Context, name string, f initFlags) error {
-	a.configFile = cmp.Or(a.configFile, setup.DefaultFile())
-	keyFile := filepath.Join(filepath.Dir(a.configFile), "requorum.key")
-	if a.canContinueInit(f) {
-		return a.initAgain(ctx, name, f)
+func runInit(ctx context.Context, env *Env, name string, f initFlags) error {
+	env.configFile = cmp.Or(env.configFile, setup.DefaultFile())
+	keyFile := filepath.Join(filepath.Dir(env.configFile), "requorum.key")
+	if canContinueInit(env.app, f) {
+		return initAgain(ctx, env, name, f)
 	}
-	if err := refuseExisting(a.configFile, "-c FILE writes another one"); err != nil {
+	if err := refuseExisting(env.configFile, "-c FILE writes another one"); err != nil {
 		return err
 	}
 	name = cmp.Or(name, "etcd")
-	if err := f.validate(isTerminal(a.in)); err != nil {
+	if err := f.validate(isTerminal(env.in)); err != nil {
 		return err
 	}
-	if err := errors.Join(a.readEtcdctl(&f.sourceFlags, name), f.completeURLs()); err != nil {
+	if err := errors.Join(env.readEtcdctl(&f.sourceFlags, name), f.completeURLs()); err != nil {
 		return err
 	}
-	undo, err := a.readStatefulSet(ctx, &f)
+	undo, err := readStatefulSet(ctx, env.app, &f)
 	defer undo()
 	if err != nil {
 		return err
 	}
 	asked := f.configFlags(name)
 	asked.StatefulSet = f.pods
-	found, err := a.inspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
+	found, err := env.inspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
 	if err != nil {
 		return f.askForClientCert(err)
 	}
-	a.printNote("%s", found)
-	if err := a.askForInit(ctx, &f); err != nil {
+	env.printNote("%s", found)
+	if err := askForInit(ctx, env.app, &f); err != nil {
 		return err
 	}
 	if err := f.completeURLs(); err != nil {
@@ -125,27 +125,27 @@ func (a *app) init(ctx context.Context, name string, f initFlags) error {
 		d.SpoolDir = string(cfg.SpoolDir)
 	}
 	if f.password != "" {
-		d.PasswordFile = filepath.Join(filepath.Dir(a.configFile), "requorum.password")
+		d.PasswordFile = filepath.Join(filepath.Dir(env.configFile), "requorum.password")
 		if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
 			return err
 		}
 		if err := disk.WriteNew(d.PasswordFile, []byte(f.password)); err != nil {
 			return err
 		}
-		a.printNote("wrote the password to %s", d.PasswordFile)
+		env.printNote("wrote the password to %s", d.PasswordFile)
 	}
-	if err := a.createKeys(&d, f, keyFile); err != nil {
+	if err := createKeys(env.app, &d, f, keyFile); err != nil {
 		return err
 	}
-	if err := disk.WriteNew(a.configFile, []byte(d.Text())); err != nil {
+	if err := disk.WriteNew(env.configFile, []byte(d.Text())); err != nil {
 		return err
 	}
-	a.printNote("wrote %s", a.configFile)
-	return a.finishInit(ctx, d, f, keyFile)
+	env.printNote("wrote %s", env.configFile)
+	return finishInit(ctx, env, d, f, keyFile)
 }
 
 // createKeys writes the signing key and, to encrypt, an identity that names the signer.
-func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
+func createKeys(a *app, d *setup.Draft, f initFlags, keyFile string) error {
 	private, signer, err := newSigningKey()
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 		}
 		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
 	} else {
-		a.printSigner(signer)
+		printSigner(a, signer)
 	}
 	path := signingKeyPath(a.configFile)
 	d.SigningKey, d.Signer = filepath.Base(path), signer
@@ -172,30 +172,31 @@ func (a *app) createKeys(d *setup.Draft, f initFlags, keyFile string) error {
 }
 
 // finishInit continues after the files of a draft are written.
-func (a *app) finishInit(ctx context.Context, d setup.Draft, f initFlags, keyFile string) error {
-	result := initialized{File: a.configFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
+func finishInit(ctx context.Context, env *Env, d setup.Draft, f initFlags, keyFile string) error {
+	result := initialized{File: env.configFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
 	if d.IdentityFile == "requorum.key" {
 		result.KeyFile = keyFile
-		a.printNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
+		env.printNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
 			"can read them.", keyFile)
 	}
 	if warning := d.Warning(); warning != "" {
-		a.printNote("warning: %s", warning)
+		env.printNote("warning: %s", warning)
 	}
 	if d.IsDead() {
-		if err := a.createServiceDirs(d.Cluster); err != nil {
+		if err := createServiceDirs(env, d.Cluster); err != nil {
 			return err
 		}
-		a.printNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", a.commandPrefix(), d.Cluster)
-		if a.canContinueInit(f) {
-			a.printNote("Afterwards: %s", a.repeatInit(d.Cluster, f))
+		env.printNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.commandPrefix(),
+			d.Cluster)
+		if canContinueInit(env.app, f) {
+			env.printNote("Afterwards: %s", repeatInit(env.app, d.Cluster, f))
 		}
-		if a.json() {
-			return a.printResult(result, codeError{exitPartly})
+		if env.json() {
+			return env.printResult(result, codeError{code: exitPartly})
 		}
-		return codeError{exitPartly}
+		return codeError{code: exitPartly}
 	}
-	return a.firstBackup(ctx, result, f)
+	return firstBackup(ctx, env, result, f)
 }
 
 // refuseExisting returns an error if a file exists.
@@ -231,7 +232,7 @@ func (f *initFlags) choosesEncryption() bool {
 }
 
 // askForInit asks the questions that no flag answers.
-func (a *app) askForInit(ctx context.Context, f *initFlags) error {
+func askForInit(ctx context.Context, a *app, f *initFlags) error {
 	if len(f.stores) == 0 {
 		answer, err := a.ask(ctx,
 			"Where to store backups? A directory, best on another machine's disk, or s3://BUCKET/PREFIX: ")

@@ -11,51 +11,51 @@ import (
 )
 
 // canContinueInit reports whether the configuration is from an earlier init that may have left something to do.
-func (a *app) canContinueInit(f initFlags) bool {
+func canContinueInit(a *app, f initFlags) bool {
 	isFromInit, lacksMembers := setup.IsFromInit(a.configFile)
 	return isFromInit && (lacksMembers || f.cron || setup.ServiceFor(a.configFile) != nil)
 }
 
 // initAgain does what an earlier init has left: it completes the members, and starts the service. Keys and settings
 // stay.
-func (a *app) initAgain(ctx context.Context, name string, f initFlags) error {
+func initAgain(ctx context.Context, env *Env, name string, f initFlags) error {
 	if err := f.completeURLs(); err != nil {
 		return err
 	}
-	t, err := a.target(name)
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
 	cl := t.cluster
 	if flag := f.findContradiction(t.cfg, cl); flag != "" {
 		return usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
-			"flag out", a.configFile, flag)
+			"flag out", env.configFile, flag)
 	}
-	a.printNote("continuing with %s", a.configFile)
-	result := initialized{File: a.configFile, Cluster: cl.Name, Restore: t.restorable()}
+	env.printNote("continuing with %s", env.configFile)
+	result := initialized{File: env.configFile, Cluster: cl.Name, Restore: t.restorable()}
 	if len(cl.Signers) > 0 {
 		result.Signer = string(cl.Signers[0])
 	}
-	if _, lacksMembers := setup.IsFromInit(a.configFile); lacksMembers && !result.Restore {
+	if _, lacksMembers := setup.IsFromInit(env.configFile); lacksMembers && !result.Restore {
 		reach := config.Flags{Cluster: cl.Name, Endpoints: setting.Texts(cl.Endpoints), Username: cl.Username,
 			Password: cl.Password.Reveal(), PasswordFile: string(cl.PasswordFile)}
 		if cl.TLS != nil {
 			reach.TLS = *cl.TLS
 		}
-		found, err := a.inspectCluster(ctx, reach, setup.Search{DataDir: f.dataDir})
+		found, err := env.inspectCluster(ctx, reach, setup.Search{DataDir: f.dataDir})
 		if err != nil {
 			return err
 		}
-		a.printNote("%s", found)
+		env.printNote("%s", found)
 		if d := found.Draft(reach, hostname()); d.Complete() {
-			if err := d.CompleteMembers(a.configFile); err != nil {
+			if err := d.CompleteMembers(env.configFile); err != nil {
 				return err
 			}
 			result.Restore = true
-			a.printNote("wrote the members to %s", a.configFile)
+			env.printNote("wrote the members to %s", env.configFile)
 		}
 	}
-	return a.firstBackup(ctx, result, f)
+	return firstBackup(ctx, env, result, f)
 }
 
 // findContradiction returns a flag that asks for something else than the configuration has, or "".

@@ -17,76 +17,76 @@ import (
 
 // firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
 // installed, it takes the backup, which proves that it works.
-func (a *app) firstBackup(ctx context.Context, result initialized, f initFlags) error {
-	service := setup.ServiceFor(a.configFile)
-	if err := a.createServiceDirs(result.Cluster); err != nil {
+func firstBackup(ctx context.Context, env *Env, result initialized, f initFlags) error {
+	service := setup.ServiceFor(env.configFile)
+	if err := createServiceDirs(env, result.Cluster); err != nil {
 		return err
 	}
-	if err := a.checkNewConfig(ctx); err != nil {
-		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", a.commandPrefix(), result.Cluster)
-		if a.canContinueInit(f) {
-			next = a.repeatInit(result.Cluster, f)
+	if err := checkNewConfig(ctx, env); err != nil {
+		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", env.commandPrefix(), result.Cluster)
+		if canContinueInit(env.app, f) {
+			next = repeatInit(env.app, result.Cluster, f)
 		}
-		a.printNote("correct %s, then: %s", a.configFile, next)
+		env.printNote("correct %s, then: %s", env.configFile, next)
 		return err
 	}
 	var taken backup.Result
 	var err, obstacle, failure error
 	switch {
 	case f.cron:
-		obstacle = a.handOver(ctx, result.Cluster, nil, f)
+		obstacle = handOver(ctx, env, result.Cluster, nil, f)
 	case service != nil:
-		if obstacle = a.handOver(ctx, result.Cluster, service, f); obstacle == nil {
-			taken, failure = a.backUpByService(ctx, result.Cluster, service)
+		if obstacle = handOver(ctx, env, result.Cluster, service, f); obstacle == nil {
+			taken, failure = backUpByService(ctx, env, result.Cluster, service)
 		}
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if result.Service = taken.ID != ""; !result.Service {
-		if taken, err = a.backUpHere(ctx, result.Cluster); taken.ID == "" {
+		if taken, err = backUpHere(ctx, env, result.Cluster); taken.ID == "" {
 			return err
 		}
 	}
 	result.Backup = taken.ID
-	if !a.json() {
-		_ = a.printBackup(taken, nil) // which returns only the given error
+	if !env.json() {
+		_ = printBackup(env.app, taken, nil) // which returns only the given error
 	}
 	switch {
 	case result.Service && failure != nil:
-		a.printNote("warning: the service runs, but its backup is not complete: %v", failure)
+		env.printNote("warning: the service runs, but its backup is not complete: %v", failure)
 	case result.Service:
-		a.printNote("the service has taken this backup, and is enabled")
+		env.printNote("the service has taken this backup, and is enabled")
 	case failure != nil:
-		a.printNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
+		env.printNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
 			"requorum. It reads variables, such as HTTPS_PROXY, from /etc/requorum/environment.", failure)
 	case obstacle != nil:
-		a.printNote("warning: no further backups are set up: %v", obstacle)
+		env.printNote("warning: no further backups are set up: %v", obstacle)
 	}
-	if cfg, err := a.load(); err == nil && result.Restore {
-		a.checkReadiness(ctx, cfg, nil) // which prints its result; backups work without it
+	if cfg, err := env.load(); err == nil && result.Restore {
+		checkReadiness(ctx, env, cfg, nil) // which prints its result; backups work without it
 	}
 	if err == nil && failure != nil {
-		err = codeError{exitPartly}
+		err = codeError{code: exitPartly}
 	}
-	if a.json() {
-		return a.printResult(result, err)
+	if env.json() {
+		return env.printResult(result, err)
 	}
-	a.printNextSteps(result, f, obstacle != nil || failure != nil)
+	printNextSteps(env.app, result, f, obstacle != nil || failure != nil)
 	return err
 }
 
 // createServiceDirs creates the directories of an installed service, before a command of root would.
-func (a *app) createServiceDirs(name string) error {
-	service := setup.ServiceFor(a.configFile)
-	if cfg, err := a.load(); err == nil && service != nil { // else the next command lists the mistakes
+func createServiceDirs(env *Env, name string) error {
+	service := setup.ServiceFor(env.configFile)
+	if cfg, err := env.load(); err == nil && service != nil { // else the next command lists the mistakes
 		return service.CreateDirs(cfg, cfg.Clusters[name])
 	}
 	return nil
 }
 
-func (a *app) backUpHere(ctx context.Context, name string) (backup.Result, error) {
-	t, err := a.target(name)
+func backUpHere(ctx context.Context, env *Env, name string) (backup.Result, error) {
+	t, err := env.target(name)
 	if err != nil {
 		return backup.Result{}, err
 	}
@@ -94,13 +94,13 @@ func (a *app) backUpHere(ctx context.Context, name string) (backup.Result, error
 	if err != nil {
 		return backup.Result{}, err
 	}
-	defer a.reporter.Close()
-	return t.take(ctx, repo, takeFlags{}, a.reporter)
+	defer env.reporter.Close()
+	return t.take(ctx, repo, takeFlags{}, env.reporter)
 }
 
 // backUpByService starts the service, and returns its backup. A backup that is not complete comes with an error.
-func (a *app) backUpByService(ctx context.Context, name string, service *setup.Service) (backup.Result, error) {
-	t, err := a.target(name)
+func backUpByService(ctx context.Context, env *Env, name string, service *setup.Service) (backup.Result, error) {
+	t, err := env.target(name)
 	if err != nil {
 		return backup.Result{}, err
 	}
@@ -108,7 +108,7 @@ func (a *app) backUpByService(ctx context.Context, name string, service *setup.S
 	if err != nil {
 		return backup.Result{}, err
 	}
-	a.printNote("starting the service, and waiting for its backup")
+	env.printNote("starting the service, and waiting for its backup")
 	run, err := service.Start(ctx, t.cfg, t.cluster, repo)
 	if err != nil {
 		return backup.Result{}, err
@@ -125,8 +125,8 @@ func (a *app) backUpByService(ctx context.Context, name string, service *setup.S
 }
 
 // handOver gives the service, or cron if service is nil, what it lacks. It names each secret, and asks first.
-func (a *app) handOver(ctx context.Context, name string, service *setup.Service, f initFlags) error {
-	t, err := a.target(name)
+func handOver(ctx context.Context, env *Env, name string, service *setup.Service, f initFlags) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -143,13 +143,13 @@ func (a *app) handOver(ctx context.Context, name string, service *setup.Service,
 	}
 	secrets := handover.Secrets()
 	if len(secrets) > 0 {
-		fmt.Fprintf(a.prose(a.err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
+		fmt.Fprintf(env.prose(env.err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
 	}
 	if len(secrets) > 0 && !f.shareSecrets {
-		if !isTerminal(a.in) {
+		if !isTerminal(env.in) {
 			return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
 		}
-		answer, err := a.ask(ctx, "Share them? [yes/no] ")
+		answer, err := env.ask(ctx, "Share them? [yes/no] ")
 		if err != nil {
 			return err
 		}
@@ -161,17 +161,17 @@ func (a *app) handOver(ctx context.Context, name string, service *setup.Service,
 }
 
 // checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
-func (a *app) checkNewConfig(ctx context.Context) error {
-	out, output := a.out, a.output
-	if a.json() {
-		a.out, a.output = a.err, "table"
+func checkNewConfig(ctx context.Context, env *Env) error {
+	out, output := env.out, env.output
+	if env.json() {
+		env.out, env.output = env.err, "table"
 	}
-	defer func() { a.out, a.output = out, output }()
-	return a.checkConfigTo(ctx, depthConnections) // readiness needs a backup
+	defer func() { env.out, env.output = out, output }()
+	return checkConfigTo(ctx, env, depthConnections) // readiness needs a backup
 }
 
 // repeatInit returns the command that continues this init.
-func (a *app) repeatInit(name string, f initFlags) string {
+func repeatInit(a *app, name string, f initFlags) string {
 	command := a.commandPrefix() + "init " + name
 	if f.cron {
 		command += " --cron"
@@ -184,7 +184,7 @@ func (a *app) repeatInit(name string, f initFlags) string {
 
 // printNextSteps prints the commands that a person probably wants now. isUnfinished means that the service or cron
 // still lacks something.
-func (a *app) printNextSteps(result initialized, f initFlags, isUnfinished bool) {
+func printNextSteps(a *app, result initialized, f initFlags, isUnfinished bool) {
 	a.printNote("\nNext:")
 	if !result.Restore {
 		a.printNote("  complete members in %s, or repair what the warnings name and repeat init: a restore needs them",
@@ -197,7 +197,7 @@ func (a *app) printNextSteps(result initialized, f initFlags, isUnfinished bool)
 	}
 	switch {
 	case isUnfinished:
-		next = append(next, [2]string{a.repeatInit(result.Cluster, f), "finish the set-up"})
+		next = append(next, [2]string{repeatInit(a, result.Cluster, f), "finish the set-up"})
 	case f.cron:
 		next = append(next, [2]string{"crontab -e", "add these lines:"})
 	case !result.Service:
@@ -207,12 +207,12 @@ func (a *app) printNextSteps(result initialized, f initFlags, isUnfinished bool)
 		a.printNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])
 	}
 	if f.cron && !isUnfinished {
-		fmt.Fprintln(a.out, a.crontab(result.Cluster)) // no prose, whose long lines are broken
+		fmt.Fprintln(a.out, crontab(a, result.Cluster)) // no prose, whose long lines are broken
 	}
 }
 
 // crontab returns the lines for cron. They print only warnings and errors, which cron mails.
-func (a *app) crontab(name string) string {
+func crontab(a *app, name string) string {
 	program, err := os.Executable()
 	if err != nil {
 		program = "requorum"

@@ -27,7 +27,7 @@ func (f *initFlags) addStatefulSet(cmd *cobra.Command) {
 
 // readStatefulSet adds the endpoints and the credentials of the pods to the flags. It writes the certificates beside
 // the configuration; undo removes them unless that was written, too.
-func (a *app) readStatefulSet(ctx context.Context, f *initFlags) (undo func(), err error) {
+func readStatefulSet(ctx context.Context, a *app, f *initFlags) (undo func(), err error) {
 	var written []string
 	undo = func() {
 		if _, err := os.Stat(a.configFile); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newKeepCommand(a *app) *cobra.Command {
+func newKeepCommand(env *Env) *cobra.Command {
 	var release bool
 	cmd := &cobra.Command{
 		Use:   "keep CLUSTER ID",
@@ -22,8 +22,10 @@ func newKeepCommand(a *app) *cobra.Command {
 was marked for deletion, it loses that mark. ID is an id or a unique prefix of one, or what "requorum show" takes.
 Imported backups are protected without this command. Releasing the last backup before a large loss of keys confirms
 that loss.`,
-		Args: a.exactArgs("CLUSTER", "ID"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.keep(cmd.Context(), args[0], args[1], release) },
+		Args: env.exactArgs("CLUSTER", "ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runKeep(cmd.Context(), env, args[0], args[1], release)
+		},
 	}
 	cmd.Flags().BoolVar(&release, "release", false, "end the protection: the retention decides about the backup again")
 	return cmd
@@ -36,8 +38,8 @@ type kept struct {
 	Protected bool   `json:"protected"`
 }
 
-func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
-	t, err := a.target(name)
+func runKeep(ctx context.Context, env *Env, name, ref string, release bool) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -55,9 +57,9 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 		return err
 	}
 	snap := point.Backup
-	message := t.protected(snap.ID)
+	message := describeProtected(t, snap.ID)
 	if snap.Failed() && !release {
-		a.printNote("warning: backup %s is damaged, and may not be restorable", snap.ID)
+		env.printNote("warning: backup %s is damaged, and may not be restorable", snap.ID)
 	}
 	if release {
 		err = backup.Release(ctx, repo, snap, describeAction("released"))
@@ -66,20 +68,20 @@ func (a *app) keep(ctx context.Context, name, ref string, release bool) error {
 		err = backup.Keep(ctx, repo, snap, describeAction("protected"))
 	}
 	if err == nil {
-		err = t.reportEmptyStores(ctx)
+		err = reportEmptyStores(ctx, t)
 	}
 	if err != nil && !errors.Is(err, backup.ErrPartial) {
 		return err
 	}
-	if a.json() {
-		return a.printResult(kept{t.cluster.Name, snap.ID, !release}, err)
+	if env.json() {
+		return env.printResult(kept{t.cluster.Name, snap.ID, !release}, err)
 	}
-	fmt.Fprintln(a.prose(a.out), message)
+	fmt.Fprintln(env.prose(env.out), message)
 	return err
 }
 
 // reportEmptyStores returns an error after a decision was stored, if a store that is not mounted may lack it.
-func (t *target) reportEmptyStores(ctx context.Context) error {
+func reportEmptyStores(ctx context.Context, t *target) error {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return err
@@ -92,7 +94,7 @@ func (t *target) reportEmptyStores(ctx context.Context) error {
 	return nil
 }
 
-func (t *target) protected(id string) string {
+func describeProtected(t *target, id string) string {
 	return fmt.Sprintf("backup %s is protected: no retention deletes it; to release it: requorum keep "+
 		"--release %s %[1]s",
 		id, t.cluster.Name)

@@ -33,7 +33,7 @@ the public half, for "signers". Commands without a configuration take the signer
 				if !cmd.Flags().Changed("file") {
 					to = "requorum-drills.key"
 				}
-				return a.signingKey(to, identity)
+				return createSigningPair(a, to, identity)
 			}
 			if identity != "" {
 				return usage("--identity-file needs --signing; -f FILE names the file for a new identity")
@@ -67,8 +67,8 @@ func identityFile(key seal.Key) []byte {
 		key.Identity)
 }
 
-// signingKey makes a key that signs. Unless identity is "", that file names its public half.
-func (a *app) signingKey(to, identity string) error {
+// createSigningPair makes a key that signs. Unless identity is "", that file names its public half.
+func createSigningPair(a *app, to, identity string) error {
 	if identity != "" {
 		if _, err := seal.ReadIdentities(identity); err != nil {
 			return usage("--identity-file: %v", err)
@@ -93,7 +93,7 @@ func (a *app) signingKey(to, identity string) error {
 		return errors.Join(err, os.Remove(to))
 	}
 	if identity != "" {
-		a.recordSigner(identity, config.Signer(signer.Public().String()))
+		recordSigner(a, identity, config.Signer(signer.Public().String()))
 	}
 	if a.json() {
 		return a.printJSON(map[string]string{"public_key": signer.Public().String(), "file": to,

@@ -50,7 +50,7 @@ func (k *keyJSON) setValue(value []byte) {
 }
 
 // streamJSON writes an object with the fields of head and a list, whose items it does not keep in memory.
-func (a *app) streamJSON(head any, list string, items func(add func(any) error) error) error {
+func streamJSON(a *app, head any, list string, items func(add func(any) error) error) error {
 	text, err := encodeJSON(head, "")
 	if err != nil {
 		return err

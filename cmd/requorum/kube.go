@@ -24,11 +24,11 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newKubeCommand(a *app) *cobra.Command {
+func newKubeCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "kube", Short: "Objects of Kubernetes as they were, and undelete"}
 	groupCommand(cmd)
-	for _, c := range []*cobra.Command{newKubeLogCommand(a), newKubeGetCommand(a), newKubeDiffCommand(a),
-		newKubeUndeleteCommand(a)} {
+	for _, c := range []*cobra.Command{newKubeLogCommand(env), newKubeGetCommand(env), newKubeDiffCommand(env),
+		newKubeUndeleteCommand(env)} {
 		rejectRepeats(c)
 		cmd.AddCommand(c)
 	}
@@ -54,10 +54,10 @@ type kubeCall struct {
 }
 
 // define adds the shared flags to a command, and lets it call run. It needs the arguments that are named.
-func (k *kubeCall) define(a *app, cmd *cobra.Command, run func(context.Context) error, needs ...string) {
+func (k *kubeCall) define(env *Env, cmd *cobra.Command, run func(context.Context) error, needs ...string) {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < len(needs) {
-			return a.missingArgument(cmd, needs[len(args)])
+			return env.missingArgument(cmd, needs[len(args)])
 		}
 		for _, name := range []string{"namespace", "selector", "context", "kubeconfig", "to", "undo"} {
 			if f := cmd.Flag(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
@@ -67,7 +67,7 @@ func (k *kubeCall) define(a *app, cmd *cobra.Command, run func(context.Context) 
 		return maxArgs(3)(cmd, args)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if k.target, err = a.targetOr(&k.from, args[0]); err != nil {
+		if k.target, err = env.targetOr(&k.from, args[0]); err != nil {
 			return err
 		}
 		if err := k.openReader(cmd.Context()); err != nil {
@@ -76,9 +76,9 @@ func (k *kubeCall) define(a *app, cmd *cobra.Command, run func(context.Context) 
 		defer k.reader.Close()
 		k.words = args[1:]
 		if err = run(cmd.Context()); err == nil && k.skipped > 0 {
-			return codeError{exitPartly}
+			return codeError{code: exitPartly}
 		} else if errors.Is(err, catalog.ErrNothingToRestore) {
-			return notInBackups{err}
+			return notInBackups(err)
 		}
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newKubeDiffCommand(a *app) *cobra.Command {
+func newKubeDiffCommand(env *Env) *cobra.Command {
 	var k kubeCall
 	var at, to string
 	cmd := &cobra.Command{
@@ -20,7 +20,7 @@ func newKubeDiffCommand(a *app) *cobra.Command {
 		Short: "How objects have changed, as a diff of their YAML",
 		Long:  `Compares objects at --at with those in the running etcd, or at --to. It needs no API server.`,
 	}
-	k.define(a, cmd, func(ctx context.Context) error { return k.printDiff(ctx, at, to) }, "CLUSTER", "KIND")
+	k.define(env, cmd, func(ctx context.Context) error { return k.printDiff(ctx, at, to) }, "CLUSTER", "KIND")
 	addAt(cmd, &at)
 	cmd.Flags().StringVar(&to, "to", "now", "`REVISION`, moment, ID of a backup, or latest")
 	k.addSelectors(cmd)
@@ -42,7 +42,7 @@ func (k *kubeCall) printDiff(ctx context.Context, at, to string) error {
 	if err != nil {
 		return err
 	}
-	head, count := map[string]any{"from": k.noteSide("from", from), "to": k.noteSide("to", later)}, 0
+	head, count := map[string]any{"from": noteSide(k.app, "from", from), "to": noteSide(k.app, "to", later)}, 0
 	each := func(do func(objects.Difference) error) error {
 		for d, err := range k.reader.Diff(ctx, from, later, q, k.form) {
 			if count++; d.Unread != nil {
@@ -57,7 +57,7 @@ func (k *kubeCall) printDiff(ctx context.Context, at, to string) error {
 		return nil
 	}
 	if k.json() {
-		return k.streamJSON(head, "differences", func(add func(any) error) error {
+		return streamJSON(k.app, head, "differences", func(add func(any) error) error {
 			return each(func(d objects.Difference) error {
 				return add(map[string]string{"kind": d.Kind(), "namespace": d.Namespace, "name": d.Name, "diff": d.Text})
 			})

@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newKubeGetCommand(a *app) *cobra.Command {
+func newKubeGetCommand(env *Env) *cobra.Command {
 	var k kubeCall
 	var at string
 	cmd := &cobra.Command{
@@ -26,7 +26,7 @@ func newKubeGetCommand(a *app) *cobra.Command {
 Objects that cannot be decrypted or decoded are named, and give exit code 3.`,
 		Annotations: map[string]string{moreOutputs: "yaml name wide"},
 	}
-	k.define(a, cmd, func(ctx context.Context) error { return k.get(ctx, at) }, "CLUSTER", "KIND")
+	k.define(env, cmd, func(ctx context.Context) error { return k.get(ctx, at) }, "CLUSTER", "KIND")
 	addAt(cmd, &at)
 	k.addSelectors(cmd)
 	k.addForm(cmd)
@@ -118,7 +118,7 @@ func (k *kubeCall) printObjects(all iter.Seq[objects.Stored], q objects.Query) e
 	if k.json() && isOne {
 		return each(k.printJSON)
 	} else if k.json() {
-		return k.streamJSON(map[string]string{"apiVersion": "v1", "kind": "List"}, "items", each)
+		return streamJSON(k.app, map[string]string{"apiVersion": "v1", "kind": "List"}, "items", each)
 	}
 	w, head := k.data(), "apiVersion: v1\nitems:"
 	err := each(func(item any) error {

@@ -16,7 +16,7 @@ type kubeLogFlags struct {
 	all bool
 }
 
-func newKubeLogCommand(a *app) *cobra.Command {
+func newKubeLogCommand(env *Env) *cobra.Command {
 	var k kubeCall
 	var f kubeLogFlags
 	cmd := &cobra.Command{
@@ -25,7 +25,7 @@ func newKubeLogCommand(a *app) *cobra.Command {
 		Long: `Prints the changes of objects in all namespaces, or in that of -n. It needs no API server. A change
 happened between the two times that are shown. "deleting" is the beginning of a deletion.`,
 	}
-	k.define(a, cmd, func(ctx context.Context) error { return k.printLog(ctx, f) }, "CLUSTER")
+	k.define(env, cmd, func(ctx context.Context) error { return k.printLog(ctx, f) }, "CLUSTER")
 	cmd.Flags().StringVar(&f.since, "since", "1h", "`REVISION`, moment, duration, or ID of a backup")
 	cmd.Flags().StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "also events, leases, and changes of the status alone")
@@ -39,7 +39,7 @@ func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
 	if err != nil {
 		return err
 	}
-	parts, err := k.findParts(ctx, k.reader.Finder, f.changesFlags)
+	parts, err := findParts(ctx, k.target, k.reader.Finder, f.changesFlags)
 	if err != nil {
 		return err
 	}
@@ -56,13 +56,13 @@ func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
 		return nil
 	}
 	if k.json() {
-		return k.streamJSON(map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
+		return streamJSON(k.app, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
 			return each(func(c objects.Change) error {
 				return add(objectChange{c.Revision, c.After, c.Before, c.What, c.Kind(), c.Namespace, c.Name})
 			})
 		})
 	}
-	k.warnOfGaps(parts)
+	warnOfGaps(k.app, parts)
 	const columns = "%-10v  %-20s  %-20s  %-8s  %s\n"
 	w := k.data()
 	fmt.Fprintf(w, columns, "REVISION", "AFTER", "BEFORE", "CHANGE", "OBJECT")

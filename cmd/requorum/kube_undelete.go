@@ -30,7 +30,7 @@ type undeleteFlags struct {
 	timeout                   time.Duration
 }
 
-func newKubeUndeleteCommand(a *app) *cobra.Command {
+func newKubeUndeleteCommand(env *Env) *cobra.Command {
 	var k kubeCall
 	var f undeleteFlags
 	cmd := &cobra.Command{
@@ -45,12 +45,12 @@ objects are not back or not ready.`,
   requorum kube undelete dcs release/web -n shop
   requorum kube undelete dcs configmap/conf -n shop --overwrite`,
 	}
-	k.define(a, cmd, func(ctx context.Context) error { return k.undelete(ctx, f) }, "CLUSTER")
+	k.define(env, cmd, func(ctx context.Context) error { return k.undelete(ctx, f) }, "CLUSTER")
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 1 && !cmd.Flag("undo").Changed:
-			return a.missingArgument(cmd, "KIND/NAME")
+			return env.missingArgument(cmd, "KIND/NAME")
 		case k.undo != "" && (len(args) > 1 || f.at != ""):
 			return usage("--undo puts back all that was saved: without KIND/NAME and --at")
 		}
@@ -105,7 +105,7 @@ func (k *kubeCall) undelete(ctx context.Context, f undeleteFlags) error {
 		err = k.applyUndelete(ctx, plan, f.timeout, k.prose(out))
 	}
 	if offer := plan.Offer(); offer != nil && err == nil {
-		k.printInstead(offer.Choices...)
+		printInstead(k.app, offer.Choices...)
 	} else if offer != nil {
 		err = &advice.Error{Err: err, Offer: offer}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newLinesCommand(a *app) *cobra.Command {
+func newLinesCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lines CLUSTER",
 		Short: "Histories of a cluster, and which are confirmed",
@@ -20,19 +20,19 @@ func newLinesCommand(a *app) *cobra.Command {
 addresses, its line is unconfirmed: it may be another cluster whose configuration was copied. So is the line of
 an etcd that was started empty in the place of a cluster with backups. The backups of such a line are restored
 only by their ids, and nothing is expired because of it, until "requorum lines accept" confirms it.`,
-		Args: a.exactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.lines(cmd.Context(), args[0]) },
+		Args: env.exactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runLines(cmd.Context(), env, args[0]) },
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "accept CLUSTER LINE",
 		Short: "Confirm that a line is a history of this cluster",
-		Args:  a.exactArgs("CLUSTER", "LINE"),
-		RunE:  a.changeLine(check.Target.AcceptLine),
+		Args:  env.exactArgs("CLUSTER", "LINE"),
+		RunE:  changeLine(env, check.Target.AcceptLine),
 	}, &cobra.Command{
 		Use:   "withdraw CLUSTER LINE",
 		Short: "Undo the confirmation of a line",
-		Args:  a.exactArgs("CLUSTER", "LINE"),
-		RunE:  a.changeLine(check.Target.WithdrawLine),
+		Args:  env.exactArgs("CLUSTER", "LINE"),
+		RunE:  changeLine(env, check.Target.WithdrawLine),
 	})
 	return cmd
 }
@@ -48,8 +48,8 @@ type knownLine struct {
 	Reason    string    `json:"reason"`
 }
 
-func (a *app) lines(ctx context.Context, name string) error {
-	t, err := a.target(name)
+func runLines(ctx context.Context, env *Env, name string) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -74,10 +74,10 @@ func (a *app) lines(ctx context.Context, name string) error {
 		}
 		rows = append(rows, []string{k.Line, k.ClusterID, k.Opened.Format(time.RFC3339), k.Source, state, k.Reason})
 	}
-	if a.json() {
-		return a.printResult(all, err)
+	if env.json() {
+		return env.printResult(all, err)
 	}
-	if tableErr := a.table([]string{"LINE", "CLUSTER ID", "OPENED", "SOURCE", "STATE", "REASON"},
+	if tableErr := env.table([]string{"LINE", "CLUSTER ID", "OPENED", "SOURCE", "STATE", "REASON"},
 		rows); tableErr != nil {
 		return tableErr
 	}
@@ -85,10 +85,10 @@ func (a *app) lines(ctx context.Context, name string) error {
 }
 
 // changeLine returns the function of a command with the arguments CLUSTER and LINE.
-func (a *app) changeLine(change func(check.Target, context.Context, string) (string, error)) func(*cobra.Command,
+func changeLine(env *Env, change func(check.Target, context.Context, string) (string, error)) func(*cobra.Command,
 	[]string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		t, err := a.target(args[0])
+		t, err := env.target(args[0])
 		if err != nil {
 			return err
 		}
@@ -97,8 +97,8 @@ func (a *app) changeLine(change func(check.Target, context.Context, string) (str
 			return usage("cluster %s has no line %s: requorum lines %[1]s shows them", t.cluster.Name, args[1])
 		}
 		if err == nil {
-			fmt.Fprintln(a.out, result)
-			err = t.reportEmptyStores(cmd.Context())
+			fmt.Fprintln(env.out, result)
+			err = reportEmptyStores(cmd.Context(), t)
 		}
 		return err
 	}

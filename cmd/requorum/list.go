@@ -17,7 +17,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newListCommand(a *app) *cobra.Command {
+func newListCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var ranges bool
 	cmd := &cobra.Command{
@@ -28,7 +28,7 @@ func newListCommand(a *app) *cobra.Command {
 date of its deletion; "requorum keep" keeps it. --ranges lists which revisions --at finds exactly.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			targets, err := a.targets(&from, args)
+			targets, err := env.targets(&from, args)
 			if err != nil {
 				return err
 			}
@@ -36,9 +36,9 @@ date of its deletion; "requorum keep" keeps it. --ranges lists which revisions -
 				targets = targets[0].all(cmd.Context())
 			}
 			if ranges {
-				return a.listRanges(cmd.Context(), targets)
+				return listRanges(cmd.Context(), env.app, targets)
 			}
-			return a.list(cmd.Context(), targets)
+			return runList(cmd.Context(), env.app, targets)
 		},
 	}
 	cmd.Flags().BoolVar(&ranges, "ranges", false, "the revisions that can be restored exactly, and the gaps")
@@ -85,7 +85,7 @@ func drilled(s catalog.Snapshot) *drilledBy {
 	return &drilledBy{ID: s.Drilled.ID, Time: s.Drilled.Time, OK: !s.Drilled.Failed}
 }
 
-func (a *app) list(ctx context.Context, targets []*target) error {
+func runList(ctx context.Context, a *app, targets []*target) error {
 	rows := []listed{}
 	var repo *repository.Repository // of the last cluster
 	var snaps []catalog.Snapshot    // in repo
@@ -119,16 +119,16 @@ func (a *app) list(ctx context.Context, targets []*target) error {
 	}
 	a.printNote("%s", commonFacts(rows))
 	if len(targets) == 1 {
-		a.noteLines(snaps)
+		noteLines(a, snaps)
 		if unread == nil {
-			a.noteRanges(ctx, repo, snaps)
+			noteRanges(ctx, a, repo, snaps)
 		}
 	}
 	return partly
 }
 
 // noteLines prints damaged copies, saved imports, and the newest backup of each line if there are several.
-func (a *app) noteLines(snaps []catalog.Snapshot) {
+func noteLines(a *app, snaps []catalog.Snapshot) {
 	newest := make(map[string]catalog.Snapshot)
 	for _, s := range snaps {
 		if len(s.Damaged) > 0 && !s.Failed() {

@@ -14,7 +14,7 @@ import (
 const summaryReads = 10
 
 // listRanges prints which revisions can be restored exactly, and the gaps between them.
-func (a *app) listRanges(ctx context.Context, targets []*target) error {
+func listRanges(ctx context.Context, a *app, targets []*target) error {
 	rows := catalog.Ranges{}
 	var unread error
 	for _, t := range targets {
@@ -45,7 +45,7 @@ func (a *app) listRanges(ctx context.Context, targets []*target) error {
 }
 
 // noteRanges prints one line about the ranges of the cluster's backups.
-func (a *app) noteRanges(ctx context.Context, repo *repository.Repository, snaps []catalog.Snapshot) {
+func noteRanges(ctx context.Context, a *app, repo *repository.Repository, snaps []catalog.Snapshot) {
 	ranges, _ := repo.Ranges(ctx, snaps, summaryReads) // the summary shows what is unknown, and --ranges why
 	if len(ranges) > 0 {
 		a.printNote("restorable: %s (see --ranges)", ranges.Summary())

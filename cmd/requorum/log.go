@@ -43,7 +43,7 @@ func (p *prefixFlag) Set(value string) error {
 	return nil
 }
 
-func newLogCommand(a *app) *cobra.Command {
+func newLogCommand(env *Env) *cobra.Command {
 	var f changesFlags
 	cmd := &cobra.Command{
 		Use:   "log CLUSTER [KEY]",
@@ -54,16 +54,16 @@ etcd stores no times: a change happened between the two times that are shown.
 --since and --until also print what may have happened just before or after a moment.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return a.missingArgument(cmd, "CLUSTER")
+				return env.missingArgument(cmd, "CLUSTER")
 			}
 			return maxArgs(2)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, keys, err := a.changedKeys(f.prefix, args)
+			name, keys, err := changedKeys(env.app, f.prefix, args)
 			if err != nil {
 				return err
 			}
-			return a.changes(cmd.Context(), f, name, keys)
+			return runLog(cmd.Context(), env, f, name, keys)
 		},
 	}
 	flags := cmd.Flags()
@@ -79,7 +79,7 @@ etcd stores no times: a change happened between the two times that are shown.
 }
 
 // changedKeys returns the cluster and the keys that the arguments name. "--prefix KEY" can also come before CLUSTER.
-func (a *app) changedKeys(prefix prefixFlag, args []string) (name string, keys dbfile.KeyRange, err error) {
+func changedKeys(a *app, prefix prefixFlag, args []string) (name string, keys dbfile.KeyRange, err error) {
 	name = args[0]
 	key := prefix.key
 	if len(args) == 2 {
@@ -101,8 +101,8 @@ func (a *app) changedKeys(prefix prefixFlag, args []string) (name string, keys d
 	return name, dbfile.OneKey(key), nil
 }
 
-func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbfile.KeyRange) error {
-	t, err := a.targetOr(&f.from, name)
+func runLog(ctx context.Context, env *Env, f changesFlags, name string, keys dbfile.KeyRange) error {
+	t, err := env.targetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		return err
 	}
 	defer finder.Close()
-	parts, err := t.findParts(ctx, finder, f)
+	parts, err := findParts(ctx, t, finder, f)
 	if err != nil {
 		return err
 	}
@@ -121,15 +121,15 @@ func (a *app) changes(ctx context.Context, f changesFlags, name string, keys dbf
 		}
 	}
 	if f.since == "" && finder.HasEarlier(parts) {
-		t.printNote("earlier backups have earlier changes: requorum %s --since 1", safetext.Command(a.args...))
+		t.printNote("earlier backups have earlier changes: requorum %s --since 1", safetext.Command(env.args...))
 	}
-	if a.json() {
-		return a.streamJSON(map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
+	if env.json() {
+		return streamJSON(env.app, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
 			return eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
 		})
 	}
-	t.warnOfGaps(parts)
-	w := bufio.NewWriter(a.out)
+	warnOfGaps(t.app, parts)
+	w := bufio.NewWriter(env.out)
 	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
 	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
 		return err
@@ -147,15 +147,15 @@ func gapsOf(parts []state.Part) (gaps []map[string]int64) {
 	return gaps
 }
 
-func (t *target) warnOfGaps(parts []state.Part) {
+func warnOfGaps(a *app, parts []state.Part) {
 	for _, part := range parts {
 		switch {
 		case !part.IsGap():
 		case part.NextLine != "":
-			t.printNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
+			a.printNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
 				"out", part.First, part.Last, part.NextLine)
 		default:
-			t.printNote("warning: revisions %d to %d are in no backup: they were compacted before the next one, or "+
+			a.printNote("warning: revisions %d to %d are in no backup: they were compacted before the next one, or "+
 				"their captured changes are lost",
 				part.First, part.Last)
 		}
@@ -163,7 +163,7 @@ func (t *target) warnOfGaps(parts []state.Part) {
 }
 
 // findParts returns the parts of the history between --since and --until.
-func (t *target) findParts(ctx context.Context, finder *state.Finder, f changesFlags) ([]state.Part, error) {
+func findParts(ctx context.Context, t *target, finder *state.Finder, f changesFlags) ([]state.Part, error) {
 	var first, last int64
 	err := finder.Focus(ctx, f.since, f.until)
 	if f.since != "" && err == nil {

@@ -41,13 +41,13 @@ func main() {
 // run parses the arguments, runs the command and reports its error.
 func run(ctx context.Context, args []string, std streams) error {
 	a := newApp(args, std)
-	a.build, a.tunnels = thisBuild(), &tunnels{}
-	root := newRoot(a)
+	env := newEnv(a, thisBuild())
+	root := newRoot(env)
 	root.SetArgs(markBarePrefix(root, args))
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	cmd, err := root.ExecuteContextC(ctx)
-	a.disconnectHosts()
+	env.disconnectHosts()
 	return a.finish(ctx, cmd, err)
 }

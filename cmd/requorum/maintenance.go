@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newMaintenanceCommand(a *app) *cobra.Command {
+func newMaintenanceCommand(env *Env) *cobra.Command {
 	var length string
 	var end bool
 	cmd := &cobra.Command{
@@ -24,7 +24,7 @@ func newMaintenanceCommand(a *app) *cobra.Command {
 		Long: `serve reports a member that has been stopped for five minutes. During announced maintenance it does not,
 as long as the cluster serves without that member; a lost quorum is reported all the same. The announcement is
 stored beside the backups, where every replica of serve reads it. A new announcement replaces the one before.`,
-		Args: a.exactArgs("CLUSTER"),
+		Args: env.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			lasts, err := state.ParseDuration(length)
 			switch {
@@ -37,7 +37,7 @@ stored beside the backups, where every replica of serve reads it. A new announce
 			case lasts <= 0 || lasts > serve.LongestMaintenance:
 				return usage("--for %s: maintenance lasts up to %s", length, catalog.Age(serve.LongestMaintenance))
 			}
-			return a.announceMaintenance(cmd.Context(), args[0], lasts)
+			return announceMaintenance(cmd.Context(), env, args[0], lasts)
 		},
 	}
 	cmd.Flags().StringVar(&length, "for", "1h", "`DURATION` from now, such as 90m")
@@ -51,8 +51,8 @@ type announcement struct {
 	Until   *time.Time `json:"until"` // null if maintenance has ended
 }
 
-func (a *app) announceMaintenance(ctx context.Context, name string, lasts time.Duration) error {
-	t, err := a.target(name)
+func announceMaintenance(ctx context.Context, env *Env, name string, lasts time.Duration) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,9 @@ func (a *app) announceMaintenance(ctx context.Context, name string, lasts time.D
 	if lasts == 0 {
 		result.Until, message = nil, "maintenance of "+t.cluster.Name+" has ended"
 	}
-	if a.json() {
-		return a.printResult(result, err)
+	if env.json() {
+		return env.printResult(result, err)
 	}
-	fmt.Fprintln(a.out, message)
+	fmt.Fprintln(env.out, message)
 	return err
 }

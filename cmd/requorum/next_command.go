@@ -81,7 +81,7 @@ func choicesByKind(err error) []advice.Choice {
 		return []advice.Choice{advice.Run("check").Noting("shows what is left to do")}
 	case errors.As(err, new(state.UnlistedError)):
 		return []advice.Choice{advice.After("bring the store back")}
-	case errors.As(err, new(notInBackups)):
+	case errors.As(err, new(notInBackupsError)):
 		return []advice.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
 	case errors.Is(err, restore.ErrNothingToRestore):
 		return []advice.Choice{list,
@@ -140,7 +140,9 @@ func (a *app) meantCluster() []string {
 	return nil
 }
 
-// notInBackups is the error of a command that reads backups and restores nothing.
-type notInBackups struct{ error }
+// notInBackups marks the error of a command that reads backups and restores nothing.
+func notInBackups(err error) error { return notInBackupsError{err} }
 
-func (e notInBackups) Unwrap() error { return e.error }
+type notInBackupsError struct{ error }
+
+func (e notInBackupsError) Unwrap() error { return e.error }

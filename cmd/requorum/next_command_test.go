@@ -20,7 +20,7 @@ func reported(t *testing.T, err error) string {
 	t.Setenv("REQUORUM_DETAIL", "")
 	var out strings.Builder
 	a := newApp([]string{"restore", "dcs"}, streams{err: &out})
-	cmd, _, _ := newRoot(a).Find(a.args)
+	cmd, _, _ := newRoot(&Env{app: a}).Find(a.args)
 	a.flags, a.named = cmd.Flags(), "dcs"
 	_ = a.finish(t.Context(), cmd, err) // which returns err
 	return strings.ReplaceAll(out.String(), safetext.Command(os.Args[0]), "requorum")

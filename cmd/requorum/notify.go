@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/monitor/notify"
 )
 
-func newNotifyCommand(a *app) *cobra.Command {
+func newNotifyCommand(env *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "notify", Short: "The receivers that serve notifies"}
 	groupCommand(cmd)
 	cmd.AddCommand(&cobra.Command{
@@ -25,8 +25,8 @@ it. The message reports no problem, so that it opens no incident. Heartbeats are
 that a backup succeeded.
 
 The exit code is 0 if all receivers accepted the message, 3 if only some did, and 1 if none did.`,
-		Args: a.exactArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.testReceivers(cmd.Context()) },
+		Args: env.exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return testReceivers(cmd.Context(), env) },
 	})
 	return cmd
 }
@@ -39,8 +39,8 @@ type testedReceiver struct {
 	Error    string `json:"error"` // why the receiver did not accept the message
 }
 
-func (a *app) testReceivers(ctx context.Context) error {
-	cfg, err := a.loadWhole()
+func testReceivers(ctx context.Context, env *Env) error {
+	cfg, err := env.loadWhole()
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func (a *app) testReceivers(ctx context.Context) error {
 		err = fmt.Errorf("%w: %d of %d receivers did not accept the test message",
 			backup.ErrPartial, failed, len(results))
 	}
-	if a.json() {
-		return a.printResult(results, err)
+	if env.json() {
+		return env.printResult(results, err)
 	}
-	return errors.Join(a.table([]string{"RECEIVER", "KIND", "RESULT"}, rows), err)
+	return errors.Join(env.table([]string{"RECEIVER", "KIND", "RESULT"}, rows), err)
 }

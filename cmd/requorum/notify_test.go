@@ -72,7 +72,7 @@ func TestNotifyTest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := startReceivers(t)
 			a, out := notifying(t, r, c.paths...)
-			if code := exitCode(a.testReceivers(t.Context()), 0); code != c.code {
+			if code := exitCode(testReceivers(t.Context(), &Env{app: a}), 0); code != c.code {
 				t.Errorf("exit code %d, want %d", code, c.code)
 			}
 			var results []testedReceiver

@@ -15,7 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 )
 
-func newOpenCommand(a *app) *cobra.Command {
+func newOpenCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var at string
 	cmd := &cobra.Command{
@@ -23,8 +23,8 @@ func newOpenCommand(a *app) *cobra.Command {
 		Short: "An etcd with a copy of a past state, until Ctrl-C",
 		Long: `Starts an etcd of one member on a scratch copy of a backup, for etcdctl and other tools. Only the user who
 runs this command can connect. The copy has no leases and no authentication, and is removed at the end.`,
-		Args: a.exactArgs("CLUSTER"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.open(cmd.Context(), from, args[0], at) },
+		Args: env.exactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runOpen(cmd.Context(), env, from, args[0], at) },
 	}
 	addAt(cmd, &at)
 	from.addStores(cmd)
@@ -33,8 +33,8 @@ runs this command can connect. The copy has no leases and no authentication, and
 	return cmd
 }
 
-func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error {
-	t, err := a.targetOr(&from, name)
+func runOpen(ctx context.Context, env *Env, from sourceFlags, name, at string) error {
+	t, err := env.targetOr(&from, name)
 	if err != nil {
 		return err
 	}
@@ -69,17 +69,17 @@ func (a *app) open(ctx context.Context, from sourceFlags, name, at string) error
 		return err
 	}
 	defer server.Kill()
-	if a.json() {
+	if env.json() {
 		out := pointJSON(point)
 		out["endpoint"] = server.Endpoint()
-		err = a.printJSON(out)
+		err = env.printJSON(out)
 	} else {
-		_, err = fmt.Fprintf(a.out, "etcdctl --endpoints %s get --prefix \"\" --keys-only\n", server.Endpoint())
+		_, err = fmt.Fprintf(env.out, "etcdctl --endpoints %s get --prefix \"\" --keys-only\n", server.Endpoint())
 	}
 	if err != nil {
 		return err
 	}
-	a.printNote("It runs until Ctrl-C.")
+	env.printNote("It runs until Ctrl-C.")
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -43,7 +43,7 @@ func (t *target) all(ctx context.Context) []*target {
 	for _, path := range setup.StoredPaths(ctx, t.cfg, t.cluster) {
 		cl := *t.cluster
 		cl.Name, cl.Path = path, path
-		all = append(all, &target{app: t.app, cfg: t.cfg, cluster: &cl, urls: t.urls})
+		all = append(all, &target{Env: t.Env, cfg: t.cfg, cluster: &cl, urls: t.urls})
 	}
 	if all == nil {
 		return []*target{t}

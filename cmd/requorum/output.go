@@ -68,7 +68,7 @@ func (a *app) printResult(v any, err error) error {
 	}
 	fmt.Fprintf(a.prose(a.err), "requorum: %s\n", a.describeError(err))
 	a.printOffer(err)
-	return codeError{exitCode(err, 0)}
+	return codeError{code: exitCode(err, 0)}
 }
 
 // table writes rows in columns on stdout.
@@ -107,5 +107,5 @@ func (a *app) warnUnread(unread error) error {
 		return nil
 	}
 	a.printNote("warning: %v", unread)
-	return codeError{exitPartly}
+	return codeError{code: exitPartly}
 }

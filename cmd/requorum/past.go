@@ -34,7 +34,7 @@ func (t *target) finderIn(ctx context.Context, repo *repository.Repository) (*st
 		}
 	}
 	catalog.Mark(f.Snaps, f.Lines)
-	f.Create, f.Progress, f.Say = t.spool().Create, barsOnly{t.reporter}, t.printNote
+	f.Create, f.Progress, f.Say = t.spool().Create, barsOnly{Reporter: t.reporter}, t.printNote
 	f.Live = func(ctx context.Context) (*state.Source, error) {
 		if len(t.cluster.Endpoints) == 0 {
 			return nil, errors.New("the running cluster is read only with endpoints from a configuration")
@@ -53,7 +53,7 @@ func (b barsOnly) Done(string, string) { b.Close() }
 func (t *target) resolve(ctx context.Context, f *state.Finder, r state.Request) (state.Point, error) {
 	point, err := f.Resolve(ctx, r)
 	if err = t.addOtherClusters(ctx, err); errors.Is(err, catalog.ErrNothingToRestore) && !r.Whole {
-		err = notInBackups{err}
+		err = notInBackups(err)
 	}
 	return point, err
 }

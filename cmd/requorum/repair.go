@@ -33,9 +33,9 @@ type program func(ctx context.Context, args []string, std streams) error
 
 // newRepairCommand returns the command repair. Its remedies go through run, so that they meet the same refusals as
 // commands that a person types.
-func newRepairCommand(a *app, run program) *cobra.Command {
+func newRepairCommand(env *Env, run program) *cobra.Command {
 	var f repairFlags
-	plain := streams{in: a.in, out: safetext.Raw(a.out), err: safetext.Raw(a.err)}
+	plain := streams{in: env.in, out: safetext.Raw(env.out), err: safetext.Raw(env.err)}
 	cmd := &cobra.Command{
 		Use:        "repair [CLUSTER]",
 		SuggestFor: []string{"fix", "heal"},
@@ -49,7 +49,7 @@ Without a configuration, run it as root on the machine of a member.`,
 		Args: maxArgs(1),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := &repairRun{repairFlags: f, program: run, plain: plain}
-			return r.run(cmd.Context(), a)
+			return r.run(cmd.Context(), env)
 		},
 	}
 	flags := cmd.Flags()
@@ -75,11 +75,11 @@ type repairRun struct {
 	shown   []string // the causes that were printed
 }
 
-func (r *repairRun) run(ctx context.Context, a *app) (err error) {
-	if r.discovered, err = a.discoverUnlessConfigured(ctx, r.repairFlags); err != nil {
+func (r *repairRun) run(ctx context.Context, env *Env) (err error) {
+	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
 		return err
 	}
-	if r.target, err = a.target(a.named); err != nil {
+	if r.target, err = env.target(env.named); err != nil {
 		return err
 	}
 	if r.from != "" {
@@ -212,7 +212,7 @@ func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command a
 	step := repairStep{Cause: c, Command: r.spell(command), Code: exitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
 	if r.steps = append(r.steps, step); step.Code != exitOK && step.Code != exitPartly {
-		return codeError{step.Code}
+		return codeError{code: step.Code}
 	}
 	return nil
 }

@@ -13,14 +13,14 @@ import (
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
 // one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, it
 // returns nil.
-func (a *app) discoverUnlessConfigured(ctx context.Context, f repairFlags) (*setup.Cluster, error) {
-	if file, err := config.Find(a.configFile); err == nil {
+func discoverUnlessConfigured(ctx context.Context, env *Env, f repairFlags) (*setup.Cluster, error) {
+	if file, err := config.Find(env.configFile); err == nil {
 		if f.dataDir != "" {
 			return nil, usage("--data-dir is for a machine without a configuration, and %s exists", file)
 		}
 		return nil, nil
 	}
-	flags := config.Flags{Cluster: cmp.Or(a.named, "etcd"), Stores: []string{"file:///"}}
+	flags := config.Flags{Cluster: cmp.Or(env.named, "etcd"), Stores: []string{"file:///"}}
 	defaults, err := config.FromFlags(flags)
 	if err != nil {
 		return nil, err
@@ -29,19 +29,19 @@ func (a *app) discoverUnlessConfigured(ctx context.Context, f repairFlags) (*set
 	if file, isFile := strings.CutPrefix(f.from, "file:"); isFile {
 		search.Snapshot = file
 	}
-	found, err := a.inspectCluster(ctx, flags, search)
+	found, err := env.inspectCluster(ctx, flags, search)
 	if err != nil {
 		return nil, fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err)
 	}
-	a.printNote("%s", found)
+	env.printNote("%s", found)
 	if name := found.EarlierName(); name != "" {
-		a.printNote("an earlier repair has called this cluster %s; its backups are used", name)
-		flags.Cluster, a.named = name, name
+		env.printNote("an earlier repair has called this cluster %s; its backups are used", name)
+		flags.Cluster, env.named = name, name
 	}
 	flags.SpoolDir = string(defaults.SpoolDir)
-	if a.configFile, err = found.WriteForRepair(flags, hostname()); err != nil {
+	if env.configFile, err = found.WriteForRepair(flags, hostname()); err != nil {
 		return nil, err
 	}
-	a.printNote("wrote this to %s; backups of the repair stay beside it, unencrypted", a.configFile)
+	env.printNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.configFile)
 	return found, nil
 }

@@ -84,7 +84,7 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		r.showLeft(report)
 		outcome, code := r.judge(result, report)
 		if r.say("%s %s.", r.cluster.Name, outcome); code != exitOK {
-			failed = codeError{code}
+			failed = codeError{code: code}
 		}
 	}
 	if r.json() {

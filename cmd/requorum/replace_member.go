@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newReplaceMemberCommand(a *app) *cobra.Command {
+func newReplaceMemberCommand(env *Env) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "replace-member CLUSTER NAME",
@@ -16,10 +16,10 @@ dir, and promotes it when it has caught up. The old data dir is kept as DIR.befo
 the member's --initial-cluster flags.
 
 It refuses (exit code 14) to replace a healthy member. After an interruption, the same command continues.`,
-		Args: a.exactArgs("CLUSTER", "NAME"),
+		Args: env.exactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.plan = f.plan || f.dryRun
-			return a.replaceMember(cmd.Context(), args[0], args[1], f)
+			return runReplaceMember(cmd.Context(), env, args[0], args[1], f)
 		},
 	}
 	flags := cmd.Flags()
@@ -34,8 +34,8 @@ It refuses (exit code 14) to replace a healthy member. After an interruption, th
 	return cmd
 }
 
-func (a *app) replaceMember(ctx context.Context, name, member string, f restoreFlags) error {
-	t, err := a.target(name)
+func runReplaceMember(ctx context.Context, env *Env, name, member string, f restoreFlags) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -55,8 +55,8 @@ func (a *app) replaceMember(ctx context.Context, name, member string, f restoreF
 	r.ReplaceHealthy = healthy
 	if f.plan {
 		plan, err := r.PlanReplace(ctx, member)
-		return t.showPlan(plan, err)
+		return showPlan(t, plan, err)
 	}
 	report, err := r.ReplaceMember(ctx, member)
-	return t.showRestore(report, err)
+	return showRestore(t, report, err)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-func newRestoreCommand(a *app) *cobra.Command {
+func newRestoreCommand(env *Env) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore CLUSTER",
@@ -29,11 +29,11 @@ command that continues. --yes does not override that. After an interruption, the
 			if len(args) == 2 {
 				return usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
 			}
-			return a.exactArgs("CLUSTER")(cmd, args)
+			return env.exactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.plan = f.plan || f.dryRun
-			return a.restore(cmd.Context(), args[0], f)
+			return runRestore(cmd.Context(), env, args[0], f)
 		},
 	}
 	flags := cmd.Flags()
@@ -63,8 +63,8 @@ command that continues. --yes does not override that. After an interruption, the
 
 // prepareRestore returns the restore for restore and rollback, and the cluster that it builds: name, or the one of
 // --as.
-func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (*target, *restore.Restorer, error) {
-	a.resumes = true
+func prepareRestore(ctx context.Context, env *Env, name string, f restoreFlags) (*target, *restore.Restorer, error) {
+	env.resumes = true
 	if _, err := state.ParseRef(f.at, now()); err != nil { // before any host or store is asked
 		return nil, nil, err
 	}
@@ -74,7 +74,7 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 		}
 		f.at = restore.BeforeKey + f.before
 	}
-	t, err := a.target(name)
+	t, err := env.target(name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,27 +92,27 @@ func (a *app) prepareRestore(ctx context.Context, name string, f restoreFlags) (
 	return t, r, err
 }
 
-func (a *app) restore(ctx context.Context, name string, f restoreFlags) error {
+func runRestore(ctx context.Context, env *Env, name string, f restoreFlags) error {
 	ctx, cancel := untilHangup(ctx)
 	defer cancel(nil)
-	t, r, err := a.prepareRestore(ctx, name, f)
+	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
 		return err
 	}
 	if f.plan {
 		plan, err := r.Plan(ctx)
-		return t.showPlan(plan, err)
+		return showPlan(t, plan, err)
 	}
 	report, err := r.Run(t.waitWhileBusy(ctx))
 	if report.OK && f.members != "" {
 		t.printNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
 			"so that it is backed up from now on", f.as, f.members, strings.Join(t.cluster.Stores, ", "))
 	}
-	return t.showRestore(report, err)
+	return showRestore(t, report, err)
 }
 
 // showPlan prints a plan, if there is one, and returns err.
-func (t *target) showPlan(plan restore.Plan, err error) error {
+func showPlan(t *target, plan restore.Plan, err error) error {
 	t.reporter.Close()
 	if t.json() {
 		if err != nil {
@@ -130,7 +130,7 @@ func (t *target) showPlan(plan restore.Plan, err error) error {
 }
 
 // showRestore prints the report of a run, also if the run failed, and returns err.
-func (t *target) showRestore(report restore.Report, err error) error {
+func showRestore(t *target, report restore.Report, err error) error {
 	t.reporter.Close()
 	if report.Run == "" {
 		return err
@@ -141,6 +141,6 @@ func (t *target) showRestore(report restore.Report, err error) error {
 	if t.json() {
 		return t.printResult(report, err)
 	}
-	t.showReport(report)
+	showReport(t, report)
 	return err
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newRestoreFilesCommand(a *app) *cobra.Command {
+func newRestoreFilesCommand(env *Env) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore-files CLUSTER",
@@ -30,13 +30,13 @@ func newRestoreFilesCommand(a *app) *cobra.Command {
 configuration lists under files. It shows the paths and asks, keeps a copy of each file that it replaces, and
 restarts nothing. A new machine of a kubeadm control plane also gets a configuration for kubeadm init.`,
 		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --dry-run",
-		Args:    a.exactArgs("CLUSTER"),
+		Args:    env.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := a.target(args[0])
+			t, err := env.target(args[0])
 			if err != nil {
 				return err
 			}
-			return t.restoreFiles(cmd.Context(), f)
+			return runRestoreFiles(cmd.Context(), t, f)
 		},
 	}
 	addAt(cmd, &f.at)
@@ -48,8 +48,8 @@ restarts nothing. A new machine of a kubeadm control plane also gets a configura
 	return cmd
 }
 
-func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {
-	plan, err := t.planFiles(ctx, f)
+func runRestoreFiles(ctx context.Context, t *target, f restoreFlags) error {
+	plan, err := planFiles(ctx, t, f)
 	t.reporter.Close()
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}
-		t.printKubeadmSteps(plan.NewMachines, f)
+		printKubeadmSteps(t, plan.NewMachines, f)
 	}
 	if len(plan.Missing) > 0 && !f.dryRun {
 		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))
@@ -83,7 +83,7 @@ func (t *target) restoreFiles(ctx context.Context, f restoreFlags) error {
 	return err
 }
 
-func (t *target) planFiles(ctx context.Context, f restoreFlags) (*restorefiles.Plan, error) {
+func planFiles(ctx context.Context, t *target, f restoreFlags) (*restorefiles.Plan, error) {
 	if len(t.cluster.Files) == 0 {
 		return nil, usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
 			"lists the files of a backup", t.cluster.Name)
@@ -125,7 +125,7 @@ func (t *target) planFiles(ctx context.Context, f restoreFlags) (*restorefiles.P
 }
 
 // printKubeadmSteps prints how new machines become a control plane.
-func (t *target) printKubeadmSteps(machines []string, f restoreFlags) {
+func printKubeadmSteps(t *target, machines []string, f restoreFlags) {
 	if len(machines) == 0 {
 		return
 	}

@@ -31,7 +31,7 @@ type restoreKeysFlags struct {
 	again            []string // the given flags that an undo needs, too
 }
 
-func newRestoreKeysCommand(a *app) *cobra.Command {
+func newRestoreKeysCommand(env *Env) *cobra.Command {
 	var f restoreKeysFlags
 	var isPrefix bool
 	cmd := &cobra.Command{
@@ -46,9 +46,9 @@ the writes.`,
 		Example: `  requorum restore-keys dcs /app/ --prefix --at "2h ago"`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if isPrefix || len(args) > 1 && len(f.prefixes)+len(f.keys) == 0 && f.undo == "" {
-				return a.exactArgs("CLUSTER", "KEY")(cmd, args)
+				return env.exactArgs("CLUSTER", "KEY")(cmd, args)
 			}
-			return a.exactArgs("CLUSTER")(cmd, args)
+			return env.exactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isPrefix {
@@ -61,7 +61,7 @@ the writes.`,
 					f.again = append(f.again, strings.TrimSuffix("--"+name+"="+flag.Value.String(), "=true"))
 				}
 			}
-			return a.restoreKeys(cmd.Context(), f, args[0])
+			return runRestoreKeys(cmd.Context(), env, f, args[0])
 		},
 	}
 	flags := cmd.Flags()
@@ -82,7 +82,7 @@ the writes.`,
 	return cmd
 }
 
-func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) error {
+func runRestoreKeys(ctx context.Context, env *Env, f restoreKeysFlags, name string) error {
 	switch {
 	case slices.Contains(f.prefixes, ""): // such as an unset variable of a script
 		return usage("--prefix is empty: for every key of the cluster, give --all-keys")
@@ -94,10 +94,10 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return usage("KEY is missing: which keys to put back; with --prefix, all that begin with it")
 	case slices.Contains(f.keys, ""):
 		return usage("--key is empty")
-	case !f.yes && !f.dryRun && !isTerminal(a.in):
+	case !f.yes && !f.dryRun && !isTerminal(env.in):
 		return needsYes("there is no terminal to ask on, so give --yes; --dry-run shows what would be written")
 	}
-	t, err := a.targetOr(&f.from, name)
+	t, err := env.targetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -136,13 +136,13 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		return err
 	}
 	writes := slices.DeleteFunc(slices.Clone(steps), func(s restorekeys.Step) bool { return s.Skip != "" })
-	if err := t.showSteps(f, steps, len(writes)); err != nil {
+	if err := showSteps(t.app, f, steps, len(writes)); err != nil {
 		return err
 	}
 	if at == "" {
-		t.offerBetterState(ctx, finder, repo, r)
+		offerBetterState(ctx, t, finder, repo, r)
 	}
-	if err := t.confirmWrites(ctx, f, len(writes)); err != nil {
+	if err := confirmWrites(ctx, t, f, len(writes)); err != nil {
 		return err
 	}
 	var done restorekeys.Outcome
@@ -150,21 +150,21 @@ func (a *app) restoreKeys(ctx context.Context, f restoreKeysFlags, name string) 
 		done, err = restorekeys.Apply(ctx, finder, client, places, writes)
 	}
 	if err != nil && done.Saved != "" {
-		a.printNote("to continue, repeat the command%s", r.Repeat(f.at, finder.Now))
+		env.printNote("to continue, repeat the command%s", r.Repeat(f.at, finder.Now))
 	}
 	doubts := unseen || slices.ContainsFunc(steps, func(s restorekeys.Step) bool { return s.Uncertain })
 	if doubts && !r.Undo {
-		a.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
+		env.printNote("the state that was asked for is not known for some keys: requorum log %s shows its revision; "+
 			"for the earlier state, give --at %s", t.cluster.Name, point.Ref())
 	}
 	if err == nil && !f.dryRun && (doubts || done.Left > 0) {
-		err = codeError{exitPartly}
+		err = codeError{code: exitPartly}
 	}
-	return t.printOutcome(f, point, steps, done, err)
+	return printOutcome(t, f, point, steps, done, err)
 }
 
 // printOutcome ends the output with the command that undoes the writes, also after the error err, which it returns.
-func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []restorekeys.Step, done restorekeys.Outcome,
+func printOutcome(t *target, f restoreKeysFlags, point state.Point, steps []restorekeys.Step, done restorekeys.Outcome,
 	err error) error {
 	head := pointJSON(point)
 	if done.Saved != "" {
@@ -178,24 +178,24 @@ func (t *target) printOutcome(f restoreKeysFlags, point state.Point, steps []res
 		}
 	}
 	if t.json() {
-		return errors.Join(err, t.stepsJSON(head, steps, done.Results))
+		return errors.Join(err, stepsJSON(t.app, head, steps, done.Results))
 	}
 	return err
 }
 
 // showSteps shows the steps, unless only a program reads them.
-func (t *target) showSteps(f restoreKeysFlags, steps []restorekeys.Step, writes int) error {
+func showSteps(a *app, f restoreKeysFlags, steps []restorekeys.Step, writes int) error {
 	switch asks := writes > 0 && !f.dryRun && !f.yes; {
-	case !t.json():
-		return restorekeys.Show(t.out, steps)
+	case !a.json():
+		return restorekeys.Show(a.out, steps)
 	case asks: // stdout gets the same as JSON at the end
-		return restorekeys.Show(t.err, steps)
+		return restorekeys.Show(a.err, steps)
 	}
 	return nil
 }
 
 // offerBetterState offers the command with the state just before the deletion, if the newest backup is another state.
-func (t *target) offerBetterState(ctx context.Context, finder *state.Finder, repo *repository.Repository,
+func offerBetterState(ctx context.Context, t *target, finder *state.Finder, repo *repository.Repository,
 	r restorekeys.Request) {
 	ref, mass, err := r.FindDeletion(ctx, finder, repo)
 	if err != nil {
@@ -209,15 +209,15 @@ func (t *target) offerBetterState(ctx context.Context, finder *state.Finder, rep
 	case ref == "", ref == p.ID:
 	case mass != nil:
 		t.printNote("warning: %s; backup %s is not the state just before that", mass, p.ID)
-		t.printInstead(better, mass.Acknowledge(decide.Request{Cluster: t.cluster.Name}))
+		printInstead(t.app, better, mass.Acknowledge(decide.Request{Cluster: t.cluster.Name}))
 	default:
 		t.printNote("warning: changes were captured between backup %s and the last deletion of these keys", p.ID)
-		t.printInstead(better)
+		printInstead(t.app, better)
 	}
 }
 
 // printInstead prints commands that are better than the present one, which continues.
-func (a *app) printInstead(choices ...advice.Choice) {
+func printInstead(a *app, choices ...advice.Choice) {
 	for i, c := range choices {
 		choices[i].Command.Line = a.spell(c.Command)
 	}
@@ -227,7 +227,7 @@ func (a *app) printInstead(choices ...advice.Choice) {
 }
 
 // confirmWrites asks if keys will be written, and returns an error unless the answer is yes.
-func (t *target) confirmWrites(ctx context.Context, f restoreKeysFlags, writes int) error {
+func confirmWrites(ctx context.Context, t *target, f restoreKeysFlags, writes int) error {
 	switch {
 	case writes == 0:
 		t.printNote("nothing to write; requorum log %s shows when keys were changed, for --at", t.cluster.Name)
@@ -242,8 +242,8 @@ func (t *target) confirmWrites(ctx context.Context, f restoreKeysFlags, writes i
 	return nil
 }
 
-func (a *app) stepsJSON(head any, steps []restorekeys.Step, done map[string]restorekeys.Result) error {
-	return a.streamJSON(head, "keys", func(add func(any) error) error {
+func stepsJSON(a *app, head any, steps []restorekeys.Step, done map[string]restorekeys.Result) error {
+	return streamJSON(a, head, "keys", func(add func(any) error) error {
 		for _, s := range steps {
 			out := struct {
 				Action    string `json:"action"` // create, overwrite, delete or leave

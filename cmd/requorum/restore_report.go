@@ -19,7 +19,7 @@ type reportWriter struct {
 	cluster string
 }
 
-func (t *target) showReport(r restore.Report) {
+func showReport(t *target, r restore.Report) {
 	if t.brief != nil {
 		t.brief.Report(r, t.cluster.Name)
 		return

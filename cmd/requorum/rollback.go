@@ -10,7 +10,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-func newRollbackCommand(a *app) *cobra.Command {
+func newRollbackCommand(env *Env) *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "rollback CLUSTER [RUN]",
@@ -22,12 +22,12 @@ since.
 If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return a.missingArgument(cmd, "CLUSTER")
+				return env.missingArgument(cmd, "CLUSTER")
 			}
 			return maxArgs(2)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.rollback(cmd.Context(), args[0], strings.Join(args[1:], ""), f)
+			return runRollback(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)
 		},
 	}
 	flags := cmd.Flags()
@@ -41,22 +41,22 @@ If there is nothing to undo, the exit code is 10. To undo a rollback, give its R
 	return cmd
 }
 
-func (a *app) rollback(ctx context.Context, name, run string, f restoreFlags) error {
+func runRollback(ctx context.Context, env *Env, name, run string, f restoreFlags) error {
 	ctx, cancel := untilHangup(ctx)
 	defer cancel(nil)
-	t, r, err := a.prepareRestore(ctx, name, f)
+	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
 		return err
 	}
 	if f.plan {
-		return t.rollbackDryRun(ctx, r, run)
+		return rollbackDryRun(ctx, t, r, run)
 	}
 	report, err := r.Rollback(ctx, run)
-	return t.showRestore(report, err)
+	return showRestore(t, report, err)
 }
 
 // rollbackDryRun plans the rollback, and answers the question with no.
-func (t *target) rollbackDryRun(ctx context.Context, r *restore.Restorer, run string) error {
+func rollbackDryRun(ctx context.Context, t *target, r *restore.Restorer, run string) error {
 	var planned restore.Plan
 	r.DryRun = true
 	r.Confirm = func(_ context.Context, plan restore.Plan) (bool, error) {
@@ -67,5 +67,5 @@ func (t *target) rollbackDryRun(ctx context.Context, r *restore.Restorer, run st
 	if errors.Is(err, restore.ErrDeclined) {
 		err = nil
 	}
-	return t.showPlan(planned, err)
+	return showPlan(t, planned, err)
 }

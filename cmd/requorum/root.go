@@ -6,43 +6,44 @@ import (
 
 // newRoot returns the command requorum with all its commands. The code of a command is in the file of its name: that of
 // "requorum runs prune" is in runs_prune.go.
-func newRoot(a *app) *cobra.Command {
+func newRoot(env *Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "requorum",
 		Short:         "etcd backup and restore with proof",
 		Long:          rootHelp,
-		Version:       a.build.Version,
+		Version:       env.build.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	a.attach(root)
+	env.attach(root)
 	groupCommand(root)
 	formatHelp(root)
-	a.addCommands(root)
-	a.addCompletion(root)
+	addCommands(env, root)
+	addCompletion(env.app, root)
 	root.SetGlobalNormalizationFunc(ownFlagName)
-	a.addAllowUnsigned(root)
+	env.addAllowUnsigned(root)
 	return root
 }
 
 // addCommands adds all commands, in the groups of the help text.
-func (a *app) addCommands(root *cobra.Command) {
+func addCommands(env *Env, root *cobra.Command) {
 	for _, g := range []struct {
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"try", "Try it:", []*cobra.Command{newDemoCommand(a)}},
-		{"backups", "Backups:", []*cobra.Command{newBackupCommand(a), newListCommand(a), newLinesCommand(a),
-			newShowCommand(a), newVerifyCommand(a), newExpireCommand(a), newKeepCommand(a), newCopyCommand(a),
-			newExportCommand(a), newImportCommand(a)}},
-		{"keys", "Keys:", []*cobra.Command{newGetCommand(a), newLogCommand(a), newDiffCommand(a),
-			newOpenCommand(a), newRestoreKeysCommand(a), newKubeCommand(a)}},
-		{"restore", "Restore:", []*cobra.Command{newRepairCommand(a, run), newRestoreCommand(a), newRollbackCommand(a),
-			newReplaceMemberCommand(a), newDefragCommand(a), newRestoreFilesCommand(a), newRunsCommand(a)}},
-		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(a), newCheckCommand(a), newMaintenanceCommand(a),
-			newNotifyCommand(a), newDrillCommand(a), newDrillsCommand(a), newSchedulesCommand(a)}},
-		{"setup", "Set up:", []*cobra.Command{newInitCommand(a), newConfigCommand(a), newKeygenCommand(a),
-			newVersionCommand(a)}},
+		{"try", "Try it:", []*cobra.Command{newDemoCommand(env)}},
+		{"backups", "Backups:", []*cobra.Command{newBackupCommand(env), newListCommand(env), newLinesCommand(env),
+			newShowCommand(env), newVerifyCommand(env), newExpireCommand(env), newKeepCommand(env), newCopyCommand(env),
+			newExportCommand(env), newImportCommand(env)}},
+		{"keys", "Keys:", []*cobra.Command{newGetCommand(env), newLogCommand(env), newDiffCommand(env),
+			newOpenCommand(env), newRestoreKeysCommand(env), newKubeCommand(env)}},
+		{"restore", "Restore:", []*cobra.Command{newRepairCommand(env, run), newRestoreCommand(env), newRollbackCommand(env),
+			newReplaceMemberCommand(env), newDefragCommand(env), newRestoreFilesCommand(env), newRunsCommand(env)}},
+		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(env), newCheckCommand(env),
+			newMaintenanceCommand(env),
+			newNotifyCommand(env), newDrillCommand(env), newDrillsCommand(env), newSchedulesCommand(env)}},
+		{"setup", "Set up:", []*cobra.Command{newInitCommand(env), newConfigCommand(env), newKeygenCommand(env.app),
+			newVersionCommand(env.app)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {
@@ -51,7 +52,8 @@ func (a *app) addCommands(root *cobra.Command) {
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newMemberCommand(a), newHostAgentCommand(a), newManCommand(a), newRenewCopiesCommand(a)) // hidden
+	root.AddCommand(newMemberCommand(env.app), newHostAgentCommand(env.app), newManCommand(env.app),
+		newRenewCopiesCommand(env.app)) // hidden
 	root.SetHelpCommandGroupID("setup")
 	root.SetCompletionCommandGroupID("setup")
 }

@@ -24,22 +24,22 @@ type clusterRuns struct {
 	Runs       []catalog.Run    `json:"runs"`       // as the stores remember them, oldest first
 }
 
-func newRunsCommand(a *app) *cobra.Command {
+func newRunsCommand(env *Env) *cobra.Command {
 	var since string
 	var last int
 	cmd := &cobra.Command{
 		Use:   "runs [CLUSTER]",
 		Short: "Past and unfinished runs",
 		Args:  maxArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.runs(cmd.Context(), args, since, last) },
+		RunE:  func(cmd *cobra.Command, args []string) error { return runRuns(cmd.Context(), env, args, since, last) },
 	}
-	cmd.AddCommand(newPruneCommand(a), newAcknowledgeCommand(a))
+	cmd.AddCommand(newPruneCommand(env), newAcknowledgeCommand(env))
 	cmd.Flags().IntVar(&last, "last", 50, "how many to show of each cluster, 0 for all")
 	cmd.Flags().StringVar(&since, "since", "30d ago", "a `MOMENT`: RFC 3339 with zone, or such as 2h ago")
 	return cmd
 }
 
-func (a *app) runs(ctx context.Context, args []string, since string, last int) error {
+func runRuns(ctx context.Context, env *Env, args []string, since string, last int) error {
 	from, err := state.ParseTime(since, now())
 	if err != nil {
 		return usage("--since: %v", err)
@@ -47,34 +47,34 @@ func (a *app) runs(ctx context.Context, args []string, since string, last int) e
 	if last < 0 {
 		return usage("--last %d: it cannot be negative", last)
 	}
-	targets, err := a.targets(&sourceFlags{}, args)
+	targets, err := env.targets(&sourceFlags{}, args)
 	if err != nil {
 		return err
 	}
 	all := []clusterRuns{}
 	for _, t := range targets {
-		runs, err := t.runs(ctx, from, last)
+		runs, err := readRuns(ctx, t, from, last)
 		if err != nil {
 			return err
 		}
 		all = append(all, runs)
 	}
-	if a.json() {
-		return a.printJSON(all)
+	if env.json() {
+		return env.printJSON(all)
 	}
 	var rows [][]string
 	for _, c := range all {
 		rows = append(rows, c.rows()...)
 	}
 	if len(rows) == 0 {
-		a.printNote("no runs since %s", from.Format(time.RFC3339))
+		env.printNote("no runs since %s", from.Format(time.RFC3339))
 	}
-	return a.table([]string{"CLUSTER", "RUN", "KIND", "OUTCOME", "STARTED", "TOOK", "HOST", "WHAT"}, rows)
+	return env.table([]string{"CLUSTER", "RUN", "KIND", "OUTCOME", "STARTED", "TOOK", "HOST", "WHAT"}, rows)
 }
 
-// runs returns the last runs of the cluster since a time (last 0: all of them), and the unfinished one. Stores and
+// readRuns returns the last runs of the cluster since a time (last 0: all of them), and the unfinished one. Stores and
 // hosts that do not answer cause warnings.
-func (t *target) runs(ctx context.Context, from time.Time, last int) (clusterRuns, error) {
+func readRuns(ctx context.Context, t *target, from time.Time, last int) (clusterRuns, error) {
 	found := clusterRuns{Cluster: t.cluster.Name, Runs: []catalog.Run{}}
 	repo, err := t.repository(ctx)
 	if err != nil {
@@ -96,12 +96,12 @@ func (t *target) runs(ctx context.Context, from time.Time, last int) (clusterRun
 		t.printNote("%s: %s since %s not shown: --last 0 shows all", t.cluster.Name,
 			catalog.Count(earlier, "earlier run"), from.Format(time.RFC3339))
 	}
-	found.Unfinished, err = t.unfinishedRun(ctx)
+	found.Unfinished, err = unfinishedRun(ctx, t)
 	return found, err
 }
 
 // unfinishedRun returns the restore that the hosts remember as unfinished, or nil.
-func (t *target) unfinishedRun(ctx context.Context) (*restore.HostRun, error) {
+func unfinishedRun(ctx context.Context, t *target) (*restore.HostRun, error) {
 	if !t.restorable() {
 		return nil, t.noPods
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-func newAcknowledgeCommand(a *app) *cobra.Command {
+func newAcknowledgeCommand(env *Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "acknowledge CLUSTER RUN",
@@ -34,9 +34,9 @@ For a day after a mass deletion, restore, restore-keys and export offer the stat
 acknowledge deletion@REVISION as they print it. That covers all mass deletions up to this revision.
 
 Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it. Nothing else changes.`,
-		Args: a.exactArgs("CLUSTER", "RUN"),
+		Args: env.exactArgs("CLUSTER", "RUN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.acknowledge(cmd.Context(), args[0], args[1], dryRun)
+			return runAcknowledge(cmd.Context(), env, args[0], args[1], dryRun)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be acknowledged")
@@ -51,8 +51,8 @@ type acknowledged struct {
 	Acknowledged *catalog.Acknowledgement `json:"acknowledged"` // null if no one has
 }
 
-func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) error {
-	t, err := a.target(name)
+func runAcknowledge(ctx context.Context, env *Env, name, id string, dryRun bool) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 		return err
 	}
 	if strings.HasPrefix(id, decide.DeletionID) {
-		return t.acknowledgeDeletion(ctx, repo, id, dryRun)
+		return acknowledgeDeletion(ctx, t, repo, id, dryRun)
 	}
 	run, open, covered, err := check.FindRecord(ctx, repo, id)
 	if errors.Is(err, check.ErrNoRecord) {
@@ -85,7 +85,7 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 	case dryRun:
 		message = fmt.Sprintf("would acknowledge %s: %s", what, result.Unproven)
 	default:
-		now := t.newAcknowledgement(id)
+		now := newAcknowledgement(t, id)
 		for _, r := range covered {
 			err = errors.Join(err, repo.Acknowledge(ctx, r, now))
 		}
@@ -98,15 +98,15 @@ func (a *app) acknowledge(ctx context.Context, name, id string, dryRun bool) err
 		result.Acknowledged = &now
 		message = fmt.Sprintf("acknowledged %s: %s", what, result.Unproven)
 	}
-	if a.json() {
-		return a.printResult(result, err)
+	if env.json() {
+		return env.printResult(result, err)
 	}
-	fmt.Fprintln(a.out, message)
+	fmt.Fprintln(env.out, message)
 	return err
 }
 
 // acknowledgeDeletion closes the mass deletions up to the revision in an id.
-func (t *target) acknowledgeDeletion(ctx context.Context, repo *repository.Repository, id string, dryRun bool) error {
+func acknowledgeDeletion(ctx context.Context, t *target, repo *repository.Repository, id string, dryRun bool) error {
 	revision, err := strconv.ParseInt(strings.TrimPrefix(id, decide.DeletionID), 10, 64)
 	if err != nil || revision < 1 {
 		return usage("%s: expected %sREVISION", id, decide.DeletionID)
@@ -131,7 +131,7 @@ func (t *target) acknowledgeDeletion(ctx context.Context, repo *repository.Repos
 		Unproven: fmt.Sprint("the mass deletions up to revision ", revision)}
 	verb := "would acknowledge"
 	if !dryRun {
-		verb, result.Acknowledged = "acknowledged", new(t.newAcknowledgement(catalog.NewID(catalog.KindRun)))
+		verb, result.Acknowledged = "acknowledged", new(newAcknowledgement(t, catalog.NewID(catalog.KindRun)))
 		err = repo.Record(ctx, deletion.Acknowledgement(last.Line, revision, *result.Acknowledged))
 	}
 	if errors.Is(err, repository.ErrNoStore) {
@@ -147,7 +147,7 @@ func (t *target) acknowledgeDeletion(ctx context.Context, repo *repository.Repos
 	return err
 }
 
-func (t *target) newAcknowledgement(run string) catalog.Acknowledgement {
+func newAcknowledgement(t *target, run string) catalog.Acknowledgement {
 	return catalog.Acknowledgement{Run: run, Cluster: t.cluster.Name, User: username(), Host: hostname(),
 		Time: now().UTC().Truncate(time.Second)}
 }

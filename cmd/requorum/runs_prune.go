@@ -16,7 +16,7 @@ import (
 // pruneFlags allow what may be removed.
 type pruneFlags struct{ dryRun, discardWrites, unproven bool }
 
-func newPruneCommand(a *app) *cobra.Command {
+func newPruneCommand(env *Env) *cobra.Command {
 	var f pruneFlags
 	cmd := &cobra.Command{
 		Use:   "prune CLUSTER [RUN]",
@@ -28,12 +28,12 @@ never "latest". If that fails, it refuses (exit code 14). It also refuses to rem
 end well, until "requorum runs acknowledge" confirms that run.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return a.missingArgument(cmd, "CLUSTER")
+				return env.missingArgument(cmd, "CLUSTER")
 			}
 			return maxArgs(2)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.prune(cmd.Context(), args[0], strings.Join(args[1:], ""), f)
+			return runPrune(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)
 		},
 	}
 	flags := cmd.Flags()
@@ -43,8 +43,8 @@ end well, until "requorum runs acknowledge" confirms that run.`,
 	return cmd
 }
 
-func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
-	t, err := a.target(name)
+func runPrune(ctx context.Context, env *Env, name, run string, f pruneFlags) error {
+	t, err := env.target(name)
 	if err != nil {
 		return err
 	}
@@ -60,13 +60,14 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 		o.Saved.Members = append(o.Saved.Members, catalog.Member{Name: m.Name, PeerURLs: []string{string(m.PeerURL)},
 			ClientURLs: []string{string(m.ClientURL)}})
 	}
-	r.PruneUnproven, r.Unproven, r.Save = f.unproven, t.unprovenBy, safetycopy.StoreWith(o)
+	r.PruneUnproven, r.Save = f.unproven, safetycopy.StoreWith(o)
+	r.Unproven = func(ctx context.Context, run string) (string, error) { return unprovenBy(ctx, t, run) }
 	kept, err := r.Prune(ctx, run, f.dryRun)
-	if a.json() && (err == nil || len(kept) > 0) {
+	if env.json() && (err == nil || len(kept) > 0) {
 		if kept == nil {
 			kept = []restore.Kept{}
 		}
-		return a.printResult(kept, err)
+		return env.printResult(kept, err)
 	}
 	for _, k := range kept {
 		verb := "removed"
@@ -76,24 +77,24 @@ func (a *app) prune(ctx context.Context, name, run string, f pruneFlags) error {
 		case f.dryRun:
 			verb = "would remove"
 		}
-		fmt.Fprintf(a.prose(a.out), "%s: %s %s\n", k.Member, verb, k.Dir)
+		fmt.Fprintf(env.prose(env.out), "%s: %s %s\n", k.Member, verb, k.Dir)
 		switch {
 		case k.Saved != "":
-			fmt.Fprintf(a.prose(a.out), "  saved as backup %s\n", k.Saved)
+			fmt.Fprintf(env.prose(env.out), "  saved as backup %s\n", k.Saved)
 		case k.Unsaved != "" && !k.Refused && !f.discardWrites:
-			fmt.Fprintf(a.prose(a.out), "  would save it first, because no backup has: %s\n", k.Unsaved)
+			fmt.Fprintf(env.prose(env.out), "  would save it first, because no backup has: %s\n", k.Unsaved)
 		case k.Unsaved != "":
-			fmt.Fprintf(a.prose(a.out), "  no backup has: %s\n", k.Unsaved)
+			fmt.Fprintf(env.prose(env.out), "  no backup has: %s\n", k.Unsaved)
 		}
 	}
 	if len(kept) == 0 && err == nil {
-		a.printNote("there are no old data dirs")
+		env.printNote("there are no old data dirs")
 	}
 	return err
 }
 
 // unprovenBy returns what a restore or rollback did not prove and no one has acknowledged.
-func (t *target) unprovenBy(ctx context.Context, run string) (string, error) {
+func unprovenBy(ctx context.Context, t *target, run string) (string, error) {
 	repo, err := t.repository(ctx)
 	if err != nil {
 		return "", err

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/app/serve"
 )
 
-func newSchedulesCommand(a *app) *cobra.Command {
+func newSchedulesCommand(env *Env) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "schedules [CLUSTER]",
@@ -20,14 +20,14 @@ func newSchedulesCommand(a *app) *cobra.Command {
 		Long: `Shows when serve runs what: the last run by the records in the stores, and the next ones as serve plans
 them, including the jitter. A missed run is shown as due now, because serve starts it at once.`,
 		Args: maxArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.schedules(cmd.Context(), args, count) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runSchedules(cmd.Context(), env, args, count) },
 	}
 	cmd.Flags().IntVar(&count, "next", 1, "how many next runs to show")
 	return cmd
 }
 
-func (a *app) schedules(ctx context.Context, args []string, count int) error {
-	targets, err := a.targets(&sourceFlags{}, args)
+func runSchedules(ctx context.Context, env *Env, args []string, count int) error {
+	targets, err := env.targets(&sourceFlags{}, args)
 	if err != nil {
 		return err
 	}
@@ -42,9 +42,9 @@ func (a *app) schedules(ctx context.Context, args []string, count int) error {
 		away = errors.Join(away, err)
 		all = append(all, rows...)
 	}
-	partly := a.warnUnread(away)
-	if a.json() {
-		return errors.Join(a.printJSON(all), partly)
+	partly := env.warnUnread(away)
+	if env.json() {
+		return errors.Join(env.printJSON(all), partly)
 	}
 	var rows [][]string
 	for _, s := range all {
@@ -59,7 +59,7 @@ func (a *app) schedules(ctx context.Context, args []string, count int) error {
 		rows = append(rows, []string{s.Cluster, s.Kind, s.Schedule, last, strings.Join(next, " ")})
 	}
 	if len(rows) == 0 {
-		a.printNote("no schedules are configured")
+		env.printNote("no schedules are configured")
 	}
-	return errors.Join(a.table([]string{"CLUSTER", "WHAT", "SCHEDULE", "LAST", "NEXT"}, rows), partly)
+	return errors.Join(env.table([]string{"CLUSTER", "WHAT", "SCHEDULE", "LAST", "NEXT"}, rows), partly)
 }

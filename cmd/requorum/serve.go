@@ -14,8 +14,10 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/serve"
 	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/upkeep/defrag"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
 )
 
 type serveFlags struct {
@@ -23,7 +25,7 @@ type serveFlags struct {
 	logFormat string
 }
 
-func newServeCommand(a *app) *cobra.Command {
+func newServeCommand(env *Env) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -34,7 +36,7 @@ for people, until SIGTERM. Then current runs have serve.grace to end, or are und
 SIGHUP reloads the configuration. A valid one applies immediately and stops no run. An invalid one is rejected with an
 alert, and the old one stays in use. Several replicas share the clusters if election is configured.`,
 		Args: maxArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.serve(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), env, f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "", "`ADDR` for metrics and the API (default serve.listen of the "+
@@ -44,7 +46,7 @@ alert, and the old one stays in use. Several replicas share the clusters if elec
 }
 
 // serveLogger returns the logger of serve, which also logs ordinary events, unless --quiet is set.
-func (a *app) serveLogger(format string) (*slog.Logger, error) {
+func serveLogger(a *app, format string) (*slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		switch v := a.Value; {
 		case v.Kind() == slog.KindString && v.String() == "":
@@ -70,13 +72,13 @@ func (a *app) serveLogger(format string) (*slog.Logger, error) {
 }
 
 // loadServe loads the configuration and applies the flags to it.
-func (a *app) loadServe(f serveFlags) (*config.Config, error) {
-	cfg, err := a.loadWhole()
+func loadServe(env *Env, f serveFlags) (*config.Config, error) {
+	cfg, err := env.loadWhole()
 	if err != nil {
 		return nil, err
 	}
 	for _, w := range cfg.Warnings {
-		a.logger.Warn(w.Error())
+		env.logger.Warn(w.Error())
 	}
 	if f.listen == "" {
 		return cfg, nil
@@ -88,12 +90,12 @@ func (a *app) loadServe(f serveFlags) (*config.Config, error) {
 	return cfg, nil
 }
 
-func (a *app) serve(ctx context.Context, f serveFlags) error {
-	log, err := a.serveLogger(f.logFormat)
+func runServe(ctx context.Context, env *Env, f serveFlags) error {
+	log, err := serveLogger(env.app, f.logFormat)
 	if err != nil {
 		return err
 	}
-	a.logger = log
+	env.logger = log
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	defer signal.Stop(hup)
@@ -102,27 +104,32 @@ func (a *app) serve(ctx context.Context, f serveFlags) error {
 	defer signal.Stop(usr1)
 	var moments momentLog // outlasts reloads
 	return serve.Run(ctx, serve.Options{
-		Load: func() (*config.Config, error) { return a.loadServe(f) }, Reload: hup, BackUp: usr1, Sweep: a.sweep,
+		Load: func() (*config.Config, error) { return loadServe(env, f) }, Reload: hup, BackUp: usr1, Sweep: env.sweep,
 		Open: func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 			stores map[string]storage.Store) (serve.Cluster, error) {
-			return (&target{app: a, cfg: cfg, cluster: cl, stores: stores}).served(ctx, &moments)
+			t := &target{Env: env, cfg: cfg, cluster: cl, stores: stores}
+			return servedCluster(ctx, t, &moments)
 		},
 		Progress: func(log *slog.Logger) backup.Progress { return &stageLog{log: log} },
-		Host:     hostname(), User: username(), Version: a.build.Version, Commit: a.build.Commit, Log: log,
+		Host:     hostname(), User: username(), Version: env.build.Version, Commit: env.build.Commit, Log: log,
 	})
 }
 
-// served returns the cluster for package serve.
-func (t *target) served(ctx context.Context, moments *momentLog) (serve.Cluster, error) {
+// servedCluster returns the cluster for package serve.
+func servedCluster(ctx context.Context, t *target, moments *momentLog) (serve.Cluster, error) {
 	name := t.cluster.Name
 	repo, err := t.withLog(t.log().With("cluster", name)).repository(ctx)
 	if err != nil {
 		return serve.Cluster{}, err
 	}
 	return serve.Cluster{
-		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(), Defrag: t.defragScheduled,
-		Agents: t.allAgents, ExpireOptions: t.expireOptions, Drill: t.drillWork(), LastDrill: t.lastDrill(repo),
-		Observed: func(o health.Observation) { moments.observed(name, o, time.Now()) },
+		Config: t.cluster, Check: t.checkTarget(), Repository: repo, Spool: t.spool(),
+		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
+			return defragScheduled(ctx, t, log, repo)
+		},
+		Agents: t.allAgents, Drill: drillWork(t), LastDrill: lastDrill(t, repo),
+		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions { return expireOptions(t, repo) },
+		Observed:      func(o health.Observation) { moments.observed(name, o, time.Now()) },
 		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
 			f := takeFlags{held: true, id: run,
 				moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}

@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-func newShowCommand(a *app) *cobra.Command {
+func newShowCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	cmd := &cobra.Command{
 		Use:        "show CLUSTER [ID]",
@@ -26,10 +26,10 @@ func newShowCommand(a *app) *cobra.Command {
 			if len(args) == 1 {
 				return nil
 			}
-			return a.exactArgs("CLUSTER", "ID")(cmd, args)
+			return env.exactArgs("CLUSTER", "ID")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.show(cmd.Context(), from, args[0], append(args, "latest")[1])
+			return runShow(cmd.Context(), env, from, args[0], append(args, "latest")[1])
 		},
 	}
 	from.addStores(cmd)
@@ -37,8 +37,8 @@ func newShowCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) error {
-	t, err := a.targetOr(&from, name)
+func runShow(ctx context.Context, env *Env, from sourceFlags, name, ref string) error {
+	t, err := env.targetOr(&from, name)
 	if err != nil {
 		return err
 	}
@@ -59,10 +59,10 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 	drill := drilled(snap)
 	if drill != nil && !drill.OK {
 		if drill.Why, err = repo.DrillFailure(ctx, snap.Drilled.Drill); err != nil {
-			a.printNote("warning: why its drill failed is not known: %v", err)
+			env.printNote("warning: why its drill failed is not known: %v", err)
 		}
 	}
-	if a.json() {
+	if env.json() {
 		out := struct {
 			catalog.Manifest
 			AgentFacts *catalog.Facts `json:"agent_facts,omitempty"`
@@ -71,18 +71,18 @@ func (a *app) show(ctx context.Context, from sourceFlags, name, ref string) erro
 		if factsErr == nil {
 			out.AgentFacts = &facts
 		}
-		return a.printJSON(out)
+		return env.printJSON(out)
 	}
-	a.showManifest(snap, m, drill)
+	showManifest(env.app, snap, m, drill)
 	if factsErr != nil {
-		a.printNote("its agents and leased keys cannot be shown: %v", factsErr)
+		env.printNote("its agents and leased keys cannot be shown: %v", factsErr)
 		return nil
 	}
-	a.showFacts(facts)
+	showFacts(env.app, facts)
 	return nil
 }
 
-func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
+func showManifest(a *app, snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
 	line := func(name, format string, args ...any) {
 		safetext.Linef(a.out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
 	}
@@ -139,7 +139,7 @@ func (a *app) showManifest(snap catalog.Snapshot, m catalog.Manifest, drill *dri
 	}
 }
 
-func (a *app) showFacts(f catalog.Facts) {
+func showFacts(a *app, f catalog.Facts) {
 	for _, g := range f.Leased {
 		owner := g.Agent
 		if owner == "" {
@@ -151,7 +151,7 @@ func (a *app) showFacts(f catalog.Facts) {
 		}
 		safetext.Linef(a.out, "%-14s %s below %s, TTL %s, %s",
 			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
-		a.showLeasedKeys(g)
+		showLeasedKeys(a, g)
 	}
 	for _, agent := range f.Agents {
 		if strings.TrimSpace(string(agent.Data)) == "[]" {
@@ -166,7 +166,7 @@ func (a *app) showFacts(f catalog.Facts) {
 // fewLeasedKeys is the number of keys that the default output lists for each prefix.
 const fewLeasedKeys = 5
 
-func (a *app) showLeasedKeys(g catalog.LeasedPrefix) {
+func showLeasedKeys(a *app, g catalog.LeasedPrefix) {
 	shown := g.Owners
 	if !a.isDetailed() {
 		shown = shown[:min(len(shown), fewLeasedKeys)]

@@ -12,7 +12,7 @@ import (
 func TestShowWhatWasNotComparable(t *testing.T) {
 	var out strings.Builder
 	a := &app{streams: streams{out: &out}}
-	a.showManifest(catalog.Snapshot{}, catalog.Manifest{Proofs: []catalog.Proof{
+	showManifest(a, catalog.Snapshot{}, catalog.Manifest{Proofs: []catalog.Proof{
 		{Name: "database structure", OK: true, Where: "spool", Detail: "1 row"},
 		{Name: "HashKV of a follower", Detail: "not comparable: the cluster has no follower"},
 	}}, nil)
@@ -28,7 +28,7 @@ func TestShowLeavesOutBinaryValues(t *testing.T) {
 	t.Setenv("REQUORUM_DETAIL", "")
 	event := catalog.LeasedKey{Key: "/registry/events/a", Value: "k8s\x00\n\x0bEvent"}
 	var out strings.Builder
-	(&app{streams: streams{out: &out}}).showFacts(catalog.Facts{Leased: []catalog.LeasedPrefix{
+	showFacts((&app{streams: streams{out: &out}}), catalog.Facts{Leased: []catalog.LeasedPrefix{
 		{Count: 100, Truncated: 10, Owners: slices.Repeat([]catalog.LeasedKey{event}, 90)},
 		{Count: 1, Owners: []catalog.LeasedKey{{Key: "/leader", Value: "Köln\n"}}},
 	}})

@@ -35,12 +35,12 @@ func signingKeyPath(configFile string) string {
 	return unusedPath(filepath.Join(filepath.Dir(configFile), "requorum-signing"), ".key")
 }
 
-func (a *app) printSigner(signer config.Signer) {
+func printSigner(a *app, signer config.Signer) {
 	a.printNote("IMPORTANT: Keep this away from the backups; config recover proves with it who wrote them:\n  --signer %s",
 		signer)
 }
 
-func newConfigAddSignerCommand(a *app) *cobra.Command {
+func newConfigAddSignerCommand(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add-signer CLUSTER",
 		Short: "Let this machine sign backups",
@@ -48,24 +48,24 @@ func newConfigAddSignerCommand(a *app) *cobra.Command {
 signers. The public key also becomes a comment in identity_file, for config recover. From then on, a backup
 without a valid signature is restored only with --allow-unsigned. The old configuration is kept beside it.
 A key that exists stays, and one that is lost is replaced; its backups remain valid.`,
-		Args: a.exactArgs("CLUSTER"),
+		Args: env.exactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := a.target(args[0])
+			t, err := env.target(args[0])
 			if err != nil {
 				return err
 			}
-			return t.addSigner(cmd.Context())
+			return addSigner(cmd.Context(), t)
 		},
 	}
 }
 
-func (t *target) addSigner(ctx context.Context) error {
-	keyFile, signer, err := t.signingKeyOrNew()
+func addSigner(ctx context.Context, t *target) error {
+	keyFile, signer, err := signingKeyOrNew(t)
 	if err != nil {
 		return err
 	}
 	if t.cluster.SigningKey != config.File(keyFile) || !slices.Contains(t.cluster.Signers, signer) {
-		err := t.editConfig(ctx, func(e *config.Edit) {
+		err := editConfig(ctx, t, func(e *config.Edit) {
 			if was := setting.Texts(t.cluster.Signers); !slices.Contains(was, string(signer)) {
 				e.SetList("signers", was, append(slices.Clone(was), string(signer)))
 			}
@@ -77,7 +77,7 @@ func (t *target) addSigner(ctx context.Context) error {
 			return err
 		}
 	}
-	t.recordSigner(string(t.cluster.IdentityFile), signer)
+	recordSigner(t.app, string(t.cluster.IdentityFile), signer)
 	if t.json() {
 		return t.printJSON(map[string]string{"signer": string(signer), "file": keyFile})
 	}
@@ -88,7 +88,7 @@ func (t *target) addSigner(ctx context.Context) error {
 
 // signingKeyOrNew returns the configured signing key. If there is none, or its file is lost, it creates one beside the
 // configuration.
-func (t *target) signingKeyOrNew() (file string, signer config.Signer, err error) {
+func signingKeyOrNew(t *target) (file string, signer config.Signer, err error) {
 	file = string(t.cluster.SigningKey)
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		key, err := drills.ReadSigner(file)
@@ -113,7 +113,7 @@ func createSigningKey(configFile string) (file string, signer config.Signer, err
 }
 
 // recordSigner adds a signer to an age identity file, or else prints it. An SSH key takes no comment.
-func (a *app) recordSigner(identity string, signer config.Signer) {
+func recordSigner(a *app, identity string, signer config.Signer) {
 	text, _ := disk.ReadFile(identity) // without the file, the signer is printed
 	switch {
 	case bytes.Contains(text, []byte(signer)):
@@ -121,6 +121,6 @@ func (a *app) recordSigner(identity string, signer config.Signer) {
 		a.printNote("IMPORTANT: Copy %s to its safe place again, because it names the new signer. Overwrite no "+
 			"earlier copy.", identity)
 	default:
-		a.printSigner(signer)
+		printSigner(a, signer)
 	}
 }

@@ -199,12 +199,12 @@ func (f *sourceFlags) suggestFlags(err error) error {
 // targetOr returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
 // the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
 // They are an error together with a configuration that the user names.
-func (a *app) targetOr(f *sourceFlags, name string) (*target, error) {
+func (env *Env) targetOr(f *sourceFlags, name string) (*target, error) {
 	if !f.given() {
 		if flag := f.flagWithoutStore(); flag != "" {
 			return nil, usage("%s describes a cluster without a configuration, and needs --store", flag)
 		}
-		t, err := a.target(name)
+		t, err := env.target(name)
 		if err != nil {
 			return nil, f.suggestFlags(err)
 		}
@@ -217,22 +217,22 @@ func (a *app) targetOr(f *sourceFlags, name string) (*target, error) {
 		t.cfg.AllowTmpfsSpool = t.cfg.AllowTmpfsSpool || f.tmpfs
 		return t, t.addSigners(f.signers, "")
 	}
-	if a.configFile != "" {
-		return nil, usage("either -c %s or %s: one of them describes the cluster", a.configFile, f.instead)
+	if env.configFile != "" {
+		return nil, usage("either -c %s or %s: one of them describes the cluster", env.configFile, f.instead)
 	}
-	return a.clusterFromFlags(f, name)
+	return env.clusterFromFlags(f, name)
 }
 
 // clusterFromFlags returns the cluster that the flags describe.
-func (a *app) clusterFromFlags(f *sourceFlags, name string) (*target, error) {
-	if err := a.readEtcdctl(f, name); err != nil {
+func (env *Env) clusterFromFlags(f *sourceFlags, name string) (*target, error) {
+	if err := env.readEtcdctl(f, name); err != nil {
 		return nil, err
 	}
 	cfg, err := f.config(name)
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.targetIn(cfg, name)
+	t, err := env.targetIn(cfg, name)
 	if err != nil {
 		return nil, err
 	}
@@ -273,8 +273,8 @@ func username() string {
 
 // readEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names
 // the cluster. Variables add nothing to a login that flags describe.
-func (a *app) readEtcdctl(f *sourceFlags, name string) error {
-	if f.connects && a.configured().Clusters[name] == nil {
+func (env *Env) readEtcdctl(f *sourceFlags, name string) error {
+	if f.connects && env.configured().Clusters[name] == nil {
 		var used []string
 		read := func(value *string, variable string) {
 			if text := os.Getenv("ETCDCTL_" + variable); *value == "" && text != "" {
@@ -296,7 +296,7 @@ func (a *app) readEtcdctl(f *sourceFlags, name string) error {
 			read(&f.key, "KEY")
 		}
 		if len(used) > 0 {
-			a.printNote("using %s", strings.Join(used, ", "))
+			env.printNote("using %s", strings.Join(used, ", "))
 		}
 	}
 	switch {

@@ -27,7 +27,7 @@ import (
 
 // A target is a cluster with its configuration. Its methods turn the configuration into options of each package.
 type target struct {
-	*app
+	*Env
 	cfg     *config.Config
 	cluster *config.Cluster
 	// That are open already, by name, for several targets; nil: each repository opens its own.
@@ -42,8 +42,9 @@ type target struct {
 
 // withLog returns the same target with another log.
 func (t *target) withLog(log *slog.Logger) *target {
-	a, own := *t.app, *t
-	a.logger, own.app = log, &a
+	own := *t
+	own.Env = t.clone()
+	own.logger = log
 	return &own
 }
 

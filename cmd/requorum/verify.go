@@ -24,7 +24,7 @@ type verifyFlags struct {
 	at        string
 }
 
-func newVerifyCommand(a *app) *cobra.Command {
+func newVerifyCommand(env *Env) *cobra.Command {
 	var from sourceFlags
 	var f verifyFlags
 	cmd := &cobra.Command{
@@ -38,7 +38,7 @@ checked.
 With capture, the backup before it plus the captured changes must have the same HashKV, and the changes after
 the newest backup must apply. Damaged changes are marked; the backup stays good.`,
 		Args: maxArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.verify(cmd.Context(), from, args, f) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runVerify(cmd.Context(), env, from, args, f) },
 	}
 	from.addStores(cmd)
 	from.addIdentity(cmd)
@@ -50,14 +50,14 @@ the newest backup must apply. Damaged changes are marked; the backup stays good.
 	return cmd
 }
 
-func (a *app) verify(ctx context.Context, from sourceFlags, args []string, f verifyFlags) error {
+func runVerify(ctx context.Context, env *Env, from sourceFlags, args []string, f verifyFlags) error {
 	switch {
 	case f.all && len(args) == 2:
 		return usage("either an ID or --all")
 	case f.at != "" && (!f.deep || f.all || len(args) == 2):
 		return usage("--at belongs to --deep, and finds the backup: without ID and --all")
 	}
-	t, err := a.targetOr(&from, strings.Join(args[:min(len(args), 1)], ""))
+	t, err := env.targetOr(&from, strings.Join(args[:min(len(args), 1)], ""))
 	if err != nil {
 		return err
 	}
@@ -66,23 +66,23 @@ func (a *app) verify(ctx context.Context, from sourceFlags, args []string, f ver
 	if err != nil {
 		return err
 	}
-	chosen, err := t.chooseToVerify(ctx, repo, args, f)
+	chosen, err := chooseToVerify(ctx, t, repo, args, f)
 	if err != nil {
 		return err
 	}
-	results, err := t.verifyEach(ctx, repo, chosen, f)
+	results, err := verifyEach(ctx, t, repo, chosen, f)
 	switch {
 	case len(results) == 0 && len(chosen.backups) > 0:
 		return context.Cause(ctx)
-	case !a.json():
+	case !env.json():
 		if chosen.earlier {
-			fmt.Fprintf(a.out, "this is revision %d, the last known state BEFORE %s\n", chosen.past, f.at)
+			fmt.Fprintf(env.out, "this is revision %d, the last known state BEFORE %s\n", chosen.past, f.at)
 		}
 		return err
 	case f.all:
-		return a.printResult(results, err)
+		return env.printResult(results, err)
 	}
-	return a.printResult(results[0], err)
+	return env.printResult(results[0], err)
 }
 
 // toVerify has the backups that verify reads.
@@ -95,7 +95,7 @@ type toVerify struct {
 }
 
 // chooseToVerify returns the backups that the arguments and flags name.
-func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository, args []string,
+func chooseToVerify(ctx context.Context, t *target, repo *repository.Repository, args []string,
 	f verifyFlags) (c toVerify, err error) {
 	if f.all { // without any backup, it fails as for the latest
 		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) > 0 {
@@ -124,11 +124,11 @@ func (t *target) chooseToVerify(ctx context.Context, repo *repository.Repository
 }
 
 // verifyEach verifies the chosen backups, the newest first, and shows each result.
-func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, chosen toVerify,
+func verifyEach(ctx context.Context, t *target, repo *repository.Repository, chosen toVerify,
 	f verifyFlags) ([]backup.Verification, error) {
 	o := backup.VerifyOptions{Repository: repo, Spool: t.spool(), Version: t.build.Version, Host: hostname(),
 		User: username(),
-		Log:  t.log(), Deep: t.deepCheck(chosen)}
+		Log:  t.log(), Deep: deepCheck(t, chosen)}
 	var errs []error
 	if chosen.listErr != nil {
 		errs = append(errs, fmt.Errorf("%w: %w", backup.ErrPartial, chosen.listErr))
@@ -138,10 +138,10 @@ func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, ch
 		if ctx.Err() != nil {
 			break
 		}
-		o.Scope, o.Progress = t.verifyScope(snap, f.deep), t.reporter
+		o.Scope, o.Progress = verifyScope(t, snap, f.deep), t.reporter
 		result, err := backup.Verify(ctx, snap, o)
 		if err == nil && chosen.past > snap.Revision { // apart from Verify, because a failure must not mark the backup
-			err = t.serveCaptured(ctx, chosen.point)
+			err = serveCaptured(ctx, t, chosen.point)
 			result.OK = err == nil
 		}
 		t.reporter.Close()
@@ -152,14 +152,14 @@ func (t *target) verifyEach(ctx context.Context, repo *repository.Repository, ch
 		results = append(results, result)
 		errs = append(errs, err)
 		if !t.json() && ctx.Err() == nil { // an interrupted result has no meaning
-			t.showVerification(result, err)
+			showVerification(t.app, result, err)
 		}
 	}
 	return results, errors.Join(errs...)
 }
 
 // verifyScope returns how much of a backup can be verified.
-func (t *target) verifyScope(snap catalog.Snapshot, deep bool) backup.Scope {
+func verifyScope(t *target, snap catalog.Snapshot, deep bool) backup.Scope {
 	switch {
 	case deep:
 		return backup.ScopeDeep
@@ -172,32 +172,32 @@ func (t *target) verifyScope(snap catalog.Snapshot, deep bool) backup.Scope {
 
 // deepCheck returns the function that starts an etcd on the database of a backup, and returns the hash that it serves.
 // If --at names a past revision of the backup, etcd must also serve this revision.
-func (t *target) deepCheck(c toVerify) func(context.Context, *os.File, catalog.Manifest) (catalog.HashKV, error) {
+func deepCheck(t *target, c toVerify) func(context.Context, *os.File, catalog.Manifest) (catalog.HashKV, error) {
 	return func(ctx context.Context, db *os.File, m catalog.Manifest) (catalog.HashKV, error) {
 		if c.past != 0 && c.past < m.Revision {
-			if err := t.servePast(ctx, db, c.past); err != nil {
+			if err := servePast(ctx, t, db, c.past); err != nil {
 				return catalog.HashKV{}, err
 			}
 		}
-		return t.serveBackup(ctx, db, m)
+		return serveBackup(ctx, t, db, m)
 	}
 }
 
 // serveCaptured is servePast for a backup with captured changes.
-func (t *target) serveCaptured(ctx context.Context, p state.Point) error {
+func serveCaptured(ctx context.Context, t *target, p state.Point) error {
 	file, err := t.spool().Create(p.Size)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if _, err := state.Open(ctx, p, file, state.OpenOptions{Progress: barsOnly{t.reporter}}); err != nil {
+	if _, err := state.Open(ctx, p, file, state.OpenOptions{Progress: barsOnly{Reporter: t.reporter}}); err != nil {
 		return err
 	}
-	return t.servePast(ctx, file, p.Revision)
+	return servePast(ctx, t, file, p.Revision)
 }
 
 // servePast compares what an etcd on the database serves at a past revision with what the database contains.
-func (t *target) servePast(ctx context.Context, db *os.File, revision int64) error {
+func servePast(ctx context.Context, t *target, db *os.File, revision int64) error {
 	want, err := dbfile.CheckInChild(ctx, db, dbfile.CheckOptions{Unhashed: true, Revision: revision})
 	if err != nil {
 		return err
@@ -219,7 +219,7 @@ func (t *target) servePast(ctx context.Context, db *os.File, revision int64) err
 }
 
 // serveBackup returns the hash that an etcd serves on the database of a backup.
-func (t *target) serveBackup(ctx context.Context, db *os.File, m catalog.Manifest) (catalog.HashKV, error) {
+func serveBackup(ctx context.Context, t *target, db *os.File, m catalog.Manifest) (catalog.HashKV, error) {
 	if _, err := db.Seek(0, 0); err != nil {
 		return catalog.HashKV{}, err
 	}
@@ -227,7 +227,7 @@ func (t *target) serveBackup(ctx context.Context, db *os.File, m catalog.Manifes
 	return catalog.HashKV(served.Hash), err
 }
 
-func (a *app) showVerification(v backup.Verification, err error) {
+func showVerification(a *app, v backup.Verification, err error) {
 	verdict := "ok"
 	switch {
 	case errors.Is(err, backup.ErrVerify):
