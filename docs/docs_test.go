@@ -112,7 +112,9 @@ func TestCallPaths(t *testing.T) {
 			function = regexp.MustCompile(`(?m)^func \(\w+ \*?` + step[2] + `\) ` + step[3] + `\(`)
 		}
 		dir := filepath.Join("..", step[1])
-		if _, err := os.Stat(dir); err != nil {
+		if below, ok := strings.CutPrefix(step[1], "cmd/requorum/"); ok {
+			dir = filepath.Join("../cmd/requorum/internal", below)
+		} else if _, err := os.Stat(dir); err != nil {
 			dir = filepath.Join("../internal", step[1])
 		}
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))

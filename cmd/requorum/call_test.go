@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
@@ -24,13 +26,13 @@ func TestRepeat(t *testing.T) {
 		{"backup c --user me:secret", "--unencrypted", "", "backup c --unencrypted --user me"},
 	} {
 		args := strings.Fields(tc.call)
-		cmd, rest, err := newRoot(&Env{app: &app{}}).Find(args)
+		cmd, rest, err := newRoot(&wiring.Env{App: &cli.App{}}).Find(args)
 		if err != nil || cmd.ParseFlags(rest) != nil {
 			t.Fatal(tc.call, err)
 		}
-		a := newApp(args, streams{})
-		a.flags, a.began = cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)
-		if got := a.repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
+		a := cli.New(args, cli.Streams{})
+		a.Flags, a.Began = cmd.Flags(), time.Date(2026, 1, 2, 16, 0, 0, 0, time.UTC)
+		if got := a.Repeat(advice.Each(tc.flag, tc.value)); got != safetext.Command(os.Args[0])+" "+tc.want {
 			t.Errorf("%+v: got %q", tc, got)
 		}
 	}

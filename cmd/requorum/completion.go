@@ -6,11 +6,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 )
 
 // addCompletion makes shells complete the arguments of cmd and of all commands below it: CLUSTER with the clusters in
 // the configuration, and FILE with files. It reads no store.
-func addCompletion(a *app, cmd *cobra.Command) {
+func addCompletion(a *cli.App, cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		addCompletion(a, c)
 	}
@@ -21,7 +23,7 @@ func addCompletion(a *app, cmd *cobra.Command) {
 		}
 		switch word {
 		case "CLUSTER":
-			return slices.Sorted(maps.Keys(a.configured().Clusters)), cobra.ShellCompDirectiveNoFileComp
+			return slices.Sorted(maps.Keys(a.ReadableConfig().Clusters)), cobra.ShellCompDirectiveNoFileComp
 		case "FILE":
 			return nil, cobra.ShellCompDirectiveDefault
 		}

@@ -12,6 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/commands.md anew")
@@ -31,7 +34,7 @@ func TestReferenceIsWhole(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s has lost the line %q", reference, generated)
 	}
-	root := newRoot(&Env{app: &app{}})
+	root := newRoot(&wiring.Env{App: &cli.App{}})
 	var want strings.Builder
 	for _, g := range root.Groups() {
 		for _, c := range root.Commands() {
@@ -164,8 +167,8 @@ func TestCommandsOfTheManual(t *testing.T) {
 		}
 		for _, c := range commands {
 			found++
-			root := newRoot(&Env{app: &app{}})
-			cmd, rest, err := root.Find(markBarePrefix(root, argument.FindAllString(string(c[1]), -1)))
+			root := newRoot(&wiring.Env{App: &cli.App{}})
+			cmd, rest, err := root.Find(cli.MarkBarePrefix(root, argument.FindAllString(string(c[1]), -1)))
 			if err == nil {
 				err = cmd.ParseFlags(rest)
 			}

@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
 
 func TestRestoreHelpHasGroups(t *testing.T) {
-	root := newRoot(&Env{app: &app{}})
+	root := newRoot(&wiring.Env{App: &cli.App{}})
 	var out strings.Builder
 	root.SetOut(&out)
 	root.SetArgs([]string{"restore", "--help"})

@@ -7,12 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 func TestHelpIsPlainAndFits(t *testing.T) {
 	private := regexp.MustCompile(`(?i)\b(ghost|gate|verdict|barrier|predict|stage|exchange)s?\b`)
-	for todo := []*cobra.Command{newRoot(&Env{app: &app{}})}; len(todo) > 0; todo = append(todo[1:],
+	for todo := []*cobra.Command{newRoot(&wiring.Env{App: &cli.App{}})}; len(todo) > 0; todo = append(todo[1:],
 		todo[0].Commands()...) {
 		var help strings.Builder
 		todo[0].SetOut(&help)

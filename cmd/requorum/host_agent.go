@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/hosts/keeper"
 	"github.com/requorum/requorum/internal/hosts/statefulset"
@@ -18,18 +19,18 @@ import (
 )
 
 // newHostAgentCommand returns the hidden command that requorum runs on hosts over SSH, and in pods.
-func newHostAgentCommand(a *app) *cobra.Command {
+func newHostAgentCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:    "host-agent",
 		Short:  "Serve a restore on the host of a member (run by requorum over SSH)",
 		Hidden: true,
 	}
-	groupCommand(cmd)
+	cli.GroupCommand(cmd)
 	var idle time.Duration
 	wait := &cobra.Command{
 		Use:   "wait",
 		Short: "Keep a pod running while other commands run in it",
-		Args:  a.exactArgs(),
+		Args:  a.ExactArgs(),
 		Run:   func(cmd *cobra.Command, _ []string) { statefulset.Wait(cmd.Context(), idle) },
 	}
 	wait.Flags().DurationVar(&idle, "idle", time.Minute, "end after this `DURATION` without another process")
@@ -37,7 +38,7 @@ func newHostAgentCommand(a *app) *cobra.Command {
 	hold := &cobra.Command{
 		Use:   "hold",
 		Short: "Protect this program from removal until stdin ends",
-		Args:  a.exactArgs(),
+		Args:  a.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return agentError(keeper.Hold(hostContext(cmd.Context()), os.Stdin, os.Stdout, version, copies...))
 		},
@@ -47,13 +48,13 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		&cobra.Command{
 			Use:   "install FILE",
 			Short: "Copy this program, for a helper pod",
-			Args:  a.exactArgs("FILE"),
+			Args:  a.ExactArgs("FILE"),
 			RunE:  func(_ *cobra.Command, args []string) error { return statefulset.Install(args[0]) },
 		},
 		&cobra.Command{
 			Use:   "serve",
 			Short: "Carry out one request that comes on stdin",
-			Args:  a.exactArgs(),
+			Args:  a.ExactArgs(),
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return agentError(ssh.Serve(hostContext(cmd.Context()), os.Stdin, os.Stdout,
 					local.New(local.Options{}), version))
@@ -62,7 +63,7 @@ func newHostAgentCommand(a *app) *cobra.Command {
 		&cobra.Command{
 			Use:   "keep",
 			Short: "Remove this program when stdin ends",
-			Args:  a.exactArgs(),
+			Args:  a.ExactArgs(),
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return agentError(ssh.Keep(hostContext(cmd.Context()), os.Stdin, os.Stdout, version))
 			},
@@ -74,11 +75,11 @@ func newHostAgentCommand(a *app) *cobra.Command {
 }
 
 // newDescribeCommand returns a command that prints what it finds on this machine, in JSON.
-func newDescribeCommand[T any](a *app, name, short string, find func(context.Context) (T, error)) *cobra.Command {
+func newDescribeCommand[T any](a *cli.App, name, short string, find func(context.Context) (T, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:   name,
 		Short: short,
-		Args:  a.exactArgs(),
+		Args:  a.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			found, err := find(cmd.Context())
 			if err != nil {
@@ -104,11 +105,11 @@ func agentError(err error) error {
 		return nil
 	}
 	_, _ = os.Stderr.WriteString("requorum: " + err.Error() + "\n") // the coordinator reads it
-	return codeError{code: ssh.ExitCode(err)}
+	return cli.CodeError{Code: ssh.ExitCode(err)}
 }
 
 // newDescribeNodesCommand returns the command of the host agent that readPatroniNodes runs.
-func newDescribeNodesCommand(a *app) *cobra.Command {
+func newDescribeNodesCommand(a *cli.App) *cobra.Command {
 	return newDescribeCommand(a, "patroni", "Describe the Patroni nodes on this machine, for a restore",
 		local.PatroniNodes)
 }

@@ -1,9 +1,10 @@
 // Command requorum backs etcd up, rebuilds a healthy cluster from the backup, and proves that the agents that live on
 // it have come back.
 //
-// Each command is in the file with its name: "requorum runs prune" is in runs_prune.go, and begins with
-// newPruneCommand. root.go lists all commands, target.go turns the configuration into the options of other packages,
-// and exit.go maps errors to exit codes.
+// This package has the tree of commands (root.go), their help, and the hidden commands. The others are in the packages
+// below internal, each in the file with its name: "requorum runs prune" is in internal/restore/runs_prune.go, and
+// begins with newPruneCommand. Package wiring turns the configuration into the options of other packages, and package
+// cli prints results and maps errors to exit codes.
 package main
 
 import (
@@ -14,6 +15,8 @@ import (
 	"syscall"
 	_ "time/tzdata" // CRON_TZ must work where no zone files are installed
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 )
@@ -33,21 +36,21 @@ func main() {
 	// ignored.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	ctx, caught := signalContext(context.Background())
-	err := run(ctx, os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr})
-	os.Exit(exitCode(err, caught()))
+	ctx, caught := cli.SignalContext(context.Background())
+	err := run(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	os.Exit(cli.ExitCode(err, caught()))
 }
 
 // run parses the arguments, runs the command and reports its error.
-func run(ctx context.Context, args []string, std streams) error {
-	a := newApp(args, std)
-	env := newEnv(a, thisBuild())
+func run(ctx context.Context, args []string, std cli.Streams) error {
+	a := cli.New(args, std)
+	env := wiring.NewEnv(a, thisBuild())
 	root := newRoot(env)
-	root.SetArgs(markBarePrefix(root, args))
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
+	root.SetArgs(cli.MarkBarePrefix(root, args))
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
 	cmd, err := root.ExecuteContextC(ctx)
-	env.disconnectHosts()
-	return a.finish(ctx, cmd, err)
+	env.DisconnectHosts()
+	return a.Finish(ctx, cmd, err)
 }

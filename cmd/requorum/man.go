@@ -7,17 +7,19 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 )
 
 // newManCommand returns the hidden command that writes the manual page for packages.
-func newManCommand(a *app) *cobra.Command {
+func newManCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:    "man",
 		Short:  "Write the manual page requorum(1)",
 		Hidden: true,
-		Args:   a.exactArgs(),
+		Args:   a.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			writeManual(a.out, cmd.Root())
+			writeManual(a.Out, cmd.Root())
 			return nil
 		},
 	}

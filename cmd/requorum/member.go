@@ -9,20 +9,21 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/sys/clock"
 )
 
 // newMemberCommand returns the hidden command that runs an etcd member for the demo. So the demo restores members with
 // start and stop commands, like a real cluster.
-func newMemberCommand(a *app) *cobra.Command {
+func newMemberCommand(a *cli.App) *cobra.Command {
 	var o embedded.Options
 	var while int
 	cmd := &cobra.Command{
 		Use:    "member",
 		Short:  "Run an embedded etcd member (for the demo)",
 		Hidden: true,
-		Args:   a.exactArgs(),
+		Args:   a.ExactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()

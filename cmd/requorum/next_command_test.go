@@ -9,6 +9,8 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
@@ -19,10 +21,10 @@ import (
 func reported(t *testing.T, err error) string {
 	t.Setenv("REQUORUM_DETAIL", "")
 	var out strings.Builder
-	a := newApp([]string{"restore", "dcs"}, streams{err: &out})
-	cmd, _, _ := newRoot(&Env{app: a}).Find(a.args)
-	a.flags, a.named = cmd.Flags(), "dcs"
-	_ = a.finish(t.Context(), cmd, err) // which returns err
+	a := cli.New([]string{"restore", "dcs"}, cli.Streams{Err: &out})
+	cmd, _, _ := newRoot(&wiring.Env{App: a}).Find(a.Args)
+	a.Flags, a.Named = cmd.Flags(), "dcs"
+	_ = a.Finish(t.Context(), cmd, err) // which returns err
 	return strings.ReplaceAll(out.String(), safetext.Command(os.Args[0]), "requorum")
 }
 
@@ -39,7 +41,7 @@ func TestLastLineIsACommand(t *testing.T) {
 		err  error
 		want string
 	}{
-		{needsYes("give --yes"), "restore dcs --yes"},
+		{cli.NeedsYes("give --yes"), "restore dcs --yes"},
 		{agents.Refusal{Flag: "correct data_dir, or end that process"}, "restore dcs"},
 		{refuse(advice.Run("rollback")), "rollback dcs"},
 		{refuse(advice.Repeat(advice.Switch("--ignore-quota"))), "check dcs"},

@@ -6,26 +6,27 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/copies"
 )
 
 // newRenewCopiesCommand returns the hidden command of requorum-copies.service.
-func newRenewCopiesCommand(a *app) *cobra.Command {
+func newRenewCopiesCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:    "renew-copies DIR",
 		Short:  "Keep the copies beside a configuration equal to their originals",
 		Hidden: true,
-		Args:   a.exactArgs("DIR"),
+		Args:   a.ExactArgs("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			reported := ""
 			for waiting := true; waiting; waiting = clock.Sleep(cmd.Context(), time.Second) == nil {
 				renewed, err := copies.In(args[0]).Renew()
 				for _, original := range renewed {
-					a.printNote("renewed the copy of %s", original)
+					a.PrintNote("renewed the copy of %s", original)
 				}
 				if err != nil && err.Error() != reported {
-					a.printNote("warning: %v", err)
+					a.PrintNote("warning: %v", err)
 				}
 				reported = fmt.Sprint(err)
 			}

@@ -2,58 +2,74 @@ package main
 
 import (
 	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/backups"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/drill"
+	"github.com/requorum/requorum/cmd/requorum/internal/keys"
+	"github.com/requorum/requorum/cmd/requorum/internal/monitor"
+	"github.com/requorum/requorum/cmd/requorum/internal/repair"
+	"github.com/requorum/requorum/cmd/requorum/internal/restore"
+	"github.com/requorum/requorum/cmd/requorum/internal/setup"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
 
-// newRoot returns the command requorum with all its commands. The code of a command is in the file of its name: that of
-// "requorum runs prune" is in runs_prune.go.
-func newRoot(env *Env) *cobra.Command {
+// newRoot returns the command requorum with all its commands.
+func newRoot(env *wiring.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "requorum",
 		Short:         "etcd backup and restore with proof",
 		Long:          rootHelp,
-		Version:       env.build.Version,
+		Version:       env.Build.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	env.attach(root)
-	groupCommand(root)
+	env.Attach(root)
+	cli.GroupCommand(root)
 	formatHelp(root)
 	addCommands(env, root)
-	addCompletion(env.app, root)
-	root.SetGlobalNormalizationFunc(ownFlagName)
-	env.addAllowUnsigned(root)
+	addCompletion(env.App, root)
+	root.SetGlobalNormalizationFunc(cli.OwnFlagName)
+	env.AddAllowUnsigned(root)
 	return root
 }
 
 // addCommands adds all commands, in the groups of the help text.
-func addCommands(env *Env, root *cobra.Command) {
+func addCommands(env *wiring.Env, root *cobra.Command) {
 	for _, g := range []struct {
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"try", "Try it:", []*cobra.Command{newDemoCommand(env)}},
-		{"backups", "Backups:", []*cobra.Command{newBackupCommand(env), newListCommand(env), newLinesCommand(env),
-			newShowCommand(env), newVerifyCommand(env), newExpireCommand(env), newKeepCommand(env), newCopyCommand(env),
-			newExportCommand(env), newImportCommand(env)}},
-		{"keys", "Keys:", []*cobra.Command{newGetCommand(env), newLogCommand(env), newDiffCommand(env),
-			newOpenCommand(env), newRestoreKeysCommand(env), newKubeCommand(env)}},
-		{"restore", "Restore:", []*cobra.Command{newRepairCommand(env, run), newRestoreCommand(env), newRollbackCommand(env),
-			newReplaceMemberCommand(env), newDefragCommand(env), newRestoreFilesCommand(env), newRunsCommand(env)}},
-		{"watch", "Monitor and rehearse:", []*cobra.Command{newServeCommand(env), newCheckCommand(env),
-			newMaintenanceCommand(env),
-			newNotifyCommand(env), newDrillCommand(env), newDrillsCommand(env), newSchedulesCommand(env)}},
-		{"setup", "Set up:", []*cobra.Command{newInitCommand(env), newConfigCommand(env), newKeygenCommand(env.app),
-			newVersionCommand(env.app)}},
+		{"try", "Try it:", []*cobra.Command{setup.NewDemoCommand(env)}},
+		{"backups", "Backups:", []*cobra.Command{
+			backups.NewBackupCommand(env), backups.NewListCommand(env), backups.NewLinesCommand(env),
+			backups.NewShowCommand(env), backups.NewVerifyCommand(env), backups.NewExpireCommand(env),
+			backups.NewKeepCommand(env), backups.NewCopyCommand(env), backups.NewExportCommand(env),
+			backups.NewImportCommand(env)}},
+		{"keys", "Keys:", []*cobra.Command{
+			keys.NewGetCommand(env), keys.NewLogCommand(env), keys.NewDiffCommand(env), keys.NewOpenCommand(env),
+			keys.NewRestoreKeysCommand(env), keys.NewKubeCommand(env)}},
+		{"restore", "Restore:", []*cobra.Command{
+			repair.NewRepairCommand(env, run), restore.NewRestoreCommand(env), restore.NewRollbackCommand(env),
+			restore.NewReplaceMemberCommand(env), restore.NewDefragCommand(env), restore.NewRestoreFilesCommand(env),
+			restore.NewRunsCommand(env)}},
+		{"watch", "Monitor and rehearse:", []*cobra.Command{
+			monitor.NewServeCommand(env), monitor.NewCheckCommand(env), monitor.NewMaintenanceCommand(env),
+			monitor.NewNotifyCommand(env), drill.NewDrillCommand(env), drill.NewDrillsCommand(env),
+			monitor.NewSchedulesCommand(env)}},
+		{"setup", "Set up:", []*cobra.Command{
+			setup.NewInitCommand(env), setup.NewConfigCommand(env), setup.NewKeygenCommand(env.App),
+			newVersionCommand(env.App)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {
 			c.GroupID = g.id
-			rejectRepeats(c)
+			cli.RejectRepeats(c)
 			root.AddCommand(c)
 		}
 	}
-	root.AddCommand(newMemberCommand(env.app), newHostAgentCommand(env.app), newManCommand(env.app),
-		newRenewCopiesCommand(env.app)) // hidden
+	root.AddCommand(newMemberCommand(env.App), newHostAgentCommand(env.App), newManCommand(env.App),
+		newRenewCopiesCommand(env.App)) // hidden
 	root.SetHelpCommandGroupID("setup")
 	root.SetCompletionCommandGroupID("setup")
 }

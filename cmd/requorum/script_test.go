@@ -13,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/embedded"
 	"github.com/requorum/requorum/internal/etcdtest"
@@ -110,7 +112,7 @@ func withClient(url string, f func(context.Context, *clientv3.Client) error) err
 
 // The help shows every command in a group, with what it does.
 func TestEveryCommandHasHelp(t *testing.T) {
-	root := newRoot(&Env{app: &app{}})
+	root := newRoot(&wiring.Env{App: &cli.App{}})
 	for _, cmd := range root.Commands() {
 		if cmd.Short == "" {
 			t.Errorf("%s has no help", cmd.Name())

@@ -6,6 +6,9 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 )
 
 // The Makefile sets both when it links the program. main sets version for other builds. They must stay in package main,
@@ -25,8 +28,8 @@ func moduleVersion(info *debug.BuildInfo) string {
 }
 
 // thisBuild returns the description of this program.
-func thisBuild() build {
-	v := build{Version: version, Commit: commit, Go: runtime.Version(), Target: runtime.GOOS + "/" +
+func thisBuild() wiring.Build {
+	v := wiring.Build{Version: version, Commit: commit, Go: runtime.Version(), Target: runtime.GOOS + "/" +
 		runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -45,18 +48,18 @@ func thisBuild() build {
 	return v
 }
 
-func newVersionCommand(a *app) *cobra.Command {
+func newVersionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Say which requorum and which etcd library this is",
-		Args:  a.exactArgs(),
+		Args:  a.ExactArgs(),
 		RunE: func(*cobra.Command, []string) error {
 			v := thisBuild()
-			if a.json() {
-				return a.printJSON(v)
+			if a.JSON() {
+				return a.PrintJSON(v)
 			}
-			fmt.Fprintf(a.out, "requorum %s (commit %s, etcd library %s, %s, %s)\n", v.Version, orUnknown(v.Commit),
-				orUnknown(v.Etcd), v.Go, v.Target)
+			fmt.Fprintf(a.Out, "requorum %s (commit %s, etcd library %s, %s, %s)\n", v.Version, cli.OrUnknown(v.Commit),
+				cli.OrUnknown(v.Etcd), v.Go, v.Target)
 			return nil
 		},
 	}

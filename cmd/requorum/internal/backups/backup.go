@@ -1,0 +1,153 @@
+// Package backups has the commands that take and manage backups: backup, list, lines, show, verify, expire, keep, copy,
+// export and import.
+package backups
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func NewBackupCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
+	var f wiring.TakeFlags
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:        "backup CLUSTER",
+		SuggestFor: []string{"snapshot", "save"},
+		Short:      "Take one backup now",
+		Long: `Takes a snapshot from a healthy member, checks all of it, and stores it compressed and, if configured,
+encrypted. The backup is listed only after the store has confirmed that it is complete.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
+		},
+	}
+	from.AddEndpoints(cmd)
+	from.AddSpool(cmd)
+	flags := cmd.Flags()
+	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
+	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
+	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")
+	flags.BoolVar(&dryRun, "dry-run", false, "say which member would be asked and where the backup would go")
+	return cmd
+}
+
+func runBackup(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, f wiring.TakeFlags,
+	dryRun bool) error {
+	t, err := env.TargetOr(&from, name)
+	if err == nil {
+		err = refuseUnencryptedFlags(env.App, &from, name)
+	}
+	if err != nil {
+		return err
+	}
+	if dryRun {
+		return backupDryRun(ctx, t)
+	}
+	ctx = t.WaitWhileBusy(ctx)
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	result, err := t.Take(ctx, repo, f, env.Reporter)
+	env.Reporter.Close()
+	return PrintBackup(env.App, result, err)
+}
+
+// PrintBackup shows the backup that a command has made.
+func PrintBackup(a *cli.App, result backup.Result, err error) error {
+	if result.ID == "" {
+		return err
+	}
+	if a.JSON() {
+		return a.PrintResult(result, err)
+	}
+	m := result.Manifest
+	sealed := "not encrypted"
+	if !a.IsDetailed() {
+		if m.Sealed() {
+			sealed = "encrypted"
+		}
+		fmt.Fprintf(a.Prose(a.Out), "%s: backup %s at revision %d: %s, %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
+			summary.Keys(m.Keys), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
+		return err
+	}
+	if m.Sealed() {
+		sealed = "encrypted to " + catalog.Count(len(m.Recipients), "recipient")
+	}
+	fmt.Fprintf(a.Out, "%s: backup %s at revision %d: %s, %s, stored as %s in %s, %s\n", m.Cluster, m.ID, m.Revision,
+		catalog.Count(m.Keys, "key"),
+		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(result.Stores, ", "), sealed)
+	return err
+}
+
+// storedBytes returns the size of all files of a backup in one store, as list shows it.
+func storedBytes(m catalog.Manifest) int64 {
+	text, err := m.Encode()
+	if err != nil {
+		return m.Snapshot().StoredBytes // a manifest that was stored can be encoded
+	}
+	return m.Snapshot().StoredBytes + int64(len(text))
+}
+
+func backupDryRun(ctx context.Context, t *wiring.Target) error {
+	client, err := t.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	client.Follow(ctx)
+	all, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	usable, rejected := cluster.Choose(all)
+	if len(usable) == 0 {
+		return &cluster.Unusable{Rejected: rejected}
+	}
+	if t.JSON() {
+		unfit := []map[string]string{}
+		for _, r := range rejected {
+			unfit = append(unfit, map[string]string{"name": r.Name, "endpoint": r.Endpoint, "why": r.Why})
+		}
+		return t.PrintJSON(map[string]any{"member": usable[0].Label(), "endpoint": usable[0].Endpoint,
+			"db_bytes": usable[0].DBSize,
+			"revision": usable[0].Revision, "stores": t.Cluster.Stores, "encrypted": len(t.Cluster.Recipients) > 0,
+			"rejected": unfit})
+	}
+	fmt.Fprintf(t.Out, "would back up %s at %s: %s, revision about %d, to %s\n", usable[0].Label(), usable[0].Endpoint,
+		catalog.Size(usable[0].DBSize),
+		usable[0].Revision, strings.Join(t.Cluster.Stores, ", "))
+	for _, m := range usable[1:] {
+		t.PrintNote("  next would be %s at %s", m.Label(), m.Endpoint)
+	}
+	for _, r := range rejected {
+		t.PrintNote("  not %s at %s: %s", r.Name, r.Endpoint, r.Why)
+	}
+	return nil
+}
+
+// refuseUnencryptedFlags rejects an unencrypted backup from flags if the configuration sets recipients for the cluster.
+func refuseUnencryptedFlags(a *cli.App, from *wiring.SourceFlags, name string) error {
+	if !from.Given() || len(from.Recipients) > 0 {
+		return nil
+	}
+	cfg := a.ReadableConfig()
+	for _, cl := range cfg.Sorted() {
+		if (name == "" || name == cl.Name) && len(cl.Recipients) > 0 {
+			return cli.Usage("%s encrypts the backups of %s, and does not count beside --endpoints and --store: leave "+
+				"these out, or give --recipient too", cfg.File, cl.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/upkeep/mirror"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func NewCopyCommand(env *wiring.Env) *cobra.Command {
+	var to string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "copy CLUSTER --to STORE",
+		Short: "Copy all backups to another store",
+		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
+backup is protected in STORE too. After an interruption, the same command continues.`,
+		Args: env.ExactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runCopy(cmd.Context(), env, args[0], to, dryRun) },
+	}
+	cmd.Flags().StringVar(&to, "to", "", "the `STORE`, by its name in the configuration")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be copied")
+	_ = cmd.RegisterFlagCompletionFunc("to", func(_ *cobra.Command, args []string, _ string) ([]string,
+		cobra.ShellCompDirective) {
+		cl, err := env.ReadableConfig().Cluster(strings.Join(args, ""))
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return cl.Stores, cobra.ShellCompDirectiveNoFileComp
+	})
+	return cmd
+}
+
+func runCopy(ctx context.Context, env *wiring.Env, name, to string, dryRun bool) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	if err := refuseOtherStore(t, to); err != nil {
+		return err
+	}
+	ctx = t.WaitWhileBusy(ctx)
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	lack, err := mirror.FindLack(ctx, repo, to)
+	if err != nil {
+		return err
+	}
+	missing, copied := lack.Missing, []string{}
+	switch {
+	case !dryRun:
+		copied, err = copyEach(ctx, t.App, repo, missing, to)
+		err = errors.Join(err, mirror.Protect(ctx, repo, to), lack.Unknown)
+	case !env.JSON():
+		for _, s := range missing {
+			fmt.Fprintf(env.Out, "would copy %s of %s, %s, from %s\n", s.ID, s.Time.Format(time.RFC3339),
+				catalog.Size(s.StoredBytes), strings.Join(s.Stores, ", "))
+		}
+	}
+	objects, changesErr := mirror.Changes(ctx, repo, to, t.Cluster.ChangesFor(), dryRun)
+	if err = cmp.Or(err, changesErr); objects > 0 && dryRun {
+		t.PrintNote("would copy %s with captured changes", catalog.Count(objects, "object"))
+	} else if objects > 0 {
+		t.PrintNote("copied %s with captured changes", catalog.Count(objects, "object"))
+	}
+	if queue := repo.Changes().Queue; queue.HasChanges(ctx) {
+		t.PrintNote("warning: captured changes wait in %s, and are not copied: serve sends them to every store", queue)
+	}
+	records, evidenceErr := mirror.Evidence(ctx, repo, to, dryRun)
+	if err = cmp.Or(err, evidenceErr); records > 0 && dryRun {
+		t.PrintNote("would copy %s of runs, drills and verifications", catalog.Count(records, "record"))
+	} else if records > 0 {
+		t.PrintNote("copied %s of runs, drills and verifications", catalog.Count(records, "record"))
+	}
+	switch {
+	case env.JSON():
+		if err := env.PrintJSON(map[string]any{"to": to, "copied": copied,
+			"missing": len(missing) - len(copied)}); err != nil {
+			return err
+		}
+	case dryRun && lack.Unknown != nil:
+		t.PrintNote("%v", lack.Unknown)
+	case len(missing) == 0 && lack.Unknown == nil:
+		fmt.Fprintf(env.Prose(env.Out), "%s lacks no good backup by its listing; requorum verify reads the copies\n", to)
+	case len(missing) > 0 && !dryRun:
+		fmt.Fprintf(env.Out, "copied to %s: %d of %s that it lacked\n", to, len(copied),
+			catalog.Count(len(missing), "good backup"))
+	}
+	if err != nil && len(copied) > 0 {
+		fmt.Fprintf(env.Prose(env.Err), "requorum: %v\n", err)
+		return cli.CodeError{Code: cli.ExitPartly}
+	}
+	return err
+}
+
+// refuseOtherStore returns an error if the cluster does not use the store that --to names.
+func refuseOtherStore(t *wiring.Target, to string) error {
+	if slices.Contains(t.Cluster.Stores, to) {
+		return nil
+	}
+	what := fmt.Sprintf("--to %s: there is no such store", to)
+	switch {
+	case to == "":
+		what = "--to is missing: the store to copy to"
+	case t.Config.Stores[to] != nil:
+		what = fmt.Sprintf("--to %s: the cluster does not use this store: add it to clusters.%s.stores", to,
+			t.Cluster.Name)
+	}
+	return cli.Usage("%s; cluster %s has %s", what, t.Cluster.Name, strings.Join(t.Cluster.Stores, ", "))
+}
+
+// copyEach copies backups to a store, and returns the ids of those that were copied. It continues after errors.
+func copyEach(ctx context.Context, a *cli.App, repo *repository.Repository, backups []catalog.Snapshot,
+	to string) ([]string, error) {
+	copied := []string{}
+	var failed []error
+	for _, s := range backups {
+		a.Reporter.Start(s.ID, s.StoredBytes)
+		err := repo.Copy(ctx, s, to, func(n int64) { a.Reporter.Advance(s.ID, n) })
+		if err == nil {
+			a.Reporter.Done(s.ID, "copied to "+to)
+			copied = append(copied, s.ID)
+			continue
+		}
+		a.Reporter.Done(s.ID, "not copied")
+		failed = append(failed, fmt.Errorf("copy %s to %s: %w", s.ID, to, err))
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return copied, errors.Join(failed...)
+}

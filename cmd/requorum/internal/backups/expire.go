@@ -1,0 +1,230 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/upkeep/expiry"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// expireFlags are the options of expire.
+type expireFlags struct {
+	dryRun, atOnce, yes, acceptUnusual bool
+}
+
+func NewExpireCommand(env *wiring.Env) *cobra.Command {
+	var f expireFlags
+	cmd := &cobra.Command{
+		Use:   "expire CLUSTER",
+		Short: "Delete old backups, as the retention asks",
+		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
+retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
+keeps a backup. It also removes incomplete uploads. If a store cannot be listed, it deletes nothing.
+
+It changes nothing and exits with 14 if something looks like a mistake: a wrong clock, backups with a date
+in the future, a retention that gives up more than half of the backups, most backups failed their
+verification, or the last backup before a loss of more than half of the keys would be given up.
+
+It also removes the records of runs after 90 days. These stay: records of restores and drills, the newest of
+each kind and result, and all since the newest backup.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runExpire(cmd.Context(), env, strings.Join(args, ""), f)
+		},
+	}
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show why each backup stays or goes, and delete nothing")
+	cmd.Flags().BoolVar(&f.atOnce, "now", false, "delete what is marked, or would be marked, at once")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask before --now deletes")
+	cmd.Flags().BoolVar(&f.acceptUnusual, "accept-unusual", false,
+		"continue although something looks like a mistake; --dry-run shows what")
+	return cmd
+}
+
+func runExpire(ctx context.Context, env *wiring.Env, name string, f expireFlags) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	o := ExpireOptions(t, repo)
+	o.Log, o.AcceptUnusual = env.Log(), f.acceptUnusual
+	policy, configured := t.Cluster.Policy()
+	if !configured {
+		env.PrintNote("cluster %s has no retention: every backup is kept", t.Cluster.Name)
+	}
+	if f.atOnce {
+		o.DeleteAfter = 0
+		if err := confirmDeletion(ctx, t, policy, o, f); err != nil {
+			return err
+		}
+	}
+	result, err := backup.Expire(ctx, policy, f.dryRun, o)
+	if errors.Is(err, backup.ErrUnusual) {
+		return refuseUnusual(t, err)
+	}
+	report := expiry.NewReport(result, f.dryRun)
+	if env.JSON() {
+		return env.PrintResult(report, err)
+	}
+	if printErr := showExpiry(t, report); printErr != nil {
+		return printErr
+	}
+	return err
+}
+
+// showExpiry prints a table with the verdict about each backup, and then everything else as notes.
+func showExpiry(t *wiring.Target, report expiry.Report) error {
+	var rows [][]string
+	marked := map[string]bool{}
+	for _, b := range report.Backups {
+		verdict, why := describeVerdict(b), b.Reasons
+		if verdict == verdictMarked {
+			marked[b.ID] = true
+			why = append(slices.Clone(why), "deleted from "+b.DeleteAt.Format(time.RFC3339)+" on")
+		}
+		rows = append(rows, []string{b.Store, b.ID, b.Line, b.Time.Format(time.RFC3339),
+			fmt.Sprint(b.Revision), verdict,
+			strings.Join(why, "; ")})
+	}
+	if err := t.Table([]string{"STORE", "ID", "LINE", "TIME", "REVISION", "ACTION", "WHY"}, rows); err != nil {
+		return err
+	}
+	if len(marked) > 0 {
+		t.PrintNote("marked for deletion: %s; to keep one: requorum keep %s ID", catalog.Count(len(marked), "backup"),
+			t.Cluster.Name)
+	}
+	for _, what := range report.Unusual {
+		t.PrintNote("unusual: %s", what)
+	}
+	verb := "swept"
+	if report.DryRun {
+		verb = "would sweep"
+	}
+	for _, s := range report.Swept {
+		t.PrintNote("%s %s in %s, %s", verb, s.Key, s.Store, catalog.Size(s.Bytes))
+	}
+	for _, c := range report.Changes {
+		done := fmt.Sprintf("%d deleted, %d joined", c.Deleted, c.Joined)
+		if report.DryRun {
+			done = fmt.Sprintf("%d would be deleted", c.Old)
+		}
+		t.PrintNote("captured changes in %s: %s, %s", c.Store, catalog.Count(c.Objects, "object"),
+			state.JoinNotes(done, c.Note))
+	}
+	for _, r := range report.Records {
+		t.PrintNote("%s", describeRecords(r, report.DryRun))
+	}
+	return nil
+}
+
+const verdictMarked = "marked"
+
+// describeVerdict returns the verdict about a backup as the table shows it.
+func describeVerdict(e expiry.Backup) string {
+	switch {
+	case e.Deleted:
+		return "deleted"
+	case e.Locked:
+		return "LOCKED"
+	case e.Error != "":
+		return "FAILED"
+	case !e.DeleteAt.IsZero():
+		return verdictMarked
+	case !e.Keep:
+		return "delete"
+	}
+	return "keep"
+}
+
+// describeRecords returns which records were removed, or would be.
+func describeRecords(r expiry.Records, dryRun bool) string {
+	where := fmt.Sprintf("of kind %s in %s, from %s to %s", r.Kind, r.Store, r.Oldest.Format(time.DateOnly),
+		r.Newest.Format(time.DateOnly))
+	switch {
+	case dryRun:
+		return fmt.Sprintf("would remove %s %s", catalog.Count(r.Count, "record"), where)
+	case r.Error != "":
+		return fmt.Sprintf("removed %d of %s %s: %s", r.Removed, catalog.Count(r.Count, "record"), where, r.Error)
+	}
+	return fmt.Sprintf("removed %s %s", catalog.Count(r.Removed, "record"), where)
+}
+
+// ExpireOptions returns the options that expire and serve have in common.
+func ExpireOptions(t *wiring.Target, repo *repository.Repository) backup.ExpireOptions {
+	o := backup.ExpireOptions{
+		Repository: repo, ClusterID: t.Configured().RunningID, OtherCluster: otherCluster(t, repo), Cautious: true,
+		ChangesFor: t.Cluster.ChangesFor(), Version: t.Build.Version, Host: wiring.Hostname(), User: wiring.Username(),
+	}
+	if t.Cluster.Retention != nil {
+		o.DeleteAfter = time.Duration(t.Cluster.Retention.DeleteAfter)
+	}
+	return o
+}
+
+func refuseUnusual(t *wiring.Target, err error) error {
+	return agents.Refusal{
+		What: err.Error(),
+		Risk: "backups that are needed may be deleted; requorum expire " + t.Cluster.Name + " --dry-run shows which",
+	}.Offering(advice.Repeat(advice.Switch("--accept-unusual")).Losing("the backups that --dry-run shows"))
+}
+
+// confirmDeletion asks before backups are deleted without delay. If no backup would be deleted, it does not ask.
+func confirmDeletion(ctx context.Context, t *wiring.Target, policy catalog.Policy, o backup.ExpireOptions,
+	f expireFlags) error {
+	if f.dryRun || f.yes {
+		return nil
+	}
+	plan, err := backup.Expire(ctx, policy, true, o)
+	if err != nil {
+		return err
+	}
+	if len(plan.Unusual) > 0 && !f.acceptUnusual {
+		return refuseUnusual(t, &backup.UnusualError{Findings: plan.Unusual})
+	}
+	leaving := expiry.NewReport(plan, true).Leaving()
+	if leaving == 0 {
+		return nil
+	}
+	what := fmt.Sprintf("expire --now deletes %s of %s without delay", catalog.Count(leaving, "backup"),
+		t.Cluster.Name)
+	if !cli.IsTerminal(t.In) {
+		return cli.NeedsYes("%s and must be confirmed: there is no terminal to ask on, so give --yes; --dry-run "+
+			"shows them", what)
+	}
+	t.PrintNote("%s. This cannot be undone.", what)
+	confirmed, err := t.AskName(ctx)
+	if err == nil && !confirmed {
+		err = restore.ErrDeclined
+	}
+	return err
+}
+
+// otherCluster returns a function that finds out whether the configured cluster may be another one than that of the
+// newest backup. The function returns the reason with advice, or "".
+func otherCluster(t *wiring.Target, repo *repository.Repository) func(ctx context.Context) string {
+	return func(ctx context.Context) string {
+		findings := t.Configured().CompareRunning(ctx, repo)
+		if len(findings) == 0 {
+			return ""
+		}
+		return findings[0].What + "; " + findings[0].Advice(t.Cluster.Name)
+	}
+}

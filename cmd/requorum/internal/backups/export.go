@@ -1,0 +1,135 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/export"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+type exportFlags struct {
+	from   wiring.SourceFlags
+	at     string
+	before string // a key
+	to     string // a file
+
+	prepared bool
+	answers  wiring.RestoreFlags // about the keys of agents
+}
+
+func NewExportCommand(env *wiring.Env) *cobra.Command {
+	var f exportFlags
+	cmd := &cobra.Command{
+		Use:   "export CLUSTER [ID] -f FILE",
+		Short: "Write a backup to a snapshot file for etcdutl",
+		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist.
+It contains all secrets of the cluster. A restore with etcdutl also brings back outdated locks and leader
+keys: --prepared leaves them out, and raises the revision as Kubernetes needs it.
+
+With --at and a revision, the file is a snapshot of exactly this revision if a backup or the running cluster
+contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no
+history of them. --before KEY finds the revision before a mistake: the last one before KEY was changed or
+deleted.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return env.MissingArgument(cmd, "CLUSTER")
+			}
+			return cli.MaxArgs(2)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			at, before := cmd.Flags().Changed("at"), cmd.Flags().Changed("before")
+			if len(args) == 2 && (at || before) || at && before {
+				return cli.Usage("either ID, --at or --before")
+			}
+			r := state.Request{At: f.at, Before: f.before, Whole: len(args) == 2 && args[1] != "latest", Installs: true,
+				Prepares: f.prepared}
+			if len(args) == 2 {
+				r.At = args[1]
+			}
+			return runExport(cmd.Context(), env, f, args[0], r)
+		},
+	}
+	f.from.AddStores(cmd)
+	f.from.AddIdentity(cmd)
+	f.from.AddSpool(cmd)
+	wiring.AddAt(cmd, &f.at)
+	cmd.Flags().StringVar(&f.before, "before", "", "the state before the last change of `KEY`")
+	cmd.Flags().StringVarP(&f.to, "file", "f", "", "`FILE` to write")
+	cmd.Flags().BoolVar(&f.prepared, "prepared", false, "remove outdated leased keys and raise the revision")
+	f.answers.AddKeyAnswers(cmd.Flags())
+	return cmd
+}
+
+func runExport(ctx context.Context, env *wiring.Env, f exportFlags, name string, r state.Request) error {
+	if f.to == "" {
+		return cli.Usage("-f is missing: the file to write")
+	}
+	if f.to == "-" {
+		return cli.Usage("-f -: a snapshot is checked as a whole before there is a file, and etcdutl wants one: name it")
+	}
+	if !f.prepared && len(f.answers.KeepLeased)+len(f.answers.DropLeased)+len(f.answers.AcceptUnverified) > 0 {
+		return cli.Usage("--keep-leased, --drop-leased and --accept-unverified need --prepared")
+	}
+	t, err := env.TargetOr(&f.from, name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	finder, point, err := t.FindPointIn(ctx, repo, r)
+	if err != nil {
+		return err
+	}
+	defer finder.Close()
+	from := cmp.Or(point.Backup.ID, point.Source.String())
+	result, remarks := map[string]any{"id": point.Backup.ID, "revision": point.Revision, "file": f.to,
+		"exact": point.Exact()}, ""
+	if f.prepared {
+		var done export.Result
+		done, err = exportPrepared(ctx, t, f, repo, finder, point)
+		result["prepared"], remarks = done, fmt.Sprintf(", raised to revision %d, without %s", done.Revision,
+			catalog.Count(done.Removed, "leased key"))
+	} else {
+		err = state.Export(ctx, point, f.to, env.Reporter)
+	}
+	env.Reporter.Close()
+	if err != nil {
+		return fmt.Errorf("export %s: %w", from, err)
+	}
+	if env.JSON() {
+		return env.PrintJSON(result)
+	}
+	if !point.Exact() {
+		remarks += ": it is the last known state BEFORE the one that was asked for"
+	}
+	fmt.Fprintf(env.Out, "%s at revision %d is in %s%s\n", from, point.Revision, f.to, remarks)
+	return nil
+}
+
+func exportPrepared(ctx context.Context, t *wiring.Target, f exportFlags, repo *repository.Repository,
+	finder *state.Finder, p state.Point) (done export.Result, err error) {
+	o := export.Options{Pods: t.PodFinder(), Repository: repo,
+		Request: decide.Request{Action: decide.Export, Cluster: t.Cluster.Name, Program: t.Command()}}
+	if o.Agents, err = t.AllAgents(); err != nil {
+		return done, err
+	}
+	if o.AgentOptions, err = t.RestoredAgents(&f.answers); err != nil {
+		return done, err
+	}
+	done, err = export.Export(ctx, finder, p, f.to, o)
+	for _, warning := range done.Warnings {
+		t.PrintNote("warning: %s", warning)
+	}
+	return done, err
+}

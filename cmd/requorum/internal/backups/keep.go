@@ -1,0 +1,109 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func NewKeepCommand(env *wiring.Env) *cobra.Command {
+	var release bool
+	cmd := &cobra.Command{
+		Use:   "keep CLUSTER ID",
+		Short: "Protect a backup from the retention",
+		Long: `Protects a backup until you release it: no retention deletes it, and it does not count for any rule. If it
+was marked for deletion, it loses that mark. ID is an id or a unique prefix of one, or what "requorum show" takes.
+Imported backups are protected without this command. Releasing the last backup before a large loss of keys confirms
+that loss.`,
+		Args: env.ExactArgs("CLUSTER", "ID"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runKeep(cmd.Context(), env, args[0], args[1], release)
+		},
+	}
+	cmd.Flags().BoolVar(&release, "release", false, "end the protection: the retention decides about the backup again")
+	return cmd
+}
+
+// kept is the JSON contract of keep.
+type kept struct {
+	Cluster   string `json:"cluster"`
+	ID        string `json:"id"`
+	Protected bool   `json:"protected"`
+}
+
+func runKeep(ctx context.Context, env *wiring.Env, name, ref string, release bool) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	_, point, err := t.FindPointIn(ctx, repo, state.Request{At: ref, Whole: true, Damaged: true})
+	if release && errors.Is(err, catalog.ErrNothingToRestore) {
+		if marks, _ := repo.Marks(ctx); marks.Protected(ref) { // its backup is gone
+			point, err = state.Point{Source: &state.Source{Backup: catalog.Snapshot{ID: ref}}}, nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	snap := point.Backup
+	message := describeProtected(t, snap.ID)
+	if snap.Failed() && !release {
+		env.PrintNote("warning: backup %s is damaged, and may not be restorable", snap.ID)
+	}
+	if release {
+		err = backup.Release(ctx, repo, snap, describeAction("released"))
+		message = fmt.Sprintf("backup %s is released: the retention decides about it again", snap.ID)
+	} else {
+		err = backup.Keep(ctx, repo, snap, describeAction("protected"))
+	}
+	if err == nil {
+		err = reportEmptyStores(ctx, t)
+	}
+	if err != nil && !errors.Is(err, backup.ErrPartial) {
+		return err
+	}
+	if env.JSON() {
+		return env.PrintResult(kept{t.Cluster.Name, snap.ID, !release}, err)
+	}
+	fmt.Fprintln(env.Prose(env.Out), message)
+	return err
+}
+
+// reportEmptyStores returns an error after a decision was stored, if a store that is not mounted may lack it.
+func reportEmptyStores(ctx context.Context, t *wiring.Target) error {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	snaps, _ := repo.Marked(ctx) // storing has reported the stores that do not answer
+	if empty := state.EmptyStores(repo.Stores(), snaps); len(empty) > 0 {
+		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is; if it is new: "+
+			"requorum copy %s --to %[2]s", backup.ErrPartial, empty[0], t.Cluster.Name)
+	}
+	return nil
+}
+
+func describeProtected(t *wiring.Target, id string) string {
+	return fmt.Sprintf("backup %s is protected: no retention deletes it; to release it: requorum keep "+
+		"--release %s %[1]s",
+		id, t.Cluster.Name)
+}
+
+// describeAction returns who did something, and when and where. It is stored as the reason of a mark.
+func describeAction(what string) string {
+	return fmt.Sprintf("%s by %s on %s at %s", what, wiring.Username(), wiring.Hostname(),
+		cli.Now().UTC().Format(time.RFC3339))
+}

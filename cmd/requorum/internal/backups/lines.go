@@ -1,0 +1,107 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func NewLinesCommand(env *wiring.Env) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "lines CLUSTER",
+		Short: "Histories of a cluster, and which are confirmed",
+		Long: `A line is one unbroken history of a cluster. If a backup meets a cluster with an unknown id at other
+addresses, its line is unconfirmed: it may be another cluster whose configuration was copied. So is the line of
+an etcd that was started empty in the place of a cluster with backups. The backups of such a line are restored
+only by their ids, and nothing is expired because of it, until "requorum lines accept" confirms it.`,
+		Args: env.ExactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runLines(cmd.Context(), env, args[0]) },
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "accept CLUSTER LINE",
+		Short: "Confirm that a line is a history of this cluster",
+		Args:  env.ExactArgs("CLUSTER", "LINE"),
+		RunE:  changeLine(env, check.Target.AcceptLine),
+	}, &cobra.Command{
+		Use:   "withdraw CLUSTER LINE",
+		Short: "Undo the confirmation of a line",
+		Args:  env.ExactArgs("CLUSTER", "LINE"),
+		RunE:  changeLine(env, check.Target.WithdrawLine),
+	})
+	return cmd
+}
+
+// knownLine is the JSON contract of lines.
+type knownLine struct {
+	Line      string    `json:"line"`
+	ClusterID string    `json:"cluster_id"`
+	Opened    time.Time `json:"opened"`
+	Source    string    `json:"source"`
+	Current   bool      `json:"current"`
+	Confirmed bool      `json:"confirmed"`
+	Reason    string    `json:"reason"`
+}
+
+func runLines(ctx context.Context, env *wiring.Env, name string) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	lines, err := repo.Lines(ctx)
+	current, _ := catalog.Current(lines)
+	all := []knownLine{}
+	var rows [][]string
+	for _, l := range lines {
+		k := knownLine{Line: l.Line, ClusterID: l.ClusterID, Opened: l.Time, Source: l.Source,
+			Current: l.Line == current.Line, Confirmed: !l.Unconfirmed(), Reason: l.Reason}
+		all = append(all, k)
+		state := "confirmed"
+		switch {
+		case k.Current:
+			state = "current"
+		case !k.Confirmed:
+			state = "UNCONFIRMED"
+		}
+		rows = append(rows, []string{k.Line, k.ClusterID, k.Opened.Format(time.RFC3339), k.Source, state, k.Reason})
+	}
+	if env.JSON() {
+		return env.PrintResult(all, err)
+	}
+	if tableErr := env.Table([]string{"LINE", "CLUSTER ID", "OPENED", "SOURCE", "STATE", "REASON"},
+		rows); tableErr != nil {
+		return tableErr
+	}
+	return err
+}
+
+// changeLine returns the function of a command with the arguments CLUSTER and LINE.
+func changeLine(env *wiring.Env,
+	change func(check.Target, context.Context, string) (string, error)) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		t, err := env.Target(args[0])
+		if err != nil {
+			return err
+		}
+		result, err := change(t.CheckTarget(), cmd.Context(), args[1])
+		if errors.Is(err, check.ErrNoLine) {
+			return cli.Usage("cluster %s has no line %s: requorum lines %[1]s shows them", t.Cluster.Name, args[1])
+		}
+		if err == nil {
+			fmt.Fprintln(env.Out, result)
+			err = reportEmptyStores(cmd.Context(), t)
+		}
+		return err
+	}
+}

@@ -1,0 +1,180 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func NewListCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
+	var ranges bool
+	cmd := &cobra.Command{
+		Use:        "list [CLUSTER]",
+		SuggestFor: []string{"ls", "backups", "snapshots"},
+		Short:      "List the backups, and whether they were verified",
+		Long: `Lists the backups of one cluster or of all, oldest first. A backup that the retention does not keep has the
+date of its deletion; "requorum keep" keeps it. --ranges lists which revisions --at finds exactly.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			targets, err := env.Targets(&from, args)
+			if err != nil {
+				return err
+			}
+			if from.Given() && len(args) == 0 && from.Path == "" {
+				targets = targets[0].All(cmd.Context())
+			}
+			if ranges {
+				return listRanges(cmd.Context(), env.App, targets)
+			}
+			return runList(cmd.Context(), env.App, targets)
+		},
+	}
+	cmd.Flags().BoolVar(&ranges, "ranges", false, "the revisions that can be restored exactly, and the gaps")
+	from.AddStores(cmd)
+	return cmd
+}
+
+// listed is one backup in the JSON contract of list.
+type listed struct {
+	ID          string     `json:"id"`
+	Cluster     string     `json:"cluster"`
+	Line        string     `json:"line"`
+	Revision    int64      `json:"revision"`
+	Time        time.Time  `json:"time"`
+	StoredBytes int64      `json:"stored_bytes"`
+	Encrypted   bool       `json:"encrypted"`
+	Stores      []string   `json:"stores"`
+	VerifiedAt  *time.Time `json:"verified_at"`
+	Failed      bool       `json:"failed"`
+	Drill       *drilledBy `json:"drill"`    // the newest that came to a verdict about it; null: none
+	Current     bool       `json:"current"`  // its line is the one that new backups continue
+	Imported    bool       `json:"imported"` // no restore chooses it unless it is named
+
+	Protected bool `json:"protected"` // no retention deletes it
+	// No rule of the retention keeps it, and it is deleted from then on; null: not marked.
+	DeleteAt *time.Time `json:"delete_at"`
+
+	SavedFor   string    `json:"saved_for,omitempty"` // why a command saved this import
+	SavedUntil time.Time `json:"saved_until,omitzero"`
+}
+
+// drilledBy is what a drill found about a backup.
+type drilledBy struct {
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"`
+	OK   bool      `json:"ok"`
+	Why  string    `json:"why,omitempty"` // it failed; in show
+}
+
+func drilled(s catalog.Snapshot) *drilledBy {
+	if !s.Drilled.Known() {
+		return nil
+	}
+	return &drilledBy{ID: s.Drilled.ID, Time: s.Drilled.Time, OK: !s.Drilled.Failed}
+}
+
+func runList(ctx context.Context, a *cli.App, targets []*wiring.Target) error {
+	rows := []listed{}
+	var repo *repository.Repository // of the last cluster
+	var snaps []catalog.Snapshot    // in repo
+	var unread error
+	for _, t := range targets {
+		var err error
+		if repo, err = t.Repository(ctx); err != nil {
+			return err
+		}
+		snaps, err = repo.Marked(ctx)
+		rows, unread = append(rows, BackupRows(t.Cluster.Name, snaps)...), errors.Join(unread, err)
+		for _, s := range repo.Changes().Trust.Last().Suspect {
+			a.PrintNote("warning: backup %s of %s has no valid signature, and counts only if it is named", s.ID,
+				s.Time.Format(time.RFC3339))
+		}
+	}
+	if unread != nil && len(rows) == 0 {
+		return unread
+	}
+	partly := a.WarnUnread(unread)
+	if a.JSON() {
+		return cmp.Or(a.PrintJSON(rows), partly)
+	}
+	if err := a.Table(listTable(rows, len(targets) > 1, time.Now())); err != nil {
+		return err
+	}
+	if len(rows) == 0 {
+		a.PrintNote("no backups; %s",
+			cmp.Or(targets[0].AdviseOtherClusters(ctx), "take one with: "+a.Spell(advice.Command{Verb: "backup"})))
+		return partly
+	}
+	a.PrintNote("%s", commonFacts(rows))
+	if len(targets) == 1 {
+		noteLines(a, snaps)
+		if unread == nil {
+			noteRanges(ctx, a, repo, snaps)
+		}
+	}
+	return partly
+}
+
+// noteLines prints damaged copies, saved imports, and the newest backup of each line if there are several.
+func noteLines(a *cli.App, snaps []catalog.Snapshot) {
+	newest := make(map[string]catalog.Snapshot)
+	for _, s := range snaps {
+		if len(s.Damaged) > 0 && !s.Failed() {
+			a.PrintNote("warning: the copy of %s in store %s is damaged", s.ID, strings.Join(s.Damaged, " and "))
+		}
+		if s.SavedFor != "" {
+			a.PrintNote("%s was saved: %s", s.ID, safetext.Line(s.SavedFor))
+		} else if old, ok := newest[s.Line]; !ok || !s.Time.Before(old.Time) { // in one second, the later counts
+			newest[s.Line] = s
+		}
+	}
+	if len(newest) < 2 {
+		return
+	}
+	a.PrintNote("%d lines of history; the newest backup of each:", len(newest))
+	byTime := func(x, y catalog.Snapshot) int { return x.Time.Compare(y.Time) }
+	for _, s := range slices.SortedFunc(maps.Values(newest), byTime) {
+		note := ""
+		switch {
+		case s.Imported:
+			note = " (import)"
+		case s.Current:
+			note = " (current)"
+		}
+		a.PrintNote("  %s%s  %s at revision %d, %s old", s.Line, note, s.ID, s.Revision, cli.AgeOf(time.Now(), s.Time))
+	}
+}
+
+// BackupRows returns the rows of a cluster's backups.
+func BackupRows(cluster string, snaps []catalog.Snapshot) []listed {
+	rows := []listed{}
+	for _, s := range snaps {
+		row := listed{ID: s.ID, Cluster: cluster, Line: s.Line, Revision: s.Revision, Time: s.Time,
+			StoredBytes: s.StoredBytes, Encrypted: s.Encrypted,
+			Stores: s.Stores, Failed: s.Failed(), Drill: drilled(s),
+			Current: s.Current, Imported: s.Imported, Protected: s.Protected,
+			SavedFor: s.SavedFor, SavedUntil: s.SavedUntil}
+		if !s.DeleteAt.IsZero() {
+			row.DeleteAt = &s.DeleteAt
+		}
+		if !s.VerifiedAt.IsZero() {
+			row.VerifiedAt = &s.VerifiedAt
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}

@@ -1,0 +1,113 @@
+package backups
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// listTable returns the backups as a table for a terminal of 80 columns. A column without information is left out.
+func listTable(rows []listed, severalClusters bool, now time.Time) (header []string, table [][]string) {
+	any := func(is func(listed) bool) bool { return slices.ContainsFunc(rows, is) }
+	columns := []struct {
+		name  string
+		shown bool
+		cell  func(listed) string
+	}{
+		{"CLUSTER", severalClusters, func(r listed) string { return r.Cluster }},
+		{"ID", true, func(r listed) string { return r.ID }},
+		{"TIME", true, func(r listed) string { return r.Time.Format(time.RFC3339) }},
+		{"REVISION", true, func(r listed) string { return strconv.FormatInt(r.Revision, 10) }},
+		{"STORED", true, func(r listed) string { return catalog.Size(r.StoredBytes) }},
+		{"VERIFIED", true, func(r listed) string { return verdict(now, r.VerifiedAt, r.Failed) }},
+		{"DRILLED", any(func(r listed) bool { return r.Drill != nil }), func(r listed) string {
+			if r.Drill == nil {
+				return "-"
+			}
+			return verdict(now, &r.Drill.Time, !r.Drill.OK)
+		}},
+		{"NOTES", any(func(r listed) bool { return backupNotes(r, rows) != "" }), func(r listed) string {
+			return backupNotes(r, rows)
+		}},
+	}
+	table = make([][]string, len(rows))
+	for _, c := range columns {
+		if !c.shown {
+			continue
+		}
+		header = append(header, c.name)
+		for i, r := range rows {
+			table[i] = append(table[i], c.cell(r))
+		}
+	}
+	return header, table
+}
+
+func verdict(now time.Time, at *time.Time, failed bool) string {
+	switch {
+	case failed:
+		return "FAILED"
+	case at == nil:
+		return "-"
+	}
+	return cli.AgeOf(now, *at) + " ago"
+}
+
+// backupNotes returns what is special about a backup among others.
+func backupNotes(r listed, all []listed) string {
+	var notes []string
+	if r.Protected {
+		notes = append(notes, "kept")
+	}
+	if r.DeleteAt != nil {
+		notes = append(notes, "until "+r.DeleteAt.Format("Jan 2"))
+	}
+	differ := func(same func(other listed) bool) bool {
+		return slices.ContainsFunc(all, func(other listed) bool { return !same(other) })
+	}
+	switch {
+	case r.SavedFor != "" && !r.Protected && r.DeleteAt == nil:
+		notes = append(notes, "saved until "+r.SavedUntil.Format("Jan 2"))
+	case r.Imported:
+		notes = append(notes, "import")
+	case !r.Current && differ(func(other listed) bool { return other.Cluster != r.Cluster || other.Line == r.Line }):
+		notes = append(notes, "other line")
+	}
+	if !r.Encrypted && differ(func(other listed) bool { return !other.Encrypted }) {
+		notes = append(notes, "unencrypted")
+	}
+	if differ(func(other listed) bool { return slices.Equal(other.Stores, r.Stores) }) {
+		notes = append(notes, "in "+strings.Join(r.Stores, ","))
+	}
+	return strings.Join(notes, ", ")
+}
+
+// commonFacts returns what is the same for all backups and has no column.
+func commonFacts(rows []listed) string {
+	encrypted, plain, clusters := false, false, []string{}
+	var stores []string
+	for _, r := range rows {
+		encrypted, plain = encrypted || r.Encrypted, plain || !r.Encrypted
+		if !slices.Contains(clusters, r.Cluster) {
+			clusters = append(clusters, r.Cluster)
+		}
+		for _, s := range r.Stores {
+			if !slices.Contains(stores, s) {
+				stores = append(stores, s)
+			}
+		}
+	}
+	text := catalog.Count(len(rows), "backup") + " of " + strings.Join(clusters, ", ") + " in " +
+		strings.Join(stores, ",")
+	switch {
+	case encrypted && !plain:
+		return text + ", encrypted"
+	case plain && !encrypted:
+		return text + ", not encrypted"
+	}
+	return text
+}

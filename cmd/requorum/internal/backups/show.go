@@ -1,0 +1,191 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func NewShowCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
+	cmd := &cobra.Command{
+		Use:        "show CLUSTER [ID]",
+		SuggestFor: []string{"info", "describe", "inspect"},
+		Short:      "Show what one backup contains, and how it was checked",
+		Long: `ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
+"15:10" or 2026-11-22T05:55:00Z (the last backup at or before it).`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return nil
+			}
+			return env.ExactArgs("CLUSTER", "ID")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runShow(cmd.Context(), env, from, args[0], append(args, "latest")[1])
+		},
+	}
+	from.AddStores(cmd)
+	from.AddIdentity(cmd)
+	return cmd
+}
+
+func runShow(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name, ref string) error {
+	t, err := env.TargetOr(&from, name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	_, point, err := t.FindPointIn(ctx, repo, state.Request{At: ref, Whole: true})
+	if err != nil {
+		return err
+	}
+	snap := point.Backup
+	m, err := repo.Manifest(ctx, snap)
+	if err != nil {
+		return err
+	}
+	facts, factsErr := repo.Facts(ctx, snap, m)
+	drill := drilled(snap)
+	if drill != nil && !drill.OK {
+		if drill.Why, err = repo.DrillFailure(ctx, snap.Drilled.Drill); err != nil {
+			env.PrintNote("warning: why its drill failed is not known: %v", err)
+		}
+	}
+	if env.JSON() {
+		out := struct {
+			catalog.Manifest
+			AgentFacts *catalog.Facts `json:"agent_facts,omitempty"`
+			Drill      *drilledBy     `json:"drill"`
+		}{Manifest: m, Drill: drill}
+		if factsErr == nil {
+			out.AgentFacts = &facts
+		}
+		return env.PrintJSON(out)
+	}
+	showManifest(env.App, snap, m, drill)
+	if factsErr != nil {
+		env.PrintNote("its agents and leased keys cannot be shown: %v", factsErr)
+		return nil
+	}
+	showFacts(env.App, facts)
+	return nil
+}
+
+func showManifest(a *cli.App, snap catalog.Snapshot, m catalog.Manifest, drill *drilledBy) {
+	line := func(name, format string, args ...any) {
+		safetext.Linef(a.Out, "%-14s %s", name, strings.TrimSpace(fmt.Sprintf(format, args...)))
+	}
+	line("backup", "%s of cluster %s, line %s", m.ID, m.Cluster, m.Line)
+	line("taken", "%s (%s ago), source %s", m.Time.Format(time.RFC3339), cli.AgeOf(time.Now(), m.Time), m.Source)
+	compacted := "never compacted"
+	if m.CompactRevision > 0 {
+		compacted = fmt.Sprint("compacted at ", m.CompactRevision)
+	}
+	line("revision", "%d, %s, %s, %s",
+		m.Revision, compacted, catalog.Count(m.Keys, "key"), catalog.Count(m.Leases, "lease"))
+	line("cluster id", "%s, raft term %d", cli.OrUnknown(m.ClusterID), m.RaftTerm)
+	if m.Member != nil {
+		line("member", "%s at %s, etcd %s", m.Member.Name, m.Member.Endpoint, cli.OrUnknown(m.Member.ServerVersion))
+	}
+	for _, member := range m.Members {
+		line("", "%s %s %s", member.ID, member.Name, strings.Join(member.PeerURLs, ","))
+	}
+	line("size", "%s raw, %s stored in %s, codec %s",
+		catalog.Size(m.Data.Bytes), catalog.Size(storedBytes(m)), strings.Join(snap.Stores, ", "), m.Codec)
+	line("sha256", "%s raw", m.Data.SHA256)
+	line("", "%s stored", m.Data.StoredSHA256)
+	line("hashkv", "%08x at revision %d", m.HashKV.Hash, m.HashKV.Revision)
+	for _, path := range m.Files {
+		line("file", "%s", path)
+	}
+	for _, p := range m.Proofs {
+		if p.OK {
+			line("check", "ok  %s (%s) %s", p.Name, safetext.Plain(p.Where), p.Detail)
+		} else { // early manifests have what could not be compared; what differed was never stored
+			line("not proven", "%s: %s", p.Name, p.Detail)
+		}
+	}
+	for _, w := range m.Warnings {
+		line("warning", "%s", w)
+	}
+	switch {
+	case snap.Failed():
+		line("status", "FAILED at %s", snap.FailedAt.Format(time.RFC3339))
+	case len(snap.Damaged) > 0:
+		line("status", "DAMAGED in store %s", strings.Join(snap.Damaged, " and "))
+	case !snap.VerifiedAt.IsZero():
+		line("status", "verified at %s", snap.VerifiedAt.Format(time.RFC3339))
+	default:
+		line("status", "not verified since it was taken")
+	}
+	switch {
+	case drill == nil:
+		line("drill", "not restored in a drill yet")
+	case drill.OK:
+		line("drill", "restored in %s at %s", drill.ID, drill.Time.Format(time.RFC3339))
+	default:
+		line("drill", "FAILED in %s at %s: %s", drill.ID, drill.Time.Format(time.RFC3339), cli.OrUnknown(drill.Why))
+	}
+}
+
+func showFacts(a *cli.App, f catalog.Facts) {
+	for _, g := range f.Leased {
+		owner := g.Agent
+		if owner == "" {
+			owner = "no configured agent"
+		}
+		ttl := fmt.Sprintf("%d s", g.TTLMin)
+		if g.TTLMax != g.TTLMin {
+			ttl = fmt.Sprintf("%d to %d s", g.TTLMin, g.TTLMax)
+		}
+		safetext.Linef(a.Out, "%-14s %s below %s, TTL %s, %s",
+			"leased", catalog.Count(g.Count, "key"), g.Prefix, ttl, owner)
+		showLeasedKeys(a, g)
+	}
+	for _, agent := range f.Agents {
+		if strings.TrimSpace(string(agent.Data)) == "[]" {
+			safetext.Linef(a.Out, "%-14s %s: no keys in this backup", "agent", agent.Name)
+			continue
+		}
+		safetext.Linef(a.Out, "%-14s %s", "agent", agent.Name)
+		safetext.Outline(a.Out, strings.Repeat(" ", 17), agent.Data)
+	}
+}
+
+// fewLeasedKeys is the number of keys that the default output lists for each prefix.
+const fewLeasedKeys = 5
+
+func showLeasedKeys(a *cli.App, g catalog.LeasedPrefix) {
+	shown := g.Owners
+	if !a.IsDetailed() {
+		shown = shown[:min(len(shown), fewLeasedKeys)]
+	}
+	for _, k := range shown {
+		value := cli.Shorten(k.Value, 60)
+		if strings.ContainsFunc(value, isBinary) {
+			value = "<binary>"
+		}
+		safetext.Linef(a.Out, "%-14s   %s = %s (lease %s)", "", k.Key, value, k.Lease)
+	}
+	if more := g.Truncated + len(g.Owners) - len(shown); more > 0 {
+		safetext.Linef(a.Out, "%-14s   and %d more", "", more)
+	}
+}
+
+// isBinary reports whether a character is no part of a text. Backups record invalid UTF-8 as U+FFFD.
+func isBinary(r rune) bool {
+	return r == unicode.ReplacementChar || unicode.IsControl(r) && !unicode.IsSpace(r)
+}

@@ -1,0 +1,132 @@
+// Package cli has what all commands share towards a person or a script: global flags, questions, output, the report of
+// an error with the commands that lead out of it, and exit codes. It connects to no cluster, store or host.
+package cli
+
+import (
+	"cmp"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// Streams are the input and output of a command. Data goes to Out, text for people and progress to Err.
+type Streams struct {
+	In       io.Reader
+	Out, Err io.Writer
+}
+
+// App has the global flags and the state that all commands share.
+type App struct {
+	Streams
+	call
+	ConfigFile string
+	Output     string // table or json
+	Quiet      bool
+	Verbose    bool
+	Logger     *slog.Logger // of serve; nil: Log makes one
+	said       *sync.Map    // the warnings and causes that were printed; can be nil
+	Named      string       // the cluster that the command line names; can be empty
+
+	// Reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. Err writes through it, so
+	// that no text gets into the bars. It is nil with -q, and shows nothing then.
+	Reporter *progress.Reporter
+}
+
+// New returns the app for the arguments of a command line. Its streams replace control characters.
+func New(args []string, std Streams) *App {
+	std.Out, std.Err = &safetext.Writer{To: std.Out}, &safetext.Writer{To: std.Err}
+	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map)}
+}
+
+// Attach gives the root command the global flags, and checks the command line before any command runs.
+func (a *App) Attach(root *cobra.Command) {
+	a.addGlobalFlags(root)
+	root.SetFlagErrorFunc(a.flagError)
+	root.PersistentPreRunE = a.begin
+}
+
+// begin rejects mistakes that all commands have in common, and prepares the output.
+func (a *App) begin(cmd *cobra.Command, args []string) error {
+	outputs := strings.Fields("table json " + cmd.Annotations[MoreOutputs])
+	if !slices.Contains(outputs, a.Output) && a.Output != "simple" { // etcdctl calls its default simple
+		return Usage("-o %s: the output is %s", a.Output, JoinOr(outputs))
+	}
+	if err := cmp.Or(rejectMissingValue(cmd, MarkBarePrefix(cmd.Root(), a.Args)), rejectBlank(cmd, args)); err != nil {
+		return err
+	}
+	a.Flags, a.Named = cmd.Flags(), namedCluster(cmd)
+	a.startReporter()
+	return a.rejectClusterAsPrefix(cmd, args)
+}
+
+// JSON reports whether the result is printed as JSON.
+func (a *App) JSON() bool { return a.Output == "json" }
+
+// Log returns the log of the command, which is written to stderr.
+func (a *App) Log() *slog.Logger {
+	if a.Logger != nil {
+		return a.Logger
+	}
+	level := slog.LevelWarn
+	switch {
+	case a.Verbose:
+		level = slog.LevelDebug
+	case a.Quiet:
+		level = slog.LevelError
+	}
+	return slog.New(plainLog{mu: new(sync.Mutex), w: a.Prose(a.Err), level: level, repeats: a.repeatsWarning})
+}
+
+// repeatsWarning reports whether a line of the log adds nothing to an earlier one.
+func (a *App) repeatsWarning(message, line string) bool {
+	if message == cluster.AuthDisabled && a.Named != "" { // whichever member reports it
+		line = message
+	}
+	return a.repeats(line)
+}
+
+// repeats reports whether it was called with a text before. The detailed output and serve print everything.
+func (a *App) repeats(text string) bool {
+	if a.said == nil || a.IsDetailed() || a.Logger != nil {
+		return false
+	}
+	_, seen := a.said.LoadOrStore(text, true)
+	return seen
+}
+
+// IsDetailed reports whether the output shows every step and check, and not only results and warnings.
+func (a *App) IsDetailed() bool {
+	always, _ := strconv.ParseBool(os.Getenv("REQUORUM_DETAIL"))
+	return a.Verbose || always
+}
+
+// startReporter starts to show progress on stderr, unless -q is set. It needs the global flags.
+func (a *App) startReporter() {
+	if !a.Quiet {
+		a.Reporter = a.NewReporter(a.Err)
+		a.Err = &safetext.Writer{To: a.Reporter}
+	}
+}
+
+// NewReporter returns a reporter of progress for a stream.
+func (a *App) NewReporter(to io.Writer) *progress.Reporter {
+	r := progress.New(safetext.Raw(to), columns(to))
+	if !a.IsDetailed() {
+		r.Brief = a.finishText
+	}
+	return r
+}
+
+// Now returns the time for commands. Scheduled work has a clock that tests can replace.
+func Now() time.Time { return time.Now() }

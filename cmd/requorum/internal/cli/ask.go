@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"strings"
+)
+
+// Ask prints a question and returns the answer, one line. It ends with ctx.
+func (a *App) Ask(ctx context.Context, question string) (string, error) {
+	fmt.Fprint(a.Err, question)
+	answer := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(a.In).ReadString('\n')
+		answer <- strings.TrimSpace(line)
+	}()
+	select {
+	case <-ctx.Done():
+		fmt.Fprintln(a.Err) // the next message gets a line of its own
+		return "", context.Cause(ctx)
+	case line := <-answer:
+		return line, nil
+	}
+}

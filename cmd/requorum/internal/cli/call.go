@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// A call is the command line of this process.
+type call struct {
+	Args  []string
+	Flags *pflag.FlagSet // of the command, once they are parsed
+	Began time.Time
+}
+
+// replacedBy returns the names of the flags of the call that further flags replace.
+func (c call) replacedBy(more []advice.Flag) (names []string) {
+	from, _ := c.Flags.GetString("from")
+	for _, flag := range more {
+		f := c.Flags.Lookup(strings.TrimPrefix(flag.Name, "--"))
+		if f == nil {
+			continue
+		}
+		if _, repeatable := f.Value.(pflag.SliceValue); !repeatable {
+			names = append(names, f.Name)
+		}
+		if f.Name == "at" {
+			names = append(names, "before")
+			if strings.HasPrefix(flag.Value, "b") && !strings.HasPrefix(from, "store") { // only a store has backups
+				names = append(names, "from")
+			}
+		}
+	}
+	return names
+}
+
+// takes reports whether the command has all these flags.
+func (c call) takes(flags []advice.Flag) bool {
+	return !slices.ContainsFunc(flags, func(f advice.Flag) bool {
+		return c.Flags.Lookup(strings.TrimPrefix(f.Name, "--")) == nil
+	})
+}
+
+// lists reports whether the call has a flag that can be repeated, with this value.
+func (c call) lists(flag advice.Flag) bool {
+	f := c.Flags.Lookup(strings.TrimPrefix(flag.Name, "--"))
+	if f == nil {
+		return false
+	}
+	values, repeatable := f.Value.(pflag.SliceValue)
+	return repeatable && slices.Contains(values.GetSlice(), flag.Value)
+}
+
+// Repeat returns the command line with more flags, and without dropped or replaced ones. It never has a password,
+// and a time such as "5m ago" keeps the meaning that it had when the call began.
+func (c call) Repeat(more []advice.Flag, dropped ...string) string {
+	flags, args := c.Flags, c.Args
+	more = slices.DeleteFunc(slices.Clone(more), c.lists)
+	if at := flags.Lookup("at"); at != nil && !slices.Contains(c.replacedBy(more), "at") {
+		if ref, _ := state.ParseRef(at.Value.String(), c.Began); !ref.Moment.IsZero() {
+			more = append(more, advice.At(ref.Moment.Truncate(time.Millisecond).Format(time.RFC3339Nano)))
+		}
+	}
+	if user, _ := flags.GetString("user"); strings.Contains(user, ":") {
+		name, _, _ := strings.Cut(user, ":")
+		dropped, more = append(dropped, "user"), append(more, advice.Flag{Name: "--user", Value: name})
+	}
+	dropped = slices.Concat(dropped, []string{"password"}, c.replacedBy(more))
+	kept := []string{os.Args[0]}
+	for ; len(args) > 0 && args[0] != "--"; args = args[1:] {
+		name, _, hasValue := strings.Cut(args[0], "=")
+		name, isFlag := strings.CutPrefix(name, "--")
+		if f := flags.Lookup(name); !isFlag || f == nil || !slices.Contains(dropped, f.Name) {
+			kept = append(kept, args[0])
+		} else if !hasValue && f.NoOptDefVal == "" && len(args) > 1 {
+			args = args[1:]
+		}
+	}
+	line := safetext.Command(kept...)
+	for _, flag := range more {
+		line += " " + flag.String()
+	}
+	return strings.TrimSpace(line + " " + safetext.Command(args...))
+}

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// plainLog writes one line for each entry: "warning: TEXT (KEY=VALUE)".
+type plainLog struct {
+	mu    *sync.Mutex
+	w     io.Writer
+	level slog.Level
+	attrs []slog.Attr
+
+	repeats func(message, line string) bool // such a line is left out
+}
+
+func (l plainLog) Enabled(_ context.Context, level slog.Level) bool { return level >= l.level }
+
+func (l plainLog) Handle(_ context.Context, r slog.Record) error {
+	word := "log"
+	switch {
+	case r.Level >= slog.LevelError:
+		word = "error"
+	case r.Level >= slog.LevelWarn:
+		word = "warning"
+	}
+	var more []string
+	for _, a := range l.attrs {
+		more = append(more, a.String())
+	}
+	r.Attrs(func(a slog.Attr) bool {
+		more = append(more, a.String())
+		return true
+	})
+	text := word + ": " + r.Message
+	if len(more) > 0 {
+		text += " (" + strings.Join(more, ", ") + ")"
+	}
+	if l.repeats(r.Message, text) {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, err := fmt.Fprintln(l.w, safetext.Line(text))
+	return err
+}
+
+func (l plainLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	l.attrs = append(append([]slog.Attr{}, l.attrs...), attrs...)
+	return l
+}
+
+func (l plainLog) WithGroup(string) slog.Handler { return l }
+
+// StageLog logs the stages of a scheduled run.
+type StageLog struct {
+	Log *slog.Logger
+
+	mu    sync.Mutex
+	began map[string]time.Time
+}
+
+func (s *StageLog) Start(stage string, _ int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.began == nil {
+		s.began = map[string]time.Time{}
+	}
+	s.began[stage] = time.Now()
+	s.Log.Debug("stage starts", "stage", stage)
+}
+
+func (*StageLog) Advance(string, int64) {}
+
+func (s *StageLog) Done(stage, detail string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Log.Info("stage is done", "stage", stage, "took", time.Since(s.began[stage]).Round(time.Millisecond),
+		"detail", detail)
+}

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage"
+)
+
+// unconfirmedError is a usage error that --yes answers.
+type unconfirmedError struct{ error }
+
+func (e unconfirmedError) Unwrap() error { return e.error }
+
+// NeedsYes returns a usage error, after which the same command is offered with --yes.
+func NeedsYes(format string, args ...any) error { return unconfirmedError{Usage(format, args...)} }
+
+// offerAfter returns the commands that lead out of an error, each with its whole line, or nil.
+func (a *App) offerAfter(err error) *advice.Offer {
+	if a.Flags == nil { // the error is about the syntax
+		return nil
+	}
+	all := a.choicesAfter(err)
+	if len(all) == 0 {
+		return nil
+	}
+	choices := slices.DeleteFunc(slices.Clone(all), func(c advice.Choice) bool {
+		return c.Command.Repeats() && !a.takes(c.Command.Flags) // as when a drill meets the question of a restore
+	})
+	if len(choices) == 0 {
+		choices = []advice.Choice{advice.Run("check").Noting("shows the state of the cluster")}
+	}
+	return advice.Of(choices...).Map(func(c advice.Command) advice.Command {
+		c.Line = a.Spell(c)
+		return c
+	})
+}
+
+// choicesAfter returns the choices that an error has, or else those that follow from its kind.
+func (a *App) choicesAfter(err error) []advice.Choice {
+	locked, _ := errors.AsType[*restore.LockedError](err)
+	stopped, _ := errors.AsType[*restore.Stopped](err)
+	offers := findOffers(err)
+	switch {
+	case locked != nil && locked.Dead && a.Flags.Lookup("take-over") != nil:
+		takeOver := advice.Repeat(advice.Flag{Name: "--take-over", Value: locked.Lock.Run})
+		return []advice.Choice{takeOver.Noting("continues in the place of the dead process")}
+	case stopped != nil && stopped.Offer != nil:
+		return stopped.Offer.Choices
+	case errors.Is(err, context.Canceled), errors.Is(err, restore.ErrNothingToRollBack):
+		return nil
+	case errors.As(err, new(unconfirmedError)):
+		return []advice.Choice{advice.Repeat(advice.Switch("--yes"))}
+	case len(offers) > 0:
+		if _, rest := agents.SplitRefusals(err); rest != nil && len(findOffers(rest)) == 0 {
+			offers = append(offers, advice.Of(advice.After(RepairCause)))
+		}
+		return advice.Combine(offers...)
+	}
+	return choicesByKind(err)
+}
+
+// RepairCause is the condition for repeating a command that has failed.
+const RepairCause = "repair what has failed"
+
+// choicesByKind returns the choices for an error of a package that knows no commands.
+func choicesByKind(err error) []advice.Choice {
+	list, isOfStore := advice.Run("list").Noting("shows the backups"), errors.As(err, new(*storage.Error))
+	switch {
+	case adviceFor(err) != "":
+		return nil
+	case errors.Is(err, restore.ErrAgents):
+		return []advice.Choice{advice.Run("check").After("do not restore again; repair what is marked NO")}
+	case errors.Is(err, restore.ErrPartly), isOfStore && ExitCode(err, 0) == ExitPartly: // it must not be repeated
+		return []advice.Choice{advice.Run("check").Noting("shows what is left to do")}
+	case errors.As(err, new(state.UnlistedError)):
+		return []advice.Choice{advice.After("bring the store back")}
+	case errors.As(err, new(notInBackupsError)):
+		return []advice.Choice{list.Noting("shows the backups; --at also accepts the ID of one")}
+	case errors.Is(err, restore.ErrNothingToRestore):
+		return []advice.Choice{list,
+			advice.Run("restore").With(advice.From("file:FILE")).OnlyIf("you have a snapshot from elsewhere, as FILE")}
+	case errors.Is(err, storage.ErrFull):
+		return []advice.Choice{advice.After("make room in the store"),
+			advice.Run("expire").With(advice.Switch("--now")).Losing("the backups that the retention does not keep")}
+	case isOfStore:
+		return []advice.Choice{advice.After(RepairCause)}
+	}
+	return nil
+}
+
+// findOffers returns the offers of all errors in the tree of err.
+func findOffers(err error) (offers []*advice.Offer) {
+	switch e := any(err).(type) { // not errors.As, which finds only the first
+	case agents.Refusal:
+		offers = append(offers, cmp.Or(e.Offer, advice.Of(advice.After(e.Flag))))
+	case *advice.Error:
+		if e.Offer != nil {
+			offers = append(offers, e.Offer)
+		}
+		offers = append(offers, findOffers(e.Err)...)
+	case interface{ Unwrap() error }:
+		offers = findOffers(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			offers = append(offers, findOffers(part)...)
+		}
+	}
+	return offers
+}
+
+// Spell returns a command as it is typed, with the configuration and the cluster of this call.
+func (a *App) Spell(c advice.Command) string {
+	if c.Repeats() {
+		return a.Repeat(c.Flags)
+	}
+	if c.Program == "" && a.ConfigFile != "" {
+		c.Program = strings.TrimSpace(a.CommandPrefix())
+	}
+	if len(c.Args) == 0 && !c.IsGlobal {
+		c.Args = a.meantCluster()
+	}
+	return c.String()
+}
+
+// meantCluster returns the cluster of this call, or else the only configured one, or nothing.
+func (a *App) meantCluster() []string {
+	if a.Named != "" {
+		return []string{a.Named}
+	}
+	if clusters := a.ReadableConfig().Clusters; len(clusters) == 1 {
+		return slices.Collect(maps.Keys(clusters))
+	}
+	return nil
+}
+
+// NotInBackups marks the error of a command that reads backups and restores nothing.
+func NotInBackups(err error) error { return notInBackupsError{err} }
+
+type notInBackupsError struct{ error }
+
+func (e notInBackupsError) Unwrap() error { return e.error }

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcd/cluster"
+)
+
+func TestTableFits(t *testing.T) {
+	long := strings.Repeat("x", 90)
+	for detail, last := range map[string]string{"": "\n  why: " + long, "1": "  " + long} {
+		t.Setenv("REQUORUM_DETAIL", detail)
+		var out strings.Builder
+		a := &App{Streams: Streams{Out: &out}}
+		err := a.Table([]string{"ID", "WHY"}, [][]string{{"ä", "new"}, {"b0123456789a", long}})
+		want := "ID            WHY\nä             new\nb0123456789a" + last + "\n"
+		if err != nil || out.String() != want {
+			t.Errorf("got %q, %v; want %q", out.String(), err, want)
+		}
+	}
+}
+
+func TestWarningIsPrintedOnce(t *testing.T) {
+	t.Setenv("REQUORUM_DETAIL", "")
+	var out strings.Builder
+	a := &App{Streams: Streams{Err: &out}, said: new(sync.Map), Named: "dcs"}
+	for _, endpoint := range []string{"a", "b", "a"} {
+		a.Log().Warn(cluster.AuthDisabled, "endpoint", endpoint)
+		a.Log().Warn("slow", "endpoint", endpoint)
+	}
+	if got := out.String(); strings.Count(got, "authentication") != 1 || strings.Count(got, "slow") != 2 {
+		t.Errorf("want one warning about the cluster, and one about each member:\n%s", got)
+	}
+}

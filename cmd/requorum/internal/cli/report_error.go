@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage"
+)
+
+// Finish reports the error of a command, unless it is printed already. It returns the error for the exit code.
+func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) error {
+	if err == nil || errors.Is(err, ErrReported) {
+		return err
+	}
+	if cmd.CommandPath() == "requorum check" {
+		err = checkError{err}
+	}
+	if !isBrokenPipe(err) {
+		a.report(ctx, err)
+	}
+	return err
+}
+
+// report writes an error to stderr, and as JSON to stdout with -o json.
+func (a *App) report(ctx context.Context, err error) {
+	a.Reporter.Close()
+	var s signalError
+	refusals, rest := splitRefusals(err)
+	switch {
+	case errors.As(context.Cause(ctx), &s) && !strings.Contains(err.Error(), s.Error()):
+		fmt.Fprintf(a.Prose(a.Err), "requorum: %v: %s\n", s, a.describeError(err))
+	case rest != nil:
+		fmt.Fprintf(a.Prose(a.Err), "requorum: %s\n", a.describeError(rest))
+	}
+	isCombined := len(slices.Compact(findOffers(err))) > 1
+	for _, r := range refusals {
+		fmt.Fprintf(a.Prose(a.Err), "requorum: refused: %s\n  risk:   %s\n", r.What, r.Risk)
+		if a.IsDetailed() || isCombined { // the commands below do not show every combination
+			fmt.Fprintf(a.Prose(a.Err), "  answer: %s\n", r.Flag)
+		}
+	}
+	var unknown checkError
+	if errors.As(err, &unknown) && !a.JSON() {
+		first, _, _ := strings.Cut(err.Error(), "\n")
+		fmt.Fprintf(a.Out, "UNKNOWN: %s\n", first)
+	}
+	if text := adviceFor(err); text != "" {
+		fmt.Fprintf(a.Prose(a.Err), "  %s\n", text)
+	}
+	offer := a.printOffer(err)
+	if a.JSON() {
+		fields := map[string]any{"what": err.Error(), "where": whereOf(err), "advice": AdviceIn(err),
+			"code": ExitCode(err, s.Signal)}
+		if offer != nil {
+			fields["advice"], fields["choices"] = cmp.Or(AdviceIn(err), offer.Sentence()), offer
+		}
+		_ = a.PrintJSON(map[string]any{"error": fields})
+	}
+}
+
+// printOffer prints and returns the commands that lead out of an error, if there are any.
+func (a *App) printOffer(err error) *advice.Offer {
+	offer := a.offerAfter(err)
+	if offer != nil {
+		fmt.Fprint(a.Err, offer.Table())
+	}
+	return offer
+}
+
+// describeError returns the text of an error. Without -v, that of an unfinished run lacks its step and its commands.
+func (a *App) describeError(err error) string {
+	stopped, ok := errors.AsType[*restore.Stopped](err)
+	if !ok || a.IsDetailed() {
+		return err.Error()
+	}
+	brief := *stopped
+	brief.Step, brief.Next = "", nil
+	return strings.Replace(err.Error(), stopped.Error(), brief.Error(), 1)
+}
+
+// splitRefusals returns the refusals in an error and the rest of the error. If the error has further text around the
+// refusals, splitRefusals returns only the error.
+func splitRefusals(err error) ([]agents.Refusal, error) {
+	refusals, rest := agents.SplitRefusals(err)
+	parts := []error{agents.JoinRefusals(refusals), rest}
+	if whole := errors.Join(parts...); whole == nil || len(whole.Error()) != len(err.Error()) {
+		return nil, err
+	}
+	return refusals, rest
+}
+
+// whereOf returns the key, endpoint or store that an error is about, or "".
+func whereOf(err error) string {
+	var problem config.Problem
+	var problems config.Problems
+	var member *cluster.Error
+	var store *storage.Error
+	switch {
+	case errors.As(err, &problem):
+		return problem.Key
+	case errors.As(err, &problems) && len(problems) > 0:
+		return problems[0].Key
+	case errors.As(err, &member):
+		return member.Endpoint
+	case errors.As(err, &store):
+		return store.Store
+	}
+	return ""
+}
+
+// AdviceIn returns the advice for the JSON of an error: that of adviceFor, or else that of the error.
+func AdviceIn(err error) string {
+	if text := adviceFor(err); text != "" {
+		return text
+	}
+	var flags []string
+	refusals, _ := agents.SplitRefusals(err)
+	for _, r := range refusals {
+		flags = append(flags, r.Flag)
+	}
+	var stopped *restore.Stopped
+	var problems config.Problems
+	var member *cluster.Error
+	var store *storage.Error
+	switch {
+	case len(flags) > 0:
+		return strings.Join(flags, " ")
+	case errors.As(err, &stopped) && len(stopped.Next) > 0:
+		return strings.Join(stopped.Next, "; or ")
+	case errors.As(err, &problems) && len(problems) > 0:
+		return problems[0].Advice
+	case errors.As(err, &member):
+		return member.Advice
+	case errors.As(err, &store):
+		return store.Advice
+	}
+	return ""
+}
+
+// adviceFor returns advice that has no command, and that the error itself does not know.
+func adviceFor(err error) string {
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, ErrReported), errors.Is(err, restore.ErrNothingToRollBack):
+		return ""
+	case errors.Is(err, restore.ErrDeclined):
+		return "nothing was changed; to continue, the name of the cluster must be typed as in the configuration"
+	case errors.Is(err, seal.ErrCannotDecrypt):
+		return "give the key that fits as identity_file in the configuration; commands that only read also take " +
+			"--identity-file FILE"
+	}
+	return ""
+}
+
+// isBrokenPipe reports whether an error means that the reader of stdout has ended, as with | head.
+func isBrokenPipe(err error) bool {
+	var path *fs.PathError
+	return errors.As(err, &path) && path.Path == os.Stdout.Name() && errors.Is(err, syscall.EPIPE)
+}

@@ -1,0 +1,219 @@
+// Package drill has the commands that rehearse a restore and show the reports: drill and drills.
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// drillFlags are the flags of a drill.
+type drillFlags struct {
+	at      string
+	lostAt  string
+	compare bool
+	live    bool
+	confirm string
+	dryRun  bool
+	page    string
+}
+
+func NewDrillCommand(env *wiring.Env) *cobra.Command {
+	var f drillFlags
+	cmd := &cobra.Command{
+		Use:   "drill CLUSTER",
+		Short: "Rehearse a restore, write the report",
+		Long: `Restores the newest good backup in a sandbox on this machine, with as many members as the cluster has
+and the same code as a real restore. Then it lets probes register as the agents would, compares every key with the
+untouched backup, compares RPO and RTO with the objectives, and removes the sandbox. It changes nothing in the running
+cluster; only --compare reads its keys. The report is stored beside the backups, as JSON and as an HTML page. It is
+signed if drill_signing_key_file is configured.
+
+Afterwards the drill asks the real hosts and clients, as config check does, whether a restore would work today. If it
+would not, or if an objective was missed, the exit code is 3.
+
+With capture, the drill also applies the captured changes and checks them as verify does. For the RPO, it asks the
+running cluster whether it has more.
+
+With --live, the drill runs on the real members of a cluster that has "live_drills: allowed": it takes a backup,
+stops etcd, restores the cluster from that backup and the later writes in a member's raft log, and waits for the real
+agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and leases end. The old data dirs are kept.`,
+		Args: env.ExactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error { return runDrill(cmd.Context(), env, args[0], f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.at, "at", "",
+		"`WHAT` to restore: an id, exactly this revision, or a time such as \"2h ago\" (default the newest state)")
+	flags.StringVar(&f.lostAt, "lost-at", "",
+		"`TIME` of the loss in the scenario, such as 15:10: RPO ends and the reaction time begins there (default now)")
+	flags.BoolVar(&f.compare, "compare", false, "also compare with the running cluster, without writing to it")
+	flags.BoolVar(&f.live, "live", false, "on the real members, with the real clients")
+	flags.StringVar(&f.confirm, "confirm", "", "with --live: the `NAME` of the cluster, instead of typing it "+
+		"when asked")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be done and change nothing")
+	flags.StringVar(&f.page, "html", "", "also write the page to `FILE`")
+	return cmd
+}
+
+func runDrill(ctx context.Context, env *wiring.Env, name string, f drillFlags) error {
+	switch {
+	case f.live && (f.at != "" || f.compare):
+		return cli.Usage("--live takes a backup of its own and restores that: without --at and --compare")
+	case f.lostAt != "" && (f.live || f.at != ""):
+		return cli.Usage("--lost-at restores the newest backup before that time: without --at and --live")
+	case f.confirm != "" && !f.live:
+		return cli.Usage("--confirm belongs to --live")
+	}
+	if _, err := state.ParseRef(f.at, cli.Now()); err != nil {
+		return err
+	}
+	lostAt, err := parseLoss(env.App, f.lostAt)
+	if err != nil {
+		return err
+	}
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	if err := checkDrillable(t); err != nil {
+		return err
+	}
+	if t.Progress = t.Reporter; !t.IsDetailed() && !t.Quiet {
+		t.Progress = summary.Drill{Writer: &summary.Writer{Reporter: t.Reporter, Out: t.Prose(t.Err)}}
+	}
+	if f.live && t.Cluster.CannotSign() && !t.AllowUnsigned {
+		return cli.Usage("--live restores a backup of its own, which this machine cannot sign: give %s", trust.Flag)
+	}
+	if f.live {
+		return drillLive(ctx, t, f)
+	}
+	o, err := drillOptions(ctx, t, f, "command", "")
+	if err != nil {
+		return err
+	}
+	o.LostAt = lostAt
+	if f.dryRun {
+		report, err := drills.Plan(ctx, o)
+		if err != nil {
+			return err
+		}
+		return showPlannedDrill(t, report)
+	}
+	if err := t.Spool().Ready(0); err != nil {
+		return err
+	}
+	warnOfOtherClusters(ctx, t)
+	o.Progress = t.Progress
+	report, err := drills.Run(ctx, o)
+	t.Reporter.Close()
+	return finishDrill(t, report, err, f.page)
+}
+
+// parseLoss parses the value of --lost-at, and reports how it understood a time without a zone. "" means the zero time.
+func parseLoss(a *cli.App, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	at, err := state.ParseTime(text, cli.Now())
+	switch {
+	case err != nil:
+		return at, cli.Usage("--lost-at: %v", err)
+	case at.After(cli.Now()):
+		return at, cli.Usage("--lost-at: %s is in the future", at.Format(time.RFC3339))
+	}
+	a.PrintNote("%s is %s", text, at.Format(time.RFC3339))
+	return at, nil
+}
+
+// checkDrillable returns an error if no drill of the cluster can succeed.
+func checkDrillable(t *wiring.Target) error {
+	if len(t.Cluster.Recipients) > 0 && t.Cluster.IdentityFile == "" {
+		return cli.Usage("cluster %s: a drill cannot read the encrypted backups, because there is no identity_file: "+
+			"add it, or run the drill on a machine that has the key", t.Cluster.Name)
+	}
+	return nil
+}
+
+// showPlannedDrill shows what a drill would do.
+func showPlannedDrill(t *wiring.Target, r drills.Report) error {
+	if t.JSON() {
+		return t.PrintJSON(r)
+	}
+	fmt.Fprintf(t.Out, "would restore backup %s of %s (revision %d, %s, %s) in a sandbox below %s: etcd %s, %s\n",
+		r.Source.ID, r.Source.Time.Format(time.RFC3339), r.Source.Revision, summary.Keys(r.Source.Keys),
+		catalog.Size(r.Source.Bytes), t.Config.SpoolDir, r.Versions.Etcd, r.Settings.Program)
+	for _, s := range r.Steps {
+		for _, e := range s.Evidence {
+			t.PrintNote("  %s", e)
+		}
+	}
+	return nil
+}
+
+// finishDrill shows the report of a drill, also if the drill failed, and returns the exit code as an error.
+func finishDrill(t *wiring.Target, r drills.Report, err error, page string) error {
+	if r.Ended.IsZero() { // interrupted
+		return err
+	}
+	var others error // that the report does not contain
+	var stores *drills.StoreFailure
+	if errors.As(err, &stores) {
+		others = stores
+	}
+	if page != "" {
+		text, pageErr := r.Page()
+		if pageErr == nil {
+			pageErr = os.WriteFile(page, text, 0o600)
+		}
+		err, others = errors.Join(err, pageErr), errors.Join(others, pageErr)
+	}
+	code := cli.ExitCode(err, 0)
+	if r.Failure != nil {
+		err, code = others, r.Failure.Code
+	}
+	if code == cli.ExitOK && r.Readiness.HasFailed() {
+		code = cli.ExitPartly
+	}
+	if err != nil { // before the report, which ends with the result
+		fmt.Fprintf(t.Prose(t.Err), "requorum: %v\n", err)
+	}
+	if t.JSON() {
+		if printErr := t.PrintJSON(r); printErr != nil {
+			return printErr
+		}
+	} else {
+		showDrill(t, r)
+	}
+	if code == cli.ExitOK {
+		return nil
+	}
+	return cli.CodeError{Code: code}
+}
+
+// warnPatience limits how long a drill waits for the running cluster, because the drill does not need it.
+const warnPatience = 5 * time.Second
+
+// warnOfOtherClusters warns before a drill if the newest backup may be of another cluster than the running one.
+func warnOfOtherClusters(ctx context.Context, t *wiring.Target) {
+	ctx, cancel := context.WithTimeout(ctx, warnPatience)
+	defer cancel()
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return // the drill reports it
+	}
+	for _, f := range t.Configured().CompareRunning(ctx, repo) {
+		t.PrintNote("warning: %s", f.What)
+	}
+}

@@ -1,0 +1,201 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"os/exec"
+	"time"
+
+	apiversion "go.etcd.io/etcd/api/v3/version"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/drills/etcd"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// drillCommon returns the options that both kinds of drills have. how is "command" or "schedule".
+func drillCommon(ctx context.Context, t *wiring.Target, how, id string) (drills.Common, error) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return drills.Common{}, err
+	}
+	sanitized, err := t.ManifestConfig()
+	if err != nil {
+		return drills.Common{}, err
+	}
+	sum := sha256.Sum256(sanitized)
+	o := t.Cluster.Objectives
+	v := t.Build
+	c := drills.Common{
+		ID: id, Cluster: t.Cluster.Name, Repository: repo,
+		Asked: drills.Asked{RPO: time.Duration(o.RPO), RTO: time.Duration(o.RTO), DrillAge: time.Duration(o.DrillAge)},
+		Settings: drills.Settings{SHA256: hex.EncodeToString(sum[:]), Quota: int64(t.Cluster.Thresholds.Quota),
+			Members: "as configured", Program: "embedded"},
+		By:       drills.Starter{User: wiring.Username(), Host: wiring.Hostname(), How: how},
+		Versions: drills.Versions{Requorum: v.Version, Commit: v.Commit, Etcd: apiversion.Version, Platform: v.Target},
+		Advise:   cli.AdviceIn, Code: func(err error) int { return cli.ExitCode(err, 0) }, Log: t.Log(),
+		Readiness: t.Readiness,
+	}
+	if how == "schedule" {
+		c.Readiness = t.ScheduledReadiness
+	}
+	if t.Cluster.DrillSigning != "" {
+		if c.Signer, err = drills.ReadSigner(string(t.Cluster.DrillSigning)); err != nil {
+			return c, fmt.Errorf("drill_signing_key_file of cluster %s: %w", t.Cluster.Name, err)
+		}
+	}
+	return c, nil
+}
+
+// drillOptions returns the options of a drill in a sandbox.
+func drillOptions(ctx context.Context, t *wiring.Target, f drillFlags, how, id string) (drills.Options, error) {
+	common, err := drillCommon(ctx, t, how, id)
+	if err != nil {
+		return drills.Options{}, err
+	}
+	conn, err := t.Connection(t.Cluster.Connection)
+	if err != nil {
+		return drills.Options{}, err
+	}
+	servers := etcd.Options{
+		Program: drillProgram(ctx, t, common.Repository),
+		Login: restore.Credentials{Username: conn.Username, Password: conn.Password,
+			CommonName: wiring.CommonName(conn.TLS)},
+	}
+	if servers.Program != "" {
+		if common.Versions.Etcd, err = etcd.Version(ctx, servers.Program); err != nil {
+			return drills.Options{}, err
+		}
+		common.Settings.Program = servers.Program
+	}
+	o := drills.Options{
+		Common: common, At: f.at, QuotaBytes: int64(t.Cluster.Thresholds.Quota), Dir: string(t.Config.SpoolDir),
+		Restore: restore.Options{
+			Owner: wiring.RunOwner(), Predict: trial.Predict, Replay: embedded.Replay, Command: t.Command(),
+			Version:      t.Build.Version,
+			AgentOptions: agents.Options{KeepPrefixes: wiring.Prefixes(t.Cluster.KeepLeased)},
+		},
+	}
+	if err := etcd.Configure(ctx, &o, servers); err != nil {
+		return drills.Options{}, err
+	}
+	for _, m := range t.Cluster.Members {
+		o.Names = append(o.Names, m.Name)
+	}
+	if o.Agents, err = drillAgents(t); err != nil {
+		return o, err
+	}
+	if t.Cluster.Capture > 0 {
+		o.StoredUntil = t.CheckTarget().StoredUntil
+	}
+	if f.compare {
+		if len(conn.Endpoints) == 0 {
+			return o, cli.Usage("--compare reads from the running cluster, and cluster %s has no endpoints in the "+
+				"configuration", t.Cluster.Name)
+		}
+		o.Compare = func(ctx context.Context, m catalog.Manifest) (drills.Comparison, error) {
+			return etcd.Compare(ctx, conn, m)
+		}
+	}
+	return o, nil
+}
+
+// drillProgram returns the etcd for a sandbox: etcd_binary, else one on this machine with the minor version of the
+// newest backup. "" means the built-in one.
+func drillProgram(ctx context.Context, t *wiring.Target, backups restore.Backups) string {
+	installed, err := exec.LookPath("etcd")
+	if t.Cluster.EtcdBinary != "" || err != nil {
+		return string(t.Cluster.EtcdBinary)
+	}
+	snaps, _ := backups.Snapshots(ctx) // the drill reports what it cannot read
+	newest, ok := health.Stored{Snapshots: snaps}.Newest()
+	if !ok {
+		return ""
+	}
+	m, err := backups.Manifest(ctx, newest)
+	if err != nil || m.Member == nil || m.Member.ServerVersion == "" {
+		return ""
+	}
+	minor := apiversion.Cluster(m.Member.ServerVersion)
+	has, err := etcd.Version(ctx, installed)
+	if err != nil || apiversion.Cluster(has) != minor || apiversion.Cluster(apiversion.Version) == minor {
+		return ""
+	}
+	return installed
+}
+
+// drillAgents returns the agents together with the keys that their programs register.
+func drillAgents(t *wiring.Target) ([]drills.Rehearsed, error) {
+	configured, _, err := t.Agents()
+	if err != nil {
+		return nil, err
+	}
+	expect := map[string][]string{} // by the agent's name
+	for _, c := range t.Cluster.Agents {
+		expect[c.Kind()+" "+c.Name()] = c.ExpectedKeys()
+	}
+	var all []drills.Rehearsed
+	for _, c := range configured {
+		all = append(all, drills.Rehearsed{Configured: c, Expect: expect[c.Name], Elects: config.ElectionKeys(c.Kind)})
+	}
+	return all, nil
+}
+
+// liveOptions returns the options of a drill on the real members.
+func liveOptions(ctx context.Context, t *wiring.Target, reporter restore.Progress) (drills.LiveOptions, error) {
+	common, err := drillCommon(ctx, t, "command", "")
+	if err != nil {
+		return drills.LiveOptions{}, err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return drills.LiveOptions{}, err
+	}
+	r, err := t.Restorer(ctx, wiring.RestoreFlags{Yes: true, ReplaceHealthy: t.Cluster.Name})
+	if err != nil {
+		return drills.LiveOptions{}, err
+	}
+	common.Progress = reporter
+	common.Settings.Program = "as installed on the members"
+	common.Versions.Etcd = cmp.Or(string(t.Cluster.TargetVersion), "as found")
+	return drills.LiveOptions{
+		Common: common, Restorer: r, Probes: t.Cluster.Probes(),
+		Backup: func(ctx context.Context, progress restore.Progress) (catalog.Manifest, []string, error) {
+			var stages backup.Progress = progress
+			result, err := t.Take(ctx, repo, wiring.TakeFlags{Prove: true}, stages)
+			return result.Manifest, result.Stores, err
+		},
+	}, nil
+}
+
+// ProbeDrills checks that drills can start their etcd and sign their reports.
+func ProbeDrills(ctx context.Context, t *wiring.Target) (problems []config.Problem) {
+	add := func(key string, err error) {
+		if err != nil {
+			p := t.Config.At("clusters." + t.Cluster.Name + "." + key)
+			p.What = err.Error()
+			problems = append(problems, p)
+		}
+	}
+	if t.Cluster.DrillSigning != "" {
+		_, err := drills.ReadSigner(string(t.Cluster.DrillSigning))
+		add("drill_signing_key_file", err)
+	}
+	if t.Cluster.EtcdBinary != "" {
+		_, err := etcd.Version(ctx, string(t.Cluster.EtcdBinary))
+		add("etcd_binary", err)
+	}
+	return problems
+}

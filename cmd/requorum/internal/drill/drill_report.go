@@ -1,0 +1,199 @@
+package drill
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// drillWriter writes the report of a drill for a person.
+type drillWriter struct {
+	drills.Report
+	of *wiring.Target
+}
+
+// showDrill prints the report of a drill.
+func showDrill(t *wiring.Target, r drills.Report) {
+	w := drillWriter{r, t}
+	verdict := map[drills.Outcome]string{
+		drills.Proven: "restore proven", drills.Missed: "restore proven, AN OBJECTIVE WAS MISSED",
+		drills.Failed: "FAILED",
+	}[r.Outcome]
+	if ready := r.Readiness; r.Outcome.Restored() && ready.HasFailed() {
+		verdict = strings.Replace(verdict, "restore proven", "data restored", 1) + ", but " + ready.Verdict()
+	}
+	if asked, _ := state.ParseRef(r.Source.Asked, r.Started.Local()); !asked.Moment.IsZero() {
+		verdict += fmt.Sprintf(", for revision %d, the last known state at %s", r.Source.Revision,
+			summary.Moment(asked.Moment, cli.Now()))
+	} else if asked.Revision > r.Source.Revision {
+		verdict += fmt.Sprintf(", for revision %d, NOT for revision %d", r.Source.Revision, asked.Revision)
+	}
+	if r.Source.Asked != "" && r.Source.Note != "" {
+		verdict += " (" + r.Source.Note + ")"
+	}
+	if t.IsDetailed() {
+		w.line("drill %s of %s: %s", r.ID, r.Cluster, verdict)
+		w.steps()
+	} else {
+		w.summary()
+	}
+	w.losses()
+	for _, line := range r.Outage.Lines() {
+		w.line("  outage    %s", line)
+	}
+	w.agents()
+	for _, q := range r.Questions {
+		w.line("  question  a restore will ask: %s; %s (%s)", q.What, q.Risk, q.Flag)
+	}
+	w.objectives()
+	if r.Readiness != nil {
+		r.Readiness.Write(t.Prose(t.Out), t.AdviceProgram())
+	}
+	if f := r.Failure; f != nil {
+		w.line("  failed    step %s (exit code %d)", nameStep(w.of.App, f.Step), f.Code)
+		w.line("  expected  %s", f.Expected)
+		w.line("  found     %s", f.Found)
+		w.line("  try       %s", f.Try)
+	}
+	for _, n := range r.Notes {
+		w.line("  note      %s", n)
+	}
+	w.files()
+	if !t.IsDetailed() {
+		w.line("Drill of %s: %s", r.Cluster, verdict)
+	}
+}
+
+// summary writes the source, and what the steps have proven.
+func (w drillWriter) summary() {
+	source := ""
+	if s := w.Source; s.ID != "" {
+		source = fmt.Sprintf(" with backup %s of %s (%s)", s.ID, summary.Moment(s.Time, cli.Now()), summary.Keys(s.Keys))
+	}
+	if n := w.Source.Captured; n > 0 {
+		source += " and " + catalog.Count(n, "captured revision")
+	}
+	w.line("Drill of %s%s", w.Cluster, source)
+	where := "in a sandbox"
+	if w.Kind == drills.Live {
+		where = "of the real cluster"
+	}
+	proves := map[string]string{
+		"prove":   fmt.Sprintf("etcd is healthy on %s %s", catalog.Count(len(w.Members), "member"), where),
+		"content": "every key was compared with the backup",
+		"access":  "users and roles are as in the backup",
+	}
+	for _, s := range w.Steps {
+		if s.OK && proves[s.Name] != "" {
+			w.line("  ok        %s", proves[s.Name])
+		}
+	}
+	if c := w.Compared; c != nil {
+		w.line("  compared  the running cluster is %s ahead, with %s; the hash is %s: %s",
+			catalog.Count(c.Behind, "revision"), summary.Keys(c.Keys), c.Hash, c.Why)
+	}
+}
+
+// agents writes the verdicts. Unless all detail is asked for, many that are OK share a line.
+func (w drillWriter) agents() {
+	fine := map[string]int{}
+	for _, v := range w.Agents {
+		if v.OK && len(w.Agents) > cli.FewVerdicts && !w.of.IsDetailed() {
+			fine[v.Verdict]++
+			continue
+		}
+		w.line("  agent     %s: %s", v.Name, w.name(v.Verdict))
+	}
+	for _, verdict := range slices.Sorted(maps.Keys(fine)) {
+		w.line("  agents    %d: %s", fine[verdict], w.name(verdict))
+	}
+}
+
+// nameStep returns the name of a drill's step. The detailed output has the names of the JSON.
+func nameStep(a *cli.App, stored string) string {
+	if a.IsDetailed() {
+		return stored
+	}
+	return strconv.Quote(safetext.Step(stored))
+}
+
+// name returns the name of a result. The detailed output has the names of the JSON.
+func (w drillWriter) name(stored string) string {
+	if w.of.IsDetailed() {
+		return stored
+	}
+	return safetext.Plain(stored)
+}
+
+func (w drillWriter) line(format string, args ...any) {
+	safetext.Linef(w.of.Prose(w.of.Out), format, args...)
+}
+
+func (w drillWriter) steps() {
+	if s := w.Source; s.ID != "" {
+		w.line("  source    %s of %s, revision %d, %s, %s", s.ID, s.Time.Format(time.RFC3339), s.Revision,
+			catalog.Count(s.Keys, "key"), catalog.Size(s.Bytes))
+	}
+	for _, s := range w.Steps {
+		mark, detail := "ok", ""
+		if !s.OK {
+			mark = "FAILED"
+		}
+		if len(s.Evidence) > 0 {
+			detail = cli.Shorten(s.Evidence[0], 110)
+		}
+		w.line("  %-6s %-9s %6.2f s  %s", mark, s.Name, s.Seconds, detail)
+	}
+}
+
+// losses writes what the measured RPO and RTO do not include.
+func (w drillWriter) losses() {
+	age := func(seconds float64) string { return catalog.Age(clock.Seconds(seconds)) }
+	if w.LossSeconds > 0 {
+		w.line("  loss      at most %s: the longest time between two backups of the last days", age(w.LossSeconds))
+	}
+	if w.ReactionSeconds > 0 {
+		w.line("  reaction  %s from the loss to the start of the drill, which RPO and RTO do not include",
+			age(w.ReactionSeconds))
+	}
+}
+
+func (w drillWriter) objectives() {
+	for _, o := range w.Objectives {
+		switch {
+		case o.Measured == 0 && (o.Name != "rpo" || w.Source.ID == ""): // with capture, nothing may be lost
+			w.line("  %-9s not measured", o.Name)
+		case !o.Judged:
+			w.line("  %-9s %s", o.Name, cli.FormatSeconds(o.Measured))
+		case o.Met:
+			w.line("  %-9s %s, met (objective: %s)", o.Name, cli.FormatSeconds(o.Measured), cli.FormatSeconds(o.Asked))
+		default:
+			w.line("  %-9s %s, MISSED (objective: %s)", o.Name, cli.FormatSeconds(o.Measured), cli.FormatSeconds(o.Asked))
+		}
+	}
+}
+
+// files writes where the report is stored, and the commands that continue from here.
+func (w drillWriter) files() {
+	if w.Kind == drills.Live && w.Restore != nil {
+		w.line("  rollback  %s rollback %s %s", w.of.Command(), w.Cluster, w.Restore.Run)
+	}
+	signed := "not signed"
+	if w.SignedBy != "" {
+		signed = "signed"
+	}
+	w.line("  report    %s/%s, %s", w.of.Cluster.Path, w.Report.Report, signed)
+	w.line("  page      requorum drills show %s --html FILE", w.ID)
+}

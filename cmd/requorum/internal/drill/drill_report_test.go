@@ -1,0 +1,49 @@
+package drill
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/app/config"
+)
+
+func printingTo(out io.Writer) *wiring.Target {
+	return &wiring.Target{Env: &wiring.Env{App: &cli.App{Streams: cli.Streams{Out: out}}}, Cluster: &config.Cluster{}}
+}
+
+func TestDrillIsShownInPlainWords(t *testing.T) {
+	t.Setenv("REQUORUM_DETAIL", "")
+	r := drills.Report{Agents: []agents.Verdict{{Verdict: drills.ProbesRegister}, {Verdict: drills.ProbesFail}},
+		Steps: []drills.Step{{Name: "gate"}, {Name: "exchange"}}, Failure: &drills.Failure{Step: "predict"}}
+	page, err := r.Page()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	out.Write(regexp.MustCompile(`(?s)<style.*</style>|<.*?>`).ReplaceAll(page, []byte(" ")))
+	showDrill(printingTo(&out), r)
+	private := regexp.MustCompile(`(?i)\b(probe|verdict|proof|gate|exchange|predict)s?\b.*`)
+	if found := private.FindAllString(out.String(), -1); found != nil {
+		t.Errorf("words that are not explained: %q", found)
+	}
+}
+
+func TestLongObjectivesAreNotInSeconds(t *testing.T) {
+	var out strings.Builder
+	r := drills.Report{Objectives: []drills.Objective{
+		{Name: "drill_age", Asked: 8_640_000, Measured: 8_726_400, Judged: true},
+		{Name: "rto", Asked: 300, Measured: 2.5, Judged: true, Met: true},
+	}}
+	showDrill(printingTo(&out), r)
+	for _, want := range []string{"101d, MISSED (objective: 100d)", "2.5 s, met (objective: 5m)"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in\n%s", want, out.String())
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/monitor/daemon"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// drillFailure describes for a person why a drill failed.
+type drillFailure struct {
+	text string
+	err  error
+}
+
+func (e drillFailure) Error() string { return e.text }
+func (e drillFailure) Unwrap() error { return e.err }
+
+// DrillWork returns the work of a scheduled drill.
+func DrillWork(t *wiring.Target) daemon.Work {
+	return func(ctx context.Context, log *slog.Logger, run string) (daemon.Report, error) {
+		if err := t.Spool().Ready(0); err != nil {
+			return daemon.Report{}, err
+		}
+		o, err := drillOptions(ctx, t.WithLog(log), drillFlags{}, "schedule", run)
+		if err != nil {
+			return daemon.Report{}, err
+		}
+		o.Progress = &drillLog{StageLog: cli.StageLog{Log: log}}
+		report, err := drills.Run(ctx, o)
+		if report.Ended.IsZero() { // interrupted
+			return daemon.Report{}, err
+		}
+		log.Info("the drill is reported", "outcome", string(report.Outcome), "source", report.Source.ID,
+			"rpo_seconds", report.RPOSeconds, "rto_seconds", report.RTOSeconds, "report", report.Report)
+		if f := report.Failure; f != nil && report.Outcome == drills.Missed {
+			text := fmt.Sprintf("%s (drill %s, which proved the restore); try: %s", f.Found, report.ID, f.Try)
+			return daemon.Report{}, drillFailure{text, err}
+		} else if f != nil {
+			text := fmt.Sprintf("drill %s failed at step %q: expected: %s; found: %s; try: %s",
+				report.ID, safetext.Step(f.Step), f.Expected, f.Found, f.Try)
+			return daemon.Report{}, drillFailure{text, err}
+		}
+		if errors.Is(err, repository.ErrNoStore) {
+			return daemon.Report{}, fmt.Errorf("drill %s proved a restore, but no store has the report: %w",
+				report.ID, err)
+		}
+		if err != nil {
+			log.Warn("the stores that lack the report of the drill get it with the next copies of backups",
+				"error", err)
+		}
+		seconds := func(s float64) time.Duration {
+			return clock.Seconds(s).Round(100 * time.Millisecond)
+		}
+		return daemon.Report{News: fmt.Sprintf(
+			"drill %s proved that backup %s of %s restores: RTO %s, RPO %s; %s; its report is %s; "+
+				"see: requorum drills %s",
+			report.ID, report.Source.ID, report.Source.Time.UTC().Format("2006-01-02 15:04 MST"),
+			seconds(report.RTOSeconds), seconds(report.RPOSeconds), report.Readiness.Summary(), report.Report,
+			t.Cluster.Name)}, nil
+	}
+}
+
+// drillLog logs the progress of a scheduled drill.
+type drillLog struct{ cli.StageLog }
+
+// Say implements restore.Progress.
+func (d *drillLog) Say(format string, args ...any) { d.Log.Info(fmt.Sprintf(format, args...)) }
+
+// LastDrill returns a function that finds the last successful drill. It is nil if the configuration expects no drills.
+func LastDrill(t *wiring.Target, repo *repository.Repository) func(context.Context) (*daemon.LastDrill, error) {
+	if len(t.Cluster.Schedules.Drill) == 0 && t.Cluster.Objectives.DrillAge == 0 {
+		return nil
+	}
+	memory := new(drills.Memory)
+	return func(ctx context.Context) (*daemon.LastDrill, error) {
+		last, err := memory.Last(ctx, repo)
+		if last == nil {
+			return nil, err
+		}
+		return &daemon.LastDrill{Time: last.Started, RPO: clock.Seconds(last.RPOSeconds),
+			RTO: clock.Seconds(last.RTOSeconds)}, nil
+	}
+}

@@ -1,0 +1,123 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func newDrillsShowCommand(env *wiring.Env) *cobra.Command {
+	var page string
+	cmd := &cobra.Command{
+		Use:   "show DRILL",
+		Short: "Show the report of a drill",
+		Long: `Shows the stored report of a drill of any cluster. DRILL is an id, at least its first four characters,
+or latest. With --html it also writes the page of the report, for a browser.`,
+		Args: env.ExactArgs("DRILL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return showStoredDrill(cmd.Context(), env, args[0], page)
+		},
+	}
+	cmd.Flags().StringVar(&page, "html", "", "write the page to `FILE`")
+	return cmd
+}
+
+// storedDrill is a drill with the cluster and the repository that it belongs to.
+type storedDrill struct {
+	repository.StoredDrill
+	of   *wiring.Target
+	repo *repository.Repository
+}
+
+// storedDrills returns the drills of a cluster, the oldest first, also if some stores do not answer.
+func storedDrills(ctx context.Context, t *wiring.Target) ([]storedDrill, error) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := repo.Drills(ctx)
+	var found []storedDrill
+	for _, d := range all {
+		found = append(found, storedDrill{d, t, repo})
+	}
+	return found, err
+}
+
+// findDrill returns the drill of any cluster to which ref refers. An error of a store counts only if no drill is found.
+func findDrill(ctx context.Context, env *wiring.Env, ref string) (storedDrill, error) {
+	targets, err := env.Targets(&wiring.SourceFlags{}, nil)
+	if err != nil {
+		return storedDrill{}, err
+	}
+	var found []storedDrill
+	var storeErr error
+	for _, t := range targets {
+		all, err := storedDrills(ctx, t)
+		found, storeErr = append(found, all...), errors.Join(storeErr, err)
+	}
+	one, err := pickDrill(found, ref)
+	if err != nil && storeErr != nil {
+		return one, fmt.Errorf("find drill %s: %w", ref, storeErr)
+	}
+	return one, err
+}
+
+func showStoredDrill(ctx context.Context, env *wiring.Env, ref, page string) error {
+	d, err := findDrill(ctx, env, ref)
+	if err != nil {
+		return err
+	}
+	report, err := drills.ReadReport(ctx, d.repo, d.Drill)
+	if err != nil {
+		return err
+	}
+	if page != "" {
+		html, err := d.repo.DrillFile(ctx, d.Drill, catalog.DrillHTML, "")
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(page, html, 0o600); err != nil {
+			return err
+		}
+	}
+	if env.JSON() {
+		return env.PrintJSON(report)
+	}
+	if f := report.Failure; f != nil && !safetext.IsOwnCommand(f.Try) { // any writer of the store can have changed it
+		f.Try = safetext.Command(f.Try)
+	}
+	showDrill(d.of, report)
+	return nil
+}
+
+// pickDrill returns the drill to which ref refers: an id, at least its first four characters, or "latest".
+func pickDrill(all []storedDrill, ref string) (storedDrill, error) {
+	if ref == "latest" && len(all) > 0 {
+		return slices.MaxFunc(all, func(a, b storedDrill) int { return a.Time.Compare(b.Time) }), nil
+	}
+	var found []storedDrill
+	for _, d := range all {
+		if len(ref) >= 4 && strings.HasPrefix(d.ID, ref) {
+			found = append(found, d)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return storedDrill{}, cli.Usage("there is no report of a drill %q; to list all drills: requorum drills", ref)
+	}
+	return storedDrill{}, cli.Usage("%q matches %d drills: write more of the id", ref, len(found))
+}

@@ -1,0 +1,183 @@
+package keys
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+func NewDiffCommand(env *wiring.Env) *cobra.Command {
+	var from wiring.SourceFlags
+	var prefix string
+	var isPrefix bool
+	cmd := &cobra.Command{
+		Use:   "diff CLUSTER A [B] [KEY]",
+		Short: "Keys that differ between two revisions, moments or backups",
+		Long: `Prints which keys were added, changed and deleted from A to B. Each is a revision, a moment such as
+"2h ago", or the ID of a backup. Without B, it is the running cluster. A key is changed if its value is another one.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 3 || len(args) == 4 {
+				return nil
+			}
+			return env.ExactArgs("CLUSTER", "A")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			refs, keys, err := splitDiffArgs(args[1:], prefix, isPrefix)
+			if err != nil {
+				return err
+			}
+			return runDiff(cmd.Context(), env, from, args[0], keys, refs)
+		},
+	}
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with KEY, or with `PREFIX`")
+	cli.AddKeyIsPrefix(cmd, &isPrefix)
+	from.AddEndpoints(cmd)
+	from.AddIdentity(cmd)
+	from.AddSpool(cmd)
+	return cmd
+}
+
+// splitDiffArgs returns the states and the keys in A [B] [KEY]. A mistyped B must not become a key that has no
+// differences, so without B a key needs a slash, or --prefix.
+func splitDiffArgs(args []string, prefix string, isPrefix bool) (refs []string, keys dbfile.KeyRange, err error) {
+	last := args[len(args)-1]
+	_, notState := state.ParseRef(last, cli.Now())
+	isKey := len(args) > 1 && notState != nil && (isPrefix || len(args) == 3 || strings.HasPrefix(last, "/"))
+	switch {
+	case !isKey && (isPrefix || len(args) == 3):
+		return nil, keys, cli.Usage("KEY is missing, or looks like a revision, a time or an id: give --prefix=KEY")
+	case !isKey:
+		return args, dbfile.WithPrefix(prefix), nil
+	case prefix != "":
+		return nil, keys, cli.Usage("either KEY or --prefix=%s", prefix)
+	case isPrefix:
+		return args[:len(args)-1], dbfile.WithPrefix(last), nil
+	}
+	return args[:len(args)-1], dbfile.OneKey(last), nil
+}
+
+func runDiff(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name string, keys dbfile.KeyRange,
+	refs []string) error {
+	t, err := env.TargetOr(&from, name)
+	if err != nil {
+		return err
+	}
+	f, err := t.Finder(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	points := make([]state.Point, len(refs))
+	for i, ref := range refs {
+		if points[i], err = t.Resolve(ctx, f, state.Request{At: ref}); err != nil {
+			return err
+		}
+	}
+	if len(points) == 1 {
+		return diffRunning(ctx, t, f, points[0], keys)
+	}
+	state.Share(&points[0], &points[1])
+	var states [2]dbfile.State
+	for i, point := range points {
+		states[i].Revision = point.Revision
+		if states[i].File, err = f.Open(ctx, point.Source); err != nil {
+			return err
+		}
+	}
+	head := map[string]any{"from": noteSide(env.App, "from", points[0]), "to": noteSide(env.App, "to", points[1])}
+	return showDifferences(env.App, head, keydiff.CompareFiles(ctx, states[0], states[1], keys))
+}
+
+// diffRunning prints the differences from a point to the running cluster.
+func diffRunning(ctx context.Context, t *wiring.Target, f *state.Finder, point state.Point,
+	keys dbfile.KeyRange) error {
+	client, err := t.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if d := client.AskMajority(ctx); len(d.Outvoted) > 0 {
+		t.PrintNote("warning: the members have different data, and the majority is compared: %s", d.What)
+	} else if d.What != "" {
+		return fmt.Errorf("the members have different data, and no majority agrees: %s; see: requorum check %s", d.What,
+			t.Cluster.Name)
+	}
+	revision, after, err := keydiff.Current(ctx, client, keys)
+	if err != nil {
+		return err
+	}
+	before, err := keydiff.Keys(ctx, f, point, keys)
+	if err != nil {
+		return err
+	}
+	head := map[string]any{"from": noteSide(t.App, "from", point), "to": map[string]any{"revision": revision}}
+	t.PrintNote("to:   revision %d, of the running cluster", revision)
+	return showDifferences(t.App, head, keydiff.Compare(before, after))
+}
+
+// noteSide prints which point one side of the comparison is, and returns the same for JSON.
+func noteSide(a *cli.App, side string, point state.Point) map[string]any {
+	a.PrintNote("%-5s %s", side+":", point)
+	return wiring.PointJSON(point)
+}
+
+// nameOf returns what happened to a key between two states.
+func nameOf(d keydiff.Difference) string {
+	switch {
+	case d.Before == nil:
+		return "added"
+	case d.After == nil:
+		return "deleted"
+	}
+	return "changed"
+}
+
+func showDifferences(a *cli.App, head map[string]any, differences iter.Seq2[keydiff.Difference, error]) error {
+	if a.JSON() {
+		return streamJSON(a, head, "differences", func(add func(any) error) error {
+			for d, err := range differences {
+				if err != nil {
+					return err
+				}
+				out := map[string]any{"change": nameOf(d)}
+				if d.Before != nil {
+					out["before"] = newKeyJSON(d.Before.Version)
+				}
+				if d.After != nil {
+					out["after"] = newKeyJSON(d.After.Version)
+				}
+				if err := add(out); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	w := bufio.NewWriter(a.Out)
+	counts := map[string]int{}
+	for d, err := range differences {
+		if err != nil {
+			return err
+		}
+		counts[nameOf(d)]++
+		if _, err := fmt.Fprintf(w, "%-8s %s\n", nameOf(d), safetext.Line(d.Key())); err != nil {
+			return err
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	a.PrintNote("%d added, %d changed, %d deleted", counts["added"], counts["changed"], counts["deleted"])
+	return nil
+}

@@ -1,0 +1,86 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/objects"
+)
+
+type kubeLogFlags struct {
+	LogFlags
+	all bool
+}
+
+func newKubeLogCommand(env *wiring.Env) *cobra.Command {
+	var k kubeCall
+	var f kubeLogFlags
+	cmd := &cobra.Command{
+		Use:   "log CLUSTER [KIND[/NAME]]",
+		Short: "What was created, changed and deleted, and when",
+		Long: `Prints the changes of objects in all namespaces, or in that of -n. It needs no API server. A change
+happened between the two times that are shown. "deleting" is the beginning of a deletion.`,
+	}
+	k.define(env, cmd, func(ctx context.Context) error { return k.printLog(ctx, f) }, "CLUSTER")
+	cmd.Flags().StringVar(&f.since, "since", "1h", "`REVISION`, moment, duration, or ID of a backup")
+	cmd.Flags().StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
+	cmd.Flags().BoolVar(&f.all, "all", false, "also events, leases, and changes of the status alone")
+	k.addSelectors(cmd)
+	return cmd
+}
+
+func (k *kubeCall) printLog(ctx context.Context, f kubeLogFlags) error {
+	k.allNamespaces = k.allNamespaces || k.namespace == ""
+	q, err := k.query(ctx, k.words)
+	if err != nil {
+		return err
+	}
+	parts, err := findParts(ctx, k.Target, k.reader.Finder, f.LogFlags)
+	if err != nil {
+		return err
+	}
+	each := func(do func(objects.Change) error) error {
+		isWanted := func(id objects.ID) bool { return f.all || q.Kinds != nil || !id.IsNoise() }
+		for c, err := range k.reader.Changes(ctx, parts, q, isWanted) {
+			if err == nil && (f.all || c.What != objects.Status) {
+				err = do(c)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if k.JSON() {
+		return streamJSON(k.App, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
+			return each(func(c objects.Change) error {
+				return add(objectChange{c.Revision, c.After, c.Before, c.What, c.Kind(), c.Namespace, c.Name})
+			})
+		})
+	}
+	warnOfGaps(k.App, parts)
+	const columns = "%-10v  %-20s  %-20s  %-8s  %s\n"
+	w := k.data()
+	fmt.Fprintf(w, columns, "REVISION", "AFTER", "BEFORE", "CHANGE", "OBJECT")
+	return cmp.Or(each(func(c objects.Change) error {
+		_, err := fmt.Fprintf(w, columns, c.Revision, cli.TimeOrDash(c.After), cli.TimeOrDash(c.Before), c.What, c.String())
+		return err
+	}), w.Flush())
+}
+
+// objectChange is an [objects.Change] in JSON.
+type objectChange struct {
+	Revision  int64     `json:"revision"`
+	After     time.Time `json:"after,omitzero"`
+	Before    time.Time `json:"before,omitzero"`
+	Change    string    `json:"change"`
+	Kind      string    `json:"kind"`
+	Namespace string    `json:"namespace,omitempty"`
+	Name      string    `json:"name"`
+}

@@ -1,0 +1,259 @@
+package keys
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/keydiff"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// LogFlags are the flags of log.
+type LogFlags struct {
+	from         wiring.SourceFlags
+	prefix       prefixFlag
+	since, until string
+	values       bool
+}
+
+// prefixFlag is a switch: KEY is a prefix. --prefix=KEY names the prefix itself.
+type prefixFlag struct {
+	set bool
+	key string
+}
+
+func (p *prefixFlag) String() string { return "" }
+
+func (*prefixFlag) Type() string { return "bool" }
+
+// Set implements [pflag.Value].
+func (p *prefixFlag) Set(value string) error {
+	p.set = true
+	if value != "true" {
+		p.key = value
+	}
+	return nil
+}
+
+func NewLogCommand(env *wiring.Env) *cobra.Command {
+	var f LogFlags
+	cmd := &cobra.Command{
+		Use:   "log CLUSTER [KEY]",
+		Short: "All changes of keys in order, from the backups and the running cluster",
+		Long: `Prints every put and every deletion since the last compaction before the newest backup. With --since,
+earlier backups are read too. Later changes come from a snapshot of the running cluster.
+etcd stores no times: a change happened between the two times that are shown.
+--since and --until also print what may have happened just before or after a moment.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return env.MissingArgument(cmd, "CLUSTER")
+			}
+			return cli.MaxArgs(2)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name, keys, err := changedKeys(env.App, f.prefix, args)
+			if err != nil {
+				return err
+			}
+			return RunLog(cmd.Context(), env, f, name, keys)
+		},
+	}
+	flags := cmd.Flags()
+	flags.Var(&f.prefix, "prefix", "all keys that begin with KEY")
+	flags.Lookup("prefix").NoOptDefVal = "true"
+	flags.StringVar(&f.since, "since", "", "`REVISION`, moment such as \"2h ago\", or ID of a backup")
+	flags.StringVar(&f.until, "until", "", "`REVISION`, moment or ID of a backup (default now)")
+	flags.BoolVar(&f.values, "values", false, "also print values")
+	f.from.AddStores(cmd)
+	f.from.AddIdentity(cmd)
+	f.from.AddSpool(cmd)
+	return cmd
+}
+
+// changedKeys returns the cluster and the keys that the arguments name. "--prefix KEY" can also come before CLUSTER.
+func changedKeys(a *cli.App, prefix prefixFlag, args []string) (name string, keys dbfile.KeyRange, err error) {
+	name = args[0]
+	key := prefix.key
+	if len(args) == 2 {
+		if key != "" {
+			return "", keys, cli.Usage("either KEY or --prefix=%s", key)
+		}
+		key = args[1]
+		if i := slices.Index(a.Args, "--prefix"); i >= 0 && i+1 < len(a.Args) && a.Args[i+1] == name &&
+			a.ReadableConfig().Clusters[name] == nil {
+			name, key = key, name
+		}
+		if key == "" && !prefix.set {
+			return "", keys, cli.Usage("KEY is empty: for all keys, leave it out")
+		}
+	}
+	if prefix.set || len(args) == 1 {
+		return name, dbfile.WithPrefix(key), nil
+	}
+	return name, dbfile.OneKey(key), nil
+}
+
+// RunLog prints the changes of keys in the cluster name.
+func RunLog(ctx context.Context, env *wiring.Env, f LogFlags, name string, keys dbfile.KeyRange) error {
+	t, err := env.TargetOr(&f.from, name)
+	if err != nil {
+		return err
+	}
+	finder, err := t.Finder(ctx)
+	if err != nil {
+		return err
+	}
+	defer finder.Close()
+	parts, err := findParts(ctx, t, finder, f)
+	if err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if !part.IsGap() {
+			t.PrintNote("revisions %d to %d, from %s", part.First, part.Last, part.Source)
+		}
+	}
+	if f.since == "" && finder.HasEarlier(parts) {
+		t.PrintNote("earlier backups have earlier changes: requorum %s --since 1", safetext.Command(env.Args...))
+	}
+	if env.JSON() {
+		return streamJSON(env.App, map[string]any{"gaps": gapsOf(parts)}, "changes", func(add func(any) error) error {
+			return eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return add(c.json()) })
+		})
+	}
+	warnOfGaps(t.App, parts)
+	w := bufio.NewWriter(env.Out)
+	fmt.Fprintf(w, changeColumns, "REVISION", "AFTER", "BEFORE", "CHANGE", "BYTES", "KEY")
+	if err := eachChange(ctx, finder, parts, keys, f.values, func(c keyChange) error { return c.print(w) }); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// gapsOf returns the gaps among the parts, for JSON.
+func gapsOf(parts []state.Part) (gaps []map[string]int64) {
+	for _, part := range parts {
+		if part.IsGap() {
+			gaps = append(gaps, map[string]int64{"first": part.First, "last": part.Last})
+		}
+	}
+	return gaps
+}
+
+func warnOfGaps(a *cli.App, parts []state.Part) {
+	for _, part := range parts {
+		switch {
+		case !part.IsGap():
+		case part.NextLine != "":
+			a.PrintNote("revisions %d to %d are in no backup: line %s begins after them, and a restore leaves revisions "+
+				"out", part.First, part.Last, part.NextLine)
+		default:
+			a.PrintNote("warning: revisions %d to %d are in no backup: they were compacted before the next one, or "+
+				"their captured changes are lost",
+				part.First, part.Last)
+		}
+	}
+}
+
+// findParts returns the parts of the history between --since and --until.
+func findParts(ctx context.Context, t *wiring.Target, finder *state.Finder, f LogFlags) ([]state.Part, error) {
+	var first, last int64
+	err := finder.Focus(ctx, f.since, f.until)
+	if f.since != "" && err == nil {
+		first, err = finder.FirstChange(ctx, f.since)
+	}
+	if f.until != "" && err == nil {
+		last, err = finder.LastChange(ctx, f.until)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if last > 0 && first > last {
+		return nil, cli.Usage("--since %s is after --until %s", f.since, f.until)
+	}
+	parts, err := finder.Parts(ctx, first, last)
+	return parts, t.AddOtherClusters(ctx, err)
+}
+
+const changeColumns = "%-10v  %-20s  %-20s  %-6s  %8v  %s\n"
+
+// keyChange is a put or a deletion, which happened between two times. They are zero if unknown.
+type keyChange struct {
+	dbfile.Version
+	after, before time.Time
+	value         []byte // nil if it is not wanted
+}
+
+// eachChange calls do for every change of the keys, with its value if values is true.
+func eachChange(ctx context.Context, f *state.Finder, parts []state.Part, keys dbfile.KeyRange, values bool,
+	do func(keyChange) error) error {
+	for _, part := range parts {
+		for k, err := range keydiff.Changes(ctx, f, part, keys) {
+			if err != nil {
+				return err
+			}
+			c := keyChange{Version: k.Version}
+			c.after, c.before = part.Written(k.ModRevision)
+			if values && !k.Deleted {
+				if c.value, err = k.Value(); err != nil {
+					return err
+				}
+			}
+			if err := do(c); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c keyChange) kind() string {
+	if c.Deleted {
+		return "delete"
+	}
+	return "put"
+}
+
+func (c keyChange) print(w io.Writer) error {
+	size := fmt.Sprint(c.ValueSize)
+	if c.Deleted {
+		size = "-"
+	}
+	_, err := fmt.Fprintf(w, changeColumns, c.ModRevision, cli.TimeOrDash(c.after), cli.TimeOrDash(c.before), c.kind(),
+		size, safetext.Line(c.Key))
+	if err == nil && c.value != nil {
+		text := strings.TrimSuffix(safetext.Text(string(c.value)), "\n")
+		_, err = fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(text, "\n", "\n    "))
+	}
+	return err
+}
+
+func (c keyChange) json() any {
+	out := struct {
+		Change string     `json:"change"` // put or delete
+		After  *time.Time `json:"after,omitempty"`
+		Before *time.Time `json:"before,omitempty"`
+		keyJSON
+	}{Change: c.kind(), keyJSON: newKeyJSON(c.Version)}
+	if !c.after.IsZero() {
+		out.After = &c.after
+	}
+	if !c.before.IsZero() {
+		out.Before = &c.before
+	}
+	if c.value != nil {
+		out.setValue(c.value)
+	}
+	return out
+}

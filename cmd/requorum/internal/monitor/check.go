@@ -1,0 +1,142 @@
+// Package monitor has the commands that watch clusters: serve, check, maintenance, notify and schedules.
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// checkCodes has the exit code for the severity of the worst problem.
+var checkCodes = map[problem.Severity]int{
+	"": cli.CheckOK, problem.Warning: cli.CheckWarning, problem.Critical: cli.CheckCritical,
+	problem.Unknown: cli.CheckUnknown,
+}
+
+func NewCheckCommand(env *wiring.Env) *cobra.Command {
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:        "check CLUSTER",
+		SuggestFor: []string{"status", "health", "doctor", "info"},
+		Short:      "Check the members, the agents and the age of the backups",
+		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
+0 ok, 1 warning, 2 critical, 3 unknown.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, args, wait) },
+	}
+	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second,
+		"how long to watch agents until they are seen renewing their leases, which most do every third of the TTL; 0 "+
+			"leaves them out")
+	return cmd
+}
+
+func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Duration) error {
+	name := ""
+	if len(args) == 1 {
+		name = args[0]
+	}
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	if wait < 0 {
+		return cli.Usage("--wait %s: it cannot be negative", wait)
+	}
+	c, err := check.Run(ctx, t.CheckTarget(), wait)
+	if err != nil {
+		return err
+	}
+	if env.JSON() {
+		if err := env.PrintJSON(c); err != nil {
+			return err
+		}
+	} else {
+		showCheck(env.App, c)
+	}
+	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
+		return cli.CodeError{Code: code}
+	}
+	return nil
+}
+
+func showCheck(a *cli.App, c *check.Result) {
+	members := check.DescribeMembers(c.Members, c.Serving)
+	last := "no backup"
+	if c.Unread {
+		last = "last backup not known"
+	}
+	if c.LastBackup != nil {
+		last = fmt.Sprintf("last backup %s old", catalog.Age(clock.Seconds(c.LastBackup.AgeSeconds)))
+	}
+	if c.Capture != nil {
+		what := "all stored"
+		if slices.ContainsFunc(c.Problems, func(p check.Entry) bool { return p.Name == health.Capture }) {
+			what = "best store complete"
+		}
+		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
+	}
+	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
+	safetext.Linef(a.Out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
+		catalog.Count(len(c.Problems), "problem"))
+	out := a.Prose(a.Out) // monitoring systems read the first line, which stays whole
+	for i, p := range c.Problems {
+		safetext.Linef(out, "%s: %s", p.Severity, p.What)
+		// once for all that it is about
+		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
+			showAdvice(out, "  try", p)
+		}
+	}
+	if c.Unseen != "" {
+		safetext.Linef(out, "not seen: %s", c.Unseen)
+	}
+	if r := c.Readiness; r != nil {
+		safetext.Linef(out, "readiness: %s", r.Describe(cli.Now()))
+	}
+	for _, m := range c.Members {
+		role := ""
+		switch {
+		case m.Leader:
+			role = ", leader"
+		case m.Learner:
+			role = ", learner"
+		}
+		if m.Error == "" {
+			safetext.Linef(out, "member %s at %s: etcd %s, revision %d, %s%s", m.Name, m.Endpoint,
+				m.Version, m.Revision,
+				catalog.Size(m.DBBytes), role)
+		}
+	}
+	for _, v := range c.Agents {
+		safetext.Linef(out, "agent %s: %s", v.Name, v.Verdict)
+		for _, check := range v.Checks {
+			safetext.Linef(out, "  %s", cli.DescribeCheck(check))
+		}
+	}
+	first := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Advice != "" })
+	if len(c.Problems) > 1 && first >= 0 && !a.IsDetailed() {
+		showAdvice(out, "First", c.Problems[first])
+	}
+}
+
+func showAdvice(out io.Writer, label string, p check.Entry) {
+	if p.Offer == nil {
+		safetext.Linef(out, "%s: %s", label, p.Advice)
+		return
+	}
+	fmt.Fprint(out, p.Offer.List(label))
+}

@@ -1,0 +1,87 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/serve"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func NewMaintenanceCommand(env *wiring.Env) *cobra.Command {
+	var length string
+	var end bool
+	cmd := &cobra.Command{
+		Use:   "maintenance CLUSTER",
+		Short: "Announce that members will be stopped one after the other",
+		Long: `serve reports a member that has been stopped for five minutes. During announced maintenance it does not,
+as long as the cluster serves without that member; a lost quorum is reported all the same. The announcement is
+stored beside the backups, where every replica of serve reads it. A new announcement replaces the one before.`,
+		Args: env.ExactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			lasts, err := state.ParseDuration(length)
+			switch {
+			case end && cmd.Flags().Changed("for"):
+				return cli.Usage("--for and --end exclude each other")
+			case end:
+				lasts = 0
+			case err != nil:
+				return cli.Usage("--for: %v", err)
+			case lasts <= 0 || lasts > serve.LongestMaintenance:
+				return cli.Usage("--for %s: maintenance lasts up to %s", length, catalog.Age(serve.LongestMaintenance))
+			}
+			return announceMaintenance(cmd.Context(), env, args[0], lasts)
+		},
+	}
+	cmd.Flags().StringVar(&length, "for", "1h", "`DURATION` from now, such as 90m")
+	cmd.Flags().BoolVar(&end, "end", false, "end it now")
+	return cmd
+}
+
+// announcement is the JSON contract of maintenance.
+type announcement struct {
+	Cluster string     `json:"cluster"`
+	Until   *time.Time `json:"until"` // null if maintenance has ended
+}
+
+func announceMaintenance(ctx context.Context, env *wiring.Env, name string, lasts time.Duration) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	began := cli.Now().UTC().Truncate(time.Second)
+	until := began.Add(lasts)
+	err = repo.Record(ctx, catalog.Run{ID: catalog.NewID(catalog.KindRun), Kind: catalog.MaintenanceRecords,
+		Outcome: "announced", Cluster: t.Cluster.Name, Host: wiring.Hostname(), User: wiring.Username(),
+		Version: t.Build.Version, Started: began,
+		Ended: until})
+	switch {
+	case errors.Is(err, repository.ErrNoStore):
+		return err
+	case err != nil:
+		err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
+	}
+	result := announcement{Cluster: t.Cluster.Name, Until: &until}
+	message := "maintenance of " + t.Cluster.Name + " until " + until.Format(time.RFC3339)
+	if lasts == 0 {
+		result.Until, message = nil, "maintenance of "+t.Cluster.Name+" has ended"
+	}
+	if env.JSON() {
+		return env.PrintResult(result, err)
+	}
+	fmt.Fprintln(env.Out, message)
+	return err
+}

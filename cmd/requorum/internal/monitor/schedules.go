@@ -1,0 +1,67 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/serve"
+)
+
+func NewSchedulesCommand(env *wiring.Env) *cobra.Command {
+	var count int
+	cmd := &cobra.Command{
+		Use:   "schedules [CLUSTER]",
+		Short: "Last and next runs",
+		Long: `Shows when serve runs what: the last run by the records in the stores, and the next ones as serve plans
+them, including the jitter. A missed run is shown as due now, because serve starts it at once.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return runSchedules(cmd.Context(), env, args, count) },
+	}
+	cmd.Flags().IntVar(&count, "next", 1, "how many next runs to show")
+	return cmd
+}
+
+func runSchedules(ctx context.Context, env *wiring.Env, args []string, count int) error {
+	targets, err := env.Targets(&wiring.SourceFlags{}, args)
+	if err != nil {
+		return err
+	}
+	all := []serve.Scheduled{}
+	var away error
+	for _, t := range targets {
+		repo, err := t.Repository(ctx)
+		if err != nil {
+			return err
+		}
+		rows, err := serve.Upcoming(ctx, t.Cluster, repo, time.Now(), count)
+		away = errors.Join(away, err)
+		all = append(all, rows...)
+	}
+	partly := env.WarnUnread(away)
+	if env.JSON() {
+		return errors.Join(env.PrintJSON(all), partly)
+	}
+	var rows [][]string
+	for _, s := range all {
+		last := cmp.Or(s.Outcome, "never")
+		if s.Last != nil {
+			last = s.Last.Format(time.RFC3339) + " " + s.Outcome
+		}
+		var next []string
+		for _, n := range s.Next {
+			next = append(next, n.Format(time.RFC3339))
+		}
+		rows = append(rows, []string{s.Cluster, s.Kind, s.Schedule, last, strings.Join(next, " ")})
+	}
+	if len(rows) == 0 {
+		env.PrintNote("no schedules are configured")
+	}
+	return errors.Join(env.Table([]string{"CLUSTER", "WHAT", "SCHEDULE", "LAST", "NEXT"}, rows), partly)
+}

@@ -1,0 +1,145 @@
+package monitor
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/backups"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/drill"
+	"github.com/requorum/requorum/cmd/requorum/internal/restore"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/serve"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/upkeep/defrag"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+type serveFlags struct {
+	listen    string
+	logFormat string
+}
+
+func NewServeCommand(env *wiring.Env) *cobra.Command {
+	var f serveFlags
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Run scheduled backups and drills, with alerts, metrics and a status page",
+		Long: `Runs the scheduled work of all clusters, watches the clusters, and serves metrics, a JSON API and, at /, a page
+for people, until SIGTERM. Then current runs have serve.grace to end, or are undone. The exit code is 0.
+
+SIGHUP reloads the configuration. A valid one applies immediately and stops no run. An invalid one is rejected with an
+alert, and the old one stays in use. Several replicas share the clusters if election is configured.`,
+		Args: cli.MaxArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), env, f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.listen, "listen", "", "`ADDR` for metrics and the API (default serve.listen of the "+
+		"configuration)")
+	flags.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log on stderr: text or json")
+	return cmd
+}
+
+// serveLogger returns the logger of serve, which also logs ordinary events, unless --quiet is set.
+func serveLogger(a *cli.App, format string) (*slog.Logger, error) {
+	o := &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		switch v := a.Value; {
+		case v.Kind() == slog.KindString && v.String() == "":
+			return slog.Attr{}
+		case v.Kind() == slog.KindDuration && format == "json": // the default is nanoseconds
+			return slog.Float64(a.Key, v.Duration().Seconds())
+		}
+		return a
+	}}
+	switch {
+	case a.Quiet:
+		o.Level = slog.LevelWarn
+	case a.Verbose:
+		o.Level = slog.LevelDebug
+	}
+	switch format {
+	case "text":
+		return slog.New(slog.NewTextHandler(a.Err, o)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(a.Err, o)), nil
+	}
+	return nil, cli.Usage("--log-format %s: the format is text or json", format)
+}
+
+// loadServe loads the configuration and applies the flags to it.
+func loadServe(env *wiring.Env, f serveFlags) (*config.Config, error) {
+	cfg, err := env.LoadWhole()
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range cfg.Warnings {
+		env.Logger.Warn(w.Error())
+	}
+	if f.listen == "" {
+		return cfg, nil
+	}
+	if err := cfg.Serve.Guard(f.listen); err != nil {
+		return nil, cli.Usage("--listen %v", err)
+	}
+	cfg.Serve.Listen = f.listen
+	return cfg, nil
+}
+
+func runServe(ctx context.Context, env *wiring.Env, f serveFlags) error {
+	log, err := serveLogger(env.App, f.logFormat)
+	if err != nil {
+		return err
+	}
+	env.Logger = log
+	hup := make(chan os.Signal, 1)
+	signal.Notify(hup, syscall.SIGHUP)
+	defer signal.Stop(hup)
+	usr1 := make(chan os.Signal, 1)
+	signal.Notify(usr1, syscall.SIGUSR1)
+	defer signal.Stop(usr1)
+	var moments momentLog // outlasts reloads
+	return serve.Run(ctx, serve.Options{
+		Load: func() (*config.Config, error) { return loadServe(env, f) }, Reload: hup, BackUp: usr1, Sweep: env.Sweep,
+		Open: func(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+			stores map[string]storage.Store) (serve.Cluster, error) {
+			t := &wiring.Target{Env: env, Config: cfg, Cluster: cl, Stores: stores}
+			return servedCluster(ctx, t, &moments)
+		},
+		Progress: func(log *slog.Logger) backup.Progress { return &cli.StageLog{Log: log} },
+		Host:     wiring.Hostname(), User: wiring.Username(), Version: env.Build.Version, Commit: env.Build.Commit, Log: log,
+	})
+}
+
+// servedCluster returns the cluster for package serve.
+func servedCluster(ctx context.Context, t *wiring.Target, moments *momentLog) (serve.Cluster, error) {
+	name := t.Cluster.Name
+	repo, err := t.WithLog(t.Log().With("cluster", name)).Repository(ctx)
+	if err != nil {
+		return serve.Cluster{}, err
+	}
+	return serve.Cluster{
+		Config: t.Cluster, Check: t.CheckTarget(), Repository: repo, Spool: t.Spool(),
+		Defrag: func(ctx context.Context, log *slog.Logger, repo *repository.Repository) (defrag.Report, error) {
+			return restore.DefragScheduled(ctx, t, log, repo)
+		},
+		Agents: t.AllAgents, Drill: drill.DrillWork(t), LastDrill: drill.LastDrill(t, repo),
+		ExpireOptions: func(repo *repository.Repository) backup.ExpireOptions { return backups.ExpireOptions(t, repo) },
+		Observed:      func(o health.Observation) { moments.observed(name, o, time.Now()) },
+		Take: func(ctx context.Context, log *slog.Logger, run string) (backup.Result, error) {
+			f := wiring.TakeFlags{Held: true, ID: run,
+				Moments: func(clusterID string) catalog.Moments { return moments.of(name, clusterID) }}
+			return t.WithLog(log).Take(ctx, repo.Logging(log), f, &cli.StageLog{Log: log})
+		},
+		Rows: func(snaps []catalog.Snapshot) any { return backups.BackupRows(name, snaps) },
+	}, nil
+}

@@ -1,0 +1,221 @@
+// Package repair has the command repair. It runs other commands by their command lines, and imports none of them.
+package repair
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/sys/clock"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+type repairFlags struct {
+	plan, yes bool
+	gone      []string
+	from      string
+	dataDir   string
+}
+
+// A Program runs a whole command line, and reports its error.
+type Program func(ctx context.Context, args []string, std cli.Streams) error
+
+// NewRepairCommand returns the command repair. Its remedies go through run, so that they meet the same refusals as
+// commands that a person types.
+func NewRepairCommand(env *wiring.Env, run Program) *cobra.Command {
+	var f repairFlags
+	plain := cli.Streams{In: env.In, Out: safetext.Raw(env.Out), Err: safetext.Raw(env.Err)}
+	cmd := &cobra.Command{
+		Use:        "repair [CLUSTER]",
+		SuggestFor: []string{"fix", "heal"},
+		Short:      "Find out why etcd is not healthy, and repair it",
+		Long: `Names the cause and the remedy that loses least, asks, applies it, and checks again. A remedy is a start of
+etcd, or a command such as replace-member, restore, restore-keys or defrag, with all of its refusals. Where only
+a person can help, it says what to do, and exits with 1.
+
+It also asks what only you can know, such as whether a machine is gone. --yes does not answer that (exit code 14).
+Without a configuration, run it as root on the machine of a member.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r := &repairRun{repairFlags: f, program: run, plain: plain}
+			return r.run(cmd.Context(), env)
+		},
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&f.plan, "plan", false, "show the causes and the plan of the first remedy, and change nothing")
+	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; answers no other question")
+	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
+	wiring.AddGone(flags, &f.gone)
+	wiring.AddDataDir(flags, &f.dataDir)
+	return cmd
+}
+
+// A repairRun connects package repair with the terminal and the other commands.
+type repairRun struct {
+	*wiring.Target
+	repairFlags
+	program    Program
+	plain      cli.Streams    // for the commands that it runs
+	discovered *setup.Cluster // nil unless this call has written the only configuration
+
+	checked *check.Result // the last one
+	steps   []repairStep
+	shown   []string // the causes that were printed
+}
+
+func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
+	if r.discovered, err = discoverUnlessConfigured(ctx, env, r.repairFlags); err != nil {
+		return err
+	}
+	if r.Target, err = env.Target(env.Named); err != nil {
+		return err
+	}
+	if r.from != "" {
+		if err := r.ValidateRestore(wiring.RestoreFlags{From: r.from}); err != nil {
+			return err
+		}
+	}
+	result, err := repair.Repair{
+		Gone: r.gone, Plan: r.plan,
+		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,
+		Wait: func(ctx context.Context) error { return clock.Sleep(ctx, 2*time.Second) },
+	}.Run(ctx)
+	if err != nil && !errors.Is(err, cli.ErrReported) {
+		return err
+	}
+	return r.finish(result, err)
+}
+
+func (r *repairRun) gather(ctx context.Context, gone []string) (_ diagnosis.Facts, err error) {
+	target := r.CheckTarget()
+	target.ReadsHosts = true
+	if r.Restorable() {
+		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) {
+			return r.Restorer(ctx, wiring.RestoreFlags{Without: gone, Fenced: gone})
+		}
+	}
+	r.checked, err = check.Run(ctx, target, 0)
+	if disks := r.checked.Facts.Disks; disks != nil && r.discovered != nil && !r.discovered.KnowsAgents() {
+		disks.Promotes, disks.PrimariesWait = true, false // a restore finds them in its source
+	}
+	return r.checked.Facts, err
+}
+
+func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, error) {
+	if r.plan || !cli.IsTerminal(r.In) {
+		return false, nil
+	}
+	var answer string
+	var err error
+	r.Reporter.Aside(func() { answer, err = r.Ask(ctx, "Is it true that "+safetext.Line(condition)+"? [yes/no] ") })
+	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
+}
+
+// apply carries out a remedy. Most commands show their own plan and ask; for the others, apply asks.
+func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, gone []string) error {
+	command := c.Remedy.Command
+	isBackup := command.Verb == "backup"
+	hasPlan := c.Kind != diagnosis.Stopped && c.Kind != diagnosis.Unfinished && !isBackup
+	asksItself := hasPlan && c.Kind != diagnosis.NoSpace // defrag asks only before a pause
+	switch {
+	case r.plan && !hasPlan:
+		return nil
+	case r.plan:
+		command = command.With(advice.Switch("--dry-run"))
+	case isBackup: // it changes nothing in the cluster
+	case r.yes:
+		command = command.With(advice.Switch("--yes"))
+	case !cli.IsTerminal(r.In):
+		return cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
+	case !asksItself:
+		if err := r.confirmRemedy(ctx); err != nil {
+			return err
+		}
+	}
+	if c.Kind == diagnosis.Stopped {
+		return r.start(ctx, c, gone)
+	}
+	if command.Verb == "restore" {
+		command = command.With(advice.Each("--gone", gone...)...)
+		if r.from != "" && c.Kind != diagnosis.Unfinished {
+			command.Flags = append(slices.DeleteFunc(command.Flags, advice.Flag.NamesState), advice.From(r.from))
+		}
+	}
+	return r.runCommand(ctx, c, command)
+}
+
+func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
+	var confirmed bool
+	if r.Reporter.Aside(func() { confirmed, err = r.AskName(ctx) }); err == nil && !confirmed {
+		return restore.ErrDeclined
+	}
+	return err
+}
+
+// start starts the members of a cause. After a question, it first makes sure that the disks still allow that.
+func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, gone []string) error {
+	if !r.yes || len(gone) > 0 {
+		facts, err := r.gather(ctx, gone)
+		facts.Gone = gone
+		isSame := func(now diagnosis.Cause) bool { return now.Kind == c.Kind && slices.Equal(now.Members, c.Members) }
+		if err != nil || !slices.ContainsFunc(diagnosis.Find(facts), isSame) {
+			return err
+		}
+	}
+	members, err := r.MemberHosts()
+	if err != nil {
+		return err
+	}
+	if err := repair.Start(ctx, members, c.Members); err != nil {
+		return &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
+	}
+	r.steps = append(r.steps, repairStep{Cause: c})
+	r.say("  ok  etcd is started on %s", strings.Join(c.Members, ", "))
+	return nil
+}
+
+// runCommand runs a command as if the person had typed it. The repair continues after one that is partly done.
+func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command advice.Command) error {
+	args := slices.Concat(strings.Fields(command.Verb), command.Args)
+	for _, f := range command.Flags {
+		if args = append(args, f.Name); f.Value != "" {
+			args[len(args)-1] += "=" + f.Value
+		}
+	}
+	if r.ConfigFile != "" {
+		args = append([]string{"-c", r.ConfigFile}, args...)
+	}
+	for _, name := range []string{"quiet", "verbose"} {
+		if isSet, _ := r.Flags.GetBool(name); isSet {
+			args = append(args, "--"+name)
+		}
+	}
+	std := r.plain
+	var output bytes.Buffer
+	if r.JSON() {
+		args, std.Out = append(args, "-o", "json"), &output
+	}
+	var err error
+	r.Reporter.Aside(func() { err = r.program(ctx, args, std) })
+	step := repairStep{Cause: c, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
+	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
+	if r.steps = append(r.steps, step); step.Code != cli.ExitOK && step.Code != cli.ExitPartly {
+		return cli.CodeError{Code: step.Code}
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+package repair
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/monitor/health"
+	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// repaired is the JSON contract of repair.
+type repaired struct {
+	Cluster  string            `json:"cluster"`
+	OK       bool              `json:"ok"` // etcd is healthy now
+	Steps    []repairStep      `json:"steps"`
+	Causes   []diagnosis.Cause `json:"causes"`   // that are left
+	Problems []check.Entry     `json:"problems"` // of the last check
+	Unseen   []string          `json:"unseen"`
+	Seconds  float64           `json:"seconds"`
+}
+
+// A repairStep is a remedy that was applied, or planned.
+type repairStep struct {
+	Cause   diagnosis.Cause `json:"cause"`
+	Command string          `json:"command,omitempty"` // empty for a start
+	Code    int             `json:"code"`
+	Result  json.RawMessage `json:"result,omitempty"` // what the command prints with -o json
+}
+
+// text returns where the lines for people go.
+func (r *repairRun) text() io.Writer {
+	if r.JSON() {
+		return r.Prose(r.Err)
+	}
+	return r.Prose(r.Out)
+}
+
+func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
+
+func (r *repairRun) showCause(c diagnosis.Cause) {
+	if !slices.Contains(r.shown, c.What) {
+		r.shown = append(r.shown, c.What)
+		r.say("Cause:  %s.", c.What)
+	}
+}
+
+func (r *repairRun) showRemedy(c diagnosis.Cause) {
+	r.showCause(c)
+	effect := strings.TrimSuffix(c.Remedy.OnlyIf("").Intro(), ":")
+	switch c.Kind {
+	case diagnosis.Stopped:
+		r.say("Repair: %s.", effect)
+	case diagnosis.Unreachable:
+		r.say("Repair: continue without %s; %s.", strings.Join(c.Members, " and "), effect)
+	default:
+		r.say("Repair: %s.", strings.TrimSuffix(c.Remedy.Command.Verb+"; "+effect, "; "))
+	}
+}
+
+// etcdProblems are the problems of check with which etcd is not healthy, also if no cause is known.
+var etcdProblems = []string{health.Access, health.Mixed, health.Corrupt, health.Diverged, health.WentBack}
+
+// finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
+func (r *repairRun) finish(result repair.Result, failed error) error {
+	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...), Causes: []diagnosis.Cause{},
+		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.Facts.Unseen...),
+		Seconds: cli.Now().Sub(r.Began).Seconds()}
+	for _, c := range result.Left {
+		report.Causes = append(report.Causes, r.spellCause(c))
+	}
+	isUnhealthy := slices.ContainsFunc(report.Problems, func(p check.Entry) bool {
+		return slices.Contains(etcdProblems, p.Name)
+	})
+	report.OK = len(result.Left) == 0 && !isUnhealthy
+	if failed == nil { // else the command has printed how to continue
+		r.showLeft(report)
+		outcome, code := r.judge(result, report)
+		if r.say("%s %s.", r.Cluster.Name, outcome); code != cli.ExitOK {
+			failed = cli.CodeError{Code: code}
+		}
+	}
+	if r.JSON() {
+		return r.PrintResult(report, failed)
+	}
+	return failed
+}
+
+// spellCause returns a cause whose commands work as they are printed.
+func (r *repairRun) spellCause(c diagnosis.Cause) diagnosis.Cause {
+	choices := c.Choices()
+	for i := range choices {
+		choices[i].Command.Line = r.Spell(choices[i].Command)
+	}
+	if c.Otherwise = choices; c.Remedy != nil {
+		c.Remedy, c.Otherwise = &choices[0], choices[1:]
+	}
+	return c
+}
+
+func (r *repairRun) showLeft(report repaired) {
+	for _, unseen := range report.Unseen {
+		r.say("Not seen: %s", safetext.Line(unseen))
+	}
+	for i, c := range report.Causes {
+		r.showCause(c)
+		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
+			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List("  try"))
+		}
+	}
+	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
+	if len(report.Causes) == 0 || slices.ContainsFunc(report.Causes, isUnknown) {
+		for _, p := range report.Problems {
+			if r.discovered == nil || p.Name != health.RPO {
+				r.say("%s: %s", p.Severity, safetext.Line(p.What))
+			}
+		}
+	}
+	if r.isUncompared(report) {
+		r.say("If data is missing, and requorum or its Helm chart has taken backups, run this and repeat the repair:\n" +
+			"  requorum config recover CLUSTER --store URL --identity-file requorum.key")
+	}
+	if r.discovered != nil {
+		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
+	}
+}
+
+// isUncompared reports whether etcd only looks healthy, as it also does after an empty start.
+func (r *repairRun) isUncompared(report repaired) bool {
+	return r.discovered != nil && report.OK && len(r.steps) == 0
+}
+
+// judge returns the end of the last line, and the exit code.
+func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
+	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == cli.ExitPartly })
+	switch {
+	case r.isUncompared(report):
+		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK
+	case report.OK && len(r.steps) == 0:
+		return "needs no repair: etcd is healthy", cli.ExitOK
+	case report.OK && !isPartly:
+		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), cli.ExitOK
+	case r.plan && len(result.Applied) > 0:
+		return "was not changed", cli.ExitOK
+	case result.Unanswered:
+		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
+	case len(r.steps) > 0 && r.checked.Facts.Serves:
+		return "serves, but is only partly repaired", cli.ExitPartly
+	case len(r.steps) > 0:
+		return "is not repaired", cli.ExitError
+	}
+	return "is not repaired, and nothing was changed", cli.ExitError
+}

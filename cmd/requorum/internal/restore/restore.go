@@ -1,0 +1,151 @@
+// Package restore has the commands that change the members of a cluster, and those about their runs: restore, rollback,
+// replace-member, restore-files, defrag and runs.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+func NewRestoreCommand(env *wiring.Env) *cobra.Command {
+	var f wiring.RestoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore CLUSTER",
+		Short: "Rebuild the whole cluster from a backup, and prove it",
+		Long: `Shows what it will do and what is lost, and asks. Then it stops etcd, gives every member the restored data,
+starts etcd, and checks that etcd and its clients, such as Patroni, work again. The old data dirs are kept
+as DIR.before-RUN.
+
+If it could lose data that you have not given up, it refuses (exit code 14), and prints the risk and the
+command that continues. --yes does not override that. After an interruption, the same command continues, and
+"requorum rollback" undoes it.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				return cli.Usage("to restore backup %s: requorum restore %s --at %[1]s", args[1], args[0])
+			}
+			return env.ExactArgs("CLUSTER")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.Plan = f.Plan || f.DryRun
+			return runRestore(cmd.Context(), env, args[0], f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.At, "at", "",
+		"`WHAT` to restore: an id, exactly this revision, or a moment such as \"2h ago\" "+
+			"(default the newest)")
+	flags.StringVar(&f.Before, "before", "", "the state before the last change of `KEY`")
+	flags.StringVar(&f.From, "from", "",
+		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
+			"(default the freshest of backups and, without a quorum, members' own data)")
+	flags.BoolVar(&f.Plan, "plan", false, "show what would be done and change nothing")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "the same as --plan")
+	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
+	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
+		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")
+	flags.StringVar(&f.As, "as", "",
+		"build a cluster of its own with this `NAME`, on other members, from the backups of CLUSTER "+
+			"or, with --from survivor:MEMBER, from the disk of one of its members")
+	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "install data of another cluster")
+	flags.BoolVar(&f.SetPassword, "set-password", false,
+		"give the configured user the configured password, instead of that in the backup")
+	wiring.AddGone(flags, &f.Gone)
+	f.AddEmpty(cmd)
+	f.Add(cmd)
+	return cmd
+}
+
+// prepareRestore returns the restore for restore and rollback, and the cluster that it builds: name, or the one of
+// --as.
+func prepareRestore(ctx context.Context, env *wiring.Env, name string,
+	f wiring.RestoreFlags) (*wiring.Target, *restore.Restorer, error) {
+	env.Resumes = true
+	if _, err := state.ParseRef(f.At, cli.Now()); err != nil { // before any host or store is asked
+		return nil, nil, err
+	}
+	if f.Before != "" {
+		if f.At != "" {
+			return nil, nil, cli.Usage("--before finds the revision itself: without --at")
+		}
+		f.At = restore.BeforeKey + f.Before
+	}
+	t, err := env.Target(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t, err = t.Elsewhere(ctx, &f); err != nil {
+		return nil, nil, err
+	}
+	if err := t.Spool().Ready(0); err != nil {
+		return nil, nil, err
+	}
+	if err := t.ApplyGone(ctx, &f); err != nil {
+		return nil, nil, err
+	}
+	t.Narrate()
+	r, err := t.Restorer(ctx, f)
+	return t, r, err
+}
+
+func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.RestoreFlags) error {
+	ctx, cancel := cli.UntilHangup(ctx)
+	defer cancel(nil)
+	t, r, err := prepareRestore(ctx, env, name, f)
+	if err != nil {
+		return err
+	}
+	if f.Plan {
+		plan, err := r.Plan(ctx)
+		return showPlan(t, plan, err)
+	}
+	report, err := r.Run(t.WaitWhileBusy(ctx))
+	if report.OK && f.Members != "" {
+		t.PrintNote("%s is not configured yet: add it to the configuration, with the members of %s and stores: [%s], "+
+			"so that it is backed up from now on", f.As, f.Members, strings.Join(t.Cluster.Stores, ", "))
+	}
+	return showRestore(t, report, err)
+}
+
+// showPlan prints a plan, if there is one, and returns err.
+func showPlan(t *wiring.Target, plan restore.Plan, err error) error {
+	t.Reporter.Close()
+	if t.JSON() {
+		if err != nil {
+			return err
+		}
+		return t.PrintJSON(plan)
+	}
+	if plan.TargetRevision > 0 || plan.Replace != nil { // else planning has ended before it had a source
+		t.PrintPlan(t.Out, plan)
+	}
+	if err == nil && t.Brief != nil {
+		fmt.Fprint(t.Out, safetext.Wrap("Nothing was changed. To do it: "+t.Repeat(nil, "plan", "dry-run")+"\n"))
+	}
+	return err
+}
+
+// showRestore prints the report of a run, also if the run failed, and returns err.
+func showRestore(t *wiring.Target, report restore.Report, err error) error {
+	t.Reporter.Close()
+	if report.Run == "" {
+		return err
+	}
+	if report.Backup != "" && t.Cluster.CannotSign() {
+		defer t.PrintNote("This machine cannot sign backups yet: %s", trust.AddSigner(t.Cluster.Name))
+	}
+	if t.JSON() {
+		return t.PrintResult(report, err)
+	}
+	ShowReport(t, report)
+	return err
+}

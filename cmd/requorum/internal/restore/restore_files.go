@@ -1,0 +1,147 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/files"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func NewRestoreFilesCommand(env *wiring.Env) *cobra.Command {
+	var f wiring.RestoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore-files CLUSTER",
+		Short: "Write the certificates and keys of a backup on the members' hosts",
+		Long: `Writes the files that are stored with a backup on the host of each member, but only those that the
+configuration lists under files. It shows the paths and asks, keeps a copy of each file that it replaces, and
+restarts nothing. A new machine of a kubeadm control plane also gets a configuration for kubeadm init.`,
+		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --dry-run",
+		Args:    env.ExactArgs("CLUSTER"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := env.Target(args[0])
+			if err != nil {
+				return err
+			}
+			return runRestoreFiles(cmd.Context(), t, f)
+		},
+	}
+	wiring.AddAt(cmd, &f.At)
+	flags := cmd.Flags()
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "show the paths, and write nothing")
+	flags.StringArrayVar(&f.Without, "without", nil, "leave the member `NAME` out; may be repeated")
+	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")
+	return cmd
+}
+
+func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) error {
+	plan, err := planFiles(ctx, t, f)
+	t.Reporter.Close()
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(t.Err, plan.Text())
+	if !f.DryRun && !f.Yes && len(plan.Files) > 0 {
+		if !cli.IsTerminal(t.In) {
+			return cli.NeedsYes("these files must be confirmed: there is no terminal to ask on, so give --yes")
+		}
+		if yes, err := t.AskName(ctx); !yes {
+			return cmp.Or(err, restore.ErrDeclined)
+		}
+	}
+	if !f.DryRun {
+		if err := plan.Apply(ctx); err != nil {
+			return err
+		}
+		printKubeadmSteps(t, plan.NewMachines, f)
+	}
+	if len(plan.Missing) > 0 && !f.DryRun {
+		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))
+	}
+	if t.JSON() {
+		return t.PrintResult(plan, err)
+	}
+	if len(plan.Files) == 0 {
+		fmt.Fprintf(t.Out, "the hosts have the files of backup %s already\n", plan.Backup)
+	} else {
+		fmt.Fprintf(t.Out, "%d of %s written\n", plan.Written, catalog.Count(len(plan.Files), "file"))
+	}
+	return err
+}
+
+func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*restorefiles.Plan, error) {
+	if len(t.Cluster.Files) == 0 {
+		return nil, cli.Usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
+			"lists the files of a backup", t.Cluster.Name)
+	}
+	if err := t.ValidateRestore(f); err != nil {
+		return nil, err
+	}
+	members, err := t.MemberHosts()
+	if err != nil {
+		return nil, err
+	}
+	members = slices.DeleteFunc(members, func(m restore.Placed) bool { return slices.Contains(f.Without, m.Name) })
+	if len(members) == 0 {
+		return nil, cli.Usage("every member is left out with --without")
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil, err
+	}
+	finder, point, err := t.FindPointIn(ctx, repo, state.Request{At: f.At, Stored: true, Installs: true})
+	if err != nil {
+		return nil, err
+	}
+	defer finder.Close()
+	snap := files.Nearest(finder.Snaps, point.Backup, point.Line, point.Revision)
+	if _, err := finder.Resolve(ctx, state.Request{At: snap.ID, Whole: true, Installs: true}); err != nil {
+		return nil, err
+	}
+	stored, err := files.Load(ctx, repo, snap)
+	if err != nil {
+		return nil, err
+	}
+	return restorefiles.Request{Members: members, Paths: setting.Texts(t.Cluster.Files), Backup: snap.ID, Stored: stored,
+		OtherCA: f.ControlPlane.OtherCA,
+		Command: t.Command() + " " + safetext.Command("restore-files", t.Cluster.Name, "--at", snap.ID),
+		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
+			return restorefiles.ReadKubeadm(ctx, finder, point, stored)
+		})}.Plan(ctx)
+}
+
+// printKubeadmSteps prints how new machines become a control plane.
+func printKubeadmSteps(t *wiring.Target, machines []string, f wiring.RestoreFlags) {
+	if len(machines) == 0 {
+		return
+	}
+	words, on := []string{"restore", t.Cluster.Name}, strings.Join(machines, ", ")
+	if f.At != "" {
+		words = append(words, "--at", f.At)
+	}
+	if t.AllowUnsigned {
+		words = append(words, trust.Flag)
+	}
+	for _, name := range f.Without {
+		words = append(words, "--without", name)
+	}
+	t.PrintNote("warning: run no other kubeadm init: workers would trust its empty cluster, and end all their pods")
+	t.PrintNote("Next, on %s:\n  %s\nthen here:\n  %s %s\nthen on %[1]s:\n  %[5]s", on, kubeadm.InitCommand, t.Command(),
+		safetext.Command(words...), kubeadm.FinalizeCommand)
+}

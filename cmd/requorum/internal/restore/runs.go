@@ -1,0 +1,202 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// clusterRuns has the runs of one cluster. It is the JSON contract of runs.
+type clusterRuns struct {
+	Cluster    string           `json:"cluster"`
+	Unfinished *restore.HostRun `json:"unfinished"` // as the hosts remember it
+	Runs       []catalog.Run    `json:"runs"`       // as the stores remember them, oldest first
+}
+
+func NewRunsCommand(env *wiring.Env) *cobra.Command {
+	var since string
+	var last int
+	cmd := &cobra.Command{
+		Use:   "runs [CLUSTER]",
+		Short: "Past and unfinished runs",
+		Args:  cli.MaxArgs(1),
+		RunE:  func(cmd *cobra.Command, args []string) error { return runRuns(cmd.Context(), env, args, since, last) },
+	}
+	cmd.AddCommand(newPruneCommand(env), newAcknowledgeCommand(env))
+	cmd.Flags().IntVar(&last, "last", 50, "how many to show of each cluster, 0 for all")
+	cmd.Flags().StringVar(&since, "since", "30d ago", "a `MOMENT`: RFC 3339 with zone, or such as 2h ago")
+	return cmd
+}
+
+func runRuns(ctx context.Context, env *wiring.Env, args []string, since string, last int) error {
+	from, err := state.ParseTime(since, cli.Now())
+	if err != nil {
+		return cli.Usage("--since: %v", err)
+	}
+	if last < 0 {
+		return cli.Usage("--last %d: it cannot be negative", last)
+	}
+	targets, err := env.Targets(&wiring.SourceFlags{}, args)
+	if err != nil {
+		return err
+	}
+	all := []clusterRuns{}
+	for _, t := range targets {
+		runs, err := readRuns(ctx, t, from, last)
+		if err != nil {
+			return err
+		}
+		all = append(all, runs)
+	}
+	if env.JSON() {
+		return env.PrintJSON(all)
+	}
+	var rows [][]string
+	for _, c := range all {
+		rows = append(rows, c.rows()...)
+	}
+	if len(rows) == 0 {
+		env.PrintNote("no runs since %s", from.Format(time.RFC3339))
+	}
+	return env.Table([]string{"CLUSTER", "RUN", "KIND", "OUTCOME", "STARTED", "TOOK", "HOST", "WHAT"}, rows)
+}
+
+// readRuns returns the last runs of the cluster since a time (last 0: all of them), and the unfinished one. Stores and
+// hosts that do not answer cause warnings.
+func readRuns(ctx context.Context, t *wiring.Target, from time.Time, last int) (clusterRuns, error) {
+	found := clusterRuns{Cluster: t.Cluster.Name, Runs: []catalog.Run{}}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return found, err
+	}
+	runs, err := repo.Runs(ctx, from)
+	if err != nil {
+		t.PrintNote("warning: runs of %s: %v", t.Cluster.Name, err)
+	}
+	found.Runs = append(found.Runs, runs...)
+	restores, err := repo.Restores(ctx)
+	doubts, errDoubts := repo.Doubts(ctx, from)
+	if err := errors.Join(err, errDoubts); err != nil {
+		t.PrintNote("warning: who acknowledged runs of %s: %v", t.Cluster.Name, err)
+	}
+	addAcknowledgements(found.Runs, slices.Concat(restores, doubts))
+	if earlier := len(found.Runs) - last; last > 0 && earlier > 0 {
+		found.Runs = found.Runs[earlier:]
+		t.PrintNote("%s: %s since %s not shown: --last 0 shows all", t.Cluster.Name,
+			catalog.Count(earlier, "earlier run"), from.Format(time.RFC3339))
+	}
+	found.Unfinished, err = unfinishedRun(ctx, t)
+	return found, err
+}
+
+// unfinishedRun returns the restore that the hosts remember as unfinished, or nil.
+func unfinishedRun(ctx context.Context, t *wiring.Target) (*restore.HostRun, error) {
+	if !t.Restorable() {
+		return nil, t.NoPods
+	}
+	r, err := t.Restorer(ctx, wiring.RestoreFlags{})
+	if err != nil {
+		return nil, err
+	}
+	last, err := r.Latest(ctx)
+	if err != nil {
+		t.PrintNote("warning: what the hosts of %s remember: %v", t.Cluster.Name, err)
+	}
+	if last == nil || last.Ended {
+		return nil, nil
+	}
+	return last, nil
+}
+
+// rows returns the runs as rows of a table.
+func (c clusterRuns) rows() (rows [][]string) {
+	for _, r := range c.Runs {
+		took := "-"
+		if !r.Ended.IsZero() {
+			took = r.Ended.Sub(r.Started).Round(100 * time.Millisecond).String()
+		}
+		rows = append(rows, []string{c.Cluster, r.ID, r.Kind, r.Outcome, r.Started.Format(time.RFC3339), took, r.Host,
+			describeRun(r, c.Runs)})
+	}
+	if u := c.Unfinished; u != nil {
+		rows = append(rows, []string{c.Cluster, u.Plan.Run, string(u.Plan.Kind), "UNFINISHED",
+			u.Plan.Started.Format(time.RFC3339), "-", u.Plan.Members[0].Host,
+			describeSource(u.Plan.Source.Kind, u.Plan.Source.ID)})
+	}
+	return rows
+}
+
+// addAcknowledgements copies the acknowledgements in read to the same runs in runs.
+func addAcknowledgements(runs, read []catalog.Run) {
+	for _, r := range read {
+		if i := slices.IndexFunc(runs,
+			func(run catalog.Run) bool { return catalog.RunKey(run) == catalog.RunKey(r) }); i >= 0 {
+			runs[i].Acknowledged = r.Acknowledged
+		}
+	}
+}
+
+// describeRun returns what a run worked on, or its error. It adds what a restore did not prove or what is suspicious
+// about a backup, and who acknowledged that. others are further runs of the cluster, which may have proved it later.
+func describeRun(r catalog.Run, others []catalog.Run) string {
+	open := cmp.Or(check.DescribeUnproven(r, others, nil), check.Suspicion(r))
+	switch {
+	case open == "":
+		return workedOn(r)
+	case r.Kind == catalog.DoubtRecords && r.Acknowledged == nil: // reported for a day only
+		open = cli.Shorten(open, 80)
+	case r.Acknowledged == nil:
+		open = "NOT ACKNOWLEDGED: " + cli.Shorten(open, 80)
+	default:
+		open = "acknowledged " + acknowledgedBy(*r.Acknowledged) + ": " + cli.Shorten(open, 80)
+	}
+	if on := workedOn(r); on != "" {
+		return on + "; " + open
+	}
+	return open
+}
+
+// workedOn returns the backup, member or source of a run, or its error.
+func workedOn(r catalog.Run) string {
+	var detail struct {
+		Source  restore.ReportSource `json:"source"`
+		Members []struct {
+			Name string `json:"name"`
+		} `json:"members"`
+	}
+	switch {
+	case r.Error != "":
+		return cli.Shorten(strings.Join(strings.Fields(r.Error), " "), 80) // some have several lines
+	case r.Snapshot != "":
+		return r.Snapshot
+	case json.Unmarshal(r.Detail, &detail) != nil: // not one of a restore
+		return ""
+	case r.Kind == string(restore.PlanReplace) && len(detail.Members) > 0:
+		return "member " + detail.Members[0].Name
+	}
+	return describeSource(detail.Source.Kind, detail.Source.ID)
+}
+
+// describeSource returns the source of a restore in words.
+func describeSource(kind, id string) string {
+	switch kind {
+	case "before":
+		return "the dirs before " + id
+	case "survivor", "file", "cluster":
+		return kind + " " + id
+	}
+	return id
+}

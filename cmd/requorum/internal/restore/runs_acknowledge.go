@@ -1,0 +1,161 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+func newAcknowledgeCommand(env *wiring.Env) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "acknowledge CLUSTER RUN",
+		Short: "End the warning about an incomplete restore, a suspicious backup or a mass deletion",
+		Long: `After a restore or rollback that did not prove everything - an agent lost data, may have lost data, or is not
+back, a member or a backup is missing - "requorum check" and serve warn until somebody acknowledges the run. A member
+that was left out needs no acknowledgement after "requorum replace-member" has rebuilt it.
+
+serve also reports a backup that lost most of its keys, or that shows another cluster, for a day. To end that,
+acknowledge the id of the backup.
+
+For a day after a mass deletion, restore, restore-keys and export offer the state before it. If it was intended,
+acknowledge deletion@REVISION as they print it. That covers all mass deletions up to this revision.
+
+Who acknowledged what, and when, is stored beside its record, and "requorum runs" shows it. Nothing else changes.`,
+		Args: env.ExactArgs("CLUSTER", "RUN"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runAcknowledge(cmd.Context(), env, args[0], args[1], dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be acknowledged")
+	return cmd
+}
+
+// acknowledged is the JSON contract of runs acknowledge.
+type acknowledged struct {
+	Cluster      string                   `json:"cluster"`
+	Run          string                   `json:"run"`
+	Unproven     string                   `json:"unproven"`     // or suspicious; "" if there was nothing to acknowledge
+	Acknowledged *catalog.Acknowledgement `json:"acknowledged"` // null if no one has
+}
+
+func runAcknowledge(ctx context.Context, env *wiring.Env, name, id string, dryRun bool) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return err
+	}
+	if strings.HasPrefix(id, decide.DeletionID) {
+		return acknowledgeDeletion(ctx, t, repo, id, dryRun)
+	}
+	run, open, covered, err := check.FindRecord(ctx, repo, id)
+	if errors.Is(err, check.ErrNoRecord) {
+		return cli.Usage("cluster %s has no record of a restore or rollback %s, nor of a suspicious backup: "+
+			"requorum runs %[1]s --since \"365d ago\" shows those of a year", repo.Cluster(), id)
+	}
+	if err != nil {
+		return err
+	}
+	id = run.ID
+	result := acknowledged{Cluster: t.Cluster.Name, Run: id, Unproven: open, Acknowledged: run.Acknowledged}
+	what := run.Kind + " " + id
+	if run.Kind == catalog.DoubtRecords {
+		what = "backup " + run.Snapshot
+	}
+	message := fmt.Sprintf("there is nothing to acknowledge: %s proved everything, or was interrupted", what)
+	switch {
+	case run.Acknowledged != nil:
+		message = fmt.Sprintf("%s was acknowledged before, %s", what, acknowledgedBy(*run.Acknowledged))
+	case result.Unproven == "":
+	case dryRun:
+		message = fmt.Sprintf("would acknowledge %s: %s", what, result.Unproven)
+	default:
+		now := newAcknowledgement(t, id)
+		for _, r := range covered {
+			err = errors.Join(err, repo.Acknowledge(ctx, r, now))
+		}
+		if errors.Is(err, repository.ErrNoStore) {
+			return err
+		}
+		if err != nil {
+			err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
+		}
+		result.Acknowledged = &now
+		message = fmt.Sprintf("acknowledged %s: %s", what, result.Unproven)
+	}
+	if env.JSON() {
+		return env.PrintResult(result, err)
+	}
+	fmt.Fprintln(env.Out, message)
+	return err
+}
+
+// acknowledgeDeletion closes the mass deletions up to the revision in an id.
+func acknowledgeDeletion(ctx context.Context, t *wiring.Target, repo *repository.Repository, id string,
+	dryRun bool) error {
+	revision, err := strconv.ParseInt(strings.TrimPrefix(id, decide.DeletionID), 10, 64)
+	if err != nil || revision < 1 {
+		return cli.Usage("%s: expected %sREVISION", id, decide.DeletionID)
+	}
+	f, err := t.FinderIn(ctx, repo)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	backups := catalog.NewTimeline(f.Lines, f.Snaps)
+	if len(backups) == 0 {
+		return cli.Usage("cluster %s has no backup, so no mass deletion is known", t.Cluster.Name)
+	}
+	last := backups[len(backups)-1]
+	if revision > f.Captured(ctx, last.Revision).Reach(last).Revision {
+		// A typing error would hide the next deletion. If etcd is stopped, a disk can have the revision.
+		if live, err := f.Live(ctx); err == nil && live.Last < revision {
+			return cli.Usage("%s: the running cluster is only at revision %d", id, live.Last)
+		}
+	}
+	result := acknowledged{Cluster: t.Cluster.Name, Run: id,
+		Unproven: fmt.Sprint("the mass deletions up to revision ", revision)}
+	verb := "would acknowledge"
+	if !dryRun {
+		verb, result.Acknowledged = "acknowledged", new(newAcknowledgement(t, catalog.NewID(catalog.KindRun)))
+		err = repo.Record(ctx, deletion.Acknowledgement(last.Line, revision, *result.Acknowledged))
+	}
+	if errors.Is(err, repository.ErrNoStore) {
+		return err
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w", backup.ErrPartial, err)
+	}
+	if t.JSON() {
+		return t.PrintResult(result, err)
+	}
+	fmt.Fprintln(t.Out, verb, result.Unproven)
+	return err
+}
+
+func newAcknowledgement(t *wiring.Target, run string) catalog.Acknowledgement {
+	return catalog.Acknowledgement{Run: run, Cluster: t.Cluster.Name, User: wiring.Username(), Host: wiring.Hostname(),
+		Time: cli.Now().UTC().Truncate(time.Second)}
+}
+
+// acknowledgedBy returns who acknowledged a run, and when.
+func acknowledgedBy(a catalog.Acknowledgement) string {
+	return fmt.Sprintf("by %s on %s at %s", a.User, a.Host, a.Time.Format(time.RFC3339))
+}

@@ -1,0 +1,150 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/drill"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/configcheck"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+func newConfigCheckCommand(env *wiring.Env) *cobra.Command {
+	var offline bool
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check the configuration, and all endpoints, hosts and stores in it",
+		Long: `Reads the whole configuration, opens every file that it names, asks every endpoint, compares which cluster
+answers there with that of the members, logs in to every member's host, compares data_dir with what etcd uses there,
+and tries to write to every store. It reports all mistakes at once, with file, line and key.
+
+Then it answers for each cluster whether a restore would work today. For that it fetches the newest backup, and makes
+the checks of a restore without changing the cluster. The answer is stored beside the backups, for check and serve.
+
+Exit code 2 if the configuration has a mistake, 3 if it has none and a restore would not work.`,
+		Args: env.ExactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return runConfigCheck(cmd.Context(), env, offline) },
+	}
+	cmd.Flags().BoolVar(&offline, "offline", false, "connect to nothing")
+	return cmd
+}
+
+func runConfigCheck(ctx context.Context, env *wiring.Env, offline bool) error {
+	if offline {
+		return checkConfigTo(ctx, env, depthFiles)
+	}
+	return checkConfigTo(ctx, env, depthReadiness)
+}
+
+// A checkDepth is how far a configuration is checked. Each includes those before it.
+type checkDepth int
+
+const (
+	depthFiles checkDepth = iota
+	depthConnections
+	depthReadiness
+)
+
+func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error {
+	offline := depth == depthFiles
+	path, err := config.Find(env.ConfigFile)
+	if err != nil {
+		return err
+	}
+	var problems config.Problems
+	cfg, err := config.Load(path, os.LookupEnv)
+	if err != nil && !errors.As(err, &problems) {
+		return err
+	}
+	results, isLoaded := []*readiness.Result{}, err == nil
+	if cfg != nil {
+		problems = configcheck.Run(ctx, cfg, problems, configcheck.Options{
+			Offline: offline, Host: wiring.Hostname(),
+			PrepareHosts: func() error { return env.PrepareHosts(cfg, env.Reporter) },
+			Cluster: func(cl *config.Cluster) configcheck.Cluster {
+				t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+				if !offline && t.WithPods().NoPods != nil {
+					env.PrintNote("warning: %s cannot be restored from here: %v", cl.Name, t.NoPods)
+				}
+				*cl = *t.Cluster // so that its pods are checked
+				return configcheck.Cluster{Target: t.CheckTarget(),
+					ProbeDrills: func(ctx context.Context) []config.Problem { return drill.ProbeDrills(ctx, t) },
+					Host:        func(m config.Member) (restore.Host, error) { return t.Host(m, nil) }}
+			},
+			Say: env.PrintNote,
+			Warn: func(format string, args ...any) {
+				if ctx.Err() == nil { // after an interrupt, every check fails
+					env.PrintNote("warning: "+format, args...)
+				}
+			},
+		})
+	}
+	if isLoaded && depth == depthReadiness {
+		results = checkReadiness(ctx, env, cfg, problems)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if env.JSON() {
+		if err := env.PrintJSON(map[string]any{"ok": len(problems) == 0, "file": path,
+			"problems": append(config.Problems{}, problems...), "readiness": results}); err != nil {
+			return err
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		fmt.Fprintln(env.Prose(env.Err), problems.Error())
+		env.PrintNote("%s: %s", path, catalog.Count(len(problems), "problem"))
+		return cli.CodeError{Code: cli.ExitUsage}
+	case slices.ContainsFunc(results, (*readiness.Result).HasFailed):
+		env.PrintNote("%s has no mistake, but a restore would not work as it should", path)
+		return cli.CodeError{Code: cli.ExitPartly}
+	case env.JSON():
+		return nil
+	}
+	how := "every endpoint, host and store answers"
+	if offline {
+		how = "nothing was connected to"
+	}
+	fmt.Fprintf(env.Out, "%s: ok, %s, %s, %s\n", path, catalog.Count(len(cfg.Clusters), "cluster"),
+		catalog.Count(len(cfg.Stores), "store"), how)
+	return nil
+}
+
+// checkReadiness returns and prints the readiness of each cluster whose stores, spool and SSH settings can be used.
+func checkReadiness(ctx context.Context, env *wiring.Env, cfg *config.Config,
+	known config.Problems) []*readiness.Result {
+	results := []*readiness.Result{}
+	for _, cl := range cfg.Sorted() {
+		isBroken := func(store string) bool { return known.Within("stores." + store) }
+		if known.Within("spool_dir") || known.Within("ssh") || slices.ContainsFunc(cl.Stores, isBroken) {
+			continue
+		}
+		t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+		r := t.RestorersReadiness(ctx)
+		t.PreparePatroniMachines(ctx)
+		if results = append(results, r); !env.JSON() && ctx.Err() == nil {
+			safetext.Linef(env.Prose(env.Out), "%s: %s", cl.Name, r.Verdict())
+			r.Write(env.Prose(env.Out), t.AdviceProgram())
+		}
+		if missed := t.DescribeMissedRotation(); missed != "" {
+			env.PrintNote("warning: %s", missed)
+		}
+		for _, warning := range setup.DescribeUnshared(ctx, cfg, cl) {
+			env.PrintNote("warning: %s", warning)
+		}
+	}
+	return results
+}

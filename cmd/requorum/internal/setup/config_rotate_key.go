@@ -1,0 +1,146 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/rotation"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/setting"
+)
+
+type rotateFlags struct{ confirm, status bool }
+
+func newConfigRotateKeyCommand(env *wiring.Env) *cobra.Command {
+	var f rotateFlags
+	cmd := &cobra.Command{
+		Use:   "rotate-key [CLUSTER]",
+		Short: "Replace the key that encrypts the backups",
+		Long: `Adds a new key to identity_file and to recipients, so that backups are encrypted for the old key and the
+new one. Copy the file to its safe place, and repeat the command with --confirm: that removes the old key from
+recipients. Each step reloads the installed service, takes a backup, and can be repeated.
+
+Other recipients and the signers stay. The old key stays in identity_file, so that old backups can be read.
+--status shows whether a store still needs it.`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.confirm && f.status {
+				return cli.Usage("give one of --confirm and --status")
+			}
+			t, err := targetToEdit(env, args)
+			if err != nil {
+				return err
+			}
+			return rotateKey(cmd.Context(), t, f)
+		},
+	}
+	cmd.Flags().BoolVar(&f.confirm, "confirm", false,
+		"the identity file with the new key is stored elsewhere: stop encrypting for the old key")
+	cmd.Flags().BoolVar(&f.status, "status", false, "show which stores need an old key, and change nothing")
+	return cmd
+}
+
+// rotated is the JSON contract of config rotate-key.
+type rotated struct {
+	Cluster    string          `json:"cluster"`
+	KeyFile    string          `json:"key_file"`
+	Recipients []string        `json:"recipients"`
+	Open       bool            `json:"open"` // the rotation waits for --confirm
+	Backup     string          `json:"backup,omitempty"`
+	OldKeys    []rotation.Need `json:"old_keys,omitempty"` // once it is confirmed
+}
+
+func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
+	was := setting.Texts(t.Cluster.Recipients)
+	if len(was) == 0 || t.Cluster.IdentityFile == "" {
+		return cli.Usage("cluster %s needs recipients and identity_file: rotate the key on a machine that has it",
+			t.Cluster.Name)
+	}
+	keys, err := rotation.Read(string(t.Cluster.IdentityFile))
+	if err != nil {
+		return cli.Usage("%v", err)
+	}
+	result := rotated{Cluster: t.Cluster.Name, KeyFile: keys.Path, Recipients: was}
+	r := keys.Last(was)
+	switch {
+	case f.status:
+	case f.confirm && !slices.Contains(was, r.New):
+		return cli.Usage("there is no new key to confirm: begin with %sconfig rotate-key %s", t.CommandPrefix(),
+			t.Cluster.Name)
+	case f.confirm:
+		result.Recipients, r.Old = r.Confirmed(was), nil
+	default:
+		if !r.IsOpen() {
+			if r, err = keys.Begin(was, cli.Now()); err != nil {
+				return cli.Usage("%v", err)
+			}
+		}
+		result.Recipients = r.Both(was)
+		for _, signer := range t.Cluster.Signers { // the copy must prove who wrote the backups
+			recordSigner(t.App, keys.Path, signer)
+		}
+	}
+	if !slices.Equal(was, result.Recipients) {
+		if err := editConfig(ctx, t, func(e *config.Edit) { e.SetList("recipients", was, result.Recipients) }); err != nil {
+			return err
+		}
+		result.Backup, err = storeConfig(ctx, t)
+	}
+	if result.Open = r.IsOpen(); !result.Open {
+		var unread error
+		if result.OldKeys, unread = findKeyNeeds(ctx, t, keys); unread != nil {
+			t.PrintNote("warning: %v", unread)
+			err = cli.CodeError{Code: cli.ExitPartly}
+		}
+	}
+	if t.JSON() {
+		return t.PrintResult(result, err)
+	}
+	showRotation(t.App, result, r)
+	return err
+}
+
+// findKeyNeeds asks the stores of all clusters that have the identity file.
+func findKeyNeeds(ctx context.Context, t *wiring.Target, keys *rotation.KeyFile) ([]rotation.Need, error) {
+	var users []rotation.User
+	for _, cl := range t.Config.Sorted() {
+		if !disk.IsSameFile(string(cl.IdentityFile), keys.Path) {
+			continue
+		}
+		repo, err := (&wiring.Target{Env: t.Env, Config: t.Config, Cluster: cl}).Repository(ctx)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, rotation.User{Recipients: setting.Texts(cl.Recipients), Repository: repo})
+	}
+	return keys.Needs(ctx, users)
+}
+
+func showRotation(a *cli.App, result rotated, r rotation.Rotation) {
+	command := a.CommandPrefix() + "config rotate-key " + result.Cluster
+	out := a.Prose(a.Out)
+	switch {
+	case result.Open && !slices.Contains(result.Recipients, r.New):
+		fmt.Fprintf(out, "%s has the new key %s, and %s does not use it yet. Next: %s\n", result.KeyFile, r.New,
+			result.Cluster, command)
+	case result.Open:
+		fmt.Fprintf(out, "Backups of %s are encrypted for the old key and for the new key %s.\n", result.Cluster, r.New)
+		fmt.Fprintf(out, "IMPORTANT: Copy %s to its safe place, and to other machines with this configuration. It has "+
+			"all keys. Then:\n  %s --confirm\n", result.KeyFile, command)
+	case len(result.OldKeys) == 0:
+		fmt.Fprintf(out, "no old key of %s was found\n", result.Cluster)
+	}
+	for _, need := range result.OldKeys {
+		next := "you can delete it from " + result.KeyFile
+		if need.Needed {
+			next = "keep it, and ask again later: " + command + " --status"
+		}
+		fmt.Fprintf(out, "%s: %s\n", need, next)
+	}
+}

@@ -1,0 +1,260 @@
+// Package setup has the commands for the first steps and for the configuration: demo, init, config and keygen.
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// initFlags are the flags of init. They replace questions, and what init would find out.
+type initFlags struct {
+	wiring.SourceFlags
+	encrypt, unencrypted bool
+	shareSecrets, cron   bool
+	pods                 *config.StatefulSet
+	hasServerCert        bool // the certificate was taken from the pods, and is etcd's own
+	dataDir              string
+}
+
+func NewInitCommand(env *wiring.Env) *cobra.Command {
+	f := initFlags{pods: &config.StatefulSet{}}
+	cmd := &cobra.Command{
+		Use:   "init [CLUSTER]",
+		Short: "Write the configuration for the etcd here, and take the first backup",
+		Long: `Run it on a machine with an etcd member, or give --endpoints. It reads how etcd runs there, asks etcd for the
+other members, and inspects those that it can reach by SSH. Then it writes requorum.yaml, or
+/etc/requorum/requorum.yaml for root if the package is installed; -c names another file. It asks only where to
+store backups, and whether to encrypt them. At last it checks the configuration, takes the first backup and prints
+the next steps. Backups are signed with a new key, requorum-signing.key.
+
+With the package, it enables the service, which takes that backup. First it names the secrets that the service
+needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
+
+Repeat it to complete the members or to start the service: keys and settings stay. It changes nothing in etcd. The
+cluster is called etcd unless you give another name.`,
+		Example: `  requorum init
+  requorum init dcs --store /mnt/backups --encrypt
+  requorum init dcs --store 's3://backups?region=eu-central-1' --encrypt --share-secrets
+  requorum init dcs --statefulset apisix/etcd --image registry.example/requorum:1
+  requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
+		Args: cli.MaxArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runInit(cmd.Context(), env, strings.Join(args, ""), f)
+		},
+	}
+	f.AddEndpoints(cmd)
+	f.AddSpool(cmd)
+	flags := cmd.Flags()
+	flags.Lookup("endpoints").Usage = "client `URLS` of the cluster (default that of the etcd on this machine)"
+	flags.Lookup("store").Usage = "where to store backups: a directory or the `URL` of a bucket, " +
+		"s3://bucket/prefix?region=…; may be repeated"
+	flags.Lookup("recipient").Usage = "encrypt to this age `RECIPIENT` instead of a new key; may be repeated"
+	flags.BoolVar(&f.encrypt, "encrypt", false, "create a key, requorum.key, and encrypt backups with it")
+	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
+	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
+		"do not ask before the service or cron gets the store's credentials and etcd's TLS files")
+	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")
+	wiring.AddDataDir(flags, &f.dataDir)
+	f.addStatefulSet(cmd)
+	return cmd
+}
+
+// initialized is the JSON contract of init.
+type initialized struct {
+	File    string `json:"file"`
+	KeyFile string `json:"key_file,omitempty"`
+	Signer  string `json:"signer"`
+	Cluster string `json:"cluster"`
+	Backup  string `json:"backup"`
+	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
+	Service bool   `json:"service"` // the service has taken the backup, and is enabled
+}
+
+func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
+	env.ConfigFile = cmp.Or(env.ConfigFile, setup.DefaultFile())
+	keyFile := filepath.Join(filepath.Dir(env.ConfigFile), "requorum.key")
+	if canContinueInit(env.App, f) {
+		return initAgain(ctx, env, name, f)
+	}
+	if err := refuseExisting(env.ConfigFile, "-c FILE writes another one"); err != nil {
+		return err
+	}
+	name = cmp.Or(name, "etcd")
+	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
+		return err
+	}
+	if err := errors.Join(env.ReadEtcdctl(&f.SourceFlags, name), f.CompleteURLs()); err != nil {
+		return err
+	}
+	undo, err := readStatefulSet(ctx, env.App, &f)
+	defer undo()
+	if err != nil {
+		return err
+	}
+	asked := f.ConfigFlags(name)
+	asked.StatefulSet = f.pods
+	found, err := env.InspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
+	if err != nil {
+		return f.askForClientCert(err)
+	}
+	env.PrintNote("%s", found)
+	if err := askForInit(ctx, env.App, &f); err != nil {
+		return err
+	}
+	if err := f.CompleteURLs(); err != nil {
+		return err
+	}
+	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
+	d.IsForCron = f.cron
+	cfg, err := config.FromFlags(d.Flags)
+	if err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 { // the default is for root
+		d.SpoolDir = string(cfg.SpoolDir)
+	}
+	if f.Password != "" {
+		d.PasswordFile = filepath.Join(filepath.Dir(env.ConfigFile), "requorum.password")
+		if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
+			return err
+		}
+		if err := disk.WriteNew(d.PasswordFile, []byte(f.Password)); err != nil {
+			return err
+		}
+		env.PrintNote("wrote the password to %s", d.PasswordFile)
+	}
+	if err := createKeys(env.App, &d, f, keyFile); err != nil {
+		return err
+	}
+	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
+		return err
+	}
+	env.PrintNote("wrote %s", env.ConfigFile)
+	return finishInit(ctx, env, d, f, keyFile)
+}
+
+// createKeys writes the signing key and, to encrypt, an identity that names the signer.
+func createKeys(a *cli.App, d *setup.Draft, f initFlags, keyFile string) error {
+	private, signer, err := newSigningKey()
+	if err != nil {
+		return err
+	}
+	if f.encrypt {
+		if err := refuseExisting(keyFile, "to use it again, give --recipient with the recipient in its "+
+			"second line"); err != nil {
+			return err
+		}
+		key, err := seal.NewKey()
+		if err != nil {
+			return err
+		}
+		if err := disk.WriteNew(keyFile, append(identityFile(key), signer.Comment()...)); err != nil {
+			return err
+		}
+		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
+	} else {
+		printSigner(a, signer)
+	}
+	path := signingKeyPath(a.ConfigFile)
+	d.SigningKey, d.Signer = filepath.Base(path), signer
+	return disk.WriteNew(path, private)
+}
+
+// finishInit continues after the files of a draft are written.
+func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags, keyFile string) error {
+	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
+	if d.IdentityFile == "requorum.key" {
+		result.KeyFile = keyFile
+		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
+			"can read them.", keyFile)
+	}
+	if warning := d.Warning(); warning != "" {
+		env.PrintNote("warning: %s", warning)
+	}
+	if d.IsDead() {
+		if err := createServiceDirs(env, d.Cluster); err != nil {
+			return err
+		}
+		env.PrintNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.CommandPrefix(),
+			d.Cluster)
+		if canContinueInit(env.App, f) {
+			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))
+		}
+		if env.JSON() {
+			return env.PrintResult(result, cli.CodeError{Code: cli.ExitPartly})
+		}
+		return cli.CodeError{Code: cli.ExitPartly}
+	}
+	return firstBackup(ctx, env, result, f)
+}
+
+// refuseExisting returns an error if a file exists.
+func refuseExisting(path, advice string) error {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		if err == nil {
+			err = cli.Usage("%s exists and is not overwritten; %s", path, advice)
+		}
+		return err
+	}
+	return nil
+}
+
+// validate returns an error if flags contradict each other, or if a flag is missing and there is no terminal for the
+// question.
+func (f *initFlags) validate(terminal bool) error {
+	switch {
+	case f.encrypt && f.unencrypted || f.encrypt && len(f.Recipients) > 0 || f.unencrypted && len(f.Recipients) > 0:
+		return cli.Usage("give one of --encrypt, --unencrypted and --recipient")
+	case terminal:
+		return nil
+	case len(f.Stores) == 0:
+		return cli.Usage("where to store backups? There is no terminal to ask on, so give --store")
+	case !f.choosesEncryption():
+		return cli.Usage("encrypt backups? There is no terminal to ask on, so give --encrypt or --unencrypted")
+	}
+	return nil
+}
+
+// choosesEncryption reports whether a flag decides about encryption.
+func (f *initFlags) choosesEncryption() bool {
+	return f.encrypt || f.unencrypted || len(f.Recipients) > 0
+}
+
+// askForInit asks the questions that no flag answers.
+func askForInit(ctx context.Context, a *cli.App, f *initFlags) error {
+	if len(f.Stores) == 0 {
+		answer, err := a.Ask(ctx,
+			"Where to store backups? A directory, best on another machine's disk, or s3://BUCKET/PREFIX: ")
+		if err != nil {
+			return err
+		}
+		if answer == "" {
+			return cli.Usage("nothing was written: init needs a place for backups")
+		}
+		f.Stores = []string{answer}
+	}
+	if f.choosesEncryption() {
+		return nil
+	}
+	answer, err := a.Ask(ctx, "Encrypt backups with a new key? They contain all that etcd stores, secrets too. [Y/n] ")
+	if err != nil {
+		return err
+	}
+	f.unencrypted = strings.HasPrefix(strings.ToLower(answer), "n")
+	f.encrypt = !f.unencrypted
+	return nil
+}

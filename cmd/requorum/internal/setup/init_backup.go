@@ -1,0 +1,229 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/backups"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
+// installed, it takes the backup, which proves that it works.
+func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f initFlags) error {
+	service := setup.ServiceFor(env.ConfigFile)
+	if err := createServiceDirs(env, result.Cluster); err != nil {
+		return err
+	}
+	if err := checkNewConfig(ctx, env); err != nil {
+		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", env.CommandPrefix(), result.Cluster)
+		if canContinueInit(env.App, f) {
+			next = repeatInit(env.App, result.Cluster, f)
+		}
+		env.PrintNote("correct %s, then: %s", env.ConfigFile, next)
+		return err
+	}
+	var taken backup.Result
+	var err, obstacle, failure error
+	switch {
+	case f.cron:
+		obstacle = handOver(ctx, env, result.Cluster, nil, f)
+	case service != nil:
+		if obstacle = handOver(ctx, env, result.Cluster, service, f); obstacle == nil {
+			taken, failure = backUpByService(ctx, env, result.Cluster, service)
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if result.Service = taken.ID != ""; !result.Service {
+		if taken, err = backUpHere(ctx, env, result.Cluster); taken.ID == "" {
+			return err
+		}
+	}
+	result.Backup = taken.ID
+	if !env.JSON() {
+		_ = backups.PrintBackup(env.App, taken, nil) // which returns only the given error
+	}
+	switch {
+	case result.Service && failure != nil:
+		env.PrintNote("warning: the service runs, but its backup is not complete: %v", failure)
+	case result.Service:
+		env.PrintNote("the service has taken this backup, and is enabled")
+	case failure != nil:
+		env.PrintNote("warning: the service has failed, so no further backups are taken: %v\nIts log: journalctl -u "+
+			"requorum. It reads variables, such as HTTPS_PROXY, from /etc/requorum/environment.", failure)
+	case obstacle != nil:
+		env.PrintNote("warning: no further backups are set up: %v", obstacle)
+	}
+	if cfg, err := env.Load(); err == nil && result.Restore {
+		checkReadiness(ctx, env, cfg, nil) // which prints its result; backups work without it
+	}
+	if err == nil && failure != nil {
+		err = cli.CodeError{Code: cli.ExitPartly}
+	}
+	if env.JSON() {
+		return env.PrintResult(result, err)
+	}
+	printNextSteps(env.App, result, f, obstacle != nil || failure != nil)
+	return err
+}
+
+// createServiceDirs creates the directories of an installed service, before a command of root would.
+func createServiceDirs(env *wiring.Env, name string) error {
+	service := setup.ServiceFor(env.ConfigFile)
+	if cfg, err := env.Load(); err == nil && service != nil { // else the next command lists the mistakes
+		return service.CreateDirs(cfg, cfg.Clusters[name])
+	}
+	return nil
+}
+
+func backUpHere(ctx context.Context, env *wiring.Env, name string) (backup.Result, error) {
+	t, err := env.Target(name)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	defer env.Reporter.Close()
+	return t.Take(ctx, repo, wiring.TakeFlags{}, env.Reporter)
+}
+
+// backUpByService starts the service, and returns its backup. A backup that is not complete comes with an error.
+func backUpByService(ctx context.Context, env *wiring.Env, name string, service *setup.Service) (backup.Result, error) {
+	t, err := env.Target(name)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	env.PrintNote("starting the service, and waiting for its backup")
+	run, err := service.Start(ctx, t.Config, t.Cluster, repo)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	snap, _, err := repo.Find(ctx, run.Snapshot, time.Now())
+	var m catalog.Manifest
+	if err == nil {
+		m, err = repo.Manifest(ctx, snap)
+	}
+	if err == nil && run.Error != "" {
+		err = errors.New(run.Error)
+	}
+	return backup.Result{Manifest: m, Stores: snap.Stores}, err
+}
+
+// handOver gives the service, or cron if service is nil, what it lacks. It names each secret, and asks first.
+func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.Service, f initFlags) error {
+	t, err := env.Target(name)
+	if err != nil {
+		return err
+	}
+	receiver := "cron"
+	if service != nil {
+		receiver = "the service (user " + setup.ServiceUser + ")"
+		if err := service.FindObstacle(ctx, t.Config, t.Cluster); err != nil {
+			return fmt.Errorf("the service is not started, because %w", err)
+		}
+	}
+	handover, err := setup.PlanHandover(ctx, t.Config, t.Cluster, service)
+	if err != nil {
+		return err
+	}
+	secrets := handover.Secrets()
+	if len(secrets) > 0 {
+		fmt.Fprintf(env.Prose(env.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
+	}
+	if len(secrets) > 0 && !f.shareSecrets {
+		if !cli.IsTerminal(env.In) {
+			return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
+		}
+		answer, err := env.Ask(ctx, "Share them? [yes/no] ")
+		if err != nil {
+			return err
+		}
+		if !strings.EqualFold(answer, "yes") && !strings.EqualFold(answer, "y") {
+			return fmt.Errorf("%s needs secrets that you have not shared", receiver)
+		}
+	}
+	return handover.Apply()
+}
+
+// checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
+func checkNewConfig(ctx context.Context, env *wiring.Env) error {
+	out, output := env.Out, env.Output
+	if env.JSON() {
+		env.Out, env.Output = env.Err, "table"
+	}
+	defer func() { env.Out, env.Output = out, output }()
+	return checkConfigTo(ctx, env, depthConnections) // readiness needs a backup
+}
+
+// repeatInit returns the command that continues this init.
+func repeatInit(a *cli.App, name string, f initFlags) string {
+	command := a.CommandPrefix() + "init " + name
+	if f.cron {
+		command += " --cron"
+	}
+	if f.shareSecrets || !cli.IsTerminal(a.In) && (f.cron || setup.ServiceFor(a.ConfigFile) != nil) {
+		command += " --share-secrets"
+	}
+	return command
+}
+
+// printNextSteps prints the commands that a person probably wants now. isUnfinished means that the service or cron
+// still lacks something.
+func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bool) {
+	a.PrintNote("\nNext:")
+	if !result.Restore {
+		a.PrintNote("  complete members in %s, or repair what the warnings name and repeat init: a restore needs them",
+			a.ConfigFile)
+	}
+	command := a.CommandPrefix()
+	next := [][2]string{
+		{command + "restore " + result.Cluster + " --plan", "show what a restore would do"},
+		{command + "drill " + result.Cluster, "rehearse a restore; schedules.drill repeats it"},
+	}
+	switch {
+	case isUnfinished:
+		next = append(next, [2]string{repeatInit(a, result.Cluster, f), "finish the set-up"})
+	case f.cron:
+		next = append(next, [2]string{"crontab -e", "add these lines:"})
+	case !result.Service:
+		next = append(next, [2]string{command + "serve", "take a backup every hour: run it as a service"})
+	}
+	for _, n := range next {
+		a.PrintNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])
+	}
+	if f.cron && !isUnfinished {
+		fmt.Fprintln(a.Out, crontab(a, result.Cluster)) // no prose, whose long lines are broken
+	}
+}
+
+// crontab returns the lines for cron. They print only warnings and errors, which cron mails.
+func crontab(a *cli.App, name string) string {
+	program, err := os.Executable()
+	if err != nil {
+		program = "requorum"
+	}
+	words := []string{program}
+	if file, err := filepath.Abs(a.ConfigFile); err == nil && file != "/etc/requorum/requorum.yaml" {
+		words = append(words, "-c", file)
+	}
+	return fmt.Sprintf("17 * * * * %s backup %s --refuse-held >/dev/null && %[1]s expire %[2]s >/dev/null\n"+
+		"47 3 * * * %[1]s verify %[2]s >/dev/null", strings.ReplaceAll(safetext.Command(words...), "%", `\%`), name)
+}

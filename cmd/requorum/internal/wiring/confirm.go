@@ -1,0 +1,83 @@
+package wiring
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore"
+)
+
+// AskName asks a person to type the name of the cluster, and reports whether the answer was right. It asks again after
+// a typing mistake, but not after an empty line or a no.
+func (t *Target) AskName(ctx context.Context) (bool, error) {
+	for range 3 {
+		answer, err := t.Ask(ctx, "Type "+t.Cluster.Name+" to continue: ")
+		switch {
+		case err != nil:
+			return false, err
+		case answer == t.Cluster.Name:
+			return true, nil
+		case answer == "", strings.EqualFold(answer, "n"), strings.EqualFold(answer, "no"):
+			return false, nil
+		}
+		t.PrintNote("%q is not the name of the cluster.", answer)
+	}
+	return false, nil
+}
+
+// askable returns an error if the restore must be confirmed and there is no terminal for the question.
+func (t *Target) askable(plan restore.Plan) error {
+	if cli.IsTerminal(t.In) {
+		return nil
+	}
+	what := "every member"
+	if plan.Replace != nil {
+		what = "member " + plan.Replace.Member
+	}
+	return cli.NeedsYes("a %s changes %s of %s and must be confirmed: there is no terminal to ask on, so give --yes; "+
+		"--dry-run shows the plan", plan.Kind, what, t.Cluster.Name)
+}
+
+// confirm shows the plan and asks whether to execute it.
+func (t *Target) confirm(ctx context.Context, plan restore.Plan) (yes bool, err error) {
+	t.PrintPlan(t.Err, plan)
+	if err := t.askable(plan); err != nil { // going back to the old dirs needs no planning, and so was not asked before
+		return false, err
+	}
+	t.Reporter.Aside(func() { yes, err = t.AskName(ctx) })
+	return yes, err
+}
+
+// Narrate makes the next restorer describe its run briefly, unless all detail is asked for.
+func (t *Target) Narrate() {
+	if t.IsDetailed() {
+		return
+	}
+	out := t.Out
+	switch {
+	case t.JSON() && t.Quiet:
+		out = io.Discard
+	case t.JSON():
+		out = t.Err
+	}
+	t.Brief = &summary.Writer{Reporter: t.Reporter, Out: t.Prose(out), Now: cli.Now(),
+		Undo: safetext.Command("requorum", "rollback", t.Cluster.Name)}
+	t.Progress = t.Brief
+}
+
+// PrintPlan prints a plan: briefly after Narrate, otherwise with all detail.
+func (t *Target) PrintPlan(to io.Writer, plan restore.Plan) {
+	if t.Brief == nil {
+		fmt.Fprint(to, plan.Text())
+		return
+	}
+	out := t.Brief.Out
+	t.Brief.Out = t.Prose(to)
+	t.Brief.Plan(plan)
+	t.Brief.Out = out
+}

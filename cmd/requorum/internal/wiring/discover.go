@@ -1,0 +1,46 @@
+package wiring
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// AddDataDir adds --data-dir, for the search on this machine.
+func AddDataDir(flags *pflag.FlagSet, dir *string) {
+	flags.StringVar(dir, "data-dir", "", "data `DIR` of the etcd on this machine, if no unit or manifest names it")
+}
+
+// InspectCluster finds out how the cluster of the flags runs, or the one on this machine.
+func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
+	found, err := setup.Inspect(ctx, f, setup.Options{
+		User: Username(), Search: search,
+		Announce: func(hosts []string) {
+			env.PrintNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
+		},
+		Dial: func(cfg *config.Config) (*cluster.Client, error) {
+			t, err := env.TargetIn(cfg, f.Cluster)
+			if err != nil {
+				return nil, err
+			}
+			return t.Dial()
+		},
+		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
+			err := env.PrepareHosts(cfg, env.Reporter)
+			return env.SSH, err
+		},
+	})
+	if errors.As(err, new(setup.ChoiceError)) {
+		return nil, cli.Usage("%v", err)
+	}
+	return found, err
+}

@@ -1,0 +1,131 @@
+// Package wiring turns the configuration and the flags into the stores, clients, hosts and options that other packages
+// take. An [Env] finds clusters, and a [Target] is one of them. What only one command needs stays with that command.
+package wiring
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/store/trust"
+	"github.com/requorum/requorum/internal/upkeep/safetycopy"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/storage"
+)
+
+// An Env is what a command works with before it knows its cluster: the app, the configuration, and the connections to
+// hosts.
+type Env struct {
+	*cli.App
+	Build         Build
+	Resumes       bool // the command may resume an unfinished run
+	AllowUnsigned bool // see AddAllowUnsigned
+
+	SSH     *ssh.Hosts // that members live on; nil until one is asked for
+	tunnels *tunnels   // through members' machines
+}
+
+// A Build describes this program. It is the JSON contract of version.
+type Build struct {
+	Version string `json:"version"`
+	Commit  string `json:"commit"`
+	Etcd    string `json:"etcd"` // version of the etcd library built in
+	Go      string `json:"go"`
+	Target  string `json:"target"`
+}
+
+// NewEnv returns an Env without connections. The caller ends later ones with DisconnectHosts.
+func NewEnv(a *cli.App, b Build) *Env { return &Env{App: a, Build: b, tunnels: &tunnels{}} }
+
+// Clone returns an Env whose streams, flags and log can be changed without an effect on env. They share the tunnels.
+func (env *Env) Clone() *Env {
+	own, a := *env, *env.App
+	own.App = &a
+	return &own
+}
+
+// Load reads the configuration, and sweeps its spool directory. Only config check continues with a wrong configuration,
+// and only config check and serve print its warnings.
+// Files that do not exist are an error only where they are used.
+func (env *Env) Load() (*config.Config, error) { return env.loadBy(config.LoadTolerant) }
+
+// LoadWhole is like Load for serve and its messages, which need every file.
+func (env *Env) LoadWhole() (*config.Config, error) { return env.loadBy(config.Load) }
+
+func (env *Env) loadBy(read func(string, func(string) (string, bool)) (*config.Config, error)) (*config.Config, error) {
+	path, err := config.Find(env.ConfigFile)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := read(path, os.LookupEnv)
+	if err != nil {
+		return nil, err
+	}
+	env.Sweep(context.Background(), string(cfg.SpoolDir)) // which is a matter of a moment
+	return cfg, nil
+}
+
+// Sweep removes plain databases that dead processes left in the spool directory. Commands that can resume a run do this
+// themselves, because they may need its database.
+func (env *Env) Sweep(ctx context.Context, dir string) {
+	if env.Resumes {
+		return
+	}
+	trial.Sweep(dir)
+	safetycopy.Sweep(ctx, dir, cli.Now())
+	restore.Sweep(dir, env.Log())
+	drills.Sweep(ctx, dir, env.Log())
+}
+
+// Target returns the cluster with a name. The name can be empty if there is only one.
+func (env *Env) Target(name string) (*Target, error) {
+	cfg, err := env.Load()
+	if err != nil {
+		return nil, err
+	}
+	return env.TargetIn(cfg, name)
+}
+
+// TargetIn is like Target, for a configuration that is loaded already.
+func (env *Env) TargetIn(cfg *config.Config, name string) (*Target, error) {
+	cl, err := cfg.Cluster(name)
+	if err != nil {
+		return nil, cli.Usage("%v", err)
+	}
+	return (&Target{Env: env, Config: cfg, Cluster: cl}).WithPods(), nil
+}
+
+// Targets are the named cluster, or all of them.
+func (env *Env) Targets(from *SourceFlags, args []string) ([]*Target, error) {
+	if from.Given() || len(args) == 1 {
+		t, err := env.TargetOr(from, strings.Join(args, ""))
+		return []*Target{t}, err
+	}
+	cfg, err := env.Load()
+	if err != nil {
+		return nil, from.suggestFlags(err)
+	}
+	var all []*Target
+	stores := make(map[string]storage.Store)
+	for _, cl := range cfg.Sorted() {
+		all = append(all, &Target{Env: env, Config: cfg, Cluster: cl, Stores: stores})
+	}
+	return all, nil
+}
+
+// AddAllowUnsigned adds the flag to the commands that write a stored state somewhere.
+func (env *Env) AddAllowUnsigned(root *cobra.Command) {
+	for _, name := range []string{"restore", "restore-keys", "restore-files", "export", "drill", "kube undelete",
+		"config recover"} {
+		cmd, _, _ := root.Find(strings.Fields(name)) // the reference shows that each exists
+		cmd.Flags().BoolVar(&env.AllowUnsigned, trust.Flag[2:], false,
+			"also use backups and changes without a valid signature")
+	}
+}

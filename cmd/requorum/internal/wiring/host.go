@@ -1,0 +1,180 @@
+package wiring
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/hosts/hostrpc"
+	"github.com/requorum/requorum/internal/hosts/statefulset"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
+)
+
+// Host returns the host on which a member runs.
+func (t *Target) Host(m config.Member, reporter *progress.Reporter) (restore.Host, error) {
+	if s := t.Cluster.StatefulSet; s != nil {
+		return t.podHost(s.Open(), m, reporter), nil
+	}
+	if m.Host.Local() {
+		return local.Among(config.Restored(t.Cluster.Members)), nil
+	}
+	if err := t.PrepareHosts(t.Config, reporter); err != nil {
+		return nil, err
+	}
+	h, err := t.SSH.Host(string(m.Host))
+	if err != nil {
+		return nil, cli.Usage("member %s of cluster %s: %v", m.Name, t.Cluster.Name, err)
+	}
+	return h, nil
+}
+
+// pods are the StatefulSets in which this process may have started helpers.
+type pods struct {
+	mu   sync.Mutex
+	sets map[*statefulset.Set]*hostrpc.Pool
+}
+
+func (t *Target) podHost(set *statefulset.Set, m config.Member, reporter *progress.Reporter) restore.Host {
+	p := &t.tunnels.pods
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sets == nil {
+		p.sets = map[*statefulset.Set]*hostrpc.Pool{}
+	}
+	if p.sets[set] == nil {
+		p.sets[set] = &hostrpc.Pool{Version: t.Build.Version, Setting: "statefulset.image",
+			SpoolDir: string(t.Config.SpoolDir),
+			Dead:     local.Dead, Log: t.Log()}
+		if reporter != nil {
+			p.sets[set].Progress = reporter
+		}
+	}
+	return set.Host(string(m.Host), p.sets[set])
+}
+
+func (p *pods) close() (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for set, pool := range p.sets {
+		err = errors.Join(err, set.Close(), pool.Close())
+	}
+	p.sets = nil
+	return err
+}
+
+// hosts returns the hosts of all members. ssh(1) evaluates their settings at the same time. It opens no connection.
+func (t *Target) hosts(reporter *progress.Reporter) ([]restore.Host, error) {
+	if slices.ContainsFunc(t.Cluster.Members, func(m config.Member) bool { return !m.Host.Local() }) {
+		if err := t.PrepareHosts(t.Config, reporter); err != nil { // once, before the concurrent calls
+			return nil, err
+		}
+	}
+	hosts, errs := make([]restore.Host, len(t.Cluster.Members)), make([]error, len(t.Cluster.Members))
+	var wg sync.WaitGroup
+	for i, m := range t.Cluster.Members {
+		wg.Go(func() { hosts[i], errs[i] = t.Host(m, reporter) })
+	}
+	wg.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return nil, err
+		}
+	}
+	return hosts, nil
+}
+
+// PrepareHosts prepares SSH for members on other machines. It opens no connection.
+func (env *Env) PrepareHosts(cfg *config.Config, reporter *progress.Reporter) error {
+	if env.SSH != nil {
+		return nil
+	}
+	if err := cfg.Require("ssh"); err != nil {
+		return err
+	}
+	o := env.sshOptions(cfg)
+	if reporter != nil {
+		o.Progress = reporter
+	}
+	var err error
+	if env.SSH, err = ssh.New(o); err != nil {
+		return cli.Usage("ssh: %v", err)
+	}
+	return nil
+}
+
+// sshOptions returns the configuration's options for SSH.
+func (env *Env) sshOptions(cfg *config.Config) ssh.Options {
+	o := cfg.SSH.Options()
+	o.Version, o.SpoolDir, o.Dead, o.Log, o.Cache =
+		env.Build.Version, string(cfg.SpoolDir), local.Dead, env.Log(), &env.tunnels.sshConfig
+	return o
+}
+
+// tunnels has one SSH tunnel for each configuration. Through it, requorum connects to members that are behind jump
+// hosts. All connections of a tunnel share its logins.
+type tunnels struct {
+	mu        sync.Mutex
+	of        map[*config.Config]*ssh.Tunnel
+	sshConfig ssh.ConfigCache // for restores, too
+	pods      pods
+}
+
+// sshTunnel returns the tunnel for the target's configuration. It opens no connection.
+func (t *Target) sshTunnel() *ssh.Tunnel {
+	ts := t.tunnels
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.of[t.Config] == nil {
+		if ts.of == nil {
+			ts.of = map[*config.Config]*ssh.Tunnel{}
+		}
+		ts.of[t.Config] = ssh.NewTunnel(t.sshOptions(t.Config))
+	}
+	return ts.of[t.Config]
+}
+
+func (ts *tunnels) close() {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for _, t := range ts.of {
+		t.Close()
+	}
+	ts.of = nil
+}
+
+// DisconnectHosts ends the SSH connections.
+func (env *Env) DisconnectHosts() {
+	env.tunnels.close()
+	if err := env.tunnels.pods.close(); err != nil {
+		env.Log().Warn("remove the helper pods", "error", err)
+	}
+	env.closeSSH()
+}
+
+func (env *Env) closeSSH() {
+	if env.SSH == nil {
+		return
+	}
+	if err := env.SSH.Close(); err != nil {
+		env.Log().Warn("leave the hosts", "error", err)
+	}
+	env.SSH = nil
+}
+
+// MemberHosts returns the members of the cluster with their hosts. It opens no connection.
+func (t *Target) MemberHosts() ([]restore.Placed, error) {
+	hosts, err := t.hosts(t.Reporter)
+	if err != nil {
+		return nil, err
+	}
+	var all []restore.Placed
+	for i, m := range t.Cluster.Members {
+		all = append(all, restore.Placed{On: hosts[i], Member: m.Restored()})
+	}
+	return all, nil
+}

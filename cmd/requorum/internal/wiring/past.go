@@ -1,0 +1,105 @@
+package wiring
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// Finder lists the backups, for a command that reads states. The caller closes the result.
+func (t *Target) Finder(ctx context.Context) (*state.Finder, error) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.FinderIn(ctx, repo)
+}
+
+// FinderIn is like Finder, for a repository that is open already.
+func (t *Target) FinderIn(ctx context.Context, repo *repository.Repository) (*state.Finder, error) {
+	f := state.Load(ctx, repo, cli.Now())
+	if f.Unlisted != nil && len(f.Snaps) == 0 {
+		return nil, f.Unlisted
+	}
+	if f.Unlisted != nil {
+		t.PrintNote("warning: not all backups are known: %v", f.Unlisted)
+	} else {
+		for _, doubt := range f.Doubts(repo.Stores()) {
+			t.PrintNote("warning: %s", doubt)
+		}
+	}
+	catalog.Mark(f.Snaps, f.Lines)
+	f.Create, f.Progress, f.Say = t.Spool().Create, BarsOnly{Reporter: t.Reporter}, t.PrintNote
+	f.Live = func(ctx context.Context) (*state.Source, error) {
+		if len(t.Cluster.Endpoints) == 0 {
+			return nil, errors.New("the running cluster is read only with endpoints from a configuration")
+		}
+		return state.Running(ctx, t.Dial)
+	}
+	return f, nil
+}
+
+// BarsOnly shows stages on a terminal, and prints no line when they are done.
+type BarsOnly struct{ *progress.Reporter }
+
+func (b BarsOnly) Done(string, string) { b.Close() }
+
+// Resolve returns the point that a person asked for.
+func (t *Target) Resolve(ctx context.Context, f *state.Finder, r state.Request) (state.Point, error) {
+	point, err := f.Resolve(ctx, r)
+	if err = t.AddOtherClusters(ctx, err); errors.Is(err, catalog.ErrNothingToRestore) && !r.Whole {
+		err = cli.NotInBackups(err)
+	}
+	return point, err
+}
+
+// FindPoint resolves the only point of a command, and prints which it is. The caller closes the finder.
+func (t *Target) FindPoint(ctx context.Context, r state.Request) (*state.Finder, state.Point, error) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil, state.Point{}, err
+	}
+	return t.FindPointIn(ctx, repo, r)
+}
+
+// FindPointIn is like FindPoint, for a repository that is open already.
+func (t *Target) FindPointIn(ctx context.Context, repo *repository.Repository, r state.Request) (*state.Finder,
+	state.Point, error) {
+	f, err := t.FinderIn(ctx, repo)
+	if err != nil {
+		return nil, state.Point{}, err
+	}
+	point, err := t.Resolve(ctx, f, r)
+	if err != nil {
+		f.Close()
+		return nil, point, err
+	}
+	if !r.Whole {
+		t.PrintNote("%s", point)
+	} else if point.Note != "" {
+		t.PrintNote("%s", point.Note)
+	}
+	return f, point, nil
+}
+
+// PointJSON returns the fields of a point in JSON. backup is empty if the state is from the running cluster.
+func PointJSON(p state.Point) map[string]any {
+	fields := map[string]any{"revision": p.Revision, "backup": p.Backup.ID, "exact": p.Exact()}
+	if p.Partial() {
+		fields["partial"] = true
+	}
+	return fields
+}
+
+// AddAt adds --at, for a command that reads one state.
+func AddAt(cmd *cobra.Command, at *string) {
+	cmd.Flags().StringVar(at, "at", "",
+		"`REVISION`, moment such as \"2h ago\", or ID of a backup (default the newest backup)")
+}

@@ -1,0 +1,109 @@
+package wiring
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/kubeapi"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/restore"
+)
+
+// serviceUser is the account of the packaged service, which has no login on the members.
+const serviceUser = "requorum"
+
+// Readiness answers whether a restore would work today, and stores the answer.
+func (t *Target) Readiness(ctx context.Context) *readiness.Result {
+	return t.attemptReadiness(ctx, Username() == serviceUser, nil)
+}
+
+// RestorersReadiness is Readiness for the user who would restore. A login on Kubernetes must lead to the members.
+func (t *Target) RestorersReadiness(ctx context.Context) *readiness.Result {
+	if err := t.WithPods().NoPods; err != nil && !errors.Is(err, kubeapi.ErrNoLogin) {
+		return t.attemptReadiness(ctx, false, err)
+	}
+	return t.Readiness(ctx)
+}
+
+// ScheduledReadiness is Readiness for serve. It leaves the hosts when it is done, and starts no helper pods.
+func (t *Target) ScheduledReadiness(ctx context.Context) *readiness.Result {
+	own, logOut := t.WithOwnLogins(t.Log())
+	defer logOut()
+	return own.attemptReadiness(ctx, true, nil)
+}
+
+func (t *Target) attemptReadiness(ctx context.Context, lacksLogin bool, noMembers error) *readiness.Result {
+	r, err := t.CheckTarget().Readiness(ctx, check.Attempt{
+		NoMembers:  noMembers,
+		LacksLogin: lacksLogin, Host: Hostname(), Needs: t.Cluster.Needs(), Notes: noteUnnamedSigners(t.Cluster),
+		Restore: func(ctx context.Context) (restore.Options, error) {
+			o, err := t.restoreOptions(ctx, RestoreFlags{Yes: true})
+			if lacksLogin && t.Cluster.StatefulSet != nil {
+				o.Members = nil
+			}
+			o.Progress = progress.Discard{}
+			return o, err
+		},
+	})
+	if err != nil && ctx.Err() == nil {
+		t.Log().Warn("the readiness is not stored everywhere", "cluster", t.Cluster.Name, "error", err)
+	}
+	return r
+}
+
+// noteUnnamedSigners notes the signers that config recover would not find in the key file.
+func noteUnnamedSigners(cl *config.Cluster) (notes []readiness.Finding) {
+	text, err := disk.ReadFile(string(cl.IdentityFile))
+	if err != nil { // the check of the keys reports it
+		return nil
+	}
+	named, _ := config.ReadSigners(nil, &seal.IdentityFile{Text: text}) // a damaged line makes all useless
+	for _, signer := range cl.Signers {
+		if slices.Contains(named, signer) {
+			continue
+		}
+		remedy := "Keep " + string(signer) + " beside the key in its safe place" // an SSH key takes no comment
+		if bytes.Contains(text, []byte("AGE-SECRET-KEY-")) {
+			remedy = fmt.Sprintf("Add the line `%s`, and copy the file to its safe place again",
+				strings.TrimSpace(signer.Comment()))
+		}
+		notes = append(notes, readiness.Finding{Check: "signer", State: readiness.Note,
+			What: "identity_file lacks a signer, so config recover checks its signatures only with --signer. " + remedy})
+	}
+	return notes
+}
+
+// AdviceProgram returns how advice calls this program, or "" if its name is enough.
+func (t *Target) AdviceProgram() string {
+	if t.ConfigFile == "" {
+		return ""
+	}
+	return t.Command()
+}
+
+// CheckTarget returns the cluster for package check.
+func (t *Target) CheckTarget() check.Target {
+	isKubernetes := func(a config.Agent) bool { return a.Kubernetes != nil }
+	c := check.Target{Name: t.Cluster.Name, Thresholds: t.Cluster.HealthThresholds(),
+		Objectives: t.Cluster.HealthObjectives(), MemberNames: t.Cluster.MemberNames(),
+		Configuration: t.Configured(), Repository: t.Repository, Capture: time.Duration(t.Cluster.Capture),
+		Create: t.Spool().Create, Kubernetes: slices.ContainsFunc(t.Cluster.Agents, isKubernetes)}
+	c.Command, c.MembersDigest = t.AdviceProgram(), t.Cluster.MembersDigest()
+	if t.Restorable() {
+		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.Restorer(ctx, RestoreFlags{}) }
+	}
+	if len(t.Cluster.Agents) > 0 {
+		c.Agents = t.AllAgents
+	}
+	return c
+}

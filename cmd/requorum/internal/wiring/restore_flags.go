@@ -1,0 +1,135 @@
+package wiring
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/restore"
+)
+
+// RestoreFlags are the flags of restore, rollback and replace-member.
+type RestoreFlags struct {
+	At, Before, From  string
+	Plan, DryRun, Yes bool
+	Resume            bool
+	TakeOver          string
+	Without           []string
+	Fenced, Gone      []string
+	ReplaceHealthy    string
+	OtherCluster      bool
+	SetPassword       bool
+	ControlPlane      kubeadm.Answers
+	DiscardWrites     bool
+	WithoutHold       bool
+	targetVersion     string
+	KeepLeased        []string
+	DropLeased        []string
+	agentDeadline     time.Duration
+
+	scopeFlags
+	emptyFlags
+
+	As, Members string // the new cluster's name and the file with its members
+
+	elsewhere *restore.Elsewhere
+}
+
+// Add adds the flags that both commands have.
+func (f *RestoreFlags) Add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
+	flags.StringVar(&f.TakeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
+	flags.StringVar(&f.Members, "members", "",
+		"with --as: `FILE` that lists the new members, as in a configuration")
+	flags.StringArrayVar(&f.Without, "without", nil, "leave the member `NAME` out; may be repeated")
+	flags.StringArrayVar(&f.Fenced, "fenced", nil, "the member `NAME` is powered off and stays so; may be repeated")
+	flags.StringVar(&f.targetVersion, "target-version", "",
+		"`VERSION` of the etcd servers that will start, such as 3.5.35 (default as found)")
+	f.scopeFlags.add(flags)
+	f.AddKeyAnswers(flags)
+	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "allow that Kubernetes has another CA on the hosts")
+	flags.BoolVar(&f.ControlPlane.OtherServiceAccountKey, "other-service-account-key", false,
+		"allow that Kubernetes rejects the service-account tokens of the backup")
+	flags.BoolVar(&f.ControlPlane.MissingKeys, "missing-encryption-keys", false,
+		"allow that Kubernetes cannot decrypt some objects")
+	flags.DurationVar(&f.agentDeadline, "agent-deadline", 0,
+		"how long to wait for the agents (default the longest deadline of the configured ones)")
+}
+
+var serverVersion = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
+
+// ValidateRestore returns an error if the cluster cannot be restored, or if flags are wrong. It asks no host or store.
+func (t *Target) ValidateRestore(f RestoreFlags) error {
+	if err := t.refuseWithoutMembers(); err != nil {
+		return err
+	}
+	if f.ReplaceHealthy != "" && f.ReplaceHealthy != t.Cluster.Name {
+		return cli.Usage("--replace-healthy %s: the cluster to restore is %s", f.ReplaceHealthy, t.Cluster.Name)
+	}
+	for _, name := range f.Without {
+		if err := t.RefuseUnknownMember("--without "+name, name); err != nil {
+			return err
+		}
+	}
+	kind, name, named := strings.Cut(f.From, ":")
+	switch {
+	case f.From == "" || f.From == "store":
+	case !named || name == "" || kind != "store" && kind != "survivor" && kind != "file":
+		return cli.Usage("--from %s: expected store, store:NAME, survivor:MEMBER or file:PATH", f.From)
+	case f.elsewhere != nil: // the source belongs to another cluster
+	case kind == "survivor":
+		if err := t.RefuseUnknownMember("--from "+f.From, name); err != nil {
+			return err
+		}
+	case kind == "store" && !slices.Contains(t.Cluster.Stores, name):
+		return cli.Usage("--from %s: cluster %s has no store of that name; it has %s", f.From, t.Cluster.Name,
+			strings.Join(t.Cluster.Stores, ", "))
+	}
+	switch {
+	case f.targetVersion != "" && !serverVersion.MatchString(f.targetVersion):
+		return cli.Usage("--target-version %s: expected all three numbers, such as 3.5.35", f.targetVersion)
+	case f.agentDeadline < 0:
+		return cli.Usage("--agent-deadline %s: it cannot be negative", f.agentDeadline)
+	}
+	return f.scopeFlags.validate()
+}
+
+// refuseWithoutMembers returns an error if the configuration does not have the members of the cluster.
+func (t *Target) refuseWithoutMembers() error {
+	if t.Restorable() || t.NoPods != nil {
+		return t.NoPods
+	}
+	return cli.Usage("cluster %s has no members in the configuration: a restore must know where to rebuild them; add "+
+		"clusters.%[1]s.members, or repeat requorum init, which adds them or names what prevents that", t.Cluster.Name)
+}
+
+// RefuseUnknownMember returns an error if the cluster has no member with that name. arg is the flag or argument.
+func (t *Target) RefuseUnknownMember(arg, name string) error {
+	if err := t.refuseWithoutMembers(); err != nil {
+		return err
+	}
+	var names []string
+	for _, m := range t.Cluster.Members {
+		names = append(names, m.Name)
+	}
+	if !slices.Contains(names, name) {
+		return cli.Usage("%s: cluster %s has no such member; it has %s", arg, t.Cluster.Name, strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// AddKeyAnswers adds the flags that answer refusals about the keys of agents.
+func (f *RestoreFlags) AddKeyAnswers(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.KeepLeased, "keep-leased", nil,
+		"restore the leased keys below `PREFIX`; may be repeated")
+	flags.StringArrayVar(&f.DropLeased, "drop-leased", nil,
+		"leave out the leased keys below `PREFIX`, such as locks; may be repeated")
+	f.addAcceptUnverified(flags)
+}

@@ -1,0 +1,320 @@
+package wiring
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/store/seal"
+)
+
+// SourceFlags describe a cluster and its stores without a configuration file.
+type SourceFlags struct {
+	Endpoints     []string
+	Stores        []string
+	Path          string
+	CA, Cert, Key string
+	serverName    string
+	Username      string
+	user          string // NAME or NAME:PASSWORD
+	Password      string
+	passwordFile  string
+	Recipients    []string
+	identity      string
+	signers       []string
+	spoolDir      string
+	tmpfs         bool
+
+	instead  string // the flags of this command that replace a configuration, or ""
+	connects bool   // the command has the flags for a running cluster
+}
+
+// AddStores adds the flags that name stores without a configuration.
+func (f *SourceFlags) AddStores(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.Stores, "store", nil,
+		"without a configuration: where the backups are, a directory or a `URL` such as s3://bucket/prefix?region=…; may "+
+			"be repeated")
+	flags.StringVar(&f.Path, "path", "", "`PATH` in that store (default the cluster's name)")
+	f.instead = "--store"
+}
+
+// AddIdentity adds the flags for the keys that decrypt backups and check their signatures.
+func (f *SourceFlags) AddIdentity(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.identity, "identity-file", "", "age identity `FILE` to decrypt with")
+	cmd.Flags().StringArrayVar(&f.signers, "signer", nil, "public `KEY` that has signed the backups; may be repeated")
+}
+
+// AddSpool adds the flags for the spool directory.
+func (f *SourceFlags) AddSpool(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.spoolDir, "spool-dir", "", "`DIR` for temporary, unencrypted copies of the database")
+	flags.BoolVar(&f.tmpfs, "allow-tmpfs-spool", false, "allow a --spool-dir in memory")
+}
+
+// AddEndpoints adds the flags of a cluster that serves, and those of its stores.
+func (f *SourceFlags) AddEndpoints(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.Endpoints, "endpoints", nil,
+		"without a configuration: client `URLS` of the members, or HOST:PORT")
+	flags.StringVar(&f.CA, "ca", "", "`FILE` of the authority that signed the members' certificates")
+	flags.StringVar(&f.Cert, "cert", "", "client certificate `FILE`")
+	flags.StringVar(&f.Key, "key", "", "`FILE` with the private key of --cert")
+	flags.StringVar(&f.serverName, "server-name", "",
+		"`NAME` that the members' certificates are for, if not the endpoints' own")
+	flags.StringVar(&f.Username, "username", "", "etcd `USER`")
+	flags.StringVar(&f.user, "user", "", "`NAME[:PASSWORD]`, as for etcdctl; other users can see it in ps")
+	flags.StringVar(&f.Password, "password", "", "")
+	flags.Lookup("password").Hidden = true
+	flags.StringVar(&f.passwordFile, "password-file", "", "`FILE` with the user's password")
+	flags.StringArrayVar(&f.Recipients, "recipient", nil, "age `RECIPIENT` to encrypt to; may be repeated")
+	f.AddStores(cmd)
+	f.instead, f.connects = "--endpoints and --store", true
+}
+
+// Given reports whether the flags describe a cluster.
+func (f *SourceFlags) Given() bool { return len(f.Stores) > 0 || len(f.Endpoints) > 0 }
+
+// flagWithoutStore returns a flag that was given but has no meaning without --store, or "".
+func (f *SourceFlags) flagWithoutStore() string {
+	for _, flag := range []struct {
+		name  string
+		given bool
+	}{{"--path", f.Path != ""}, {"--ca", f.CA != ""}, {"--cert", f.Cert != ""}, {"--key", f.Key != ""},
+		{"--server-name", f.serverName != ""},
+		{"--username", f.Username != ""}, {"--password-file", f.passwordFile != ""},
+		{"--user", f.user != ""}, {"--password", f.Password != ""}, {"--recipient", len(f.Recipients) > 0}} {
+		if flag.given {
+			return flag.name
+		}
+	}
+	return ""
+}
+
+// otherScheme matches stores as other programs write them, such as s3:HOST/BUCKET and sftp:HOST:/PATH.
+var otherScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:`)
+
+// CompleteURLs turns store directories into file URLs, and adds the scheme that etcd speaks to endpoints such as
+// localhost:2379.
+func (f *SourceFlags) CompleteURLs() error {
+	for i, store := range f.Stores {
+		if strings.Contains(store, "://") || strings.TrimSpace(store) == "" {
+			continue
+		}
+		if otherScheme.MatchString(store) {
+			return cli.Usage("--store %s: write s3://bucket/prefix?region=…, or ./%[1]s for a directory of "+
+				"that name", store)
+		}
+		dir, err := expandHome(store)
+		if err == nil {
+			dir, err = filepath.Abs(dir)
+		}
+		if err != nil {
+			return cli.Usage("--store %s: %v", store, err)
+		}
+		f.Stores[i] = (&url.URL{Scheme: "file", Path: dir}).String()
+	}
+	for i, endpoint := range f.Endpoints {
+		if endpoint = strings.TrimSpace(endpoint); strings.Contains(endpoint, "://") {
+			continue
+		}
+		if _, _, err := net.SplitHostPort(endpoint); err != nil {
+			continue // the configuration names the mistake
+		}
+		scheme := "http"
+		if f.CA != "" || f.Cert != "" || f.serverName != "" || speaksTLS(endpoint) {
+			scheme = "https"
+		}
+		f.Endpoints[i] = scheme + "://" + endpoint
+	}
+	return nil
+}
+
+// expandHome replaces ~ or ~USER at the beginning of a path. No shell does that after a question, or in --store=~/DIR.
+func expandHome(path string) (string, error) {
+	first, rest, _ := strings.Cut(path, "/")
+	switch name, isHome := strings.CutPrefix(first, "~"); {
+	case !isHome:
+		return path, nil
+	case name == "":
+		home, err := os.UserHomeDir()
+		return filepath.Join(home, rest), err
+	default:
+		u, err := user.Lookup(name)
+		if err != nil {
+			return "", err
+		}
+		return filepath.Join(u.HomeDir, rest), nil
+	}
+}
+
+// speaksTLS reports whether a server completes a TLS handshake. It does not check the certificate.
+func speaksTLS(address string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent or read
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		// A server that asks for a client certificate may end the handshake with an alert.
+		_, alert := errors.AsType[tls.AlertError](err)
+		return alert
+	}
+	_ = conn.Close() // nothing was sent
+	return true
+}
+
+// config returns the configuration that the flags describe.
+func (f *SourceFlags) config(name string) (*config.Config, error) {
+	if err := f.CompleteURLs(); err != nil {
+		return nil, err
+	}
+	return config.FromFlags(f.ConfigFlags(name))
+}
+
+// ConfigFlags returns the flags as package config takes them.
+func (f *SourceFlags) ConfigFlags(name string) config.Flags {
+	return config.Flags{Cluster: name, Endpoints: f.Endpoints, Stores: f.Stores, Path: f.Path,
+		TLS: config.TLS{CA: config.File(f.CA), Cert: config.File(f.Cert), Key: config.File(f.Key),
+			ServerName: f.serverName},
+		Username: f.Username, PasswordFile: f.passwordFile, Recipients: f.Recipients, IdentityFile: f.identity,
+		Password: f.Password, SpoolDir: f.spoolDir, AllowTmpfsSpool: f.tmpfs}
+}
+
+// suggestFlags adds the flags that can replace a configuration to the error that there is no file.
+func (f *SourceFlags) suggestFlags(err error) error {
+	if f.instead != "" && errors.Is(err, config.ErrNoFile) {
+		return fmt.Errorf("%w, or give %s", err, f.instead)
+	}
+	return err
+}
+
+// TargetOr returns the cluster of the flags if they describe one, else that of the configuration, where flags replace
+// the identity and the spool directory. The flags have priority over a configuration that was found in a usual place.
+// They are an error together with a configuration that the user names.
+func (env *Env) TargetOr(f *SourceFlags, name string) (*Target, error) {
+	if !f.Given() {
+		if flag := f.flagWithoutStore(); flag != "" {
+			return nil, cli.Usage("%s describes a cluster without a configuration, and needs --store", flag)
+		}
+		t, err := env.Target(name)
+		if err != nil {
+			return nil, f.suggestFlags(err)
+		}
+		if f.identity != "" {
+			t.Cluster.IdentityFile = config.File(f.identity)
+		}
+		if f.spoolDir != "" {
+			t.Config.SpoolDir = config.Path(f.spoolDir)
+		}
+		t.Config.AllowTmpfsSpool = t.Config.AllowTmpfsSpool || f.tmpfs
+		return t, t.addSigners(f.signers, "")
+	}
+	if env.ConfigFile != "" {
+		return nil, cli.Usage("either -c %s or %s: one of them describes the cluster", env.ConfigFile, f.instead)
+	}
+	return env.ClusterFromFlags(f, name)
+}
+
+// ClusterFromFlags returns the cluster that the flags describe.
+func (env *Env) ClusterFromFlags(f *SourceFlags, name string) (*Target, error) {
+	if err := env.ReadEtcdctl(f, name); err != nil {
+		return nil, err
+	}
+	cfg, err := f.config(name)
+	if err != nil {
+		return nil, err
+	}
+	t, err := env.TargetIn(cfg, name)
+	if err != nil {
+		return nil, err
+	}
+	t.urls = f.Stores
+	return t, t.addSigners(f.signers, t.Cluster.IdentityFile)
+}
+
+// addSigners adds the signers of flags, and those that an identity file names.
+func (t *Target) addSigners(given []string, identity config.File) (err error) {
+	if identity != "" {
+		if t.IdentityFile, err = seal.ReadIdentityFile(string(identity)); err != nil {
+			return cli.Usage("%v", err)
+		}
+	}
+	signers, err := config.ReadSigners(given, t.IdentityFile)
+	if err != nil {
+		return cli.Usage("%v", err)
+	}
+	t.Cluster.Signers = append(t.Cluster.Signers, signers...)
+	return nil
+}
+
+// Hostname returns the name of this machine, or "unknown".
+func Hostname() string {
+	name, err := os.Hostname()
+	if err != nil {
+		return "unknown"
+	}
+	return name
+}
+
+// Username returns the name of the current user, or else the uid.
+func Username() string {
+	u, err := user.Current()
+	if err != nil { // a container's user needs no name
+		return fmt.Sprintf("uid %d", os.Getuid())
+	}
+	return u.Username
+}
+
+// ReadEtcdctl completes the flags of a cluster with --user, and with etcdctl's variables unless a configuration names
+// the cluster. Variables add nothing to a login that flags describe.
+func (env *Env) ReadEtcdctl(f *SourceFlags, name string) error {
+	if f.connects && env.ReadableConfig().Clusters[name] == nil {
+		var used []string
+		read := func(value *string, variable string) {
+			if text := os.Getenv("ETCDCTL_" + variable); *value == "" && text != "" {
+				*value, used = text, append(used, "ETCDCTL_"+variable)
+			}
+		}
+		endpoints := strings.Join(f.Endpoints, ",")
+		read(&endpoints, "ENDPOINTS")
+		f.Endpoints = strings.FieldsFunc(endpoints, func(r rune) bool { return r == ',' })
+		if f.Username+f.Cert == "" {
+			read(&f.user, "USER")
+		}
+		if f.user != "" && !strings.Contains(f.user, ":") && f.passwordFile == "" {
+			read(&f.Password, "PASSWORD")
+		}
+		if !strings.Contains(endpoints, "http://") {
+			read(&f.CA, "CACERT")
+			read(&f.Cert, "CERT")
+			read(&f.Key, "KEY")
+		}
+		if len(used) > 0 {
+			env.PrintNote("using %s", strings.Join(used, ", "))
+		}
+	}
+	switch {
+	case f.user == "":
+	case f.Username != "":
+		return cli.Usage("either --user or --username")
+	case f.Password != "": // the name can contain a colon then
+		f.Username = f.user
+	default:
+		f.Username, f.Password, _ = strings.Cut(f.user, ":")
+	}
+	f.user = ""
+	return nil
+}

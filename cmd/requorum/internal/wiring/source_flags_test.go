@@ -1,0 +1,34 @@
+package wiring
+
+import (
+	"net/http/httptest"
+	"os"
+	"slices"
+	"testing"
+)
+
+// Stores and endpoints work as people type them for other programs.
+func TestCompleteURLs(t *testing.T) {
+	plain, secure := httptest.NewServer(nil), httptest.NewTLSServer(nil)
+	defer plain.Close()
+	defer secure.Close()
+	here, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := SourceFlags{
+		Stores: []string{"/mnt/my backups", "./bk", "s3://bucket/prefix", "file:///srv"},
+		Endpoints: []string{plain.Listener.Addr().String(), secure.Listener.Addr().String(), "http://127.0.0.1:2379",
+			"nonsense"},
+	}
+	if err := f.CompleteURLs(); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"file:///mnt/my%20backups", "file://" + here + "/bk", "s3://bucket/prefix",
+		"file:///srv"}; !slices.Equal(f.Stores, want) {
+		t.Errorf("stores %q, want %q", f.Stores, want)
+	}
+	if want := []string{plain.URL, secure.URL, "http://127.0.0.1:2379", "nonsense"}; !slices.Equal(f.Endpoints, want) {
+		t.Errorf("endpoints %q, want %q", f.Endpoints, want)
+	}
+}

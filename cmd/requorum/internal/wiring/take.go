@@ -1,0 +1,198 @@
+package wiring
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/rotation"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/sys/copies"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/restore/local"
+	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// TakeFlags configure a backup.
+type TakeFlags struct {
+	Prove bool
+	Held  bool   // refuse while a restore is under way
+	run   string // the restore that this backup belongs to
+	ID    string // of this run; "" makes one
+
+	Unencrypted bool // although earlier backups are encrypted
+
+	Moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
+}
+
+// Take takes a backup of the cluster.
+func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFlags,
+	reporter backup.Progress) (backup.Result, error) {
+	if err := t.refuseUnencrypted(ctx, repo, f); err != nil {
+		return backup.Result{}, err
+	}
+	if missed := t.DescribeMissedRotation(); missed != "" {
+		t.Log().Warn(missed)
+	}
+	client, err := t.Dial()
+	if err != nil {
+		return backup.Result{}, err
+	}
+	defer client.Close()
+	client.Follow(ctx)
+	sanitized, err := t.ManifestConfig()
+	if err != nil {
+		return backup.Result{}, err
+	}
+	facts, err := t.agentFacts()
+	if err != nil {
+		return backup.Result{}, err
+	}
+	return backup.Take(ctx, backup.TakeOptions{
+		Cluster: t.Cluster.Name, Client: client, Configured: t.Configured(), Repository: repo, Spool: t.Spool(),
+		Agents: facts, Files: t.collectFiles,
+		Prove: f.Prove, Idle: time.Duration(t.Cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
+		Moments: f.Moments,
+		Run:     f.run, ID: f.ID, Command: t.Command(),
+		Version: t.Build.Version, Host: Hostname(), User: Username(), Progress: reporter, Log: t.Log(),
+	})
+}
+
+// ManifestConfig returns the configuration of the cluster for manifests, without secrets. It returns nothing if flags
+// describe the cluster, or if it was just built under a new name: config recover must not return such a configuration.
+func (t *Target) ManifestConfig() (json.RawMessage, error) {
+	if t.Config.Clusters[t.Cluster.Name] == nil || t.Config.File == config.CommandLine {
+		return nil, nil
+	}
+	text, err := t.Config.Sanitized(t.Cluster.Name)
+	if err != nil {
+		return nil, fmt.Errorf("keeping the configuration of %s in the manifest: %w", t.Cluster.Name, err)
+	}
+	return text, nil
+}
+
+// Spool returns the place for unencrypted copies of the database.
+func (t *Target) Spool() backup.Spool {
+	return backup.Spool{Dir: string(t.Config.SpoolDir), AllowMemory: t.Config.AllowTmpfsSpool}
+}
+
+// ImportOptions returns the options for storing a database file as a backup.
+func (t *Target) ImportOptions(ctx context.Context) (o backup.TakeOptions, err error) {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return o, err
+	}
+	sanitized, err := t.ManifestConfig()
+	if err != nil {
+		return o, err
+	}
+	facts, err := t.agentFacts()
+	if err != nil {
+		return o, err
+	}
+	return backup.TakeOptions{Cluster: t.Cluster.Name, Repository: repo, Spool: t.Spool(), Agents: facts,
+		Config:  sanitized,
+		Command: t.Command(),
+		Version: t.Build.Version, Host: Hostname(), User: Username(), Progress: t.Reporter, Log: t.Log()}, nil
+}
+
+// DescribeMissedRotation returns that the identity file has a new key which the recipients lack, or "". So it is on a
+// machine that has got the file from another one.
+func (t *Target) DescribeMissedRotation() string {
+	file := string(t.Cluster.IdentityFile)
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return ""
+	}
+	keys, err := rotation.Read(file)
+	if err != nil { // a backup needs no identity file
+		return ""
+	}
+	recipients := setting.Texts(t.Cluster.Recipients)
+	r := keys.Last(recipients)
+	if !r.IsOpen() || slices.Contains(recipients, r.New) {
+		return ""
+	}
+	return fmt.Sprintf("this machine still encrypts backups for an old key, and not for the new key in %s. To change "+
+		"that, run `%sconfig rotate-key %s`", file, t.CommandPrefix(), t.Cluster.Name)
+}
+
+// collectFiles reads the files for a backup: those of files, and those that the API server of files_from names.
+func (t *Target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
+	manifest := string(t.Cluster.FilesFrom)
+	api, err := restorefiles.ReadAPIServer(ctx, local.New(local.Options{}), manifest)
+	var found map[string][]byte
+	var failed map[string]error
+	if listed := setting.Texts(t.Cluster.Files); len(t.Cluster.Recipients) > 0 {
+		found, failed = t.readFiles(ctx, slices.Concat(listed, api.Shared))
+	} else { // new certificates can be made, but no new key for the Secrets
+		failed = restorefiles.FailAll(slices.Concat(listed, api.EncryptionFiles),
+			errors.New("files are only stored encrypted, and there are no recipients"))
+	}
+	if err != nil {
+		failed[manifest] = err
+	}
+	return found, failed
+}
+
+// readFiles reads files on the members' hosts, this machine first, or here if there are no members. It has its own
+// connections, because serve takes several backups at once.
+func (t *Target) readFiles(ctx context.Context, paths []string) (map[string][]byte, map[string]error) {
+	if len(paths) == 0 {
+		return nil, map[string]error{}
+	}
+	remote, err := ssh.New(t.sshOptions(t.Config))
+	if err != nil {
+		return nil, restorefiles.FailAll(paths, err)
+	}
+	defer remote.Close()
+	open := func(host string) (restore.Host, error) {
+		if host == restore.HostLocal {
+			return local.New(local.Options{}), nil
+		}
+		return remote.Host(host)
+	}
+	copied := copies.In(filepath.Dir(t.Config.File)).Read(paths)
+	paths = slices.DeleteFunc(paths, func(path string) bool { return copied[path] != nil })
+	found, failed := restorefiles.Collect(ctx, config.Restored(t.Cluster.Members), paths, open)
+	maps.Copy(found, copied)
+	return found, failed
+}
+
+// refuseUnencrypted rejects an unencrypted backup if the newest backup of the cluster is encrypted: the configuration
+// lacks the recipients, perhaps because it is an old copy.
+func (t *Target) refuseUnencrypted(ctx context.Context, repo *repository.Repository, f TakeFlags) error {
+	if len(t.Cluster.Recipients) > 0 || f.Unencrypted {
+		return nil
+	}
+	snaps, _ := repo.Marked(ctx) // what cannot be listed is reported by the backup itself
+	var newest catalog.Snapshot
+	for _, s := range snaps {
+		// Times are in whole seconds.
+		if !s.Imported && (s.Time.After(newest.Time) || s.Time.Equal(newest.Time) && !s.Encrypted) {
+			newest = s
+		}
+	}
+	if !newest.Encrypted {
+		return nil
+	}
+	return agents.Refusal{
+		What: fmt.Sprintf("the newest backup of %s, %s, is encrypted, and this configuration has no recipients",
+			t.Cluster.Name, newest.ID),
+		Risk: "stored unencrypted, everything in etcd can be read by whoever reads the store; set recipients, as the " +
+			"configuration that took that backup has them",
+	}.Offering(advice.After("set recipients in the configuration"),
+		advice.Repeat(advice.Switch("--unencrypted")).OnlyIf("whoever reads the store may read all keys"))
+}

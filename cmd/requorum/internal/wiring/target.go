@@ -1,0 +1,250 @@
+package wiring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/recovery/podpatroni"
+	"github.com/requorum/requorum/internal/recovery/summary"
+	"github.com/requorum/requorum/internal/store/changes"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/restore"
+	"github.com/requorum/requorum/storage"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Target is a cluster with its configuration. Its methods turn the configuration into options of each package.
+type Target struct {
+	*Env
+	Config  *config.Config
+	Cluster *config.Cluster
+	// That are open already, by name, for several targets; nil: each repository opens its own.
+	Stores map[string]storage.Store
+	urls   []string // of the stores, where flags describe the cluster; nil: a configuration does
+	NoPods error    // why the members of a StatefulSet are unknown
+
+	IdentityFile *seal.IdentityFile // if it was read already
+	Progress     restore.Progress   // of restores, if it is not the reporter
+	Brief        *summary.Writer    // see Narrate; nil for other commands, and with -v
+}
+
+// WithLog returns the same target with another log.
+func (t *Target) WithLog(log *slog.Logger) *Target {
+	own := *t
+	own.Env = t.Clone()
+	own.Logger = log
+	return &own
+}
+
+// WithOwnLogins is like WithLog, for a scheduled run that must not share its SSH logins with other runs.
+func (t *Target) WithOwnLogins(log *slog.Logger) (own *Target, logOut func()) {
+	own = t.WithLog(log)
+	own.SSH = nil
+	return own, own.closeSSH
+}
+
+// Key returns the complete name of a key of the cluster.
+func (t *Target) Key(name string) string { return "clusters." + t.Cluster.Name + "." + name }
+
+// WithPods adds the members of a StatefulSet. Backups work without them.
+func (t *Target) WithPods() *Target {
+	t.Cluster, t.NoPods = t.Cluster.WithPods(context.Background()) // which has a short limit
+	return t
+}
+
+// WaitWhileBusy returns a context in which a busy store is asked again for as long as a scheduled run may take. A
+// person can stop the command earlier.
+func (t *Target) WaitWhileBusy(ctx context.Context) context.Context {
+	limit := time.Duration(t.Cluster.Schedules.Deadline)
+	return storage.WhileBusy(ctx, limit, func(err error) { t.PrintNote("%v: asked again for up to %s", err, limit) })
+}
+
+// breakerWait is how long an unreachable store is not asked again if there are other stores.
+const breakerWait = 30 * time.Second
+
+// Repository opens the backups of the cluster in its stores.
+func (t *Target) Repository(ctx context.Context) (*repository.Repository, error) {
+	o, err := t.RepositoryOptions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return repository.New(o)
+}
+
+// RepositoryOptions opens the stores of the cluster, and returns them with its keys and signers.
+func (t *Target) RepositoryOptions(ctx context.Context) (repository.Options, error) {
+	o := repository.Options{Cluster: t.Cluster.Name, Path: t.Cluster.Path, Log: t.Log(),
+		SweepAfter: time.Duration(t.Cluster.SweepAfter), Identities: t.Identities, Trust: t.Cluster.Trust()}
+	o.Trust.AllowUnsigned = t.AllowUnsigned
+	if t.Cluster.Capture > 0 {
+		o.Queue = changes.QueueIn(t.Spool().Dir, t.Cluster.Name)
+	}
+	for _, name := range t.Cluster.Stores {
+		s, open := t.Stores[name]
+		if !open {
+			var err error
+			st := t.Config.Stores[name]
+			if st == nil { // config check continues with a broken configuration
+				return o, fmt.Errorf("there is no store %s", name)
+			}
+			if err := t.Config.Require("stores." + name); err != nil {
+				return o, err
+			}
+			if s, err = st.OpenRetrying(ctx); err != nil {
+				return o, err
+			}
+			if t.Stores != nil { // a command about all clusters waits only once for an unreachable store
+				s = storage.Spare(s, breakerWait, nil)
+				t.Stores[name] = s
+			}
+		}
+		if len(t.Cluster.Stores) > 1 {
+			s = storage.Spare(s, breakerWait, nil)
+		}
+		o.Stores = append(o.Stores, repository.Named{Name: name, Store: s})
+	}
+	for _, r := range t.Cluster.Recipients {
+		to, err := seal.ParseRecipient(string(r))
+		if err != nil {
+			return o, err
+		}
+		o.Recipients = append(o.Recipients, to)
+	}
+	return o, nil
+}
+
+// Identities reads the secret keys. Only commands that decrypt backups need permission to read them.
+func (t *Target) Identities() (ids []age.Identity, err error) {
+	if t.Cluster.IdentityFile == "" {
+		return nil, nil
+	}
+	if t.IdentityFile != nil {
+		ids, err = t.IdentityFile.Parse()
+	} else {
+		ids, err = seal.ReadIdentities(string(t.Cluster.IdentityFile))
+	}
+	if err != nil {
+		return nil, keyError{cli.Usage("cluster %s: %v", t.Cluster.Name, err), err}
+	}
+	return ids, nil
+}
+
+// A keyError is a usage error that keeps its cause, so that a missing right can be told from a lost key.
+type keyError struct {
+	error
+	cause error
+}
+
+func (e keyError) Unwrap() []error { return []error{e.error, e.cause} }
+
+// Dial prepares clients of the endpoints. Nothing is sent yet.
+func (t *Target) Dial() (*cluster.Client, error) {
+	return t.DialTo(nil)
+}
+
+// DialTo is like Dial, with other endpoints.
+func (t *Target) DialTo(endpoints []string) (*cluster.Client, error) {
+	o, err := t.Connection(t.Cluster.Connection)
+	if err != nil {
+		return nil, err
+	}
+	if endpoints != nil {
+		o.Endpoints = endpoints
+	}
+	if len(o.Endpoints) == 0 && t.urls != nil {
+		return nil, cli.Usage("--endpoints is missing: beside --store the configuration does not count")
+	}
+	if len(o.Endpoints) == 0 {
+		return nil, cli.Usage("cluster %s has no endpoints: give them in the configuration", t.Cluster.Name)
+	}
+	return cluster.Dial(o)
+}
+
+// Connection returns the options for a client of etcd. It reads the files of TLS and of the password.
+func (t *Target) Connection(c config.Connection) (cluster.Options, error) {
+	o := cluster.Options{DialTimeout: time.Duration(t.Cluster.Snapshot.DialTimeout),
+		Dial: t.Cluster.EtcdDialer(t.sshTunnel()), Log: t.Log()}
+	for _, e := range c.Endpoints {
+		o.Endpoints = append(o.Endpoints, string(e))
+	}
+	for _, m := range t.Cluster.Members {
+		o.Members = append(o.Members, cluster.KnownMember{PeerURL: string(m.PeerURL), ClientURL: string(m.ClientURL)})
+	}
+	err := t.Config.Require(t.Key("tls"), t.Key("password_file"))
+	if err != nil {
+		return o, err
+	}
+	if o.TLS, err = c.TLSConfig(time.Now); err != nil {
+		return o, err
+	}
+	username, password, err := c.Credentials()
+	if err != nil {
+		return o, err
+	}
+	o.Username, o.Password = username, password.Reveal()
+	return o, nil
+}
+
+// Configured returns the members in the configuration, to compare them with the cluster that was reached.
+func (t *Target) Configured() identity.Configuration { return t.Cluster.Identity(t.DialTo) }
+
+// Agents returns the agents of the cluster, and their deadlines by their names.
+func (t *Target) Agents() ([]agents.Configured, map[string]time.Duration, error) {
+	if err := t.Config.Require(t.Key("agents")); err != nil {
+		return nil, nil, err
+	}
+	return t.Cluster.NewAgents(t.Cluster.AgentDialer(t.sshTunnel()))
+}
+
+// PodFinder returns the finder of PostgreSQL in pods.
+func (t *Target) PodFinder() *podpatroni.Finder {
+	return &podpatroni.Finder{Prefixes: t.Cluster.KubernetesPrefixes(), Dial: t.Cluster.PodDialer(t.sshTunnel())}
+}
+
+// AllAgents is like Agents, without the deadlines.
+func (t *Target) AllAgents() ([]agents.Configured, error) {
+	all, _, err := t.Agents()
+	return all, err
+}
+
+// selection returns the keys without a lease that the agents read.
+func selection(configured []agents.Configured) dbfile.Select {
+	return dbfile.Select(agents.Selection(configured))
+}
+
+// agentFacts returns how a backup records the agents. It warns of leased keys about which a restore would ask.
+func (t *Target) agentFacts() (backup.Agents, error) {
+	configured, _, err := t.Agents()
+	if err != nil {
+		return backup.Agents{}, err
+	}
+	return backup.Agents{
+		Select: selection(configured),
+		Facts: func(ctx context.Context, kv backup.KeyReader) (catalog.Facts, []string, error) {
+			facts, err := agents.Facts(ctx, kv, configured)
+			decision, ghostErr := agents.Ghosts(kv, configured,
+				agents.Options{KeepPrefixes: Prefixes(t.Cluster.KeepLeased)})
+			early := agents.Keyless(configured, kv.Keys)
+			for _, r := range decision.Refusals {
+				if r.Configurable {
+					early = append(early,
+						"a restore will ask: "+r.What+" (agents or keep_leased in the configuration answer that now)")
+				}
+			}
+			return facts, early, errors.Join(err, ghostErr)
+		},
+	}, nil
+}
