@@ -26,9 +26,9 @@ func Start(ctx context.Context, members []restore.Placed, names []string) error 
 	return errors.Join(errs...)
 }
 
-// FindAnswers returns what answers until the end of ctx on machines that are said to be gone, by their members. A
+// findAnswers returns what answers until the end of ctx on machines that are said to be gone, by their members. A
 // closed port is an answer, unless the address also leads to a member that stays, as with forwarded ports.
-func FindAnswers(ctx context.Context, members []restore.Placed, gone []string) map[string]string {
+func findAnswers(ctx context.Context, members []restore.Placed, gone []string) map[string]string {
 	shared := map[string]bool{}
 	for _, m := range members {
 		for _, u := range urlsOf(m.Member) {
@@ -68,9 +68,9 @@ func FindAnswers(ctx context.Context, members []restore.Placed, gone []string) m
 	return answers
 }
 
-// DescribeAmbiguity returns why it is unknown which of the nodes with these URLs is on the machine of the member name,
+// describeAmbiguity returns why it is unknown which of the nodes with these URLs is on the machine of the member name,
 // or "". Several can have its address, or one has an address that also leads to a member that stays.
-func DescribeAmbiguity(members []restore.Placed, gone []string, name string, nodes []string) string {
+func describeAmbiguity(members []restore.Placed, gone []string, name string, nodes []string) string {
 	membersAt := map[string][]string{}
 	for _, m := range members {
 		for _, u := range urlsOf(m.Member) {

@@ -20,7 +20,7 @@ func TestDescribeAmbiguity(t *testing.T) {
 		{"m2 m3", "http://b:8008", ""},
 	} {
 		gone := strings.Fields(c.gone)
-		if got := DescribeAmbiguity(members, gone, gone[0], strings.Fields(c.nodes)); got != c.want {
+		if got := describeAmbiguity(members, gone, gone[0], strings.Fields(c.nodes)); got != c.want {
 			t.Errorf("%s of %s: %q, want %q", c.gone, c.nodes, got, c.want)
 		}
 	}
