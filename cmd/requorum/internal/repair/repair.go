@@ -126,37 +126,23 @@ func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, err
 	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
 }
 
-// apply carries out a remedy. Most commands show their own plan and ask; for the others, apply asks.
+// apply carries out a remedy, after the question that it needs.
 func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, gone []string) error {
-	command := c.Remedy.Command
-	isBackup := command.Verb == "backup"
-	hasPlan := c.Kind != diagnosis.Stopped && c.Kind != diagnosis.Unfinished && !isBackup
-	asksItself := hasPlan && c.Kind != diagnosis.NoSpace // defrag asks only before a pause
+	step := repair.Request{Plan: r.plan, Yes: r.yes, From: r.from}.ChooseStep(c, gone)
 	switch {
-	case r.plan && !hasPlan:
+	case step.Action == repair.Skip:
 		return nil
-	case r.plan:
-		command = command.With(advice.Switch("--dry-run"))
-	case isBackup: // it changes nothing in the cluster
-	case r.yes:
-		command = command.With(advice.Switch("--yes"))
-	case !cli.IsTerminal(r.In):
+	case step.Question != repair.NoQuestion && !cli.IsTerminal(r.In):
 		return cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
-	case !asksItself:
+	case step.Question == repair.CallerAsks:
 		if err := r.confirmRemedy(ctx); err != nil {
 			return err
 		}
 	}
-	if c.Kind == diagnosis.Stopped {
+	if step.Action == repair.StartMembers {
 		return r.start(ctx, c, gone)
 	}
-	if command.Verb == "restore" {
-		command = command.With(advice.Each("--gone", gone...)...)
-		if r.from != "" && c.Kind != diagnosis.Unfinished {
-			command.Flags = append(slices.DeleteFunc(command.Flags, advice.Flag.NamesState), advice.From(r.from))
-		}
-	}
-	return r.runCommand(ctx, c, command)
+	return r.runCommand(ctx, c, step.Command)
 }
 
 func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
