@@ -10,16 +10,24 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// A User is a cluster that has the identity file.
-type User struct {
-	Recipients []string
-	Repository *repository.Repository
+// A Cluster is one that may use an identity file.
+type Cluster struct {
+	IdentityFile string
+	Recipients   []string
+	Open         func(context.Context) (*repository.Repository, error)
+}
+
+// A user is a cluster that has the identity file.
+type user struct {
+	recipients []string
+	repo       *repository.Repository
 }
 
 // A Need is what still depends on an old key.
@@ -59,16 +67,28 @@ func (n *Need) addStores(names ...string) {
 	n.Stores = slices.Compact(slices.Sorted(slices.Values(append(n.Stores, names...))))
 }
 
-// Needs returns the need of each key but the newest. An object counts for the newest key that opens it. A key also
-// counts as needed if a store cannot be read, or may not be the one that was written to; the error names that store.
-func (f *KeyFile) Needs(ctx context.Context, users []User) ([]Need, error) {
+// Needs returns the need of each key but the newest, in the clusters that have this file. An object counts for the
+// newest key that opens it. A key also counts as needed if a store cannot be read, or may not be the one that was
+// written to; the error names that store. If the stores of a cluster cannot be opened, Needs returns only the error.
+func (f *KeyFile) Needs(ctx context.Context, clusters []Cluster) ([]Need, error) {
+	var users []user
+	for _, cl := range clusters {
+		if !disk.IsSameFile(cl.IdentityFile, f.Path) {
+			continue
+		}
+		repo, err := cl.Open(ctx)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, user{cl.Recipients, repo})
+	}
 	needs := make([]Need, len(f.Keys))
 	var errs []error
 	for _, u := range users {
-		errs = append(errs, f.countBackups(ctx, u.Repository, needs), f.countStreams(ctx, u.Repository, needs))
+		errs = append(errs, f.countBackups(ctx, u.repo, needs), f.countStreams(ctx, u.repo, needs))
 		for i, k := range f.Keys {
-			if slices.Contains(u.Recipients, k.Recipient) {
-				needs[i].Clusters = append(needs[i].Clusters, u.Repository.Cluster())
+			if slices.Contains(u.recipients, k.Recipient) {
+				needs[i].Clusters = append(needs[i].Clusters, u.repo.Cluster())
 			}
 		}
 	}
@@ -90,7 +110,7 @@ func (f *KeyFile) Needs(ctx context.Context, users []User) ([]Need, error) {
 
 // recogniseStores returns an error unless every store was written to before the key successor was made. Any other store
 // can be the mount point of a missing disk, even if it has backups by now.
-func recogniseStores(ctx context.Context, users []User, successor Key) error {
+func recogniseStores(ctx context.Context, users []user, successor Key) error {
 	if successor.created.IsZero() {
 		return fmt.Errorf("the stores cannot be recognised, because no line %q stands above the key %s",
 			createdComment+"TIME", successor.Recipient)

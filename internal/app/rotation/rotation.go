@@ -158,3 +158,17 @@ func Append(path, text string) error {
 	}
 	return errors.Join(err, f.Close())
 }
+
+// IsMissed reports whether an identity file has a new key that the recipients lack. It is false if the file cannot be
+// read, because a backup needs no identity file.
+func IsMissed(path string, recipients []string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return false
+	}
+	keys, err := Read(path)
+	if err != nil {
+		return false
+	}
+	r := keys.Last(recipients)
+	return r.IsOpen() && !slices.Contains(recipients, r.New)
+}

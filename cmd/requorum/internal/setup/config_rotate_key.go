@@ -11,7 +11,6 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
-	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
@@ -94,7 +93,7 @@ func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
 	}
 	if result.Open = r.IsOpen(); !result.Open {
 		var unread error
-		if result.OldKeys, unread = findKeyNeeds(ctx, t, keys); unread != nil {
+		if result.OldKeys, unread = keys.Needs(ctx, listClusters(t.Env, t.Config)); unread != nil {
 			t.PrintNote("warning: %v", unread)
 			err = cli.CodeError{Code: cli.ExitPartly}
 		}
@@ -106,20 +105,14 @@ func rotateKey(ctx context.Context, t *wiring.Target, f rotateFlags) error {
 	return err
 }
 
-// findKeyNeeds asks the stores of all clusters that have the identity file.
-func findKeyNeeds(ctx context.Context, t *wiring.Target, keys *rotation.KeyFile) ([]rotation.Need, error) {
-	var users []rotation.User
-	for _, cl := range t.Config.Sorted() {
-		if !disk.IsSameFile(string(cl.IdentityFile), keys.Path) {
-			continue
-		}
-		repo, err := (&wiring.Target{Env: t.Env, Config: t.Config, Cluster: cl}).Repository(ctx)
-		if err != nil {
-			return nil, err
-		}
-		users = append(users, rotation.User{Recipients: setting.Texts(cl.Recipients), Repository: repo})
+// listClusters returns all clusters of a configuration for package rotation.
+func listClusters(env *wiring.Env, cfg *config.Config) (all []rotation.Cluster) {
+	for _, cl := range cfg.Sorted() {
+		t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+		all = append(all, rotation.Cluster{IdentityFile: string(cl.IdentityFile), Recipients: setting.Texts(cl.Recipients),
+			Open: t.Repository})
 	}
-	return keys.Needs(ctx, users)
+	return all
 }
 
 func showRotation(a *cli.App, result rotated, r rotation.Rotation) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -113,16 +112,7 @@ func (t *Target) ImportOptions(ctx context.Context) (o backup.TakeOptions, err e
 // machine that has got the file from another one.
 func (t *Target) DescribeMissedRotation() string {
 	file := string(t.Cluster.IdentityFile)
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
-		return ""
-	}
-	keys, err := rotation.Read(file)
-	if err != nil { // a backup needs no identity file
-		return ""
-	}
-	recipients := setting.Texts(t.Cluster.Recipients)
-	r := keys.Last(recipients)
-	if !r.IsOpen() || slices.Contains(recipients, r.New) {
+	if !rotation.IsMissed(file, setting.Texts(t.Cluster.Recipients)) {
 		return ""
 	}
 	return fmt.Sprintf("this machine still encrypts backups for an old key, and not for the new key in %s. To change "+
