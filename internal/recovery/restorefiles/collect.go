@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/restore"
 )
@@ -17,8 +19,56 @@ import (
 // hostTimeout limits how long one host can delay a backup.
 const hostTimeout = time.Minute
 
-// FailAll returns the same error for each path.
-func FailAll(paths []string, err error) map[string]error {
+// An OpenHost returns the host that [restore.Member].Host names.
+type OpenHost func(host string) (restore.Host, error)
+
+// A Collector reads the files for a backup.
+type Collector struct {
+	Paths       []string // that the configuration lists
+	APIServer   string   // the manifest of an API server on this machine, which names more files; can be empty
+	IsEncrypted bool     // the backup is; otherwise no file is read
+
+	Copies  copies.Dir // preferred to the hosts
+	Members []restore.Member
+	Here    restore.Host // this machine
+	// Connect is called at most once by each Collect, which then calls disconnect.
+	Connect func() (open OpenHost, disconnect func() error, err error)
+}
+
+// Collect returns the contents of the files, and the error of each file that is missing from them, by their paths.
+func (c Collector) Collect(ctx context.Context) (found map[string][]byte, failed map[string]error) {
+	api, err := readAPIServer(ctx, c.Here, c.APIServer)
+	if c.IsEncrypted {
+		found, failed = c.read(ctx, slices.Concat(c.Paths, api.Shared))
+	} else { // new certificates can be made, but no new key for the Secrets
+		failed = failAll(slices.Concat(c.Paths, api.EncryptionFiles),
+			errors.New("files are only stored encrypted, and there are no recipients"))
+	}
+	if err != nil {
+		failed[c.APIServer] = err
+	}
+	return found, failed
+}
+
+// read reads files from their copies, and the others on the hosts. It changes paths.
+func (c Collector) read(ctx context.Context, paths []string) (map[string][]byte, map[string]error) {
+	if len(paths) == 0 {
+		return nil, map[string]error{}
+	}
+	open, disconnect, err := c.Connect()
+	if err != nil {
+		return nil, failAll(paths, err)
+	}
+	defer func() { _ = disconnect() }() // the files are read by then
+	copied := c.Copies.Read(paths)
+	paths = slices.DeleteFunc(paths, func(path string) bool { return copied[path] != nil })
+	found, failed := readOnHosts(ctx, c.Members, paths, open)
+	maps.Copy(found, copied)
+	return found, failed
+}
+
+// failAll returns the same error for each path.
+func failAll(paths []string, err error) map[string]error {
 	failed := map[string]error{}
 	for _, path := range paths {
 		failed[path] = err
@@ -26,15 +76,16 @@ func FailAll(paths []string, err error) map[string]error {
 	return failed
 }
 
-// Collect reads each path on the first host that has it, and returns the first error of each other path. This machine
-// comes first. It counts only if it has a member or there are no members, because it can belong to another cluster.
-func Collect(ctx context.Context, members []restore.Member, paths []string,
-	open func(host string) (restore.Host, error)) (files.Set, map[string]error) {
+// readOnHosts reads each path on the first host that has it, and returns the first error of each other path. This
+// machine comes first. It counts only if it has a member or there are no members, because it can belong to another
+// cluster.
+func readOnHosts(ctx context.Context, members []restore.Member, paths []string,
+	open OpenHost) (files.Set, map[string]error) {
 	hosts := slices.DeleteFunc(slices.Clone(members), func(m restore.Member) bool { return m.Host == restore.HostLocal })
 	if len(members) == 0 || len(hosts) < len(members) {
 		hosts = slices.Insert(hosts, 0, restore.Member{Name: "this machine", Host: restore.HostLocal})
 	}
-	set, failed := files.Set{}, FailAll(paths, nil)
+	set, failed := files.Set{}, failAll(paths, nil)
 	for _, m := range hosts {
 		ctx, cancel := patience.Limit(ctx, hostTimeout, fmt.Errorf("%s does not answer", m.Host))
 		for path := range failed {
@@ -55,9 +106,9 @@ func Collect(ctx context.Context, members []restore.Member, paths []string,
 	return set, failed
 }
 
-// ReadAPIServer returns what the static pod of an API server on a host is configured with. The result is empty after
+// readAPIServer returns what the static pod of an API server on a host is configured with. The result is empty after
 // an error, and if manifest is "".
-func ReadAPIServer(ctx context.Context, host restore.Host, manifest string) (kubeadm.Host, error) {
+func readAPIServer(ctx context.Context, host restore.Host, manifest string) (kubeadm.Host, error) {
 	if manifest == "" {
 		return kubeadm.Host{}, nil
 	}

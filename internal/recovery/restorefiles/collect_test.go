@@ -29,7 +29,7 @@ func TestCollectChoosesTheHost(t *testing.T) {
 		want    string
 	}{{nil, "local"}, {[]restore.Member{{Host: "far"}, {Host: "local"}}, "local"},
 		{[]restore.Member{{Host: "down"}, {Host: "far"}}, "far"}} {
-		set, failed := Collect(t.Context(), c.members, []string{"/a", "/b"}, open)
+		set, failed := readOnHosts(t.Context(), c.members, []string{"/a", "/b"}, open)
 		if string(set["/a"]) != c.want || len(failed) != 1 || failed["/b"] == nil {
 			t.Errorf("%v: got %q and %v, want the file of %s", c.members, set, failed, c.want)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/hosts/hostrpc"
 	"github.com/requorum/requorum/internal/hosts/statefulset"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/store/progress"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
@@ -86,6 +87,20 @@ func (t *Target) hosts(reporter *progress.Reporter) ([]restore.Host, error) {
 		}
 	}
 	return hosts, nil
+}
+
+// connectApart returns the hosts with connections of their own, because serve takes several backups at once.
+func (t *Target) connectApart() (open restorefiles.OpenHost, disconnect func() error, err error) {
+	remote, err := ssh.New(t.sshOptions(t.Config))
+	if err != nil {
+		return nil, nil, err
+	}
+	return func(host string) (restore.Host, error) {
+		if host == restore.HostLocal {
+			return local.New(local.Options{}), nil
+		}
+		return remote.Host(host)
+	}, remote.Close, nil
 }
 
 // PrepareHosts prepares SSH for members on other machines. It opens no connection.

@@ -3,11 +3,8 @@ package wiring
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -18,9 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/setting"
-	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
-	"github.com/requorum/requorum/restore/ssh"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -62,7 +57,7 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	}
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: t.Cluster.Name, Client: client, Configured: t.Configured(), Repository: repo, Spool: t.Spool(),
-		Agents: facts, Files: t.collectFiles,
+		Agents: facts, Files: t.storedFiles().Collect,
 		Prove: f.Prove, Idle: time.Duration(t.Cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
 		Moments: f.Moments,
 		Run:     f.run, ID: f.ID, Command: t.Command(),
@@ -119,46 +114,13 @@ func (t *Target) DescribeMissedRotation() string {
 		"that, run `%sconfig rotate-key %s`", file, t.CommandPrefix(), t.Cluster.Name)
 }
 
-// collectFiles reads the files for a backup: those of files, and those that the API server of files_from names.
-func (t *Target) collectFiles(ctx context.Context) (map[string][]byte, map[string]error) {
-	manifest := string(t.Cluster.FilesFrom)
-	api, err := restorefiles.ReadAPIServer(ctx, local.New(local.Options{}), manifest)
-	var found map[string][]byte
-	var failed map[string]error
-	if listed := setting.Texts(t.Cluster.Files); len(t.Cluster.Recipients) > 0 {
-		found, failed = t.readFiles(ctx, slices.Concat(listed, api.Shared))
-	} else { // new certificates can be made, but no new key for the Secrets
-		failed = restorefiles.FailAll(slices.Concat(listed, api.EncryptionFiles),
-			errors.New("files are only stored encrypted, and there are no recipients"))
+// storedFiles returns the files that are stored with a backup.
+func (t *Target) storedFiles() restorefiles.Collector {
+	return restorefiles.Collector{
+		Paths: setting.Texts(t.Cluster.Files), APIServer: string(t.Cluster.FilesFrom),
+		IsEncrypted: len(t.Cluster.Recipients) > 0, Copies: copies.In(filepath.Dir(t.Config.File)),
+		Members: config.Restored(t.Cluster.Members), Here: local.New(local.Options{}), Connect: t.connectApart,
 	}
-	if err != nil {
-		failed[manifest] = err
-	}
-	return found, failed
-}
-
-// readFiles reads files on the members' hosts, this machine first, or here if there are no members. It has its own
-// connections, because serve takes several backups at once.
-func (t *Target) readFiles(ctx context.Context, paths []string) (map[string][]byte, map[string]error) {
-	if len(paths) == 0 {
-		return nil, map[string]error{}
-	}
-	remote, err := ssh.New(t.sshOptions(t.Config))
-	if err != nil {
-		return nil, restorefiles.FailAll(paths, err)
-	}
-	defer remote.Close()
-	open := func(host string) (restore.Host, error) {
-		if host == restore.HostLocal {
-			return local.New(local.Options{}), nil
-		}
-		return remote.Host(host)
-	}
-	copied := copies.In(filepath.Dir(t.Config.File)).Read(paths)
-	paths = slices.DeleteFunc(paths, func(path string) bool { return copied[path] != nil })
-	found, failed := restorefiles.Collect(ctx, config.Restored(t.Cluster.Members), paths, open)
-	maps.Copy(found, copied)
-	return found, failed
 }
 
 // refuseUnencrypted rejects an unencrypted backup if the newest backup of the cluster is encrypted: the configuration
