@@ -80,9 +80,9 @@ func (d Draft) writeKubernetes(line func(string, ...any)) {
 	}
 }
 
-// AddKubeadm completes the keys of a recovered cluster that was backed up without members, as from a pod, so that it
+// addKubeadm completes the keys of a recovered cluster that was backed up without members, as from a pod, so that it
 // can be restored on a machine of its control plane.
-func AddKubeadm(top, keys map[string]any, c *kubeadm.Config, backup catalog.Manifest) {
+func addKubeadm(top, keys map[string]any, c *kubeadm.Config, backup catalog.Manifest) {
 	var members []any
 	for _, m := range backup.Members {
 		if m.Learner || m.Name == "" {
@@ -109,9 +109,9 @@ func AddKubeadm(top, keys map[string]any, c *kubeadm.Config, backup catalog.Mani
 	}
 }
 
-// ListStoredFiles replaces files_from in the keys of a recovered cluster by the files that it led to. A new machine has
+// listStoredFiles replaces files_from in the keys of a recovered cluster by the files that it led to. A new machine has
 // no API server yet, and restore-files writes only what is listed.
-func ListStoredFiles(keys map[string]any, backup catalog.Manifest) {
+func listStoredFiles(keys map[string]any, backup catalog.Manifest) {
 	manifest, ok := keys["files_from"].(string)
 	if !ok || len(backup.Files) == 0 {
 		return

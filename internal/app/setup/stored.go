@@ -64,9 +64,9 @@ func NewestConfigured(ctx context.Context, repo *repository.Repository, skipped 
 		catalog.Count(len(snaps), "backup"))
 }
 
-// UsesStores reports whether a recovered configuration has its backups where the configuration found has them. It asks
+// usesStores reports whether a recovered configuration has its backups where the configuration found has them. It asks
 // no store, because the recovered one is not trusted. It is false if recovered is nil.
-func UsesStores(recovered, found *config.Config) bool {
+func usesStores(recovered, found *config.Config) bool {
 	return recovered != nil && slices.ContainsFunc(recovered.Sorted(), func(cl *config.Cluster) bool {
 		return slices.ContainsFunc(cl.Stores, func(name string) bool {
 			return recovered.Stores[name] != nil && usesStore(found, recovered.Stores[name], cl.Path)
@@ -74,10 +74,10 @@ func UsesStores(recovered, found *config.Config) bool {
 	})
 }
 
-// FindMovedDirectory returns the only store of a recovered configuration, if that is a directory which this machine
+// findMovedDirectory returns the only store of a recovered configuration, if that is a directory which this machine
 // lacks, and its backup was found in another directory. So it is with the volume of a container, seen from the host.
 // Otherwise the result is nil, also for a disk that may only not be mounted.
-func FindMovedDirectory(recovered, found *config.Config) *config.Store {
+func findMovedDirectory(recovered, found *config.Config) *config.Store {
 	old := onlyDirectory(recovered)
 	if old == nil || old.File.Mounted || onlyDirectory(found) == nil {
 		return nil

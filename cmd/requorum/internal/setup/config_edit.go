@@ -47,7 +47,7 @@ func saveConfig(ctx context.Context, t *wiring.Target, old, text []byte) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s stays as it is, because it would be invalid", file), err)
 	}
-	before := unusedPath(file+".before", "")
+	before := setup.UnusedPath(file+".before", "")
 	if err := disk.WriteNew(before, old); err != nil {
 		return err
 	}
@@ -65,17 +65,6 @@ func saveConfig(ctx context.Context, t *wiring.Target, old, text []byte) error {
 		t.PrintNote("Reload serve if it runs, and make the same change on other machines.")
 	}
 	return nil
-}
-
-// unusedPath returns the path of a file that does not exist. If necessary, it has a number before its extension.
-func unusedPath(stem, extension string) string {
-	path := stem + extension
-	for i := 2; ; i++ {
-		if _, err := os.Lstat(path); err != nil {
-			return path
-		}
-		path = fmt.Sprintf("%s-%d%s", stem, i, extension)
-	}
 }
 
 // storeConfig takes a backup, because config recover returns the configuration of the newest one. It returns the id.

@@ -1,12 +1,9 @@
 package setup
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,15 +12,12 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
-	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/history/state"
-	"github.com/requorum/requorum/internal/recovery/restorefiles"
-	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 func newConfigRecoverCommand(env *wiring.Env) *cobra.Command {
@@ -83,43 +77,46 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 		return t.AddOtherClusters(ctx, err)
 	}
 	ids, err := t.Identities()
-	if err == nil {
-		m.Config, err = config.Unseal(m.Config, ids)
-	}
 	if err != nil {
 		return err
 	}
-	if len(ids) > 0 && len(m.Recipients) > 0 && !seal.Fits(ids, m.Recipients) {
-		return fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use your newest "+
-			"copy of the file. To get only the configuration, leave --identity-file out",
-			m.ID, seal.ErrCannotDecrypt, safetext.Line(strings.Join(m.Recipients, " or ")))
-	}
-	var files recoveredKeys
-	text, missing, err := recoverText(ctx, t, repo, m, to, &files)
-	if err != nil {
-		return fmt.Errorf("backup %s of %s: %w", m.ID, name, err)
-	}
-	if m.Signed {
-		text = config.MarkSigned(text)
-	}
-	if to == "-" {
-		_, err = safetext.Raw(env.Out).Write(text)
-	} else if err = disk.WriteNew(to, text); err == nil {
-		err = writeRecoveredKeys(env.App, files)
+	got, err := setup.Recovery{
+		Found: t.Config, Cluster: t.Cluster, Repository: repo, Identities: ids, IdentityFile: t.IdentityFile, To: to,
+		FindPoint: func(ctx context.Context, r state.Request) (*state.Finder, state.Point, error) {
+			return t.FindPointIn(ctx, repo, r)
+		},
+		Note: env.PrintNote,
+	}.Recover(ctx, m)
+	if err == nil {
+		err = writeRecovered(env.App, got, to)
 	}
 	if err != nil {
 		return err
 	}
 	if env.JSON() && to != "-" {
-		if missing == nil {
-			missing = []string{}
-		}
+		missing := append([]string{}, got.Missing...)
 		err = env.PrintJSON(map[string]any{"file": to, "from": m.ID, "missing": missing})
 	} else {
-		printRecovered(env.App, m, missing, to)
-		printPodSigners(env.App, m, files)
+		printRecovered(env.App, m, got.Missing, to)
+		printPodSigners(env.App, m, got.Keys)
 	}
 	warnOutdatedKey(env.App, repo.Changes().Trust.Last().Newer(), to)
+	return err
+}
+
+// writeRecovered writes a configuration to stdout if to is "-", and otherwise to that file, followed by its keys.
+func writeRecovered(a *cli.App, got setup.Recovered, to string) error {
+	if to == "-" {
+		_, err := safetext.Raw(a.Out).Write(got.Text)
+		return err
+	}
+	if err := disk.WriteNew(to, got.Text); err != nil {
+		return err
+	}
+	err := got.Keys.Write()
+	if err == nil && got.Keys.NewSigner != "" {
+		recordSigner(a, got.Keys.IdentityFile, got.Keys.NewSigner)
+	}
 	return err
 }
 
@@ -157,110 +154,31 @@ func printRestoreSteps(a *cli.App, m catalog.Manifest, file string) {
 	a.PrintNote("then start the service:\n  %s", safetext.Command("requorum", "init", m.Cluster))
 }
 
-// recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
-func recoverText(ctx context.Context, t *wiring.Target, repo *repository.Repository, m catalog.Manifest,
-	to string, files *recoveredKeys) (text []byte, missing []string, err error) {
-	var keyErr error
-	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
-		recoverIdentity(t, keys, to, files)
-		keyErr = recoverSigners(t, keys, to, files)
-		config.DropListedEndpoints(keys)
-		setup.ListStoredFiles(keys, m)
-		if keys["members"] == nil {
-			if err := recoverMembers(ctx, t, repo, m, top, keys); err != nil {
-				t.PrintNote("warning: it has no members, and the backup cannot supply them: %v", err)
-			}
-		}
-	})
-	if err = cmp.Or(err, keyErr); err == nil {
-		text, _, err = config.FromManifest(raw)
+// printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
+// after the restore as that of an intruder.
+func printPodSigners(a *cli.App, m catalog.Manifest, files setup.RecoveredKeys) {
+	isOfKubeadm := func(file string) bool { return strings.HasPrefix(file, "/etc/kubernetes/") }
+	if slices.ContainsFunc(m.Files, isOfKubeadm) && files.NewSigner != "" {
+		a.PrintNote("if you use requorum's Helm chart, let it trust this machine after the restore:\n"+
+			"  helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={%s}'",
+			strings.Join(setting.Texts(files.Signers), ","))
 	}
-	if err != nil {
-		return nil, nil, err
-	}
-	recovered, _ := config.Parse(to, text, os.LookupEnv) // config check reports what is wrong with it
-	if !setup.UsesStores(recovered, t.Config) {
-		if raw, err = addGivenStores(t, raw, recovered); err != nil {
-			return nil, nil, err
-		}
-	}
-	return adaptRecovered(t, raw, to)
 }
 
-// addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
-// after parsing, or nil.
-func addGivenStores(t *wiring.Target, raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
-	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
-	if err != nil {
-		return nil, err
+// warnOutdatedKey warns of newer backups that no given signer has signed. They are no error, because anyone who can
+// write to the store can put them there. to is the recovered configuration.
+func warnOutdatedKey(a *cli.App, unsigned []catalog.Snapshot, to string) {
+	if len(unsigned) == 0 {
+		return
 	}
-	if raw, err = t.Config.AddStores(raw, t.Cluster.Name); err != nil {
-		return nil, err
+	again := "remove " + to + ", and repeat"
+	switch {
+	case to == "-":
+		again = "repeat"
+	case setup.ServiceFor(to) != nil:
+		again = "move all files out of " + filepath.Dir(to) + ", and repeat"
 	}
-	if moved := setup.FindMovedDirectory(recovered, t.Config); moved != nil && len(unplaced) == 0 {
-		t.PrintNote("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
-			"the original can have newer backups", safetext.Line(string(moved.File.Path)))
-		return config.DropStores(raw, moved.Name)
-	}
-	t.PrintNote("warning: the store with this backup was not among its stores, and is added as recovered; look " +
-		"through them before the next backup")
-	for _, name := range unplaced {
-		t.PrintNote("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
-	}
-	return config.DropStores(raw, unplaced...)
-}
-
-// adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
-func adaptRecovered(t *wiring.Target, raw json.RawMessage, to string) (text []byte, missing []string, err error) {
-	if text, missing, err = config.FromManifest(raw); err != nil {
-		return nil, nil, err
-	}
-	cfg, err := config.Parse(to, text, os.LookupEnv)
-	problems, _ := errors.AsType[config.Problems](err)
-	if cfg == nil {
-		return text, missing, nil
-	}
-	recovery, err := config.NewRecovery(raw, problems)
-	if err != nil {
-		return nil, nil, err
-	}
-	reached := map[string]bool{}
-	for name, store := range cfg.Stores {
-		for _, given := range t.Config.Stores {
-			if reached[name] = reached[name] || store.Same(given); store.Same(given) && recovery.UseLoginOf(name, given) {
-				t.PrintNote("store %s gets its credentials from the environment, like this command", safetext.Line(name))
-			}
-		}
-	}
-	if setup.ServiceFor(to) != nil {
-		recovery.SetAside(func(store string) bool { return reached[store] })
-	}
-	if len(recovery.Aside) > 0 {
-		t.PrintNote("warning: this machine lacks files or secrets for these keys, which are a comment at the end of the "+
-			"file: %s", safetext.Line(strings.Join(recovery.Aside, ", ")))
-	}
-	return recovery.Text()
-}
-
-// recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API
-// servers are registered in it.
-func recoverMembers(ctx context.Context, t *wiring.Target, repo *repository.Repository, m catalog.Manifest,
-	top, keys map[string]any) error {
-	finder, point, err := t.FindPointIn(ctx, repo, state.Request{At: m.ID, Whole: true})
-	if err != nil {
-		return err
-	}
-	defer finder.Close()
-	facts, err := repo.Facts(ctx, point.Backup, m)
-	isAPIServers := func(l catalog.LeasedPrefix) bool { return strings.Contains(l.Prefix, "/masterleases/") }
-	if err != nil || !slices.ContainsFunc(facts.Leased, isAPIServers) {
-		return err
-	}
-	c, err := restorefiles.ReadKubeadm(ctx, finder, point, facts.Files)
-	if c != nil {
-		setup.AddKubeadm(top, keys, c, m)
-		t.PrintNote("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
-			"tls, without serve and election")
-	}
-	return err
+	a.PrintNote("warning: your key file may be outdated: the store has %s with no valid signature, such as %s. FIRST "+
+		"look for a newer copy of the file. If you find one, %s this command with it. Otherwise an intruder may have "+
+		"written to the store", catalog.Count(len(unsigned), "newer backup"), unsigned[0].ID, again)
 }

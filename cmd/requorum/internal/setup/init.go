@@ -149,7 +149,7 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 
 // createKeys writes the signing key and, to encrypt, an identity that names the signer.
 func createKeys(a *cli.App, d *setup.Draft, f initFlags, keyFile string) error {
-	private, signer, err := newSigningKey()
+	private, signer, err := setup.NewSigningKey()
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func createKeys(a *cli.App, d *setup.Draft, f initFlags, keyFile string) error {
 	} else {
 		printSigner(a, signer)
 	}
-	path := signingKeyPath(a.ConfigFile)
+	path := setup.SigningKeyPath(a.ConfigFile)
 	d.SigningKey, d.Signer = filepath.Base(path), signer
 	return disk.WriteNew(path, private)
 }

@@ -17,25 +17,11 @@ import (
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
+	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
 )
-
-// newSigningKey returns the file of a new key for backups, and its public half.
-func newSigningKey() ([]byte, config.Signer, error) {
-	key, err := drills.NewSigner()
-	if err != nil {
-		return nil, "", err
-	}
-	private, err := key.PEM()
-	return private, config.Signer(key.Public().String()), err
-}
-
-// signingKeyPath returns an unused path for a signing key beside a configuration.
-func signingKeyPath(configFile string) string {
-	return unusedPath(filepath.Join(filepath.Dir(configFile), "requorum-signing"), ".key")
-}
 
 func printSigner(a *cli.App, signer config.Signer) {
 	a.PrintNote("IMPORTANT: Keep this away from the backups; config recover proves with it who wrote them:\n  --signer %s",
@@ -104,11 +90,11 @@ func signingKeyOrNew(t *wiring.Target) (file string, signer config.Signer, err e
 
 // createSigningKey writes a new key beside a configuration.
 func createSigningKey(configFile string) (file string, signer config.Signer, err error) {
-	private, signer, err := newSigningKey()
+	private, signer, err := setup.NewSigningKey()
 	if err != nil {
 		return "", "", err
 	}
-	if file, err = filepath.Abs(signingKeyPath(configFile)); err != nil {
+	if file, err = filepath.Abs(setup.SigningKeyPath(configFile)); err != nil {
 		return "", "", err
 	}
 	return file, signer, disk.WriteNew(file, private)

@@ -1,0 +1,172 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
+	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
+	"github.com/requorum/requorum/storage/repository"
+)
+
+// A Recovery turns the configuration in a manifest into one for this machine.
+type Recovery struct {
+	// Found and its Cluster describe where the backup was found, with the keys and signers that the person gave.
+	Found        *config.Config
+	Cluster      *config.Cluster
+	Repository   *repository.Repository
+	Identities   []age.Identity     // can be empty
+	IdentityFile *seal.IdentityFile // nil if the person gave no such file
+	To           string             // the file that the caller will write, or - for stdout
+
+	// FindPoint resolves a state in Repository. The recovery closes the finder.
+	FindPoint func(context.Context, state.Request) (*state.Finder, state.Point, error)
+	// Note prints a line for the person.
+	Note func(format string, args ...any)
+}
+
+// Recovered is a configuration that is ready to be written.
+type Recovered struct {
+	Text    []byte
+	Missing []string // the keys of the secrets that the person must fill in
+	Keys    RecoveredKeys
+}
+
+// Recover returns the configuration of a manifest. It writes no configuration and no key.
+func (r Recovery) Recover(ctx context.Context, m catalog.Manifest) (got Recovered, err error) {
+	if m.Config, err = config.Unseal(m.Config, r.Identities); err != nil {
+		return Recovered{}, err
+	}
+	if len(r.Identities) > 0 && len(m.Recipients) > 0 && !seal.Fits(r.Identities, m.Recipients) {
+		return Recovered{}, fmt.Errorf("backup %s: %w: --identity-file has no key for %s. If the key was replaced, use "+
+			"your newest copy of the file. To get only the configuration, leave --identity-file out",
+			m.ID, seal.ErrCannotDecrypt, safetext.Line(strings.Join(m.Recipients, " or ")))
+	}
+	if got.Text, got.Missing, err = r.recoverText(ctx, m, &got.Keys); err != nil {
+		return Recovered{}, fmt.Errorf("backup %s of %s: %w", m.ID, r.Cluster.Name, err)
+	}
+	if m.Signed {
+		got.Text = config.MarkSigned(got.Text)
+	}
+	return got, nil
+}
+
+// recoverText returns the configuration of a manifest for this machine, and the keys of its missing secrets.
+func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
+	files *RecoveredKeys) (text []byte, missing []string, err error) {
+	var keyErr error
+	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
+		r.recoverIdentity(keys, files)
+		keyErr = r.recoverSigners(keys, files)
+		config.DropListedEndpoints(keys)
+		listStoredFiles(keys, m)
+		if keys["members"] == nil {
+			if err := r.recoverMembers(ctx, m, top, keys); err != nil {
+				r.Note("warning: it has no members, and the backup cannot supply them: %v", err)
+			}
+		}
+	})
+	if err = cmp.Or(err, keyErr); err == nil {
+		text, _, err = config.FromManifest(raw)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	recovered, _ := config.Parse(r.To, text, os.LookupEnv) // config check reports what is wrong with it
+	if !usesStores(recovered, r.Found) {
+		if raw, err = r.addGivenStores(raw, recovered); err != nil {
+			return nil, nil, err
+		}
+	}
+	return r.adaptRecovered(raw)
+}
+
+// addGivenStores adds the stores of --store to raw, in the place of those that they can stand for. recovered is raw
+// after parsing, or nil.
+func (r Recovery) addGivenStores(raw json.RawMessage, recovered *config.Config) (json.RawMessage, error) {
+	unplaced, err := config.UnplacedStores(raw, os.LookupEnv)
+	if err != nil {
+		return nil, err
+	}
+	if raw, err = r.Found.AddStores(raw, r.Cluster.Name); err != nil {
+		return nil, err
+	}
+	if moved := findMovedDirectory(recovered, r.Found); moved != nil && len(unplaced) == 0 {
+		r.Note("the directory of --store replaces %s, which this machine does not have. If --store names a copy, "+
+			"the original can have newer backups", safetext.Line(string(moved.File.Path)))
+		return config.DropStores(raw, moved.Name)
+	}
+	r.Note("warning: the store with this backup was not among its stores, and is added as recovered; look " +
+		"through them before the next backup")
+	for _, name := range unplaced {
+		r.Note("warning: store %s is left out, because the variables of its place are not set", safetext.Line(name))
+	}
+	return config.DropStores(raw, unplaced...)
+}
+
+// adaptRecovered returns the text of a configuration, without the secrets that this machine lacks and can do without.
+func (r Recovery) adaptRecovered(raw json.RawMessage) (text []byte, missing []string, err error) {
+	if text, missing, err = config.FromManifest(raw); err != nil {
+		return nil, nil, err
+	}
+	cfg, err := config.Parse(r.To, text, os.LookupEnv)
+	problems, _ := errors.AsType[config.Problems](err)
+	if cfg == nil {
+		return text, missing, nil
+	}
+	recovery, err := config.NewRecovery(raw, problems)
+	if err != nil {
+		return nil, nil, err
+	}
+	reached := map[string]bool{}
+	for name, store := range cfg.Stores {
+		for _, given := range r.Found.Stores {
+			if reached[name] = reached[name] || store.Same(given); store.Same(given) && recovery.UseLoginOf(name, given) {
+				r.Note("store %s gets its credentials from the environment, like this command", safetext.Line(name))
+			}
+		}
+	}
+	if ServiceFor(r.To) != nil {
+		recovery.SetAside(func(store string) bool { return reached[store] })
+	}
+	if len(recovery.Aside) > 0 {
+		r.Note("warning: this machine lacks files or secrets for these keys, which are a comment at the end of the "+
+			"file: %s", safetext.Line(strings.Join(recovery.Aside, ", ")))
+	}
+	return recovery.Text()
+}
+
+// recoverMembers adds the members to the keys of a cluster, if kubeadm runs them. It fetches the database only if API
+// servers are registered in it.
+func (r Recovery) recoverMembers(ctx context.Context, m catalog.Manifest,
+	top, keys map[string]any) error {
+	finder, point, err := r.FindPoint(ctx, state.Request{At: m.ID, Whole: true})
+	if err != nil {
+		return err
+	}
+	defer finder.Close()
+	facts, err := r.Repository.Facts(ctx, point.Backup, m)
+	isAPIServers := func(l catalog.LeasedPrefix) bool { return strings.Contains(l.Prefix, "/masterleases/") }
+	if err != nil || !slices.ContainsFunc(facts.Leased, isAPIServers) {
+		return err
+	}
+	c, err := restorefiles.ReadKubeadm(ctx, finder, point, facts.Files)
+	if c != nil {
+		addKubeadm(top, keys, c, m)
+		r.Note("it had no members, and is changed for a machine of the control plane: with kubeadm's members and " +
+			"tls, without serve and election")
+	}
+	return err
+}

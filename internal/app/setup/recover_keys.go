@@ -1,0 +1,75 @@
+package setup
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// RecoveredKeys are the key files of a recovered configuration.
+type RecoveredKeys struct {
+	IdentityFile string          // can be empty
+	NewSigner    config.Signer   // of a signing key that was created for this machine, or ""
+	Signers      []config.Signer // all that the configuration has
+
+	identityCopy []byte // the text of IdentityFile, if it is a copy for the service
+	signing      string // the file of the new signing key
+	private      []byte
+}
+
+// Write writes the new key files. Call it only after the configuration is written.
+func (k RecoveredKeys) Write() (err error) {
+	if k.identityCopy != nil {
+		err = disk.WriteNew(k.IdentityFile, k.identityCopy)
+	}
+	if k.signing == "" {
+		return err
+	}
+	return errors.Join(err, disk.WriteNew(k.signing, k.private))
+}
+
+// recoverIdentity sets identity_file. The service gets a copy beside its configuration, where it may read.
+func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
+	if r.IdentityFile == nil {
+		return
+	}
+	given := string(r.Cluster.IdentityFile)
+	if ServiceFor(r.To) != nil {
+		files.IdentityFile = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".key")
+		files.identityCopy = r.IdentityFile.Text
+	} else if info, err := os.Stat(given); err == nil && info.Mode().IsRegular() { // no pipe
+		files.IdentityFile = given
+	}
+	if files.IdentityFile != "" {
+		keys["identity_file"] = strings.ReplaceAll(files.IdentityFile, "$", "$$")
+	}
+}
+
+// recoverSigners gives a cluster the signers that the person gave. A signing key that this machine lacks is replaced
+// by a new one, because an unsigned backup would look like that of an intruder.
+func (r Recovery) recoverSigners(keys map[string]any, files *RecoveredKeys) (err error) {
+	signers := r.Cluster.Signers
+	key, _ := keys["signing_key_file"].(string)
+	if !filepath.IsAbs(key) {
+		key = filepath.Join(filepath.Dir(r.To), key)
+	}
+	if info, statErr := os.Stat(key); statErr != nil || info.IsDir() {
+		delete(keys, "signing_key_file")
+		if len(signers) > 0 && r.To != "-" {
+			files.private, files.NewSigner, err = NewSigningKey()
+			files.signing = SigningKeyPath(r.To)
+			keys["signing_key_file"], signers = filepath.Base(files.signing), append(signers, files.NewSigner)
+		}
+	}
+	if len(signers) > 0 {
+		keys["signers"], files.Signers = signers, signers
+	} else if keys["signers"] != nil {
+		r.Note("warning: its signers are left out, so no signature is checked: give --signer")
+		delete(keys, "signers")
+	}
+	return err
+}
