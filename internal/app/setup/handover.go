@@ -17,18 +17,41 @@ import (
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
-// A Handover is what a service or cron lacks to work with a configuration that works in the shell of a person. It never
+// HandOver gives the service, or cron if service is nil, what it lacks for a cluster. If that includes secrets, it
+// first calls confirm with a line for each. After an error of confirm, nothing is changed.
+func HandOver(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
+	confirm func(receiver string, secrets []string) error) error {
+	receiver := "cron"
+	if service != nil {
+		receiver = "the service (user " + serviceUser + ")"
+		if err := service.findObstacle(ctx, cfg, cl); err != nil {
+			return fmt.Errorf("the service is not started, because %w", err)
+		}
+	}
+	h, err := planHandover(ctx, cfg, cl, service)
+	if err != nil {
+		return err
+	}
+	if secrets := h.secrets(); len(secrets) > 0 {
+		if err := confirm(receiver, secrets); err != nil {
+			return err
+		}
+	}
+	return h.apply()
+}
+
+// A handover is what a service or cron lacks to work with a configuration that works in the shell of a person. It never
 // includes access to SSH, Docker or the API of Kubernetes.
-type Handover struct {
+type handover struct {
 	configFile string
 	logins     map[string]setting.Login // by store
 	files      []config.NamedFile       // to copy for the service
 }
 
-// PlanHandover finds out what must be handed over for a cluster, and changes nothing. service is nil for cron, which
+// planHandover finds out what must be handed over for a cluster, and changes nothing. service is nil for cron, which
 // runs as the same user.
-func PlanHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service) (Handover, error) {
-	h := Handover{configFile: cfg.File, logins: map[string]setting.Login{}}
+func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service) (handover, error) {
+	h := handover{configFile: cfg.File, logins: map[string]setting.Login{}}
 	files := cfg.ConnectionFiles(cl)
 	for _, name := range cl.Stores {
 		login, err := cfg.Stores[name].FindLogin(ctx)
@@ -81,14 +104,14 @@ func chooseCopies(files []config.NamedFile, isUnreadable func(path string) bool)
 	return chosen
 }
 
-func (h Handover) copies() copies.Dir { return copies.In(filepath.Dir(h.configFile)) }
+func (h handover) copies() copies.Dir { return copies.In(filepath.Dir(h.configFile)) }
 
-func (h Handover) secretFile(store string) string {
+func (h handover) secretFile(store string) string {
 	return filepath.Join(filepath.Dir(h.configFile), "requorum-"+store+".secret")
 }
 
-// Secrets describes each secret that [Handover.Apply] would hand over, in one line.
-func (h Handover) Secrets() (lines []string) {
+// secrets describes each secret that apply would hand over, in one line.
+func (h handover) secrets() (lines []string) {
 	for _, store := range slices.Sorted(maps.Keys(h.logins)) {
 		if login := h.logins[store]; !login.Secret.IsZero() {
 			lines = append(lines, fmt.Sprintf("the secret of store %s, from %s: saved as %s", store,
@@ -102,8 +125,8 @@ func (h Handover) Secrets() (lines []string) {
 	return lines
 }
 
-// Apply saves the secrets, names them in the configuration, and copies the files. It can be repeated.
-func (h Handover) Apply() error {
+// apply saves the secrets, names them in the configuration, and copies the files. It can be repeated.
+func (h handover) apply() error {
 	for _, f := range h.files {
 		if _, err := h.copies().Add(f.Path); err != nil {
 			return err

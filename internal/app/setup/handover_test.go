@@ -47,12 +47,12 @@ func TestHandover(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			plan := func() (Handover, error) {
+			plan := func() (handover, error) {
 				cfg, err := config.Load(file, os.LookupEnv)
 				if err != nil {
 					t.Fatal(err)
 				}
-				return PlanHandover(t.Context(), cfg, cfg.Clusters["dcs"], nil)
+				return planHandover(t.Context(), cfg, cfg.Clusters["dcs"], nil)
 			}
 			h, err := plan()
 			if c.refusal != "" {
@@ -64,7 +64,7 @@ func TestHandover(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := h.Apply(); err != nil {
+			if err := h.apply(); err != nil {
 				t.Fatal(err)
 			}
 			data, _ := os.ReadFile(file)
@@ -73,11 +73,11 @@ func TestHandover(t *testing.T) {
 				strings.Contains(text, "hush") || strings.Count(text, "# the end") != 1 {
 				t.Errorf("want %q and the other lines as they were:\n%s", c.want, text)
 			}
-			if secret, _ := os.ReadFile(h.secretFile("main")); (string(secret) == "hush\n") != (len(h.Secrets()) == 1) {
-				t.Errorf("it names %q, and has saved %q", h.Secrets(), secret)
+			if secret, _ := os.ReadFile(h.secretFile("main")); (string(secret) == "hush\n") != (len(h.secrets()) == 1) {
+				t.Errorf("it names %q, and has saved %q", h.secrets(), secret)
 			}
-			if again, err := plan(); err != nil || len(again.Secrets()) > 0 {
-				t.Errorf("a second init asks for %q, %v", again.Secrets(), err)
+			if again, err := plan(); err != nil || len(again.secrets()) > 0 {
+				t.Errorf("a second init asks for %q, %v", again.secrets(), err)
 			}
 		})
 	}

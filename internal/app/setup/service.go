@@ -21,7 +21,7 @@ import (
 // The package creates this directory, this user and this unit for the service.
 const (
 	packagedConfig = "/etc/requorum/requorum.yaml"
-	ServiceUser    = "requorum"
+	serviceUser    = "requorum"
 	serviceUnit    = "requorum.service"
 )
 
@@ -38,7 +38,7 @@ type Service struct{ uid, gid int }
 
 // ServiceFor returns the service that uses a configuration file, or nil if no service does.
 func ServiceFor(configFile string) *Service {
-	u, err := user.Lookup(ServiceUser)
+	u, err := user.Lookup(serviceUser)
 	if absolute(configFile) != packagedConfig || err != nil || os.Geteuid() != 0 {
 		return nil
 	}
@@ -65,8 +65,8 @@ func (s *Service) CreateDirs(cfg *config.Config, cl *config.Cluster) error {
 	return nil
 }
 
-// FindObstacle returns why the service cannot back up a cluster even with its secrets, or nil.
-func (s *Service) FindObstacle(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
+// findObstacle returns why the service cannot back up a cluster even with its secrets, or nil.
+func (s *Service) findObstacle(ctx context.Context, cfg *config.Config, cl *config.Cluster) error {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return errors.New("systemd does not run on this machine")
 	}
@@ -82,7 +82,7 @@ func (s *Service) FindObstacle(ctx context.Context, cfg *config.Config, cl *conf
 				dir, cfg.File)
 		}
 		if !s.test(ctx, "-w", dir) {
-			return fmt.Errorf("it cannot write to %s: %s", dir, safetext.Command("chown", "-R", ServiceUser+":", dir))
+			return fmt.Errorf("it cannot write to %s: %s", dir, safetext.Command("chown", "-R", serviceUser+":", dir))
 		}
 	}
 	return nil

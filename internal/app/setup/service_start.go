@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -20,9 +21,28 @@ import (
 	"github.com/requorum/requorum/storage/repository"
 )
 
-// Start enables and starts the service, and returns the record of a backup that the service has then taken. After an
+// BackUp enables and starts the service, and returns a backup that the service has then taken. A backup that is not
+// complete comes with an error.
+func (s *Service) BackUp(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+	repo *repository.Repository) (backup.Result, error) {
+	run, err := s.start(ctx, cfg, cl, repo)
+	if err != nil {
+		return backup.Result{}, err
+	}
+	snap, _, err := repo.Find(ctx, run.Snapshot, time.Now())
+	var m catalog.Manifest
+	if err == nil {
+		m, err = repo.Manifest(ctx, snap)
+	}
+	if err == nil && run.Error != "" {
+		err = errors.New(run.Error)
+	}
+	return backup.Result{Manifest: m, Stores: snap.Stores}, err
+}
+
+// start enables and starts the service, and returns the record of a backup that the service has then taken. After an
 // error, a service that was not enabled before is stopped and disabled, so that it does not look as if it worked.
-func (s *Service) Start(ctx context.Context, cfg *config.Config, cl *config.Cluster,
+func (s *Service) start(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 	repo *repository.Repository) (catalog.Run, error) {
 	_, notEnabled := systemctl(ctx, "is-enabled")
 	run, err := startAndAwait(ctx, cfg, cl, repo)
@@ -49,7 +69,7 @@ func startAndAwait(ctx context.Context, cfg *config.Config, cl *config.Cluster,
 	for err == nil {
 		runs, _ := repo.RunsOf(ctx, "backup", begun.Add(-time.Second)) // a store that fails is an alert of the service
 		if i := slices.IndexFunc(runs, func(r catalog.Run) bool {
-			return r.User == ServiceUser && r.Host == host && r.Snapshot != "" && r.Started.After(begun)
+			return r.User == serviceUser && r.Host == host && r.Snapshot != "" && r.Started.After(begun)
 		}); i >= 0 {
 			return runs[i], nil
 		}

@@ -2,20 +2,14 @@ package setup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/setup"
-	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // firstBackup checks the new configuration, has a backup taken with it, and prints what to do next. If a service is
@@ -112,19 +106,7 @@ func backUpByService(ctx context.Context, env *wiring.Env, name string, service 
 		return backup.Result{}, err
 	}
 	env.PrintNote("starting the service, and waiting for its backup")
-	run, err := service.Start(ctx, t.Config, t.Cluster, repo)
-	if err != nil {
-		return backup.Result{}, err
-	}
-	snap, _, err := repo.Find(ctx, run.Snapshot, time.Now())
-	var m catalog.Manifest
-	if err == nil {
-		m, err = repo.Manifest(ctx, snap)
-	}
-	if err == nil && run.Error != "" {
-		err = errors.New(run.Error)
-	}
-	return backup.Result{Manifest: m, Stores: snap.Stores}, err
+	return service.BackUp(ctx, t.Config, t.Cluster, repo)
 }
 
 // handOver gives the service, or cron if service is nil, what it lacks. It names each secret, and asks first.
@@ -133,34 +115,28 @@ func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.
 	if err != nil {
 		return err
 	}
-	receiver := "cron"
-	if service != nil {
-		receiver = "the service (user " + setup.ServiceUser + ")"
-		if err := service.FindObstacle(ctx, t.Config, t.Cluster); err != nil {
-			return fmt.Errorf("the service is not started, because %w", err)
+	return setup.HandOver(ctx, t.Config, t.Cluster, service, func(receiver string, secrets []string) error {
+		fmt.Fprintf(env.Prose(env.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
+		if f.shareSecrets {
+			return nil
 		}
+		return askToShare(ctx, env.App, receiver)
+	})
+}
+
+// askToShare returns an error unless a person agrees that the receiver gets the secrets.
+func askToShare(ctx context.Context, a *cli.App, receiver string) error {
+	if !cli.IsTerminal(a.In) {
+		return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
 	}
-	handover, err := setup.PlanHandover(ctx, t.Config, t.Cluster, service)
+	answer, err := a.Ask(ctx, "Share them? [yes/no] ")
 	if err != nil {
 		return err
 	}
-	secrets := handover.Secrets()
-	if len(secrets) > 0 {
-		fmt.Fprintf(env.Prose(env.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
+	if !strings.EqualFold(answer, "yes") && !strings.EqualFold(answer, "y") {
+		return fmt.Errorf("%s needs secrets that you have not shared", receiver)
 	}
-	if len(secrets) > 0 && !f.shareSecrets {
-		if !cli.IsTerminal(env.In) {
-			return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
-		}
-		answer, err := env.Ask(ctx, "Share them? [yes/no] ")
-		if err != nil {
-			return err
-		}
-		if !strings.EqualFold(answer, "yes") && !strings.EqualFold(answer, "y") {
-			return fmt.Errorf("%s needs secrets that you have not shared", receiver)
-		}
-	}
-	return handover.Apply()
+	return nil
 }
 
 // checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
@@ -210,20 +186,6 @@ func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bo
 		a.PrintNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])
 	}
 	if f.cron && !isUnfinished {
-		fmt.Fprintln(a.Out, crontab(a, result.Cluster)) // no prose, whose long lines are broken
+		fmt.Fprintln(a.Out, setup.Crontab(a.ConfigFile, result.Cluster)) // no prose, whose long lines are broken
 	}
-}
-
-// crontab returns the lines for cron. They print only warnings and errors, which cron mails.
-func crontab(a *cli.App, name string) string {
-	program, err := os.Executable()
-	if err != nil {
-		program = "requorum"
-	}
-	words := []string{program}
-	if file, err := filepath.Abs(a.ConfigFile); err == nil && file != "/etc/requorum/requorum.yaml" {
-		words = append(words, "-c", file)
-	}
-	return fmt.Sprintf("17 * * * * %s backup %s --refuse-held >/dev/null && %[1]s expire %[2]s >/dev/null\n"+
-		"47 3 * * * %[1]s verify %[2]s >/dev/null", strings.ReplaceAll(safetext.Command(words...), "%", `\%`), name)
 }
