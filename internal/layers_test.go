@@ -1,4 +1,4 @@
-// Package internal has no code. Its test checks the layers that DESIGN.md shows.
+// Package internal has no code. Its tests check the layers that DESIGN.md shows, and the size of types in cmd.
 package internal
 
 import (
@@ -55,6 +55,23 @@ var forbidden = map[string][]string{
 	"storage/catalog":          {"os", "net", "storage"},
 }
 
+const commands = "cmd/requorum/internal/"
+
+// commandImports lists, for each package below commands, which of the others it may import. monitor schedules
+// the work of other commands, and setup calls them for demo, init and config check. repair runs command lines instead,
+// so that a remedy meets every refusal.
+var commandImports = map[string][]string{
+	"cli":     nil,
+	"wiring":  {"cli"},
+	"backups": {"cli", "wiring"},
+	"keys":    {"cli", "wiring"},
+	"restore": {"cli", "wiring"},
+	"drill":   {"cli", "wiring"},
+	"repair":  {"cli", "wiring"},
+	"monitor": {"cli", "wiring", "backups", "restore", "drill"},
+	"setup":   {"cli", "wiring", "backups", "keys", "restore", "drill"},
+}
+
 func isBelow(pkg string, folders ...string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") })
 }
@@ -78,7 +95,15 @@ func TestLayers(t *testing.T) {
 		if layerOf(pkg) < 0 {
 			t.Errorf("%s is in no layer", pkg)
 		}
+		name, isCommand := strings.CutPrefix(pkg, commands)
+		siblings, isListed := commandImports[name]
+		if isCommand && !isListed {
+			t.Errorf("%s has no row in commandImports", pkg)
+		}
 		for _, imported := range imports {
+			if sibling, ok := strings.CutPrefix(imported, commands); ok && isCommand && !slices.Contains(siblings, sibling) {
+				t.Errorf("%s imports %s, and may import only %v of its siblings", pkg, sibling, siblings)
+			}
 			if layer := layerOf(imported); layer >= 0 && layer < layerOf(pkg) {
 				t.Errorf("%s imports %s from a higher layer", pkg, imported)
 			}
