@@ -56,8 +56,7 @@ nightly: ## every lab, one after the other, and a table of the results (root, De
 
 # What the other labs run is left out here.
 test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, with the longest cases and kills at every step
-	@$(RUNTESTS) --packages "$$($(GO) list ./... | grep -v '/e2e/' | tr '
-' ' ')" \
+	@$(RUNTESTS) --packages "$$($(GO) list ./... | grep -v '/e2e/' | tr '\n' ' ')" \
 	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
 
 lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)

@@ -117,14 +117,14 @@ func recogniseStores(ctx context.Context, users []user, successor Key) error {
 	}
 	var errs []error
 	for _, u := range users {
-		for _, s := range u.Repository.Changes().Stores {
+		for _, s := range u.repo.Changes().Stores {
 			switch isOld, err := wasWrittenBefore(ctx, s.Store, successor.created); {
 			case err != nil:
 				errs = append(errs, fmt.Errorf("store %s: %w", s.Name, err))
 			case !isOld:
 				errs = append(errs, fmt.Errorf("store %s has nothing of %s from before the key was replaced on %s: is it "+
 					"mounted, with the right path or bucket? If it is new, the store before it may need the old key",
-					s.Name, u.Repository.Cluster(), successor.created.Format(time.DateOnly)))
+					s.Name, u.repo.Cluster(), successor.created.Format(time.DateOnly)))
 			}
 		}
 	}
