@@ -141,7 +141,8 @@ func TestStrangeHosts(t *testing.T) {
 
 	// The machine that works dies in the middle: what it brought is removed without it.
 	d.top = "ssh: {keep_program: false, binaries: [" + arm + ", " + program + "]}"
-	if !need.Reaches(need.Nightly) || errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
+	if !need.Reaches(need.Nightly) ||
+		errors.Is(exec.CommandContext(t.Context(), program, "version").Run(), syscall.ENOEXEC) {
 		t.Log("no 32-bit program runs here: h3 is restored with the program for this machine")
 		h3.off(t)
 		h3.under = ""

@@ -9,8 +9,9 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// Installed returns the etcd servers of this machine: those of [Servers], and with PID 0 those that a static pod, a container
-// or a systemd unit would start. A unit counts if it has "etcd" in its name, and its program is etcd. It only reads.
+// Installed returns the etcd servers of this machine: those of [Servers], and with PID 0 those that a static pod, a
+// container or a systemd unit would start. A unit counts if it has "etcd" in its name, and its program is etcd.
+// Installed only reads.
 func Installed(ctx context.Context) ([]Server, error) {
 	running, stopped := findContainers(ctx)
 	servers, err := serversBeside(ctx, running)

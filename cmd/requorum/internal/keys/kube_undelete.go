@@ -79,7 +79,7 @@ func (k *kubeCall) undelete(ctx context.Context, f undeleteFlags) error {
 	if err != nil {
 		return err
 	}
-	var out io.Writer = k.Out
+	out := k.Out
 	if k.JSON() {
 		out = k.Err
 	}
