@@ -82,7 +82,7 @@ func (s *site) live(as func(role string), locked bool) {
 	etcdtest.MustEqual(t, want, s.rows())
 	do("backup", "check", "dcs", "--wait", "0")
 	before := len(s.list())
-	s.cluster = given + "    schedules: {snapshot: '@every 2s'}\n"
+	s.cluster = given + "    schedules: {snapshot: '@every 2s'}\n    objectives: {rpo: 1h}\n"
 	s.configure()
 	s.serve()
 	until(t, "serve to take a backup", func() bool { return len(s.list()) > before })

@@ -75,6 +75,7 @@ func TestServeTellsPeople(t *testing.T) {
     endpoints: [%s]
     stores: [main]
     schedules: {snapshot: '@every 2s', deadline: 20s}
+    objectives: {rpo: 1h}
     thresholds: {observations: 1}
     heartbeat: {url_file: beat%s}
 stores: {main: {file: {path: store}}}

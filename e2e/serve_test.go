@@ -49,7 +49,7 @@ func (f *fleet) config(replica, more string) string {
 	b.WriteString("clusters:\n")
 	for _, name := range f.names {
 		fmt.Fprintf(&b, "  %s:\n    endpoints: [%s]\n    stores: [main]\n    schedules: {snapshot: '@every %s', "+
-			"verify: '@every 10s', deadline: 30s%s}\n    retention: {last: 500}\n",
+			"verify: '@every 10s', deadline: 30s%s}\n    retention: {last: 500}\n    objectives: {rpo: 1h}\n",
 			name, strings.Join(f.etcd.Endpoints(), ", "), f.every, f.plans)
 	}
 	fmt.Fprintf(&b, "stores: {main: {file: {path: %s}}}\nspool_dir: %s\nallow_tmpfs_spool: true\n%s\n",

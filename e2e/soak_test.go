@@ -84,6 +84,7 @@ func TestSoak(t *testing.T) {
     endpoints: [%s]
     stores: [main]
     schedules: {snapshot: "@every 5s", verify: "@every 20s", deadline: 60s}
+    objectives: {rpo: 1h}
     retention: {last: 1000}
 stores: {main: {s3: {bucket: %s, region: us-east-1, endpoint: "http://%s", path_style: true}}}
 spool_dir: %s/spool%d

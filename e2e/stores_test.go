@@ -158,6 +158,7 @@ func TestServeGoesOnWithoutAStore(t *testing.T) {
     endpoints: [%s]
     stores: [main, offsite]
     schedules: {snapshot: '@every 3s', verify: '@every 5s', expire: '@every 5s', deadline: 60s}
+    objectives: {rpo: 1h}
     retention: {last: 1000}
     thresholds: {observations: 1}
 stores:
