@@ -18,22 +18,25 @@ func TestReleasedVersion(t *testing.T) {
 	for _, commit := range command.Releases() {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			exchangeBackupsAndRuns(t, command.AtCommit(t, commit))
+			exchangeBackupsAndRuns(t, commit)
 		})
 	}
 }
 
-func exchangeBackupsAndRuns(t *testing.T, releasedProgram string) {
+func exchangeBackupsAndRuns(t *testing.T, commit string) {
 	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
 	released := s.in(t)
-	released.program = releasedProgram
+	released.program = command.AtCommit(t, commit)
 	etcdtest.MustFill(t, s.Client(t), etcdtest.FillOptions{Keys: 3000, ValueSize: 2000}) // several zstd frames
 	want := s.rows()
 	old, ours := released.backup(), s.backup()
 	s.run("config", "check").Exits(t, command.ExitOK, "a restore would work") // which it stores
 	for _, reader := range []string{"runs", "check"} {
-		if r := released.run(reader, "dcs").Exits(t, command.ExitOK); strings.Contains(r.Stdout+r.Stderr, "readiness") {
-			t.Errorf("%s does not ignore the result of readiness:\n%s%s", reader, r.Stdout, r.Stderr)
+		r := released.run(reader, "dcs").Exits(t, command.ExitOK)
+		output := r.Stdout + r.Stderr
+		// Only check reads that result, and the first three releases do not know it.
+		if reads := reader == "check" && commit == command.FourthRelease; strings.Contains(output, "readiness") != reads {
+			t.Errorf("%s shows the result of readiness: want %t, got:\n%s", reader, reads, output)
 		}
 	}
 	released.run("verify", "dcs", ours.ID).Exits(t, command.ExitOK)
