@@ -362,8 +362,15 @@ func listening(ctx context.Context, likely []restore.Process, urls ...string) ([
 		found := restore.Port{URL: raw}
 		if len(owners) > 0 {
 			found.PID, found.Owner = owners[0].PID, owners[0].Command
+		} else if areClosed(sockets) { // their process has ended during the search
+			continue
 		}
 		ports = append(ports, found)
 	}
 	return ports, nil
+}
+
+func areClosed(sockets []string) bool {
+	all, err := listeners()
+	return err == nil && !slices.ContainsFunc(all, func(l listener) bool { return slices.Contains(sockets, l.socket) })
 }
