@@ -69,6 +69,18 @@ func (p *memberDirs) findProcesses(ctx context.Context, s serviceStatus) (u plac
 	if u.ports, err = listening(ctx, u.processes, p.member.PeerURL, p.member.ClientURL); err != nil {
 		return u, fmt.Errorf("%s: look who listens on its ports: %w", p.member.Name, err)
 	}
+	isOfOther := func(port restore.Port) bool {
+		isOwner := func(process restore.Process) bool { return process.PID == port.PID }
+		return port.PID != 0 && !slices.ContainsFunc(u.processes, isOwner)
+	}
+	if !slices.ContainsFunc(u.ports, isOfOther) {
+		return u, nil
+	}
+	// A service manager may have started etcd again since the search for processes, and that one may have ended too.
+	if u.processes, err = p.processes(); err != nil {
+		return u, fmt.Errorf("%s: look for processes: %w", p.member.Name, err)
+	}
+	u.ports = slices.DeleteFunc(u.ports, func(port restore.Port) bool { return isOfOther(port) && !isAlive(port.PID) })
 	return u, nil
 }
 
