@@ -11,8 +11,8 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
@@ -169,7 +169,7 @@ func (r *backupRun) gapSince(last catalog.Snapshot, source *clusterState, snaps 
 	if last.ID == "" && len(snaps) > 0 {
 		gap[0][0] = source.line.Time
 	}
-	if err != nil || len(snaps) == 0 || len(state.EmptyStores(r.Repository.Stores(), snaps)) > 0 {
+	if err != nil || !holdings.Of(r.Repository.Stores(), snaps, err).AreKnown() {
 		return identity.Gaps{Last: gap, Blind: gap}
 	}
 	return identity.Gaps{Last: gap}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/store/trust"
 	"github.com/requorum/requorum/storage"
@@ -298,7 +298,7 @@ func (r *expireRun) refuseUnusual(ctx context.Context, own []catalog.Snapshot) (
 		if wrong := r.Repository.DescribeWrongKey(ctx, newest); wrong != "" {
 			r.out.Unusual = append(r.out.Unusual, wrong)
 		}
-		for _, store := range state.EmptyStores(r.Repository.Stores(), r.snaps) {
+		for _, store := range holdings.Of(r.Repository.Stores(), r.snaps, nil).Emptied() {
 			r.out.Unusual = append(r.out.Unusual, fmt.Sprintf("store %s is empty, so the others may have the last copies: "+
 				"mount it, or fill it with: requorum copy %s --to %[1]s", store, r.Repository.Cluster()))
 		}

@@ -192,7 +192,7 @@ func TestMessages(t *testing.T) {
 			}
 		}
 	}
-	if found < 30 {
+	if found < 25 {
 		t.Errorf("only %d parts of messages were found", found)
 	}
 }

@@ -240,9 +240,7 @@ func (d *drill) chooseBackup(ctx context.Context) error {
 		if f.Unlisted != nil {
 			evidence = append(evidence, "not every store answered: "+f.Unlisted.Error())
 		}
-		if named, ok := d.Repository.(interface{ Stores() []string }); ok {
-			d.report.Notes = append(d.report.Notes, f.Doubts(named.Stores())...)
-		}
+		d.report.Notes = append(d.report.Notes, f.Holdings().Doubts()...)
 		return evidence, nil
 	})
 }

@@ -340,7 +340,7 @@ func TestMajorityStartedEmpty(t *testing.T) {
 	}
 	advice, all := s.critical("went_back")
 	all += s.run("restore", "dcs", "--yes").Exits(t, command.ExitRefused, "started empty").String()
-	if strings.Contains(all, "replace-member") || strings.Contains(all, "systemctl start") {
+	if strings.Contains(all, "replace-member") || strings.Contains(all, "starts etcd") {
 		t.Errorf("the advice joins a member to the empty cluster:\n%s", all)
 	}
 	s.run("replace-member", "dcs", s.Members[2].Name, "--yes").Exits(t, command.ExitError, "started empty")

@@ -110,7 +110,7 @@ func TestAdviceToStartWarnsOfPatroni(t *testing.T) {
 	}
 	s.cluster = "    agents: [{patroni: {scope: main}}]"
 	s.configure()
-	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "start etcd on", "only if Patroni runs on the last primary")
+	s.run("check", "dcs", "--wait", "0").Exits(t, 2, "Patroni could promote", "waits for the last primary")
 }
 
 // lastLine returns the last line of a text, without indentation.

@@ -20,9 +20,8 @@ func TestCheckAdvisesNoStartWithoutData(t *testing.T) {
 	s.Kill(t)
 	s.Members[2].Wipe(t)
 	r := s.run("check", "dcs")
-	for _, want := range []string{"quorum lost: start etcd on etcd1 and etcd2\n",
-		"etcd on etcd3 is stopped", "has no database: do not start it",
-		"wait until the cluster serves, then:\n    requorum replace-member dcs etcd3"} {
+	for _, want := range []string{"quorum lost: etcd is stopped on etcd1 and etcd2, and", "requorum repair dcs",
+		"etcd on etcd3 is stopped", "has no database: do not start it"} {
 		if !strings.Contains(r.Stdout+r.Stderr, want) {
 			t.Errorf("check does not report %q:\n%s", want, r)
 		}
@@ -57,7 +56,7 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 	s.WaitHealthy(t)
 	third.Stop(t)
 	s.putEach("/later/", 1)
-	if r := s.run("check", "dcs").Exits(t, 2, "systemctl start"); strings.Contains(r.Stdout, "do not start") {
+	if r := s.run("check", "dcs").Exits(t, 2, "starts etcd there"); strings.Contains(r.Stdout, "do not start") {
 		t.Errorf("a member that only lags is not to be started:\n%s", r)
 	}
 	s.Kill(t)
@@ -65,7 +64,7 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 		m.Wipe(t)
 		tool(t, "mv", "-T", m.DataDir+".old", m.DataDir)
 	}
-	s.run("check", "dcs").Exits(t, 2, "that most members lack", "restore dcs --plan")
+	s.run("check", "dcs").Exits(t, 2, "has forgotten what it had acknowledged", "rebuilds the cluster")
 	for _, m := range others {
 		m.Start(t)
 	}
@@ -73,9 +72,9 @@ func TestCheckAdvisesNoStartOverOtherWrites(t *testing.T) {
 		m.WaitHealthy(t)
 	}
 	s.putEach("/new/", 20)
-	for _, advice := range []string{"replace-member dcs " + third.Name, "restore dcs --plan"} {
+	for _, advice := range []string{"replace-member dcs " + third.Name, "rebuilds the cluster"} {
 		r := s.run("check", "dcs").Exits(t, 2, "its disk has writes that", advice)
-		if strings.Contains(r.Stdout, "start etcd") || strings.Contains(r.Stdout, "start the others") {
+		if strings.Contains(r.Stdout, "starts etcd") {
 			t.Errorf("the advice overwrites the third member:\n%s", r)
 		}
 		s.Kill(t)
@@ -92,7 +91,7 @@ func TestCheckAdvisesNoStartWithoutLog(t *testing.T) {
 	s.backup()
 	s.Stop(t)
 	tool(t, "rm", "-r", filepath.Join(s.Members[0].DataDir, "member", "wal"))
-	s.run("check", "dcs").Exits(t, 2, "its raft log cannot be read", "restore dcs --plan")
+	s.run("check", "dcs").Exits(t, 2, "its raft log cannot be read", "rebuilds the cluster")
 }
 
 // The backups are encrypted to a key that this machine should have, and lacks.
@@ -128,8 +127,8 @@ func TestCheckAdvisesNoStartBehindTheStores(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(m.DataDir), os.Rename(old, m.DataDir)); err != nil {
 		t.Fatal(err)
 	}
-	r := s.run("check", "dcs").Exits(t, 2, "its disk is older than what the stores have", "restore dcs --plan")
-	if strings.Contains(r.Stdout, "systemctl start") {
+	r := s.run("check", "dcs").Exits(t, 2, "its disk is older than what the stores have", "rebuilds the cluster")
+	if strings.Contains(r.Stdout, "starts etcd") {
 		t.Errorf("check advises a start:\n%s", r)
 	}
 }

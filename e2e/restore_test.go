@@ -35,7 +35,7 @@ func TestKilledRestoreGoesOn(t *testing.T) {
 			s := s.in(t)
 			s.killed(stage, "restore", "dcs", "--yes", "--replace-healthy", "dcs", "--at", s.list()[0].ID)
 			if stage == "exchange" { // every member is stopped, and may be started only by the run
-				s.run("check", "dcs", "--wait", "0").Exits(t, 2, "do not start them by hand", "restore dcs")
+				s.run("check", "dcs", "--wait", "0").Exits(t, 2, "do not start etcd by hand", "restore dcs")
 			}
 			args := []string{"--at", s.list()[0].ID}
 			if stage == "predict" { // the cluster serves still
@@ -262,7 +262,7 @@ func TestPartialEnds(t *testing.T) {
 	s.run("check", "dcs").Exits(t, 2, "CRITICAL: dcs: 2 of 3 members healthy", follower.ClientURL)
 	s.lose()
 	s.run("check", "dcs").Exits(t, 2, "CRITICAL: dcs: 0 of 3 members healthy", "the quorum is lost",
-		"restore dcs --plan")
+		"rebuilds the cluster")
 
 	r := s.run("restore", "dcs", "--yes", "--without", s.Members[2].Name).Exits(t, command.ExitPartly,
 		s.Members[2].Name)

@@ -21,15 +21,23 @@ type diskReader struct {
 // run has kept or not changed. Members that cannot be read are errors in unreadable.
 func (dr *diskReader) survivors(ctx context.Context, statuses []cluster.MemberStatus, run string) (
 	found []lineage.Disk, unreadable []error, err error) {
+	found, errs, err := dr.readLogs(ctx, statuses, run)
+	for _, m := range dr.targets() {
+		if errs[m.Name] != nil {
+			unreadable = append(unreadable, errs[m.Name])
+		}
+	}
+	return found, unreadable, err
+}
+
+// readLogs is [diskReader.survivors] with the errors by the names of their members.
+func (dr *diskReader) readLogs(ctx context.Context, statuses []cluster.MemberStatus, run string) (
+	found []lineage.Disk, errs map[string]error, err error) {
 	states, errs, err := inspectMembers(ctx, dr.targets(), InspectRequest{Run: run, Log: true})
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, m := range dr.targets() {
-		if errs[m.Name] != nil {
-			unreadable = append(unreadable, errs[m.Name])
-			continue
-		}
 		s := states[m.Name]
 		if s.Log == nil || run != "" && s.Journal == nil {
 			continue
@@ -53,7 +61,7 @@ func (dr *diskReader) survivors(ctx context.Context, statuses []cluster.MemberSt
 		found = append(found, d)
 	}
 	lineage.Rank(found)
-	return found, unreadable, nil
+	return found, errs, nil
 }
 
 // comparedSurvivors is [diskReader.survivors] for the choice of a source. Peers also hash their databases.

@@ -75,6 +75,8 @@ func (fl *fleet) askListed(ctx context.Context, members []ListedMember, o *obser
 			v.Quorum = decide.QuorumYes
 			o.healthy = append(o.healthy, h.Endpoint)
 			o.unnamed = append(o.unnamed, v.Name)
+		case answer == cluster.AnswerNoLeader:
+			v.Electing, v.Why = true, "the configuration does not name it, and it runs without a leader"
 		case v.Quorum == decide.QuorumUnknown:
 			v.Why = fmt.Sprintf("the configuration does not name it, and it does not answer: %v", h.Err)
 		}

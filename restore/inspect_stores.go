@@ -1,97 +1,68 @@
 package restore
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/holdings"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
 // freshFor is how old the newest backup may be at least without a doubt that there are newer ones.
 const freshFor = 15 * time.Minute
-
-// A storeState is what one store has of a cluster's backups.
-type storeState struct {
-	name       string
-	unanswered bool // nothing is known of it
-	hides      bool // something in it hides backups
-	backups    int
-	newest     catalog.Snapshot
-}
 
 // isNewer reports whether backup a was taken after b. Their times are whole seconds.
 func isNewer(a, b catalog.Snapshot) bool {
 	return a.Time.After(b.Time) || a.Time.Equal(b.Time) && a.Revision > b.Revision
 }
 
-// storeStates returns what each store has; nil if the repository does not name its stores.
-func (ar *archive) storeStates(history *storedHistory) (states []storeState) {
-	repo, named := ar.backupRepository().(interface{ Stores() []string })
-	if !named {
-		return nil
-	}
-	catalog.Mark(history.snaps, history.lines)
-	unanswered, hides := map[string]bool{}, map[string]bool{}
-	for _, e := range repository.StoreErrors(history.err) {
-		unanswered[e.Store], hides[e.Store] = true, hides[e.Store] || errors.Is(e, repository.ErrHidden)
-	}
-	for _, name := range repo.Stores() {
-		s := storeState{name: name, unanswered: unanswered[name], hides: hides[name]}
-		for _, snap := range history.snaps {
-			if !slices.Contains(snap.Stores, name) || snap.SavedFor != "" {
-				continue
-			}
-			s.backups++
-			if !snap.Time.Before(s.newest.Time) { // they are sorted
-				s.newest = snap
-			}
-		}
-		states = append(states, s)
-	}
-	return states
+// holdings returns what each store has.
+func (ar *archive) holdings(history *storedHistory) holdings.Stores {
+	all := state.Finder{Backups: ar.backupRepository(), Lines: history.lines, Snaps: history.snaps, Unlisted: history.err}
+	return all.Holdings()
 }
 
 // checkStores warns of stores that are empty or behind. It also returns the reasons why a newer backup may
 // exist: something hides backups; a record names one, and a store does not answer; or a store is empty, which may not
 // be mounted, and the newest backup elsewhere is older than usual.
 func (ar *archive) checkStores(history *storedHistory) (checks []Check, doubts []string) {
-	states := ar.storeStates(history)
-	var best storeState
+	catalog.Mark(history.snaps, history.lines)
+	states := ar.holdings(history)
+	var best holdings.Store
 	for _, s := range states {
-		if isNewer(s.newest, best.newest) {
+		if isNewer(s.Newest, best.Newest) {
 			best = s
 		}
 	}
-	if best.backups == 0 {
+	if best.Backups == 0 {
 		return nil, nil
 	}
 	warn := func(format string, args ...any) {
 		detail := fmt.Sprintf(format, args...) + fmt.Sprintf("; %s has %s, the newest of %s",
-			best.name, catalog.Count(best.backups, "backup"), stamp(best.newest.Time))
+			best.Name, catalog.Count(best.Backups, "backup"), stamp(best.Newest.Time))
 		checks = append(checks, Check{Name: "stores", Status: CheckWarning, Detail: detail})
 		ar.warnIfUnseen(detail)
 	}
-	missing := history.newestMissing(best.newest.Time)
+	missing := history.newestMissing(best.Newest.Time)
 	for _, s := range states {
 		switch {
-		case s.hides:
-			doubts = append(doubts, fmt.Sprintf("something in store %s can hide backups (%v)", s.name, history.err))
-		case s.unanswered: // the plan notes its error
+		case s.State == holdings.Obscured:
+			doubts = append(doubts, fmt.Sprintf("something in store %s can hide backups (%v)", s.Name, history.err))
+		case s.State == holdings.Unreachable: // the plan notes its error
 			if missing != "" {
-				doubts = append(doubts, fmt.Sprintf("store %s does not answer, and %s is in no other", s.name, missing))
+				doubts = append(doubts, fmt.Sprintf("store %s does not answer, and %s is in no other", s.Name, missing))
 			}
-		case s.backups == 0:
-			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.name)
+		case s.State == holdings.Empty:
+			warn("store %s is empty (is it mounted, with the right path or bucket?)", s.Name)
 			if missing != "" {
-				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.name, missing))
-			} else if history.isOverdue(best.newest.Time, ar.Now()) {
-				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.name))
+				doubts = append(doubts, fmt.Sprintf("store %s is empty, and %s is in no other", s.Name, missing))
+			} else if history.isOverdue(best.Newest.Time, ar.Now()) {
+				doubts = append(doubts, fmt.Sprintf("store %s is empty", s.Name))
 			}
-		case isNewer(best.newest, s.newest):
-			warn("store %s is behind: its newest backup is %s of %s", s.name, s.newest.ID, stamp(s.newest.Time))
+		case isNewer(best.Newest, s.Newest):
+			warn("store %s is behind: its newest backup is %s of %s", s.Name, s.Newest.ID, stamp(s.Newest.Time))
 		}
 	}
 	return checks, doubts

@@ -85,8 +85,8 @@ func (c comparison) findStoredDoubts(ctx context.Context, known knownState) (dou
 	}
 	onlyBackupsAreLeft := known.File == c.own.File
 	isChosen := c.At == "" || c.At == "latest" || strings.HasPrefix(c.At, BeforeKey)
-	if repo, named := c.backupRepository().(interface{ Stores() []string }); named && onlyBackupsAreLeft && isChosen {
-		doubts = append(doubts, c.archive.newFinder(c.history, "").Doubts(repo.Stores())...)
+	if onlyBackupsAreLeft && isChosen {
+		doubts = append(doubts, c.archive.holdings(c.history).Doubts()...)
 	}
 	return doubts
 }

@@ -1,18 +1,22 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // errSlowHost means that a diagnosis has not waited for a host any longer.
@@ -50,40 +54,92 @@ func (h *limitedHost) Inspect(ctx context.Context, req InspectRequest) (State, e
 	return state, err
 }
 
-// describeMachines returns what the hosts have shown, by the names of their members.
-func (fl *fleet) describeMachines(ctx context.Context, o *observation, disks []lineage.Disk) map[string]decide.Machine {
-	damage := fl.findDamage(ctx, disks)
-	machines := map[string]decide.Machine{}
-	for name, s := range o.states {
-		m := decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
-			Crashing: o.keepsCrashing(name), Damage: damage[name], WasAt: fl.findOldAddress(ctx, name, s)}
-		m.Start = describeStart(fl.member(name).Member)
-		m.Blank = !s.Unseen && s.LastWrite.IsZero()
-		if i := slices.IndexFunc(disks, func(d lineage.Disk) bool { return d.Name == name }); i >= 0 {
-			m.Blank = disks[i].IsWhole() && disks[i].IsBlank()
-		}
-		if s.Device != "" {
-			m.Free = &s.FreeBytes
-		}
-		if wal := fl.member(name).WALDir; wal != "" && s.WALFree > 0 && s.WALFree < s.FreeBytes {
-			m.DataDir, m.Free = wal, &s.WALFree
-		}
-		for _, p := range s.Problems {
-			switch {
-			case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
-			case p.Check == decide.UnusedDataCheck:
-				m.UnusedData = p.Detail
-			case p.Check == "tls files":
-				m.Certificates = append(m.Certificates, p.Detail)
-			case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):
-				m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
-			case p.Check == "flags", p.Check == "owner":
-				m.Settings = append(m.Settings, p.Detail)
-			}
-		}
-		machines[name] = m
+// readDisks returns the disks of all configured members, by their names.
+func (r *restoration) readDisks(ctx context.Context, g *groundwork) (map[string]diagnosis.Disk, error) {
+	o := g.o
+	logs, errs, err := r.on(slices.Collect(maps.Keys(o.states))...).disks.readLogs(ctx, o.statuses, "")
+	if err != nil {
+		return nil, err
 	}
-	return machines
+	r.fleet.addDamage(ctx, logs)
+	disks := map[string]diagnosis.Disk{}
+	for _, m := range r.Members {
+		s, isReached := o.states[m.Name]
+		i := slices.IndexFunc(logs, func(d lineage.Disk) bool { return d.Name == m.Name })
+		switch failure := cmp.Or(o.errs[m.Name], errs[m.Name]); {
+		case failure != nil:
+			disks[m.Name] = diagnosis.Disk{Why: failure.Error(), Slow: errors.Is(failure, errSlowHost)}
+		case !isReached:
+			disks[m.Name] = diagnosis.Disk{Why: "its host was left out"}
+		case s.Unseen:
+			disks[m.Name] = diagnosis.Disk{Why: "this user may not read " + m.DataDir}
+		case i < 0:
+			disks[m.Name] = diagnosis.Disk{State: diagnosis.NoData}
+		default:
+			disks[m.Name] = diagnosis.Disk{State: diagnosis.Read, Disk: logs[i], Voters: r.fleet.nameVoters(ctx, s.Listed),
+				Stored: g.history.endOf(g.history.lineOf(logs[i]))}
+		}
+	}
+	return disks, nil
+}
+
+// nameVoters returns the names of listed members, as the configuration has them.
+func (fl *fleet) nameVoters(ctx context.Context, listed []ListedMember) (names []string) {
+	for _, l := range listed {
+		if m := fl.configuredAs(ctx, l); m != nil {
+			l.Name = m.Name
+		}
+		names = append(names, l.Name)
+	}
+	return names
+}
+
+// findReplacedBy returns the ids of the clusters that the run of a journal has replaced, if a disk still has the data
+// of that run. A cluster that a person has accepted since does not count. The journal can be nil.
+func (h *storedHistory) findReplacedBy(j *Journal, disk diagnosis.Disk) (ids []string) {
+	if j == nil || disk.Opened == 0 || !j.Plan.proven() {
+		return nil
+	}
+	current, _ := catalog.Current(h.lines)
+	for _, old := range j.Plan.Disks {
+		isAccepted := current.Accepted && current.ClusterID == old.ClusterID
+		if old.ClusterID != "" && old.ClusterID != disk.Log.ClusterID && !isAccepted {
+			ids = append(ids, old.ClusterID)
+		}
+	}
+	return ids
+}
+
+// describeMachine returns what the host of a member has shown.
+func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Member, s State,
+	disk diagnosis.Disk) *decide.Machine {
+	m := &decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
+		Crashing: o.keepsCrashing(member.Name), Exits: s.Exits, Damage: disk.Log.DBDamage, Start: describeStart(member),
+		Blank: disk.State == diagnosis.NoData || disk.State == diagnosis.Read && disk.IsWhole() && disk.IsBlank(),
+		WasAt: fl.findOldAddress(ctx, member.Name, s)}
+	if s.Device != "" {
+		m.Free = &s.FreeBytes
+	}
+	if member.WALDir != "" && s.WALFree > 0 && s.WALFree < s.FreeBytes {
+		m.DataDir, m.Free = member.WALDir, &s.WALFree
+	}
+	if s.Flags != nil && s.Flags.ForceNewCluster {
+		m.ForcesNewCluster = cmp.Or(s.Flags.File, s.Flags.From)
+	}
+	for _, p := range s.Problems {
+		switch {
+		case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
+		case p.Check == decide.UnusedDataCheck:
+			m.UnusedData = p.Detail
+		case p.Check == "tls files":
+			m.Certificates = append(m.Certificates, p.Detail)
+		case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):
+			m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
+		case p.Check == "flags", p.Check == "owner":
+			m.Settings = append(m.Settings, p.Detail)
+		}
+	}
+	return m
 }
 
 // describeStart returns what a person does to start a member, or "" for the unit etcd and for commands of one's own.
@@ -102,22 +158,20 @@ func describeStart(m Member) string {
 	return ""
 }
 
-// findDamage returns what is wrong with databases, by member. It has every page checked where etcd is stopped.
-func (fl *fleet) findDamage(ctx context.Context, disks []lineage.Disk) map[string]string {
-	damage := map[string]string{}
+// addDamage has every page checked in the databases whose etcd is stopped, and adds what is wrong with them.
+func (fl *fleet) addDamage(ctx context.Context, disks []lineage.Disk) {
 	var unchecked []Placed
 	for _, d := range disks {
-		if damage[d.Name] = d.Log.DBDamage; d.Server == nil && !d.IsDamaged() && d.Log.DBHash == "" {
+		if d.Server == nil && !d.IsDamaged() && d.Log.DBHash == "" {
 			unchecked = append(unchecked, fl.member(d.Name))
 		}
 	}
 	states, _, _ := inspectMembers(ctx, unchecked, InspectRequest{Log: true, Hash: true}) // no answer is unknown
-	for name, s := range states {
-		if s.Log != nil {
-			damage[name] = s.Log.DBDamage
+	for i, d := range disks {
+		if checked := states[d.Name].Log; checked != nil {
+			disks[i].Log.DBDamage = checked.DBDamage
 		}
 	}
-	return damage
 }
 
 // describeOpenRun returns a run with the command that finishes it, or nil unless it is unfinished.

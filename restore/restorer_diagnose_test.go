@@ -24,16 +24,12 @@ func TestDiagnosisOfUnreadDisks(t *testing.T) {
 	b.backup()
 	b.Kill(t)
 	r := b.restorer(nil)
-	for i, want := range []string{"systemctl start etcd", "restore dcs --gone etcd1",
-		"restore dcs --gone etcd1 --gone etcd2"} {
+	for i, want := range []string{"starts etcd there, and loses nothing",
+		"starts etcd there, and loses any later writes that only the disk of etcd1", "start no member yet"} {
 		d, err := r.Diagnose(t.Context())
 		if err != nil || !strings.Contains(d.Advice, want) || len(d.Outage.Unread) != i {
 			t.Errorf("%d hosts are away: want %q: %+v, %v", i, want, d, err)
 		}
-		if i > 0 && (strings.Contains(d.What+d.Advice, "start etcd") || !strings.Contains(d.Advice, "the disk of etcd1")) {
-			t.Errorf("%d hosts are away: want no start, and the name of the disk: %+v", i, d)
-		}
-		t.Log(d.What, "\n", d.Offer.List("try"))
 		r.Members[i].On = destroyedHost{}
 	}
 }

@@ -95,8 +95,7 @@ func TestCrashLoop(t *testing.T) {
 	n.sh(t, `p=$(pidof etcd); kill -STOP $p
 		yes | dd of=/var/lib/etcd/member/snap/db bs=4096 seek=2 count=1000 conv=notrunc iflag=fullblock; kill -KILL $p`)
 	n.await(t, "grep -q 'back-off 1m20s restarting failed container=etcd' /var/log/kubelet.log")
-	n.requorum(t, "check", "dcs").Exits(t, checkCritical, "its etcd keeps crashing, and its database is damaged",
-		"restore dcs --plan")
+	n.requorum(t, "check", "dcs").Exits(t, checkCritical, "its database is damaged", "rebuilds the cluster")
 	r, took := n.timeRepair(t, "requorum restore dcs --yes")
 	r.Exits(t, command.ExitOK, "may have had more", agents.Reconnected)
 	if took > 70*time.Second {

@@ -199,7 +199,7 @@ func (s *site) followAdvice() {
 			last = check()
 			next = s.trueOffers(last)
 		}
-		switch start := last.name() == "check" && strings.Contains(last.Stdout, "quorum lost: start etcd on"); {
+		switch start := last.name() == "check" && strings.Contains(last.Stdout, "quorum lost: etcd is stopped on"); {
 		case start && !started:
 			s.boot(filter(s.Members, func(m *etcdtest.Member) bool { return exists(m.DataDir) })...)
 			if started = true; broken() {

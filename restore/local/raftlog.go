@@ -86,7 +86,8 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 	case logErr == nil:
 		l.ClusterID, l.Term, l.Index, l.Commit, l.Damage = cluster.HexID(log.ClusterID), log.Term, log.Index,
 			log.Commit, log.Damage
-		l.Change, l.ChangeSum = log.Change, log.ChangeSum
+		l.Change, l.ChangeSum, l.Settled, l.SettledSum = log.Change, log.ChangeSum, log.Settled, log.SettledSum
+		l.OpenTerm, l.Since = log.OpenTerm, log.Since
 		if at != nil && at.IsRestoredAfter(log) {
 			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
 		} else if at != nil && at.Index > log.Index && l.Damage == "" {

@@ -10,9 +10,9 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -118,7 +118,7 @@ func recogniseStores(ctx context.Context, users []user, successor Key) error {
 	var errs []error
 	for _, u := range users {
 		for _, s := range u.repo.Changes().Stores {
-			switch isOld, err := wasWrittenBefore(ctx, s.Store, successor.created); {
+			switch isOld, err := holdings.WasWrittenBefore(ctx, s.Store, successor.created); {
 			case err != nil:
 				errs = append(errs, fmt.Errorf("store %s: %w", s.Name, err))
 			case !isOld:
@@ -129,17 +129,6 @@ func recogniseStores(ctx context.Context, users []user, successor Key) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// wasWrittenBefore reports whether a store got a line before a moment. Lines are never deleted. The store's own time
-// counts, because a new store gets copies of old lines.
-func wasWrittenBefore(ctx context.Context, s storage.Store, moment time.Time) (bool, error) {
-	for o, err := range s.List(ctx, catalog.LinesPrefix, "") {
-		if err != nil || o.Modified.Before(moment) {
-			return err == nil, err
-		}
-	}
-	return false, nil
 }
 
 // countBackups includes the backups that are restored only when a person names them.

@@ -13,7 +13,9 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/daemon"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -126,13 +128,8 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	w.compare(ctx, &o)
 	w.tracker.Replace(o, func(id string) (bool, error) { return w.isRestored(ctx, id) })
-	found := w.tracker.Add(o)
-	if len(w.restores) == 0 || o.Healthy > 0 {
-		found = check.WentBack(w.name, w.history, found)
-	}
-	if len(w.restores) > 0 {
-		found = health.DuringRestore(found, w.restores[0])
-	}
+	facts := w.gatherFacts(ctx, o)
+	found := slices.Concat(health.JudgeHistory(facts), w.tracker.Add(o, facts))
 	if w.deletions != nil && len(w.restores) == 0 {
 		found = append(found, w.deletions.update(ctx, o)...)
 	}
@@ -156,6 +153,22 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	slices.SortFunc(out.Members, func(a, b daemon.MemberState) int { return strings.Compare(a.Name, b.Name) })
 	out.Detail, err = json.Marshal(o)
 	return out, err
+}
+
+// gatherFacts returns the facts for the diagnosis. The service has no login on the hosts, and reads the stores only if
+// they must tell two clusters apart.
+func (w *watcher) gatherFacts(ctx context.Context, o health.Observation) diagnosis.Facts {
+	facts := o.Facts(w.name)
+	facts.Hold = health.HoldFact(w.restores)
+	if len(w.restores) == 0 || o.Healthy > 0 {
+		facts.WentBack = health.WentBackFact(w.name, w.history)
+	}
+	if len(o.ClusterIDs) > 1 {
+		ctx, cancel := context.WithTimeout(cache.AllowListings(ctx, o.Time.Add(-time.Minute)), 10*time.Second)
+		defer cancel()
+		facts.Stores = state.Load(ctx, w.repo, o.Time).Summarize(ctx)
+	}
+	return facts
 }
 
 // compare compares the members with each other, and the cluster with its backups. Hashes and listings are expensive, so

@@ -78,7 +78,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 		return c.Problems[i].What + "; " + c.Problems[i].Advice, o.Problems[j].What + "; " + o.Problems[j].Advice
 	}
 	namesDisks := func(check, serve string) bool {
-		return strings.Contains(check, "look at all data dirs") && strings.HasSuffix(serve, "requorum check dcs") &&
+		return strings.Contains(check, "start no member yet") && strings.HasSuffix(serve, "requorum repair dcs") &&
 			!strings.Contains(check+serve, "start etcd")
 	}
 	if check, serve := advice(); !namesDisks(check, serve) {

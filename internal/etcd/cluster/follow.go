@@ -91,6 +91,13 @@ func (c *Client) Follow(ctx context.Context) bool {
 	return len(listed) > 0 && context.Cause(ctx) == nil && c.setEndpoints(names)
 }
 
+// HasDropped reports whether Follow has dropped a configured endpoint. Follow takes it back if another cluster answers
+// there, as when a machine returns that a restore has given up.
+func (c *Client) HasDropped() bool {
+	isDropped := func(name string) bool { return !slices.Contains(c.Endpoints(), name) }
+	return slices.ContainsFunc(c.options.Endpoints, isDropped)
+}
+
 // firstCurrentMembers is like CurrentMembers, but asks all endpoints at once. The list is empty without an answer.
 func (c *Client) firstCurrentMembers(ctx context.Context) (clusterID uint64, members []Member) {
 	ctx, cancel := context.WithTimeout(ctx, followTimeout)

@@ -43,6 +43,14 @@ type Log struct {
 	// ChangeSum is its checksum. Each request has an id of its own, so it differs in another history.
 	Change    uint64 `json:"change,omitempty"`
 	ChangeSum uint32 `json:"change_sum,omitempty"`
+	// Settled and SettledSum are the same for the last change up to Commit.
+	Settled    uint64 `json:"settled,omitempty"`
+	SettledSum uint32 `json:"settled_sum,omitempty"`
+	// OpenTerm is the term of the first change after Commit, or 0.
+	OpenTerm uint64 `json:"open_term,omitempty"`
+	// Since is the term in which the log got its first entry from a leader, or 0. A member that was started empty has
+	// copied older entries, and so cannot tell what it had acknowledged before this term.
+	Since uint64 `json:"since,omitempty"`
 	// Damage is the place and the reason if the log could not be read to its end. An incomplete last record is not
 	// damage: the member crashed while writing it and had not acknowledged it.
 	Damage string `json:"damage,omitempty"`
@@ -73,8 +81,16 @@ type logReader struct {
 	floor   uint64              // up to this index, a snapshot has data that the entries lack
 	founded uint64              // the end of the entries about members with which a complete log begins
 	terms   []position          // the first entry of each term, without those that were replaced later
+	open    []change            // the changes after Commit
+	isLed   bool                // a leader has sent an entry or a snapshot
 	crc     uint32              // checksum at the end of the last file, with which the next file begins
 	end     int64               // offset after the last whole record of that file
+}
+
+// A change is an entry that changes keys, users or roles.
+type change struct {
+	position
+	sum uint32
 }
 
 func readLog(ctx context.Context, dir string, r *logReader) (Log, error) {
@@ -109,6 +125,9 @@ func readLog(ctx context.Context, dir string, r *logReader) (Log, error) {
 	}
 	if r.ClusterID == 0 {
 		return Log{}, fmt.Errorf("read the write-ahead log in %s: it does not say which cluster it is of", dir)
+	}
+	if len(r.open) > 0 {
+		r.OpenTerm = r.open[0].term
 	}
 	return r.Log, nil
 }
@@ -278,7 +297,7 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 		if err := proto.Unmarshal(rec.Data, &s); err != nil {
 			return err
 		}
-		r.Commit = s.GetCommit()
+		r.addState(&s)
 	case wal.SnapshotType:
 		var s walpb.Snapshot
 		if err := proto.Unmarshal(rec.Data, &s); err != nil {
@@ -286,7 +305,7 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 		}
 		if at := (position{index: s.GetIndex(), term: s.GetTerm()}); r.isReplacedBy(at) {
 			r.Term, r.Index, r.floor, r.Change = at.term, at.index, at.index, 0
-			r.terms = []position{at}
+			r.terms, r.open, r.isLed = []position{at}, nil, true
 		} else if at.index == r.founded { // etcdutl has restored a database
 			r.floor = max(r.floor, at.index)
 		}
@@ -298,6 +317,17 @@ func (r *logReader) addRecord(rec *walpb.Record) error {
 		r.addEntry(e)
 	}
 	return nil
+}
+
+// addState adds the term and the commit index, which etcd writes after the entries that they belong to.
+func (r *logReader) addState(s *raftpb.HardState) {
+	r.Commit = s.GetCommit()
+	if r.isLed && r.Since == 0 {
+		r.Since = s.GetTerm()
+	}
+	for len(r.open) > 0 && r.open[0].index <= r.Commit {
+		r.Settled, r.SettledSum, r.open = r.open[0].index, r.open[0].sum, r.open[1:]
+	}
 }
 
 // isReplacedBy reports whether a snapshot is from the leader, and replaces all entries: the log ends before it, or has
@@ -326,8 +356,13 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 	if len(r.terms) == 0 || r.terms[len(r.terms)-1].term != r.Term {
 		r.terms = append(r.terms, position{index: r.Index, term: r.Term})
 	}
+	for len(r.open) > 0 && r.open[len(r.open)-1].index >= r.Index {
+		r.open = r.open[:len(r.open)-1]
+	}
+	r.isLed = r.isLed || r.Term > 1 // each member writes the entries of term 1 by itself
 	if e.GetType() == raftpb.EntryNormal && isChange(e.Data) {
 		r.Change, r.ChangeSum = r.Index, crc32.ChecksumIEEE(e.Data)
+		r.open = append(r.open, change{position{index: r.Index, term: r.Term}, r.ChangeSum})
 	} else if r.Index <= r.Change {
 		r.Change = 0
 	}

@@ -1,6 +1,9 @@
 package decide
 
-import "github.com/requorum/requorum/internal/text/advice"
+import (
+	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/text/advice"
+)
 
 // A Machine is what a login on the host of a member has shown, besides its data.
 type Machine struct {
@@ -13,14 +16,18 @@ type Machine struct {
 	Settings, Certificates []string
 	// UnusedData is the failure of [UnusedDataCheck], or "".
 	UnusedData string
+	// ForcesNewCluster is where force-new-cluster is set, or "".
+	ForcesNewCluster string
 
-	Running  bool   // or its service keeps starting it
-	Crashing bool   // its etcd ends each time that it is started
-	Blank    bool   // its data dir has no write
-	Damage   string // of its database, or ""
-	Status   string // of its service; after crashes, with the last lines of etcd's log
-	Start    string // what a person does to start its etcd, or "" if that is unknown
-	WasAt    string // the peer URL that its own data has for it, if the configured one leads elsewhere
+	Running  bool       // or its service keeps starting it
+	Crashing bool       // its etcd ends each time that it is started
+	Exits    int        // how often its etcd has ended by itself since it was started
+	LastEnd  *fatal.End // how its last run has ended, if that was by itself
+	Blank    bool       // its data dir has no write
+	Damage   string     // of its database, or ""
+	Status   string     // of its service; after crashes, with the last lines of etcd's log
+	Start    string     // what a person does to start its etcd, or "" if that is unknown
+	WasAt    string     // the peer URL that its own data has for it, if the configured one leads elsewhere
 }
 
 // An OpenRun is a run that the hosts remember as unfinished.

@@ -1,17 +1,14 @@
 package decide
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// An Outage is what is known of a cluster with members that do not serve. Only what has read the disks advises a start:
-// members that start on empty or old disks form a cluster without the newest data, and overwrite its last copy.
+// An Outage is a diagnosis in the form that package restore exports, so its fields and methods stay. It decides
+// nothing: package diagnosis fills it.
 type Outage struct {
 	Cluster    string
 	Serves     bool // the other members have a quorum
@@ -34,6 +31,10 @@ type Outage struct {
 	Unfinished *OpenRun
 	// WaysBack are the choices of a restore if the cluster serves and went back, and every disk was read.
 	WaysBack []advice.Choice
+
+	Start         string // see [Outage.Starters]
+	QuorumChoices []advice.Choice
+	MemberChoices map[string][]advice.Choice
 }
 
 // Check returns the choice to look at the cluster again.
@@ -66,90 +67,27 @@ func (o Outage) Replace(member string) advice.Choice {
 	return advice.Run("replace-member", o.Cluster, member)
 }
 
-// Starters returns on which members a start brings the quorum back without a loss, such as "m1 or m2", or "".
-func (o Outage) Starters() string {
-	switch needed := lineage.Majority(o.Voters) - o.Leaderless; {
-	case o.Forked, len(o.Unread) > 0, needed <= 0, needed > len(o.Fit):
-		return ""
-	case needed == len(o.Fit):
-		return strings.Join(o.Fit, " and ")
-	case needed == 1:
-		return strings.Join(o.Fit, " or ")
-	default:
-		return fmt.Sprintf("%d of %s", needed, strings.Join(o.Fit, ", "))
-	}
-}
+// Starters returns on which members a start brings the quorum back without a loss, such as "m1 and m2", or "".
+func (o Outage) Starters() string { return o.Start }
 
-// AdviseQuorum returns the choices for a cluster without a quorum. restores are those that [Assess] offers, if a
-// restore needs flags.
+// AdviseQuorum returns the choices for a cluster without a quorum, or restores if the diagnosis has no choice.
 func (o Outage) AdviseQuorum(restores ...advice.Choice) []advice.Choice {
-	if len(restores) == 0 {
-		restores = []advice.Choice{o.Plan()}
-	}
-	switch {
-	case len(o.Unread) > 0:
-		return slices.Concat([]advice.Choice{o.readAgain()}, restores)
-	case o.Starters() == "":
+	if len(o.QuorumChoices) == 0 {
 		return restores
-	case o.Promotes:
-		return []advice.Choice{o.start(o.Fit...).OnlyIf("Patroni runs on the last primary"),
-			advice.Run("restore", o.Cluster).Noting("waits for the primary, so that no replica leads that lacks rows")}
 	}
-	return []advice.Choice{o.start(o.Fit...)}
+	return o.QuorumChoices
 }
 
 // AdviseMember returns what the disk of a stopped member has shown, or "", and the choices for this member. There is
 // no choice if that for the quorum covers it.
 func (o Outage) AdviseMember(name string) (found string, choices []advice.Choice) {
-	choice := o.Replace(name)
-	if !o.Serves {
-		choice = choice.After("wait until the cluster serves")
-	}
-	switch {
+	switch why, isUnread := o.Unread[name]; {
 	case slices.Contains(o.Empty, name):
 		found = "its data dir has no database: do not start it"
 	case o.Unfit[name] != "":
-		found, choice = o.Unfit[name]+": do not start it", choice.Keeping("its data dir")
-	case o.Unread[name] != "":
-		found, choice = "its disk was not read ("+o.Unread[name]+")", o.readAgain()
-	case o.Serves && !slices.Contains(o.Fit, name) && len(o.Unread) > 0:
-		found, choice = "its disk was not compared with the others", o.readAgain()
-	case !slices.Contains(o.Fit, name):
-		choice = o.Check().After("see the log of its service")
-	case !o.Serves:
-		return "", nil
-	default:
-		choice = o.start(name)
+		found = o.Unfit[name] + ": do not start it"
+	case isUnread:
+		found = "its disk was not read (" + why + ")"
 	}
-	if !o.Serves && o.Starters() == "" {
-		return found, nil
-	}
-	if choices = []advice.Choice{choice}; o.Unread[name] != "" {
-		choices = append(choices, o.Replace(name).OnlyIf("it is lost"))
-	}
-	return found, choices
-}
-
-func (o Outage) start(members ...string) advice.Choice {
-	var steps, others []string
-	for _, name := range members {
-		if step := o.Machines[name].Start; step != "" {
-			steps = append(steps, step)
-		} else {
-			others = append(others, name)
-		}
-	}
-	if len(others) > 0 {
-		steps = append(steps, "systemctl start etcd on "+strings.Join(others, ", ")+" (or however it is run there)")
-	}
-	return o.Check().After(strings.Join(steps, "; "))
-}
-
-func (o Outage) readAgain() advice.Choice {
-	disk := "the disk of " + strings.Join(slices.Sorted(maps.Keys(o.Unread)), " or ")
-	again := o.Check().After("start no member yet; repair what keeps requorum from that disk, such as the network")
-	if o.Slow && !o.Serves {
-		again = o.Plan().Noting("waits longer for it, so run it before you start any member")
-	}
-	return again.OnlyIf(disk + " still exists")
+	return found, o.MemberChoices[name]
 }

@@ -1,105 +1,220 @@
 package diagnosis
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// findLostMembers finds why members are no part of a cluster that serves. Starts come first, because etcd adds a member
-// only while enough others run.
-func (f Facts) findLostMembers(obstacles []Cause) (causes []Cause) {
-	var stopped []string
-	for _, m := range f.Members {
-		if m.Healthy && !f.isOwnCluster(m) || isBlocked(m.Name, obstacles) {
-			continue
-		}
-		c := f.explain(m)
-		if c.Members = []string{m.Name}; c.Kind == Stopped {
-			stopped = append(stopped, m.Name)
-		} else {
-			causes = append(causes, c)
+// This file has the causes for which single members are no part of a cluster that serves.
+
+// findOtherMachines finds a cluster that serves only on members which the configuration lacks.
+func (c *cluster) findOtherMachines() []Cause {
+	serving := c.membersWith(func(m Member) bool { return m.Answer == Serves })
+	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Answer == Serves && !m.Unconfigured }) {
+		return nil
+	}
+	return []Cause{{Kind: Unconfigured, Members: serving,
+		What:      "the cluster serves on " + list(serving) + ", which the configuration lacks",
+		Otherwise: c.byHand("put the present members into endpoints and members of the configuration")}}
+}
+
+func (c *cluster) findStopped() []Cause {
+	stopped := c.votersWith(c.mayStart)
+	if len(stopped) == 0 {
+		return nil
+	}
+	isUnread := func(m Member) bool { return m.Answer == Serves && m.Disk.State == Unread }
+	if len(c.findUncompared()) > 0 || slices.ContainsFunc(c.Members, isUnread) {
+		return []Cause{c.start(stopped, "")}
+	}
+	return []Cause{c.start(stopped, "nothing")}
+}
+
+// start returns the cause whose remedy starts members. loses is the object of this verb.
+func (c *cluster) start(members []string, loses string) Cause {
+	what := "etcd is stopped on " + list(members) + ", and the data is whole"
+	for _, m := range c.Members {
+		if slices.Contains(members, m.Name) && m.Machine.LastEnd != nil {
+			what += "; the last run of " + m.Name + " has ended with: " + m.Machine.LastEnd.Line
 		}
 	}
-	if len(stopped) > 0 {
-		causes = slices.Insert(causes, 0, f.start(stopped))
+	return Cause{Kind: Stopped, Members: members, What: what,
+		Remedy: new(c.run("repair").Noting("starts etcd there").Losing(loses))}
+}
+
+func (c *cluster) findJoining() (causes []Cause) {
+	for _, m := range c.Joining {
+		causes = append(causes, Cause{Kind: NotStarted, Members: []string{m.PeerURLs},
+			What:      "the member at " + m.PeerURLs + " was added, and has not started",
+			Otherwise: c.byHand("start it, or remove it with etcdctl member remove " + m.ID)})
 	}
 	return causes
 }
 
+// findLostMembers finds the members that a start does not bring back.
+func (c *cluster) findLostMembers() (causes []Cause) {
+	for _, v := range c.voters {
+		isExplained := c.isBlocked(v.Name) || v.refuses() || c.mayStart(v)
+		if (v.Answer != Serves || c.isOwnCluster(v.Member)) && !isExplained {
+			found := c.explain(v)
+			found.Members = []string{v.Name}
+			causes = append(causes, found)
+		}
+	}
+	return causes
+}
+
+// isOwnCluster reports whether a member serves another cluster than the one that counts.
+func (c *cluster) isOwnCluster(m Member) bool {
+	return m.Answer == Serves && m.ClusterID != "" && c.history != "" && m.ClusterID != c.history
+}
+
+func (c *cluster) replace(name string) advice.Choice {
+	return c.run("replace-member", name).Noting("gives " + name + " a copy of the others").Keeping("its old data dir")
+}
+
+func (c *cluster) replaceHealthy(name string) advice.Choice {
+	return c.replace(name).With(advice.Flag{Name: "--replace-healthy", Value: name})
+}
+
 // explain returns why one member is no part of a cluster that serves.
-func (f Facts) explain(m Member) Cause {
-	disks := f.disks()
-	replace := f.run("replace-member", m.Name).Noting("gives " + m.Name + " a copy of the others").
-		Keeping("its old data dir")
-	switch kind, what := f.judgeData(m.Name); {
-	case f.isOwnCluster(m):
-		return Cause{Kind: OwnCluster, What: m.Name + " runs as a cluster of its own, with the id " + m.ClusterID,
-			Remedy: new(replace.With(advice.Flag{Name: "--replace-healthy", Value: m.Name}).
-				OnlyIf(m.Name + " belongs to this cluster, and no one needs what was written to it alone")),
-			Otherwise: []advice.Choice{f.run("check").After("correct endpoints in the configuration")}}
-	case slices.Contains(f.Gone, m.Name):
-		return Cause{Kind: Gone, What: "the machine of " + m.Name + " is gone",
-			Otherwise: f.byHand("install etcd on new machines, and put them into the configuration")}
-	case f.isUnreachable(m):
-		return Cause{Kind: Unreachable, What: "the machine of " + m.Name + " does not answer",
-			Otherwise: f.byHand("bring it back, or put a new machine into the configuration")}
-	case m.Unlisted:
-		return Cause{Kind: Removed, What: m.Name + " was removed from the cluster, so its etcd cannot start",
-			Remedy:    new(replace.OnlyIf(m.Name + " is to be a member again")),
-			Otherwise: []advice.Choice{f.run("check").After("drop " + m.Name + " from the configuration")}}
+func (c *cluster) explain(v voter) Cause {
+	replace := c.replace(v.Name)
+	kind, what := c.judgeData(v)
+	switch {
+	case c.isOwnCluster(v.Member):
+		return Cause{Kind: OwnCluster, What: v.Name + " runs as a cluster of its own, with the id " + v.ClusterID,
+			Remedy: new(c.replaceHealthy(v.Name).
+				OnlyIf(v.Name + " belongs to this cluster, and no one needs what was written to it alone")),
+			Otherwise: []advice.Choice{c.run("check").After("correct endpoints in the configuration")}}
+	case slices.Contains(c.Gone, v.Name):
+		return Cause{Kind: Gone, What: "the machine of " + v.Name + " is gone",
+			Otherwise: c.byHand("install etcd on new machines, and put them into the configuration")}
+	case c.Hosts.Access != HostsAsked:
+		return Cause{Kind: Unknown, What: v.Name + " does not serve, and its disk was not read", Otherwise: c.readDisks()}
+	case v.Unconfigured:
+		return Cause{Kind: Unconfigured, What: "the configuration lacks the voter " + v.Name + ", which does not serve",
+			Otherwise: []advice.Choice{c.run("config update")}}
+	case c.isUnreachable(v.Member):
+		return Cause{Kind: Unreachable, What: "the machine of " + v.Name + " does not answer",
+			Otherwise: c.byHand("bring it back, or put a new machine into the configuration")}
+	case v.standing == unseen && !v.Unlisted:
+		return Cause{Kind: Unknown, What: c.describeUnknown(v),
+			Otherwise: c.byHand("before you start it, let requorum read its disk and those of the others")}
+	case v.standing == forked, v.standing == foreign:
+		return c.describeOtherWrites(v, what)
+	case v.Unlisted:
+		return Cause{Kind: Removed, What: v.Name + " was removed from the cluster, so its etcd cannot start",
+			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member again")),
+			Otherwise: []advice.Choice{c.run("check").After("drop " + v.Name + " from the configuration")}}
 	case kind != "":
 		return Cause{Kind: kind, What: what, Remedy: &replace}
-	case slices.Contains(disks.Fit, m.Name):
-		return Cause{Kind: Stopped}
+	case c.deathOf(v.Member) != nil:
+		return Cause{Kind: StartFails, What: c.describeUnknown(v), Remedy: new(replace.OnlyIf("its data is the cause")),
+			Otherwise: c.byHand("see the log of its etcd, and remove the cause")}
 	}
-	return Cause{Kind: Unknown, What: f.describeUnknown(m.Name),
-		Otherwise: append(f.byHand("see the log of its etcd, and remove the cause"), replace.OnlyIf("its data is the cause"))}
+	return Cause{Kind: Unknown, What: c.describeUnknown(v),
+		Otherwise: append(c.byHand("see the log of its etcd, and remove the cause"), replace.OnlyIf("its data is the cause"))}
+}
+
+// describeOtherWrites returns the cause for a member whose disk has writes that the cluster lacks. Only a person knows
+// which of the two histories is wanted.
+func (c *cluster) describeOtherWrites(v voter, what string) Cause {
+	found := Cause{Kind: DataUnfit, What: what, Remedy: new(c.replaceHealthy(v.Name).
+		OnlyIf("no one needs the writes that only " + v.Name + " has").Losing("these writes"))}
+	if v.standing == forked {
+		found.Otherwise = []advice.Choice{c.restoreFrom(v.Name).OnlyIf("the cluster went back by accident")}
+	}
+	return found
 }
 
 // judgeData returns why a member must not start on its data. kind is "" if no reason is known.
-func (f Facts) judgeData(name string) (kind Kind, what string) {
-	disks := f.disks()
-	switch machine := disks.Machines[name]; {
-	case slices.Contains(disks.Empty, name), machine.Blank && machine.Crashing:
-		return DataLost, name + " has lost its data"
-	case machine.Damage != "":
-		return DataUnfit, name + " cannot start: its database is damaged (" + machine.Damage + ")"
-	case disks.Unfit[name] != "":
-		return DataUnfit, name + " must not start: " + disks.Unfit[name]
+func (c *cluster) judgeData(v voter) (kind Kind, what string) {
+	if v.standing == lost {
+		return DataLost, v.Name + " has lost its data"
+	}
+	if why := c.describeUnfit(v); why != "" {
+		return DataUnfit, v.Name + " must not start: " + why
 	}
 	return "", ""
 }
 
-func (f Facts) describeUnknown(name string) string {
-	switch machine, isReached := f.disks().Machines[name]; {
-	case !isReached, f.disks().Unread[name] != "":
-		return name + " does not serve, and its disk was not read"
-	case machine.Crashing:
-		return strings.TrimSuffix("the etcd of "+name+" keeps crashing: "+machine.Status, ": ")
-	case machine.Running:
-		return "the etcd of " + name + " runs, but does not serve"
+// describeUnfit returns why a start fails on the data of a member, or would destroy some of it; or "".
+func (c *cluster) describeUnfit(v voter) string {
+	switch death := c.deathOf(v.Member); {
+	case v.standing == lost && v.Disk.State == NoData:
+		return "its data dir has no database"
+	case v.standing == lost:
+		return "it is empty, and has forgotten what it had acknowledged"
+	case v.standing == superseded:
+		return "its data is from before a restore"
+	case v.standing == foreign:
+		return "its data has another cluster id than that of the others"
+	case v.standing == forked:
+		return "its disk has writes that " + c.best.Name + " lacks, and that may have been acknowledged"
+	case v.hasDamagedDatabase():
+		return "its database is damaged (" + v.Disk.Log.DBDamage + ")"
+	case v.standing == unreadable:
+		return "its raft log cannot be read (" + cmp.Or(v.Disk.Log.Problem, v.Disk.Log.Damage) + ")"
+	case death != nil && death.Fault == fatal.Data:
+		return "its etcd ends on this data: " + death.Line
 	}
-	return "the etcd of " + name + " is stopped"
+	return ""
 }
 
-// isOwnCluster reports whether a member serves, while most members serve another cluster.
-func (f Facts) isOwnCluster(m Member) bool {
-	others := map[string]int{}
-	for _, other := range f.Members {
-		if other.Healthy && other.ClusterID != "" && other.ClusterID != m.ClusterID {
-			others[other.ClusterID]++
-		}
-		if others[other.ClusterID] >= lineage.Majority(len(f.Members)) {
-			return m.Healthy && m.ClusterID != ""
-		}
+// describeUnknown describes a member that does not serve, for no known reason.
+func (c *cluster) describeUnknown(v voter) string {
+	switch death := c.deathOf(v.Member); {
+	case v.Disk.State == Unread:
+		return strings.TrimSuffix(v.Name+" does not serve, and its disk was not read ("+v.Disk.Why+")", " ()")
+	case death != nil:
+		return "the etcd of " + v.Name + " ends at its start: " + death.Line
+	case v.Machine.Running:
+		return "the etcd of " + v.Name + " runs, but does not serve"
+	case v.standing == unseen && c.serves():
+		return "the etcd of " + v.Name + " is stopped, and its disk was not compared with the others"
 	}
-	return false
+	return "the etcd of " + v.Name + " is stopped"
 }
 
-func (f Facts) start(members []string) Cause {
-	return Cause{Kind: Stopped, Members: members, What: "etcd is stopped on " + list(members) + ", and the data is whole",
-		Remedy: new(f.run("repair").Noting("starts etcd there").Losing("nothing"))}
+// isUnreachable reports whether neither the etcd of a member nor its host has answered.
+func (f Facts) isUnreachable(m Member) bool {
+	return f.Hosts.Access == HostsAsked && m.Machine == nil && m.Answer == Silent
+}
+
+// findUnstartable returns [Diagnosis].MustNotStart.
+func (c *cluster) findUnstartable() map[string]string {
+	reasons := map[string]string{}
+	for _, v := range c.voters {
+		switch why := c.describeUnfit(v); {
+		case v.Answer == Serves:
+		case why != "":
+			reasons[v.Name] = why
+		case c.WentBack != nil:
+			reasons[v.Name] = "its disk may be newer than the backup"
+		case !c.serves() && v.isWitness() && c.isBehindStores():
+			reasons[v.Name] = "its disk is older than what the stores have"
+		case !c.serves() && v.standing == behind && !slices.Contains(c.startersWithoutLoss(), v.Name):
+			reasons[v.Name] = "it lacks writes that " + c.best.Name + " has"
+		}
+	}
+	return reasons
+}
+
+// readDisks returns what a person does if members do not serve, and no host was asked.
+func (f Facts) readDisks() []advice.Choice {
+	switch f.Hosts.Access {
+	case NoMembers:
+		add := f.run("init").After("start no member yet; log in as root on the machine of a member").
+			Noting("adds the members to the configuration")
+		add.Then = new(f.run("repair"))
+		return []advice.Choice{add}
+	case HostsFail:
+		return f.byHand("start no member yet; repair what keeps requorum from the disks (" + f.Hosts.Why + ")")
+	}
+	return []advice.Choice{f.run("repair").Noting("reads the disks, so run it before you start any member")}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/census"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
@@ -115,6 +116,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 	if len(serving) == 0 {
 		return Continuity{Unknown: true}
 	}
+	serving = withoutReplaced(serving, lines)
 	// A minority can have other data than the cluster: less after a fault, or more if the others restarted empty.
 	slices.SortFunc(serving, func(a, b cluster.MemberStatus) int { return cmp.Compare(a.Revision, b.Revision) })
 	r := running{client: c, MemberStatus: serving[len(serving)/2]}
@@ -223,6 +225,18 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 		h.WentBack += " with its captured changes"
 	}
 	return h
+}
+
+// withoutReplaced leaves out the members of a cluster that a restore has replaced, if other members serve too.
+func withoutReplaced(serving []cluster.MemberStatus, lines []catalog.Line) []cluster.MemberStatus {
+	replaced := holdings.Superseded(lines)
+	others := slices.DeleteFunc(slices.Clone(serving), func(s cluster.MemberStatus) bool {
+		return slices.Contains(replaced, cluster.HexID(s.ClusterID))
+	})
+	if len(others) == 0 {
+		return serving
+	}
+	return others
 }
 
 // lostBackup returns the last backup if only a record names it, or "".

@@ -13,7 +13,12 @@ type Log struct {
 	Commit    uint64 `json:"commit"`               // known here to be committed
 	Change    uint64 `json:"change,omitempty"`     // the last entry that changes keys, users or roles
 	ChangeSum uint32 `json:"change_sum,omitempty"` // its checksum
-	Damage    string `json:"damage,omitempty"`     // where and why it ends before its end
+	// Settled is the last change up to Commit, and OpenTerm the term of the first change after it, or 0.
+	Settled    uint64 `json:"settled,omitempty"`
+	SettledSum uint32 `json:"settled_sum,omitempty"`
+	OpenTerm   uint64 `json:"open_term,omitempty"`
+	Since      uint64 `json:"since,omitempty"`  // the term in which it got its first entry from a leader, or 0
+	Damage     string `json:"damage,omitempty"` // where and why it ends before its end
 	// why it cannot be read at all; then Term and Index are the database's
 	Problem string    `json:"problem,omitempty"`
 	Written time.Time `json:"written"` // its last change

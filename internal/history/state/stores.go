@@ -1,41 +1,41 @@
 package state
 
 import (
-	"fmt"
+	"context"
 	"slices"
 
+	"github.com/requorum/requorum/internal/history/holdings"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
-	"github.com/requorum/requorum/storage/repository"
 )
 
-// EmptyStores returns the stores without a backup, if other stores have some. Such a store can be the mount point of a
-// missing disk, so what it has is unknown. snaps must be marked by [catalog.Mark].
-func EmptyStores(stores []string, snaps []catalog.Snapshot) []string {
-	used := map[string]bool{}
-	for _, s := range snaps {
-		for _, store := range s.Stores {
-			used[store] = used[store] || s.SavedFor == ""
-		}
-	}
-	empty := slices.DeleteFunc(slices.Clone(stores), func(store string) bool { return used[store] })
-	if len(empty) == len(stores) {
+// Holdings returns what each store has. It is empty if the backups do not name their stores.
+func (f *Finder) Holdings() holdings.Stores {
+	named, ok := f.Backups.(interface{ Stores() []string })
+	if !ok {
 		return nil
 	}
-	return empty
-}
-
-// Doubts returns why there can be newer backups than those that are listed, for each of the stores that is the reason.
-func (f *Finder) Doubts(stores []string) (doubts []string) {
 	snaps := slices.Clone(f.Snaps)
 	catalog.Mark(snaps, f.Lines)
-	empty := EmptyStores(stores, snaps)
-	for _, store := range stores {
-		isSilent := func(e *repository.StoreError) bool { return e.Store == store }
-		if slices.ContainsFunc(repository.StoreErrors(f.Unlisted), isSilent) {
-			doubts = append(doubts, fmt.Sprintf("store %s does not answer, and may have newer backups", store))
-		} else if slices.Contains(empty, store) {
-			doubts = append(doubts, fmt.Sprintf("store %s is empty, and may have newer backups if it is not mounted", store))
-		}
+	return holdings.Of(named.Stores(), snaps, f.Unlisted)
+}
+
+// Summarize returns what the diagnosis needs of the stores.
+func (f *Finder) Summarize(ctx context.Context) holdings.Summary {
+	facts := holdings.Summary{Unseen: f.Holdings().Unseen(), Superseded: holdings.Superseded(f.Lines)}
+	if len(facts.Unseen) > 0 {
+		facts.Queued = changes.Of(f.Backups).Queue.Ends(ctx)
 	}
-	return doubts
+	latest, _, err := catalog.Find(f.Lines, f.Snaps, "latest", f.Now)
+	if err != nil {
+		return facts
+	}
+	facts.Latest = &lineage.Backup{ID: latest.ID, Line: latest.Line, Time: latest.Time, Revision: latest.Revision}
+	if m, err := f.Backups.Manifest(ctx, latest); err == nil {
+		*facts.Latest = lineage.BackupOf(m)
+	} else if i := slices.IndexFunc(f.Lines, func(l catalog.Line) bool { return l.Line == latest.Line }); i >= 0 {
+		facts.Latest.ClusterID = f.Lines[i].ClusterID
+	}
+	return facts
 }

@@ -2,12 +2,14 @@ package check
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/drills"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/history/state"
@@ -23,7 +25,7 @@ import (
 func (t Target) checkBackups(ctx context.Context, c *Result) {
 	repo, err := t.Repository(ctx)
 	if err != nil {
-		c.Unread = true
+		c.Unread, c.Facts.Stores.Unseen = true, []string{"the stores cannot be opened"}
 		c.add(health.Failure(problem.Unknown, health.Stores, "backups", err))
 		return
 	}
@@ -38,6 +40,10 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	} else if missing := identity.RequireLines(lines, s.Snapshots); err == nil && missing != nil {
 		c.add(health.NewFinding(problem.Warning, health.Stores, missing.Error(), ""))
 	}
+	finder := &state.Finder{Backups: repo, Lines: lines, Snaps: s.Snapshots, Unlisted: errors.Join(s.SnapshotsErr, err),
+		Now: time.Now(), Create: t.Create, Progress: progress.Discard{}}
+	defer finder.Close()
+	c.Facts.Stores, c.Facts.Hold = finder.Summarize(ctx), health.HoldFact(s.Holds)
 	unconfirmed := unconfirmedLines(c.Cluster, lines)
 	c.add(unconfirmed...)
 	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Error == "" }) {
@@ -52,18 +58,16 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 	var h identity.Continuity
 	if c.Serving == health.ServingYes {
-		h = t.history(ctx, repo, c.statuses)
-		c.found = WentBack(c.Cluster, h, c.found)
+		h = t.history(ctx, repo, c.observed.Statuses)
+		c.Facts.WentBack, c.Facts.Stores.Unproven = health.WentBackFact(c.Cluster, h), describeUncompared(h, c.Facts.Stores)
 		if h.WentBack == "" && len(s.Holds) == 0 {
 			c.warnUnsettled(ctx, repo.Changes(), h, lines, s.Snapshots)
 		}
 	}
-	isMixed := slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
+	isMixed := len(c.observed.ClusterIDs) > 1 ||
+		slices.ContainsFunc(c.found, func(p health.Finding) bool { return p.Name == health.Mixed })
 	continuesLine := h.Backup.ID != "" && !h.New && h.WentBack == "" && !isMixed && len(s.Holds) == 0
 	if continuesLine && t.Create != nil {
-		finder := &state.Finder{Backups: repo, Lines: lines, Snaps: s.Snapshots, Now: time.Now(), Create: t.Create,
-			Progress: progress.Discard{}}
-		defer finder.Close()
 		t.findDeletion(ctx, repo, finder, h.Line.Line, c)
 	}
 	restores, err := repo.Restores(ctx)
@@ -79,7 +83,7 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	if newest, ok := s.Newest(); ok {
 		c.LastBackup = &Backup{ID: newest.ID, AgeSeconds: now.Sub(newest.Time).Seconds()}
 		if t.Capture > 0 {
-			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.statuses), c)
+			s.Changes = t.checkCapture(ctx, repo, t.askHead(ctx, h, c.observed.Statuses), c)
 			c.Capture = &Capture{s.Changes.Stored.UTC(), max(0, now.Sub(s.Changes.Stored).Seconds())}
 		}
 		m, _ := repo.Manifest(ctx, newest) // FailUnreadable has read it
@@ -99,9 +103,18 @@ func (t Target) checkBackups(ctx context.Context, c *Result) {
 	}
 	c.Unread = c.LastBackup == nil && s.SnapshotsErr != nil
 	c.add(s.Judge(c.Cluster, now, t.Objectives)...)
-	if len(s.Holds) > 0 {
-		c.found = health.DuringRestore(c.found, s.Holds[0])
+}
+
+// describeUncompared returns why a cluster that serves is not known to continue the backups that were found, or "".
+func describeUncompared(h identity.Continuity, stores holdings.Summary) string {
+	switch {
+	case stores.Latest == nil, h.WentBack != "":
+	case h.Unknown:
+		return "the cluster could not be compared with backup " + stores.Latest.ID
+	case h.New && h.Line.Parent == "":
+		return "the cluster was rebuilt, and has no backup since"
 	}
+	return ""
 }
 
 // missingCopies returns a problem for each store that lacks the newest backup. A copy may be under way for an hour, to

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -38,7 +39,8 @@ type Target struct {
 	Create func(size int64) (*os.File, error)
 
 	Kubernetes bool // the keys belong to an API server
-	ReadsHosts bool // also while no member is stopped
+	// Repair adds what only a repair knows to the facts. With it, the hosts are also read while no member is stopped.
+	Repair func(*diagnosis.Facts)
 }
 
 // Run checks members, backups and agents. It watches the agents for at most wait; 0 leaves them out. The only error is
@@ -49,8 +51,9 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	c.Facts.Cluster = t.Name
 	serving := t.checkMembers(ctx, c)
 	t.checkBackups(ctx, c)
-	t.addDisksAfterGoingBack(ctx, c)
-	c.addCauses()
+	if len(c.observed.Members) > 0 {
+		t.diagnose(ctx, c)
+	}
 	switch {
 	case wait <= 0 || t.Agents == nil:
 	case serving:

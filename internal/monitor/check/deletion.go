@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -32,10 +33,44 @@ func (t Target) FindDeletion(ctx context.Context, repo *repository.Repository, s
 	finder.Create, finder.Progress = t.Create, progress.Discard{}
 	defer finder.Close()
 	history, _ := deletion.Find(ctx, finder, repo, h.Line.Line, nil) // it is valid also with an error
-	c := Result{Facts: diagnosis.Facts{Cluster: t.Name, Serves: true, Kubernetes: t.Kubernetes}}
-	c.Facts.Deletion, c.Facts.Missing = history.CompareRunning(keys)
-	if c.addCauses(); len(c.found) == 0 && (finder.Unlisted != nil || ctx.Err() != nil) {
+	facts := diagnosis.Facts{Cluster: t.Name, Members: []diagnosis.Member{{Answer: diagnosis.Serves}},
+		Kubernetes: t.Kubernetes}
+	facts.Deletion, facts.Missing = history.CompareRunning(keys)
+	found := health.JudgeHistory(facts)
+	if len(found) == 0 && (finder.Unlisted != nil || ctx.Err() != nil) {
 		return nil, ErrUndecided
 	}
-	return c.found, nil
+	return found, nil
+}
+
+// findDeletion adds to the facts whether the running cluster lacks many keys that its line had.
+func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, finder *state.Finder, line string,
+	c *Result) {
+	history, err := deletion.Find(ctx, finder, repo, line, nil)
+	keys, countErr := t.countKeys(ctx, c.Members)
+	if countErr == nil {
+		c.Facts.Deletion, c.Facts.Missing = history.CompareRunning(keys)
+	}
+	if err = cmp.Or(err, countErr); err != nil {
+		c.addUnseen("whether keys were deleted: " + err.Error())
+	}
+}
+
+// countKeys counts the keys on the healthy member with the highest revision.
+func (t Target) countKeys(ctx context.Context, members []Member) (int64, error) {
+	var newest Member
+	for _, m := range members {
+		if m.Healthy && m.Revision >= newest.Revision {
+			newest = m
+		}
+	}
+	if !newest.Healthy {
+		return 0, errors.New("no member answers")
+	}
+	client, err := t.Connect([]string{newest.Endpoint})
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	return client.CountKeys(ctx, newest.Endpoint)
 }

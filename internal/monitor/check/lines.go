@@ -9,7 +9,6 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/identity"
-	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -32,14 +31,6 @@ func (t Target) history(ctx context.Context, stored identity.Backups,
 		statuses, _ = client.Status(ctx) // the error is that of ctx
 	}
 	return identity.CompareHistory(ctx, client, statuses, stored, time.Now())
-}
-
-// WentBack returns the problems of the cluster with this name, with the one that h shows, if any.
-func WentBack(name string, h identity.Continuity, problems []health.Finding) []health.Finding {
-	if h.WentBack == "" {
-		return problems
-	}
-	return health.AfterGoingBack(name, problems, h)
 }
 
 // AcceptLine confirms a line as a history of the cluster, and returns the result for a person. The line can also be

@@ -65,7 +65,7 @@ func (t Target) readRecordsAfterBreak(ctx context.Context, c *Result,
 	if err != nil { // checkBackups reports it
 		return nil
 	}
-	backup := t.history(ctx, repo, c.statuses).Backup
+	backup := t.history(ctx, repo, c.observed.Statuses).Backup
 	if backup.ID == "" {
 		return nil
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
@@ -52,24 +52,17 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, er
 		}
 		return r, nil
 	}
-	backups, _ := repo.Marked(ctx) // the planner reports stores that do not answer
+	backups, unlisted := repo.Marked(ctx) // the planner reports stores that do not answer
 	t.Glance(ctx, repo, backups).AddTo(ctx, r)
 	restore.Survey(ctx, options, a.LacksLogin, r)
-	if ctx.Err() != nil || len(backups) == 0 { // the place of a store that is not mounted stays empty
+	known := holdings.Of(repo.Stores(), backups, unlisted).Names(holdings.Known)
+	if ctx.Err() != nil || len(known) == 0 { // the place of a store that is not mounted stays empty
 		return r, context.Cause(ctx)
 	}
-	stores := repo.Changes().In(storesOf(backups)...).Stores
-	if err := readiness.Save(ctx, stores, r); err != nil {
+	if err := readiness.Save(ctx, repo.Changes().In(known...).Stores, r); err != nil {
 		return r, fmt.Errorf("check and serve may show an earlier result: %w", err)
 	}
 	return r, nil
-}
-
-func storesOf(backups []catalog.Snapshot) (names []string) {
-	for _, b := range backups {
-		names = append(names, b.Stores...)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // Glance returns the checks of readiness that need no login. It asks the cluster for its members.
@@ -92,7 +85,8 @@ func (t Target) Glance(ctx context.Context, repo *repository.Repository, backups
 // LastReadiness returns the stored result, with the failures that a glance shows now. With an error, a newer result
 // can exist.
 func (t Target) LastReadiness(ctx context.Context, g readiness.Glance) (*readiness.Result, error) {
-	stores := g.Repository.Changes().In(storesOf(g.Backups)...).Stores
+	known := holdings.Of(g.Repository.Stores(), g.Backups, nil).Names(holdings.Known)
+	stores := g.Repository.Changes().In(known...).Stores
 	r, err := readiness.Load(ctx, stores, t.Name, t.MembersDigest, time.Now())
 	g.Correct(ctx, r)
 	return r, err

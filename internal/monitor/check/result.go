@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
-	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -36,10 +35,9 @@ type Result struct {
 	Unread bool `json:"-"`
 
 	found    []health.Finding
-	statuses []cluster.MemberStatus // of the members, so that those that hang are asked only once
-	gone     [][]string             // see findGoneMachines
-
-	askedHosts bool // also if they have not answered
+	observed health.Observation // so that members that hang are asked only once
+	hosts    diagnosis.Facts    // what the hosts have shown
+	gone     [][]string         // see findGoneMachines
 }
 
 // A Member is the state of one member.
@@ -133,4 +131,17 @@ func DescribeMembers(all []Member, serving health.Serving) string {
 		text += ", and " + catalog.Count(silent, "learner") + " without an answer"
 	}
 	return text
+}
+
+// Critical returns the problems with which etcd itself is not healthy, or may not be. Those of its backups and agents
+// do not count.
+func (c *Result) Critical() (problems []Entry) {
+	for _, p := range c.Problems {
+		isOfStores := slices.Contains([]string{health.RPO, health.Stores, health.Tampered, health.Capture, health.Agents,
+			health.NotReady}, p.Name)
+		if p.Name == health.Access || p.Severity == problem.Critical && !isOfStores {
+			problems = append(problems, p)
+		}
+	}
+	return problems
 }

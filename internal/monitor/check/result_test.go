@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/health"
-	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -18,9 +18,10 @@ func TestAdviceNamesTheConfiguration(t *testing.T) {
 	} {
 		hold := catalog.Hold{Run: "r0123456789a", Cluster: "dcs", Command: stored}
 		var c Result
-		c.add(health.NewFinding(problem.Critical, health.Quorum, "quorum lost", ""))
+		stopped := diagnosis.Facts{Cluster: "dcs", Members: []diagnosis.Member{{Name: "m1", Answer: diagnosis.Closed}},
+			Hold: health.HoldFact([]catalog.Hold{hold})}
+		c.add(health.Judge(stopped, health.Observation{Voters: 1}, health.Thresholds{})...)
 		c.add(health.Stored{Holds: []catalog.Hold{hold}}.Judge("dcs", time.Now(), health.Objectives{})...)
-		c.found = health.DuringRestore(c.found, hold)
 		c.finish("/opt/requorum -c a.yaml")
 		advice := map[string]string{}
 		for _, p := range c.Problems {

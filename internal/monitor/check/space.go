@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/restore"
@@ -14,7 +15,7 @@ import (
 // addFreeSpace adds the free space of the members on this machine, unless the hosts were asked. etcd does not report
 // it, and a healthy cluster needs no login, so that of the others is named as unseen.
 func (t Target) addFreeSpace(ctx context.Context, c *Result) {
-	if c.Facts.Disks != nil || t.ReadsHosts {
+	if c.Facts.Hosts.Access == diagnosis.HostsAsked || t.Repair != nil {
 		return
 	}
 	var configured []restore.Placed
@@ -23,15 +24,17 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 			configured = r.Members
 		}
 	}
-	c.Facts.Local = map[string]decide.Machine{}
+	local := map[string]decide.Machine{}
 	for _, m := range configured {
 		if m.Host == restore.HostLocal {
-			c.Facts.Local[m.Name] = readFreeSpace(m.DataDir, m.WALDir)
+			local[m.Name] = readFreeSpace(m.DataDir, m.WALDir)
 		}
 	}
 	var unseen []string
-	for _, m := range c.Members {
-		if m.Healthy && c.Facts.Local[m.Name].Free == nil {
+	for i, m := range c.Facts.Members {
+		if machine := local[m.Name]; machine.Free != nil {
+			c.Facts.Members[i].Machine = &machine
+		} else if m.Answer == diagnosis.Serves && m.Failure == nil {
 			unseen = append(unseen, m.Name)
 		}
 	}
@@ -62,5 +65,4 @@ func readFreeSpace(dirs ...string) (m decide.Machine) {
 
 func (c *Result) addUnseen(what string) {
 	c.Unseen = strings.TrimPrefix(c.Unseen+"; "+what, "; ")
-	c.Facts.Unseen = append(c.Facts.Unseen, what)
 }

@@ -2,25 +2,60 @@ package health
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/storage/catalog"
 )
+
+// This file gives an observation to the diagnosis, and shows its causes as problems.
 
 // Facts returns what the observation shows of the cluster with this name, for its diagnosis.
 func (o Observation) Facts(name string) diagnosis.Facts {
-	f := diagnosis.Facts{Cluster: name, Serves: o.Serving() == ServingYes,
+	f := diagnosis.Facts{Cluster: name, Unasked: o.Unasked,
 		NoSpace: slices.ContainsFunc(o.Alarms, func(a Alarm) bool { return a.Type == cluster.AlarmNoSpace })}
 	for _, m := range o.voters() {
-		f.Members = append(f.Members, diagnosis.Member{
-			Name: m.Name, Healthy: m.Healthy, ClusterID: m.clusterID, Unlisted: o.lacks(m), Fsync: m.fsync,
-			Silent:      !m.Answered && m.Proves == cluster.AnswerUnknown && !errors.Is(m.err, cluster.ErrTLS),
-			PeerExpired: !m.peerCertificate.IsZero() && m.peerCertificate.Before(o.Time),
-		})
+		found := diagnosis.Member{Name: m.Name, Answer: m.answer(), ClusterID: m.clusterID, Revision: m.Revision,
+			Unlisted: o.lacks(m), Fsync: m.fsync, PeerExpired: !m.peerCertificate.IsZero() && m.peerCertificate.Before(o.Time)}
+		if failure := diagnosis.FailureOf(m.err); failure != nil && failure.IsRefusal {
+			found.Failure = failure
+		}
+		f.Members = append(f.Members, found)
+	}
+	for _, m := range o.joining {
+		f.Joining = append(f.Joining, diagnosis.Joining{ID: cluster.HexID(m.ID), PeerURLs: strings.Join(m.PeerURLs, ", ")})
+	}
+	if o.Difference.What != "" {
+		f.Diverged = &diagnosis.Divergence{What: o.Difference.What}
+		for _, m := range o.Difference.Outvoted {
+			at := len(f.Diverged.Outvoted)
+			if m.IsLeader() { // a new member gets the data of the leader
+				at = 0
+			}
+			f.Diverged.Outvoted = slices.Insert(f.Diverged.Outvoted, at, m.Label())
+		}
 	}
 	return f
+}
+
+func (m Member) answer() diagnosis.Answer {
+	switch {
+	case m.Healthy, m.Proves == cluster.AnswerQuorum:
+		return diagnosis.Serves
+	case m.Proves == cluster.AnswerNoLeader:
+		return diagnosis.NoLeader
+	case m.Proves == cluster.AnswerNothingListens:
+		return diagnosis.Closed
+	case m.Answered, errors.Is(m.err, cluster.ErrTLS):
+		return diagnosis.Unclear
+	}
+	return diagnosis.Silent
 }
 
 // lacks reports whether the member list of a cluster that serves proves that a configured member is not in it.
@@ -35,17 +70,116 @@ func (o Observation) IsUnlisted(name string) bool {
 	return isListKnown && !slices.ContainsFunc(o.listed, mayBe)
 }
 
-// causes adds the causes that the diagnosis finds without a login on a host.
-func (j *judgement) causes() {
-	for _, c := range diagnosis.Find(j.Facts(j.name)) {
-		mixed := slices.IndexFunc(j.problems, func(p Finding) bool { return p.Name == Mixed })
-		switch {
-		case c.Kind == diagnosis.SlowDisk:
-			j.problems = append(j.problems,
-				NewFinding(problem.Warning, SlowDisk, c.What, "").About(c.Members[0]).Offering(c.Choices()...))
-		case c.Kind == diagnosis.OwnCluster && mixed >= 0:
-			j.problems[mixed].What += "; " + c.What
-			j.problems[mixed].Advise(c.Choices()...)
+// WentBackFact returns what a comparison with the backups shows of the cluster with this name, or nil unless the
+// cluster went back.
+func WentBackFact(name string, h identity.Continuity) *diagnosis.WentBack {
+	if h.WentBack == "" {
+		return nil
+	}
+	return &diagnosis.WentBack{What: h.WentBack, Backup: h.Backup.ID, Revision: h.Reached, Restore: h.OfferRestore(name),
+		Accept: h.OfferAccept(name)}
+}
+
+// HoldFact returns the first run that rebuilds all members, or nil. The replacement of one member does not count,
+// because it needs the quorum of the others, and cannot bring it back.
+func HoldFact(holds []catalog.Hold) *diagnosis.Hold {
+	if len(holds) == 0 || holds[0].Member != "" {
+		return nil
+	}
+	return &diagnosis.Hold{Run: holds[0].Run, Finish: FinishRun(holds[0])}
+}
+
+// FinishRun returns the choice to finish the run of a hold.
+func FinishRun(run catalog.Hold) advice.Choice {
+	finish := advice.Run("restore", run.Cluster).With(advice.Switch("--resume"))
+	if run.Command != "" {
+		finish = advice.Paste(run.GoOn())
+	}
+	return finish.OnlyIf("the run is dead").Noting("finishes it")
+}
+
+// JudgeHistory returns the problems that stored data shows: that the cluster went back, or has lost many keys. Unlike
+// those of [Judge], they need no second observation.
+func JudgeHistory(f diagnosis.Facts) (problems []Finding) {
+	if back := f.DescribeGoneBack(); back != nil {
+		problems = append(problems, NewFinding(problem.Critical, WentBack, back.What, "").Offering(back.Choices()...))
+	}
+	for _, c := range diagnosis.Find(f).Causes {
+		if c.Kind == diagnosis.Deletion {
+			problems = append(problems, NewFinding(problem.Warning, Deletion, c.What, "").Offering(c.Choices()...))
 		}
 	}
+	return problems
+}
+
+// causeOf returns the first cause of one of these kinds.
+func (j *judgement) causeOf(kinds ...diagnosis.Kind) (_ diagnosis.Cause, exists bool) {
+	for _, c := range j.d.Causes {
+		if slices.Contains(kinds, c.Kind) {
+			return c, true
+		}
+	}
+	return diagnosis.Cause{}, false
+}
+
+// causesAbout returns the causes for which a member does not serve.
+func (j *judgement) causesAbout(member string) (causes []diagnosis.Cause) {
+	for _, c := range j.d.Causes {
+		if !c.IsOfQuorum && c.Kind != diagnosis.SlowDisk && slices.Contains(c.Members, member) {
+			causes = append(causes, c)
+		}
+	}
+	return causes
+}
+
+// ofServingMembers has the problems for causes on a member that serves, and so has no other problem.
+var ofServingMembers = map[diagnosis.Kind]string{
+	diagnosis.DiskFull: DiskFull, // it serves until its log file ends
+	diagnosis.Settings: NotReady,
+}
+
+// machines adds the causes on the machines of members that serve.
+func (j *judgement) machines() {
+	for _, c := range j.d.Causes {
+		name := ofServingMembers[c.Kind]
+		isDown := func(m Member) bool { return m.err != nil && slices.Contains(c.Members, m.Name) }
+		if c.Kind == diagnosis.SlowDisk {
+			name = SlowDisk
+		} else if slices.ContainsFunc(j.Members, isDown) {
+			continue
+		}
+		if name != "" {
+			j.problems = append(j.problems,
+				NewFinding(problem.Warning, name, c.What, "").About(c.Members[0]).Offering(c.Choices()...))
+		}
+	}
+}
+
+// clusters reports endpoints of several clusters, and a cluster that a restore has replaced.
+func (j *judgement) clusters() {
+	var found []string
+	if len(j.ClusterIDs) > 1 {
+		found = append(found, fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
+			strings.Join(j.ClusterIDs, ", ")))
+	}
+	cause, exists := j.causeOf(diagnosis.TwoClusters, diagnosis.OwnCluster)
+	switch {
+	case exists:
+		j.problems = append(j.problems, NewFinding(problem.Critical, Mixed,
+			strings.Join(append(found, cause.What), "; "), "").Offering(cause.Choices()...))
+	case len(found) > 0:
+		j.add(problem.Critical, Mixed, "", found[0], "correct endpoints in the configuration; if a member was started "+
+			"as a cluster of its own, stop it, and check again")
+	}
+}
+
+// difference reports members that have applied the same raft entries and have other data.
+func (j *judgement) difference(d *diagnosis.Divergence) {
+	if d == nil {
+		return
+	}
+	f := NewFinding(problem.Critical, Diverged, d.String(), "")
+	f.members = slices.Sorted(slices.Values(d.Outvoted))
+	cause, _ := j.causeOf(diagnosis.Diverged) // another cause can come first
+	j.problems = append(j.problems, f.Offering(cause.Choices()...))
 }

@@ -50,7 +50,12 @@ func members(how ...string) Observation {
 // What the members' answers prove about the quorum. Only members that answer so, or that are surely stopped, prove that
 // it is lost.
 func TestServing(t *testing.T) {
-	const serves = "serves"
+	const (
+		serves    = "serves"
+		noMargin  = "2 of 3 voting members are healthy: no more may fail"
+		stopped   = "quorum lost: etcd is stopped on "
+		readDisks = "before you start any member: requorum repair dcs"
+	)
 	for _, tc := range []struct {
 		how      []string
 		serving  Serving
@@ -59,58 +64,40 @@ func TestServing(t *testing.T) {
 		advice   string
 	}{
 		{[]string{serves, serves, serves}, ServingYes, "", "", ""},
-		{[]string{serves, serves, "stopped"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
-			"may fail", "before you start any member: requorum check dcs"},
-		{[]string{serves, serves, "destroyed"}, ServingYes, problem.Critical, "2 of 3 voting members are healthy: no more " +
-			"may fail", "requorum replace-member dcs etcd3"},
+		{[]string{serves, serves, "stopped"}, ServingYes, problem.Critical, noMargin, readDisks},
+		{[]string{serves, serves, "destroyed"}, ServingYes, problem.Critical, noMargin, readDisks},
 		{[]string{serves, serves, "untrusted"}, ServingYes, problem.Unknown, "whether more may fail is unknown",
 			"requorum config check"},
-		{[]string{"locked", "locked", "locked"}, ServingYes, problem.Unknown,
-			"the cluster has a quorum, but no member lets " +
-				"requorum in", "username and password_file"},
-		{[]string{"locked", "untrusted", "stopped"}, ServingYes, problem.Unknown, "the cluster has a quorum", "username"},
+		{[]string{"locked", "locked", "locked"}, ServingYes, problem.Unknown, "no member lets requorum in", "repair locked"},
+		{[]string{"locked", "untrusted", "stopped"}, ServingYes, problem.Unknown, "the cluster has a quorum",
+			"repair locked"},
 
-		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical,
-			"quorum lost: etcd is stopped on etcd2 and etcd3",
-			"requorum check dcs"},
-		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical,
-			"quorum lost: etcd is stopped on etcd2",
-			"requorum check dcs"},
-		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical,
-			"quorum lost: etcd is stopped on etcd1, etcd2 " +
-				"and etcd3", "requorum check dcs"},
-		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical,
-			"quorum lost: etcd is stopped on etcd2 and etcd3",
-			"requorum check dcs"},
-		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, problem.Critical,
-			"quorum lost: etcd is stopped on etcd1 and etcd2",
-			"requorum check dcs"},
-		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
-			"requorum restore dcs --plan"},
-		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1 and etcd2",
-			"requorum restore dcs --plan --gone etcd3"},
+		{[]string{"alone", "stopped", "stopped"}, ServingNo, problem.Critical, stopped + "etcd2 and etcd3", readDisks},
+		{[]string{"alone", "stopped", "destroyed"}, ServingNo, problem.Critical, stopped + "etcd2", readDisks},
+		{[]string{"stopped", "stopped", "stopped"}, ServingNo, problem.Critical, stopped + "etcd1, etcd2 and etcd3",
+			readDisks},
+		{[]string{"hung", "stopped", "stopped"}, ServingNo, problem.Critical, stopped + "etcd2 and etcd3", readDisks},
+		{[]string{"stopped", "stopped", "untrusted"}, ServingNo, problem.Critical, stopped + "etcd1 and etcd2", readDisks},
+		{[]string{"alone", "alone", "stopped"}, ServingNo, problem.Critical, "no leader on etcd1 and etcd2", readDisks},
+		{[]string{"alone", "alone", "destroyed"}, ServingNo, problem.Critical, "quorum lost: no leader on etcd1", readDisks},
 
 		{[]string{"untrusted", "untrusted", "untrusted"}, ServingUnknown, problem.Unknown,
 			"unknown whether the cluster serves: etcd1, etcd2 and etcd3 could not be asked", "repair untrusted"},
-		{[]string{"unnamed", "unnamed", "unnamed"}, ServingUnknown, problem.Unknown, "could not be asked", "repair unnamed"},
+		{[]string{"unnamed", "unnamed", "unnamed"}, ServingUnknown, problem.Unknown, "could not be asked", readDisks},
 		{[]string{"hung", "hung", "stopped"}, ServingUnknown, problem.Unknown, "etcd1 and etcd2 could not be asked",
-			"repair hung"},
-		{[]string{"destroyed", "destroyed", "destroyed"}, ServingUnknown, problem.Unknown,
-			"it is unknown whether the cluster serves", "requorum restore dcs --plan --fenced etcd1 --fenced etcd2 " +
-				"--fenced etcd3"},
+			readDisks},
+		{[]string{"destroyed", "destroyed", "destroyed"}, ServingUnknown, problem.Unknown, "could not be asked", readDisks},
 		{[]string{"alone", "destroyed", "destroyed"}, ServingUnknown, problem.Critical,
-			"etcd1 lost the quorum, and whether " +
-				"the others serve is unknown",
-			"requorum restore dcs --plan --gone etcd2 --gone etcd3"},
+			"it is unknown whether the cluster serves: no leader on etcd1", readDisks},
 		{[]string{"alone", "untrusted", "hung"}, ServingUnknown, problem.Critical, "etcd2 and etcd3 could not be asked",
-			"repair untrusted"},
+			readDisks},
 	} {
 		o := members(tc.how...)
 		if got := o.Serving(); got != tc.serving {
 			t.Errorf("%v: serving %q, want %q", tc.how, got, tc.serving)
 		}
 		var found Finding
-		for _, p := range Judge("dcs", o, usual) {
+		for _, p := range judged(o, usual) {
 			if text := p.What + p.Advice; contains(text, "start etcd") || contains(text, "start the") {
 				t.Errorf("%v: no disk was read, but a start is advised: %s", tc.how, text)
 			}
@@ -130,14 +117,13 @@ func TestServing(t *testing.T) {
 	// One endpoint of three members reveals nothing about the others.
 	o := members("alone")
 	o.Members, o.Healthy, o.Unasked = o.Members[:1], 0, 2
-	if p := Judge("dcs", o, usual); o.Serving() != ServingUnknown ||
-		!contains(p[len(p)-1].What, "etcd1 lost the quorum, and whether the others serve is unknown: 2 of 3") {
+	if p := judged(o, usual); o.Serving() != ServingUnknown ||
+		!contains(p[len(p)-1].What, "it is unknown whether the cluster serves: no leader on etcd1; 2 of 3") {
 		t.Errorf("one endpoint of three: %q, %+v", o.Serving(), p)
 	}
 	o = members("alone", "destroyed")
 	o.Members, o.Healthy, o.Voters = o.Members[:2], 0, 2
-	if p := Judge("dcs", o, usual); !contains(p[len(p)-1].What, "quorum lost: too few members are left") ||
-		!contains(p[len(p)-1].Advice, "--gone etcd2") {
+	if p := judged(o, usual); !contains(p[len(p)-1].What, "quorum lost: no leader on etcd1") {
 		t.Errorf("one of two members is destroyed: %+v", p)
 	}
 	o = members("stopped")
@@ -164,11 +150,11 @@ func TestDecisions(t *testing.T) {
 		}
 		return o
 	}
-	observed := func(o Observation) []Finding { return Judge("dcs", o, usual) }
+	observed := func(o Observation) []Finding { return judged(o, usual) }
 	tracked := func(after ...Observation) (problems []Finding) {
 		k := NewTracker("dcs", usual)
 		for _, o := range append([]Observation{three(nil)}, after...) {
-			problems = k.Add(o)
+			problems = track(k, o)
 		}
 		return problems
 	}

@@ -67,9 +67,6 @@ type Finding struct {
 	problem.Problem
 	Subject string // the endpoint or backup that it is about, or ""
 
-	// NeedsDisks reports that members are stopped, and that the first choice is to read their disks.
-	NeedsDisks bool
-
 	degree  int      // of two with the same severity, the higher one is worse
 	members []string // that What names
 	serving bool     // the problem is that members do not serve, and the cluster serves without them

@@ -49,6 +49,10 @@ func down(members ...int) func(o *Observation) {
 	}
 }
 
+func judged(o Observation, t Thresholds) []Finding { return Judge(o.Facts("dcs"), o, t) }
+
+func track(k *Tracker, o Observation) []Finding { return k.Add(o, o.Facts("dcs")) }
+
 // said writes problems as "severity name subject".
 func said(problems []Finding) string {
 	var all []string
@@ -114,7 +118,7 @@ func TestJudge(t *testing.T) {
 			"2026-11-22T04:55:00Z"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			problems := Judge("dcs", tc.o, usual)
+			problems := judged(tc.o, usual)
 			if got := said(problems); got != tc.want {
 				t.Errorf("judged as\n%s\nwant\n%s", got, tc.want)
 			}
@@ -128,7 +132,7 @@ func TestJudge(t *testing.T) {
 			if !strings.Contains(text, tc.text) {
 				t.Errorf("%q does not say %q", text, tc.text)
 			}
-			if none := Judge("dcs", tc.o, Thresholds{}); len(none) > len(problems) {
+			if none := judged(tc.o, Thresholds{}); len(none) > len(problems) {
 				t.Errorf("without thresholds more is wrong: %s", said(none))
 			}
 		})
@@ -241,7 +245,7 @@ func TestTracker(t *testing.T) {
 			for i, s := range tc.steps {
 				o := three(s.change)
 				o.Time = start.Add(time.Duration(i) * 15 * time.Second)
-				problems := k.Add(o)
+				problems := track(k, o)
 				if got := said(problems); got != s.want {
 					t.Fatalf("observation %d: %q, want %q", i+1, got, s.want)
 				}
@@ -273,11 +277,11 @@ func TestTrackerKeepsTheQuorumUpToDate(t *testing.T) {
 		{3, "critical quorum lost: no leader on etcd1, etcd2 and etcd3"},
 		{3, "critical 3 of 5 voting members are healthy: no more may fail"},
 	} {
-		problems := k.Add(three(func(o *Observation) {
+		problems := track(k, three(func(o *Observation) {
 			o.Voters, o.Healthy = 5, s.healthy
 			for i := range o.Members {
 				if s.healthy == 0 {
-					o.Members[i].Proves = cluster.AnswerNoLeader
+					o.Members[i].Healthy, o.Members[i].Proves = false, cluster.AnswerNoLeader
 				}
 			}
 		}))
@@ -332,7 +336,8 @@ func TestTrackerWaitsForReboots(t *testing.T) {
 				return []int{2}
 			}
 			return []int{1, 2}
-		}, map[time.Duration]string{2*time.Minute + 2*every: "quorum lost: etcd is stopped on etcd2 and etcd3"}},
+		}, map[time.Duration]string{
+			2*time.Minute + 2*every: "quorum lost: etcd is stopped on etcd2 and etcd3; no leader on etcd1"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			k, want := NewTracker("dcs", patient), ""
@@ -345,7 +350,7 @@ func TestTrackerWaitsForReboots(t *testing.T) {
 				if now, ok := tc.want[after]; ok {
 					want = now
 				}
-				if got := quorum(k.Add(o)); got != want {
+				if got := quorum(track(k, o)); got != want {
 					t.Fatalf("after %s: %q, want %q", after, got, want)
 				}
 			}
@@ -361,7 +366,7 @@ func TestTrackerKnowsMaintenance(t *testing.T) {
 	k.Maintain(start.Add(time.Hour))
 	add := func(after time.Duration, o Observation) string {
 		o.Time = start.Add(after)
-		return said(k.Add(o))
+		return said(track(k, o))
 	}
 	for after := time.Duration(0); after < time.Hour; after += time.Minute {
 		if got := add(after, three(down(2))); got != "" {
@@ -393,7 +398,7 @@ func TestTrackerIsUndecided(t *testing.T) {
 	}{{nil, true}, {nil, true}, {nil, false}, {down(2), true}, {nil, false}} {
 		o := three(tc.change)
 		o.Time = start.Add(time.Duration(i) * time.Minute)
-		k.Add(o)
+		track(k, o)
 		if got := k.Undecided(Quorum); got != tc.undecided || !k.Undecided(Leaders) {
 			t.Errorf("observation %d: undecided %v, want %v", i+1, got, tc.undecided)
 		}
@@ -405,14 +410,14 @@ func TestTrackerForgetsAfterAnHour(t *testing.T) {
 	for i := range 6 {
 		o := three(func(o *Observation) { o.LeaderID = string(rune('a' + i)) })
 		o.Time = start.Add(time.Duration(i) * time.Minute)
-		k.Add(o)
+		track(k, o)
 	}
 	if k.LeaderChanges() != 5 {
 		t.Errorf("%d changes, want 5", k.LeaderChanges())
 	}
 	o := three(func(o *Observation) { o.LeaderID = "f" })
 	o.Time = start.Add(2 * time.Hour)
-	if problems := k.Add(o); len(problems) > 0 {
+	if problems := track(k, o); len(problems) > 0 {
 		t.Errorf("two hours later: %s", said(problems))
 	}
 }

@@ -15,7 +15,7 @@ func TestJoiningMember(t *testing.T) {
 	}
 	o := three(func(o *Observation) { o.count(list) })
 	const want = "warning member_down http://4:2380, critical quorum"
-	if found := Judge("dcs", o, usual); said(found) != want || !contains(found[0].What, "has not started") {
+	if found := judged(o, usual); said(found) != want || !contains(found[0].What, "has not started") {
 		t.Errorf("judged as %+v, want %s", found, want)
 	}
 
@@ -23,11 +23,11 @@ func TestJoiningMember(t *testing.T) {
 	patient.Reboot = 5 * time.Minute
 	tracker := NewTracker("dcs", patient)
 	for ; o.Time.Sub(start) < patient.Reboot; o.Time = o.Time.Add(time.Minute) {
-		if open := tracker.Add(o); len(open) > 0 {
+		if open := track(tracker, o); len(open) > 0 {
 			t.Fatalf("after %s, serve reports %s", o.Time.Sub(start), said(open))
 		}
 	}
-	if got := said(tracker.Add(o)); got != want {
+	if got := said(track(tracker, o)); got != want {
 		t.Errorf("a member that never starts is reported as %q, want %s", got, want)
 	}
 }

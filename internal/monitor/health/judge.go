@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
@@ -13,21 +14,24 @@ import (
 // slack is the share of its threshold below which a value must fall to end a problem.
 const slack = 0.9
 
-// Judge returns the problems that a single observation shows. name is the cluster's, for the commands in the advice.
-func Judge(name string, o Observation, t Thresholds) []Finding {
-	return judge(name, o, t, func(string, string) problem.Severity { return "" })
+// Judge returns the problems that a single observation shows. Their causes and their advice are those of the diagnosis
+// of the facts, which are at least [Observation.Facts].
+func Judge(f diagnosis.Facts, o Observation, t Thresholds) []Finding {
+	return judge(f, o, t, func(string, string) problem.Severity { return "" })
 }
 
 // judge returns the problems of an observation. raised returns the severity that a problem already has, so that a value
 // near its threshold does not raise and end it again and again.
-func judge(name string, o Observation, t Thresholds, raised func(name, subject string) problem.Severity) []Finding {
-	j := &judgement{name: name, Observation: o, t: t, raised: raised}
+func judge(f diagnosis.Facts, o Observation, t Thresholds,
+	raised func(name, subject string) problem.Severity) []Finding {
+	j := &judgement{name: f.Cluster, Observation: o, t: t, raised: raised, d: diagnosis.Find(f),
+		hasAskedHosts: f.Hosts.Access == diagnosis.HostsAsked}
 	j.members()
 	j.quorum()
 	j.alarms()
-	j.difference()
+	j.difference(f.Diverged)
 	j.database()
-	j.causes()
+	j.machines()
 	for _, m := range o.Members {
 		j.member(m)
 	}
@@ -41,6 +45,9 @@ type judgement struct {
 	t        Thresholds
 	raised   func(name, subject string) problem.Severity
 	problems []Finding
+
+	d             diagnosis.Diagnosis
+	hasAskedHosts bool
 }
 
 func (j *judgement) add(severity problem.Severity, name, subject, what, advice string) {
@@ -62,9 +69,7 @@ func (j *judgement) above(value, limit float64, severity problem.Severity, name,
 func (j *judgement) members() {
 	for _, m := range j.Members {
 		if m.err != nil {
-			p := m.problem(j.outage())
-			p.serving = p.Name == MemberDown && j.Serving() == ServingYes
-			j.problems = append(j.problems, p)
+			j.problems = append(j.problems, j.memberDown(m))
 		}
 	}
 	for _, m := range j.joining {
@@ -74,12 +79,7 @@ func (j *judgement) members() {
 		p.serving = j.Serving() == ServingYes
 		j.problems = append(j.problems, p)
 	}
-	if len(j.ClusterIDs) > 1 {
-		j.add(problem.Critical, Mixed, "", fmt.Sprintf("the endpoints belong to %d different clusters: %s", len(j.ClusterIDs),
-			strings.Join(j.ClusterIDs, ", ")),
-			"correct endpoints in the configuration; if a member was started as a cluster of its own, stop it, and "+
-				"check again")
-	}
+	j.clusters()
 	if j.proxied {
 		j.add(problem.Unknown, Unasked, "", "the endpoint is a gRPC proxy, so it is unknown whether all members run",
 			"name the client URL of every member in endpoints")
@@ -126,13 +126,16 @@ func (j *judgement) database() {
 		}
 	}
 	what := fmt.Sprintf("the database of %s has reached %.0f %% of its quota", fullest.Name, 100*full)
-	const makeRoom = "compact and defragment, find out what grows, or raise --quota-backend-bytes; at 100 % " +
-		"the cluster takes no writes"
+	makeRoom := []advice.Choice{
+		advice.Run("defrag", j.name).With(advice.Switch("--compact")).
+			Noting("frees the space of old revisions, before the cluster takes no more writes"),
+		advice.Run("check", j.name).After("find out what grows, or raise --quota-backend-bytes"),
+	}
 	switch {
 	case j.above(full, j.t.DatabaseCritical, problem.Critical, Database, ""):
-		j.add(problem.Critical, Database, "", what, makeRoom)
+		j.problems = append(j.problems, NewFinding(problem.Critical, Database, what, "").Offering(makeRoom...))
 	case j.above(full, j.t.DatabaseWarning, problem.Warning, Database, ""):
-		j.add(problem.Warning, Database, "", what, makeRoom)
+		j.problems = append(j.problems, NewFinding(problem.Warning, Database, what, "").Offering(makeRoom...))
 	}
 	if j.above(loose, j.t.Fragmentation, problem.Warning, Fragmentation, "") {
 		what := fmt.Sprintf("%.0f %% of the database file of %s is not in use", 100*loose, loosest.Name)

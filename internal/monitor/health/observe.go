@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -140,13 +139,6 @@ func (m Member) hidden() bool {
 	return !m.Healthy && (unresolved || errors.Is(m.err, cluster.ErrTLS) || m.Proves == cluster.AnswerQuorum)
 }
 
-// gone reports whether a member's host does not respond at all, so that it may be destroyed.
-func (m Member) gone() bool {
-	dial, ok := errors.AsType[*net.OpError](m.err)
-	return ok && dial.Op == "dial" && (dial.Timeout() || errors.Is(dial, syscall.EHOSTUNREACH) ||
-		errors.Is(dial, syscall.ENETUNREACH))
-}
-
 // Recall sets the number of voters to that of an earlier observation if no member reported it this time, because there
 // can be more voters than endpoints.
 func (o *Observation) Recall(voters int) {
@@ -193,7 +185,7 @@ func Observe(ctx context.Context, c *cluster.Client, details Details, now time.T
 func ObserveWhile(ctx context.Context, c *cluster.Client, details func() Details, now time.Time) (Observation, error) {
 	o, err := observeEndpoints(ctx, c, details, now)
 	isComplete := o.Healthy == o.Voters && o.Healthy == len(o.Members)
-	if err == nil && o.Healthy > 0 && !isComplete && c.Follow(ctx) {
+	if err == nil && o.Healthy > 0 && (!isComplete || c.HasDropped()) && c.Follow(ctx) {
 		return observeEndpoints(ctx, c, details, now)
 	}
 	return o, err

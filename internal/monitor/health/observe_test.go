@@ -26,7 +26,7 @@ func TestObserve(t *testing.T) {
 	defer c.Close()
 	names := func(o health.Observation) string {
 		var all []string
-		for _, p := range health.Judge("dcs", o, health.Thresholds{Margin: 1, ClockSkew: time.Minute,
+		for _, p := range health.Judge(o.Facts("dcs"), o, health.Thresholds{Margin: 1, ClockSkew: time.Minute,
 			CertificateWarning: time.Hour}) {
 			all = append(all, string(p.Severity)+" "+p.Name)
 		}
@@ -71,7 +71,7 @@ func TestObserve(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if worst := health.Worst(health.Judge("dcs", hidden,
+	if worst := health.Worst(health.Judge(hidden.Facts("dcs"), hidden,
 		health.Thresholds{})); hidden.Serving() != health.ServingUnknown || worst != problem.Unknown {
 		t.Errorf("with an untrusted certificate the cluster serves: %q, and is %q", hidden.Serving(), worst)
 	}
@@ -88,7 +88,7 @@ func TestObserve(t *testing.T) {
 	last.Kill(t)
 	eventually("with two members down", func(o health.Observation) bool {
 		var lost string
-		for _, p := range health.Judge("dcs", o, health.Thresholds{}) {
+		for _, p := range health.Judge(o.Facts("dcs"), o, health.Thresholds{}) {
 			if p.Name == health.Quorum {
 				lost = p.What
 			}

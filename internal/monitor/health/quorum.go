@@ -8,17 +8,17 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
-// problem returns what is wrong with a member that does not serve, or that could not be asked whether it does.
-func (m Member) problem(outage decide.Outage) Finding {
+// symptom returns what a member shows that does not serve, or that could not be asked whether it does.
+func (m Member) symptom() Finding {
 	p := Failure(problem.Warning, MemberDown, "member "+m.Name, m.err)
 	p.Subject = m.Endpoint
 	if errors.Is(m.err, cluster.ErrUnreachable) && m.Proves != cluster.AnswerNoLeader {
-		p.What = "cannot connect to " + m.Name + ": " + reason(m.err)
+		p.What = "cannot connect to " + m.Name + ": " + diagnosis.FailureOf(m.err).What
 		if m.Name != m.Endpoint {
 			p.What += " (" + m.Endpoint + ")"
 		}
@@ -27,9 +27,7 @@ func (m Member) problem(outage decide.Outage) Finding {
 	case m.Proves == cluster.AnswerNoLeader:
 		p.What, p.Advice = fmt.Sprintf("member %s at %s runs without a leader", m.Name, m.Endpoint), ""
 	case m.Proves == cluster.AnswerNothingListens:
-		p.What = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint)
-		p.NeedsDisks = true
-		p.Advise(outage.ReadDisks())
+		p.What, p.Advice = fmt.Sprintf("etcd on %s is stopped: nothing listens at %s", m.Name, m.Endpoint), ""
 	case m.Proves == cluster.AnswerQuorum:
 		p.Severity, p.Name = problem.Unknown, Access
 	case m.hidden():
@@ -38,20 +36,30 @@ func (m Member) problem(outage decide.Outage) Finding {
 	return p
 }
 
-// reason returns the text of an error without the request that failed.
-func reason(err error) string {
-	if e, ok := errors.AsType[*cluster.Error](err); ok {
-		return e.What
-	}
-	return err.Error()
-}
+// restated are the causes that a symptom and [diagnosis.Diagnosis].MustNotStart already describe.
+var restated = []diagnosis.Kind{diagnosis.Stopped, diagnosis.DataLost, diagnosis.DataUnfit, diagnosis.Refused}
 
-// adviceOf returns what to try after a member could not be asked.
-func adviceOf(err error) string {
-	if e, ok := errors.AsType[*cluster.Error](err); ok {
-		return e.Advice
+// memberDown returns the symptom of a member with its causes. The advice of its connection stays if they have none, or
+// if only the endpoints were asked and the port is not closed.
+func (j *judgement) memberDown(m Member) Finding {
+	p := m.symptom()
+	if why := j.d.MustNotStart[m.Name]; why != "" {
+		p.What += ", and " + why + ": do not start it"
 	}
-	return ""
+	causes := j.causesAbout(m.Name)
+	for _, c := range causes {
+		switch {
+		case c.Kind == diagnosis.Refused && m.Proves == cluster.AnswerNothingListens: // its host knows better
+			p.Severity, p.What = problem.Unknown, c.What
+		case !slices.Contains(restated, c.Kind) && j.hasAskedHosts:
+			p.What += "; " + c.What
+		}
+	}
+	if len(causes) > 0 && (j.hasAskedHosts || p.Advice == "") {
+		p.Advise(causes[0].Choices()...)
+	}
+	p.serving = p.Name == MemberDown && j.d.Quorum == decide.QuorumYes
+	return p
 }
 
 // The degrees of a problem with the quorum that have the same severity, above the number of members that are missing.
@@ -60,20 +68,33 @@ const (
 	degreeLost
 )
 
-// quorum judges whether the cluster serves, and how many members may still fail.
+// quorum shows why no member serves, or judges how many members may still fail.
 func (j *judgement) quorum() {
-	switch j.Serving() {
-	case ServingYes:
+	if j.d.Quorum == decide.QuorumYes {
 		j.margin()
-	case ServingNo:
-		j.quorumProblem(degreeLost, j.lost())
-	case ServingUnknown:
-		j.quorumProblem(degreeUnknown, j.unknown())
+		return
 	}
+	cause := j.d.OfQuorum()
+	choices := cause.Choices()
+	if len(choices) == 0 { // an earlier cause must be removed first
+		choices = j.d.Causes[0].Choices()
+	}
+	f := NewFinding(problem.Critical, Quorum, cause.What, "").Offering(choices...)
+	if cause.Kind == diagnosis.Stopped {
+		f.What = "quorum lost: " + f.What
+	}
+	if j.d.Quorum == decide.QuorumNo {
+		j.quorumProblem(degreeLost, f)
+		return
+	}
+	if !j.Electing() && cause.Kind != diagnosis.Unfinished { // no member reports that it has lost the quorum
+		f.Severity = problem.Unknown
+	}
+	j.quorumProblem(degreeUnknown, f)
 }
 
 func (j *judgement) quorumProblem(degree int, f Finding) {
-	f.degree, f.members, f.serving = degree+j.Voters-j.Healthy, names(j.missing()), j.Serving() == ServingYes
+	f.degree, f.members, f.serving = degree+j.Voters-j.Healthy, names(j.missing()), j.d.Quorum == decide.QuorumYes
 	j.problems = append(j.problems, f)
 }
 
@@ -82,26 +103,16 @@ func (j *judgement) missing() []Member {
 	return slices.DeleteFunc(j.voters(), func(m Member) bool { return m.Healthy })
 }
 
-// outage returns what is known without the disks.
-func (j *judgement) outage() decide.Outage { return decide.Outage{Cluster: j.name, Voters: j.Voters} }
-
-// bringBack returns a finding whose first choice is the way to get the missing members back.
-func (j *judgement) bringBack(f Finding, otherwise ...advice.Choice) Finding {
-	first := j.outage().Check().After("see why there is no answer from " + list(j.missing(), "and"))
-	if f.NeedsDisks = len(j.proving(cluster.AnswerNothingListens)) > 0; f.NeedsDisks {
-		first = j.outage().ReadDisks()
-	}
-	if len(j.missing()) == 0 {
-		return f.Offering(otherwise...)
-	}
-	return f.Offering(slices.Insert(otherwise, 0, first)...)
-}
-
 // margin judges a cluster that serves.
 func (j *judgement) margin() {
-	if j.Healthy == 0 { // a member checks a password only with a quorum
-		j.add(problem.Unknown, Access, "", "the cluster has a quorum, but no member lets requorum in, so nothing else is "+
-			"known of it", "check username and password_file in the configuration")
+	if j.Healthy == 0 {
+		f := NewFinding(problem.Unknown, Access, "the cluster has a quorum, but no member lets requorum in, so nothing "+
+			"else is known of it", "")
+		cause, _ := j.causeOf(diagnosis.Refused, diagnosis.Certificate, diagnosis.Unconfigured)
+		if cause.Kind == diagnosis.Unconfigured {
+			f.What = cause.What
+		}
+		j.problems = append(j.problems, f.Offering(cause.Choices()...))
 		return
 	}
 	margin, known := j.Margin()
@@ -110,15 +121,9 @@ func (j *judgement) margin() {
 	}
 	found, until := fmt.Sprintf("%d of %d voting members are healthy: ", j.Healthy, j.Voters), ""
 	if missing := j.missing(); len(missing) > 0 {
-		until = " until " + list(missing, "or") + " is back"
+		until = " until " + strings.Join(names(missing), " or ") + " is back"
 	} else if len(j.joining) > 0 {
 		until = " until the added member has started"
-	}
-	var replace []advice.Choice
-	for _, m := range j.missing() {
-		if m.Name != m.Endpoint {
-			replace = append(replace, j.outage().Replace(m.Name).OnlyIf("the disk of "+m.Name+" is lost"))
-		}
 	}
 	switch {
 	case !known:
@@ -127,74 +132,22 @@ func (j *judgement) margin() {
 			Offering(advice.CheckConfig().After("make every member reachable")))
 	case margin > 0:
 		what := fmt.Sprintf("%s%d more may fail%s", found, margin, until)
-		j.quorumProblem(0, j.bringBack(NewFinding(problem.Warning, Quorum, what, ""), replace...))
+		j.quorumProblem(0, NewFinding(problem.Warning, Quorum, what, "").Offering(j.bringBack()...))
 	default:
 		what := found + "no more may fail" + until
-		j.quorumProblem(0, j.bringBack(NewFinding(problem.Critical, Quorum, what, ""), replace...))
+		j.quorumProblem(0, NewFinding(problem.Critical, Quorum, what, "").Offering(j.bringBack()...))
 	}
 }
 
-// lost judges a cluster without a quorum. A closed port does not show whether a member still has its data.
-func (j *judgement) lost() Finding {
-	leaderless, stopped := j.proving(cluster.AnswerNoLeader), j.proving(cluster.AnswerNothingListens)
-	missing := j.Observation.quorum() // members that must run beside those that do
-	for _, m := range j.voters() {
-		if m.Proves != cluster.AnswerNothingListens && !m.gone() {
-			missing--
+// bringBack returns the choices of the first cause that concerns a missing member.
+func (j *judgement) bringBack() []advice.Choice {
+	isMissing := func(name string) bool { return slices.Contains(names(j.missing()), name) }
+	for _, c := range j.d.Causes {
+		if c.Kind == diagnosis.NotStarted || slices.ContainsFunc(c.Members, isMissing) {
+			return c.Choices()
 		}
 	}
-	f := NewFinding(problem.Critical, Quorum, "quorum lost: ", "")
-	switch {
-	case missing > 0 && missing <= len(stopped):
-		f.What += "etcd is stopped on " + list(stopped, "and")
-		return j.bringBack(f)
-	case missing <= 0:
-		f.What += "no leader on " + list(leaderless, "and")
-		return f.Offering(j.outage().Check().After("see in their logs why they do not reach each other"), j.restore())
-	}
-	f.What += "too few members are left"
-	return f.Offering(j.reconnect(), j.restore())
-}
-
-// unknown judges a cluster in which the members that could not be asked may be a quorum.
-func (j *judgement) unknown() Finding {
-	silent, leaderless := j.proving(cluster.AnswerUnknown), j.proving(cluster.AnswerNoLeader)
-	found := fmt.Sprintf("%d of %d voting members are not among the endpoints", j.Unasked, j.Voters)
-	try := "add the client URL of every member to endpoints"
-	if len(silent) > 0 {
-		found, try = list(silent, "and")+" could not be asked", adviceOf(silent[0].err)
-	}
-	f := NewFinding(problem.Unknown, Quorum, "it is unknown whether the cluster serves: "+found, try)
-	if slices.ContainsFunc(silent, Member.gone) {
-		f.Advise(j.reconnect(), j.restore())
-	}
-	if len(leaderless) > 0 {
-		f.Severity = problem.Critical
-		f.What = list(leaderless, "and") + " lost the quorum, and whether the others serve is unknown: " + found
-	}
-	return f
-}
-
-func (j *judgement) reconnect() advice.Choice {
-	return j.outage().Check().After("repair the way to the machines that do not answer")
-}
-
-// restore returns the choice to plan a restore, without the members whose hosts cannot be reached.
-func (j *judgement) restore() advice.Choice {
-	gone := slices.DeleteFunc(j.voters(), func(m Member) bool { return !m.gone() })
-	if slices.ContainsFunc(gone, func(m Member) bool { return m.Name == m.Endpoint }) { // no flag can name it
-		return j.outage().Plan().OnlyIf("these machines are destroyed")
-	}
-	return j.outage().Plan(names(gone)...)
-}
-
-// list returns the names of members, such as "a, b or c".
-func list(members []Member, last string) string {
-	all := names(members)
-	if n := len(all); n > 1 {
-		return strings.Join(all[:n-1], ", ") + " " + last + " " + all[n-1]
-	}
-	return strings.Join(all, "")
+	return nil
 }
 
 func names(members []Member) (all []string) {
@@ -202,34 +155,4 @@ func names(members []Member) (all []string) {
 		all = append(all, m.Name)
 	}
 	return all
-}
-
-// DuringRestore returns the problems of a cluster while a run rebuilds its members. It replaces the advice to start
-// members, because a person could start old and new members together. The replacement of one member changes no
-// advice, because it needs the quorum of the others and cannot bring it back.
-func DuringRestore(problems []Finding, run catalog.Hold) []Finding {
-	if run.Member != "" {
-		return problems
-	}
-	problems = slices.Clone(problems)
-	for i, p := range problems {
-		switch {
-		case p.serving:
-		case p.Name == Quorum && p.Severity == problem.Critical:
-			problems[i].What = "quorum lost while run " + run.Run + " rebuilds the members: do not start them by hand"
-			problems[i].Advise(FinishRun(run))
-		case p.Name == MemberDown && p.NeedsDisks:
-			problems[i].Advise()
-		}
-	}
-	return problems
-}
-
-// FinishRun returns the choice to finish the run of a hold.
-func FinishRun(run catalog.Hold) advice.Choice {
-	finish := advice.Run("restore", run.Cluster).With(advice.Switch("--resume"))
-	if run.Command != "" {
-		finish = advice.Paste(run.GoOn())
-	}
-	return finish.OnlyIf("the run is dead").Noting("finishes it")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
@@ -99,15 +100,15 @@ func (k *Tracker) Undecided(name string) bool {
 	return slices.ContainsFunc(k.order, func(s subject) bool { return s.name == name && !k.known[s].raised })
 }
 
-// Add adds an observation and returns the open problems, the oldest first. The text of an open problem changes
-// only with its degree, because values change all the time.
-func (k *Tracker) Add(o Observation) []Finding {
+// Add adds an observation with its facts, and returns the open problems, the oldest first. The text of an open
+// problem changes only with its degree, because values change all the time.
+func (k *Tracker) Add(o Observation, f diagnosis.Facts) []Finding {
 	if k.observations++; k.observations == 1 {
 		k.began = o.Time
 	}
 	k.last = o.Time
 	k.remember(o)
-	found := judge(k.name, o, k.t, func(name, of string) problem.Severity {
+	found := judge(f, o, k.t, func(name, of string) problem.Severity {
 		if s := k.known[subject{name, of}]; s != nil && s.raised {
 			return s.Severity
 		}

@@ -19,7 +19,7 @@ func TestNewClusterIDWhileAStoreIsAway(t *testing.T) {
 		{away: time.Hour, isRestored: true, want: time.Second + doubtTime},
 	} {
 		began, k := time.Now(), NewTracker("dcs", Thresholds{})
-		k.Add(Observation{Time: began, ClusterIDs: []string{"a"}})
+		track(k, Observation{Time: began, ClusterIDs: []string{"a"}})
 		var got time.Duration
 		for since := time.Second; since < 5*time.Minute && got == 0; since += time.Second {
 			o := Observation{Time: began.Add(since), ClusterIDs: []string{"b"}}
@@ -29,7 +29,7 @@ func TestNewClusterIDWhileAStoreIsAway(t *testing.T) {
 				}
 				return tc.isRestored, nil
 			})
-			if slices.ContainsFunc(k.Add(o), func(f Finding) bool { return f.Name == Rebuilt }) {
+			if slices.ContainsFunc(track(k, o), func(f Finding) bool { return f.Name == Rebuilt }) {
 				got = since
 			}
 		}

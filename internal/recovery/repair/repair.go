@@ -5,34 +5,45 @@ package repair
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 )
 
 // A Repair has what [Repair.Run] needs from the program.
 type Repair struct {
 	Gone []string // see [diagnosis.Facts]
-	Plan bool     // Apply changes nothing, so the repair ends after its first call
+	Plan bool     // nothing is changed, so the repair ends after its first remedy
 
-	// Gather returns the present facts, without a login on the machines that are gone.
-	Gather func(ctx context.Context, gone []string) (diagnosis.Facts, error)
+	// Gather returns the present facts, without a login on the machines that are gone. The facts have what is known.
+	Gather func(context.Context, Known) (diagnosis.Facts, error)
 	// Show shows a cause with its remedy.
 	Show func(diagnosis.Cause)
 	// Ask reports whether a person has confirmed a condition. It returns false if no one can be asked.
 	Ask func(ctx context.Context, condition string) (bool, error)
 	// CheckGone returns an error if anything answers on the machines of these members.
 	CheckGone func(ctx context.Context, members []string) error
-	// Apply carries out the remedy of a cause, after the ordinary question. An error ends the repair.
-	Apply func(ctx context.Context, c diagnosis.Cause, gone []string) error
+	// Apply carries out the remedy of a cause, after the ordinary question. An error ends the repair. Apply returns the
+	// members that it has tried to start, each with the error of its start, or "".
+	Apply func(context.Context, diagnosis.Cause, Known) (started map[string]string, err error)
 	// Wait waits before facts are gathered again that may show members in the middle of their start.
 	Wait func(context.Context) error
+}
+
+// Known are the facts that only the repair has.
+type Known struct {
+	Gone    []string
+	Started map[string]string
 }
 
 // A Result is the end of a repair.
 type Result struct {
 	Applied []diagnosis.Cause
-	Left    []diagnosis.Cause // by the last diagnosis
+	// Diagnosis is the last one. It also has what was not compared before a remedy, because the backup after a restore
+	// makes an empty store look like one that has answered.
+	diagnosis.Diagnosis
 	// Unanswered reports that a cause is left because no one has confirmed the condition of its remedy.
 	Unanswered bool
 }
@@ -45,16 +56,15 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 	if err := r.CheckGone(ctx, r.Gone); err != nil {
 		return result, err
 	}
-	facts, err := r.gatherSettled(ctx)
+	known := Known{Gone: r.Gone, Started: map[string]string{}}
 	tried := map[string]bool{}
-	for err == nil {
-		facts.Gone = r.Gone
-		result.Left = diagnosis.Find(facts)
-		next := slices.IndexFunc(result.Left, func(c diagnosis.Cause) bool { return c.Remedy != nil && !tried[keyOf(c)] })
+	var uncompared []string
+	for err = r.diagnose(ctx, known, &result); err == nil; {
+		next := slices.IndexFunc(result.Causes, func(c diagnosis.Cause) bool { return c.Remedy != nil && !tried[keyOf(c)] })
 		if next < 0 {
 			break
 		}
-		c, isConfirmed := result.Left[next], true
+		c, isConfirmed := result.Causes[next], true
 		tried[keyOf(c)] = true
 		if r.Show(c); c.Remedy.If != "" {
 			isConfirmed, err = r.Ask(ctx, c.Remedy.If)
@@ -62,35 +72,56 @@ func (r Repair) Run(ctx context.Context) (result Result, err error) {
 		switch {
 		case err != nil || !isConfirmed:
 			result.Unanswered = true
+			continue
 		case c.Kind == diagnosis.Unreachable:
-			r.Gone = slices.Concat(r.Gone, c.Members)
+			known.Gone = slices.Concat(known.Gone, c.Members)
 			err = r.CheckGone(ctx, c.Members)
 		default:
-			if err = r.Apply(ctx, c, r.Gone); err != nil {
+			var started map[string]string
+			if started, err = r.Apply(ctx, c, known); err != nil {
 				return result, err
 			}
 			if result.Applied = append(result.Applied, c); r.Plan {
 				return result, nil
 			}
-			facts, err = r.gatherSettled(ctx)
+			known.note(c, started)
+			uncompared = append(uncompared, result.Unseen...)
+		}
+		if err == nil {
+			err = r.diagnose(ctx, known, &result)
 		}
 	}
+	result.Uncompared = slices.Compact(slices.Sorted(slices.Values(append(uncompared, result.Uncompared...))))
 	return result, err
+}
+
+// note records the starts of a remedy. Any other remedy can give the members new data, on which they have not failed.
+func (k Known) note(c diagnosis.Cause, started map[string]string) {
+	switch verb := c.Remedy.Command.Verb; verb {
+	case string(decide.Restore):
+		clear(k.Started)
+	case string(decide.ReplaceMember):
+		maps.DeleteFunc(k.Started, func(name, _ string) bool { return slices.Contains(c.Remedy.Command.Args[1:], name) })
+	}
+	maps.Copy(k.Started, started)
 }
 
 func keyOf(c diagnosis.Cause) string { return fmt.Sprint(c.Kind, c.Members, c.Remedy.Command.Verb) }
 
-// gatherSettled gives members that run a moment to join, or to crash again.
-func (r Repair) gatherSettled(ctx context.Context) (diagnosis.Facts, error) {
+// diagnose gathers the facts, and gives members that run a moment to join, or to crash again.
+func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error {
 	isUnknown := func(c diagnosis.Cause) bool { return c.Kind == diagnosis.Unknown }
 	for look := 1; ; look++ {
-		facts, err := r.Gather(ctx, r.Gone)
-		facts.Gone = r.Gone
-		if err != nil || look == looks || facts.Disks == nil || !slices.ContainsFunc(diagnosis.Find(facts), isUnknown) {
-			return facts, err
+		facts, err := r.Gather(ctx, known)
+		if err != nil {
+			return err
+		}
+		result.Diagnosis = diagnosis.Find(facts)
+		if look == looks || facts.Hosts.Access != diagnosis.HostsAsked || !slices.ContainsFunc(result.Causes, isUnknown) {
+			return nil
 		}
 		if err := r.Wait(ctx); err != nil {
-			return facts, err
+			return err
 		}
 	}
 }

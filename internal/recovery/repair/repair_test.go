@@ -11,12 +11,13 @@ import (
 )
 
 func TestRun(t *testing.T) {
-	serving := []diagnosis.Member{{Name: "m1", Healthy: true}}
-	full := diagnosis.Facts{Serves: true, Members: serving, NoSpace: true}
-	deleted := diagnosis.Facts{Serves: true, Members: serving, Deletion: &decide.Deletion{}}
-	silent := diagnosis.Facts{Members: []diagnosis.Member{{Name: "m1"}, {Name: "m2", Silent: true}},
-		Disks: &decide.Outage{Voters: 2, Fit: []string{"m1"}, Unread: map[string]string{"m2": "timeout"},
-			Machines: map[string]decide.Machine{"m1": {}}}}
+	serving := []diagnosis.Member{{Name: "m1", Answer: diagnosis.Serves}}
+	full := diagnosis.Facts{Members: serving, NoSpace: true}
+	deleted := diagnosis.Facts{Members: serving, Deletion: &decide.Deletion{}}
+	wiped := diagnosis.Member{Name: "m1", Answer: diagnosis.Closed, Machine: &decide.Machine{},
+		Disk: diagnosis.Disk{State: diagnosis.NoData}}
+	silent := diagnosis.Facts{Members: []diagnosis.Member{wiped, {Name: "m2"}},
+		Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}}
 	for name, c := range map[string]struct {
 		facts           diagnosis.Facts
 		agrees, answers bool // the person, and a machine that is said to be gone
@@ -31,21 +32,24 @@ func TestRun(t *testing.T) {
 	} {
 		applied := ""
 		result, err := Repair{
-			Gather: func(context.Context, []string) (diagnosis.Facts, error) { return c.facts, nil },
-			Show:   func(diagnosis.Cause) {},
-			Ask:    func(context.Context, string) (bool, error) { return c.agrees, nil },
+			Gather: func(_ context.Context, known Known) (diagnosis.Facts, error) {
+				c.facts.Gone = known.Gone
+				return c.facts, nil
+			},
+			Show: func(diagnosis.Cause) {},
+			Ask:  func(context.Context, string) (bool, error) { return c.agrees, nil },
 			CheckGone: func(_ context.Context, gone []string) error {
 				if c.answers && len(gone) > 0 {
 					return errors.New("it answers")
 				}
 				return nil
 			},
-			Apply: func(_ context.Context, cause diagnosis.Cause, gone []string) error {
-				applied += fmt.Sprint(cause.Remedy.Command.Verb, gone)
-				return nil
+			Apply: func(_ context.Context, cause diagnosis.Cause, known Known) (map[string]string, error) {
+				applied += fmt.Sprint(cause.Remedy.Command.Verb, known.Gone)
+				return map[string]string{}, nil
 			},
 		}.Run(t.Context())
-		if applied != c.want || (err != nil) != c.answers || len(result.Left) != 1 {
+		if applied != c.want || (err != nil) != c.answers || len(result.Causes) != 1 {
 			t.Errorf("%s: applied %q, want %q; %+v, %v", name, applied, c.want, result, err)
 		}
 	}

@@ -51,6 +51,15 @@ func (q Queue) Spans(ctx context.Context) (spans []Span) {
 	return spans
 }
 
+// Ends returns the last revision that waits in the queue, by cluster id.
+func (q Queue) Ends(ctx context.Context) map[string]int64 {
+	ends := map[string]int64{}
+	for _, s := range (&Archive{Queue: q}).WithQueue().List(ctx, nil, 0).Streams {
+		ends[s.ClusterID] = max(ends[s.ClusterID], s.End().Last)
+	}
+	return ends
+}
+
 // IsCaptured reports whether capture is configured for the cluster.
 func (a *Archive) IsCaptured() bool { return a.Queue != "" }
 

@@ -3,7 +3,6 @@ package defrag
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/requorum/requorum/internal/history/decide"
@@ -24,7 +23,7 @@ type Limit struct {
 // interval at which changes are stored, or 0.
 func FindLimit(ctx context.Context, f *state.Finder, repo deletion.Repository, backup catalog.Manifest,
 	capture time.Duration) (Limit, error) {
-	if !slices.ContainsFunc(f.Snaps, func(s catalog.Snapshot) bool { return s.ID == backup.ID }) {
+	if !f.Holdings().Reach(backup.Time) {
 		return Limit{}, fmt.Errorf("nothing is compacted, because no store lists the new backup %s", backup.ID)
 	}
 	history, err := deletion.Find(ctx, f, repo, backup.Line, nil)

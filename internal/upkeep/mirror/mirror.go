@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/store/cache"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
@@ -29,10 +30,9 @@ func FindLack(ctx context.Context, repo *repository.Repository, store string) (l
 	if err != nil {
 		return lack, err
 	}
-	empty := slices.DeleteFunc(repo.Stores(), func(name string) bool { return name == store })
-	others := len(empty)
+	others := slices.DeleteFunc(repo.Stores(), func(name string) bool { return name == store })
+	empty := holdings.Of(others, snaps, nil).Names(holdings.Empty)
 	for _, s := range snaps {
-		empty = slices.DeleteFunc(empty, func(name string) bool { return slices.Contains(s.Stores, name) })
 		switch {
 		case s.Failed():
 		case slices.Contains(s.Damaged, store):
@@ -47,7 +47,7 @@ func FindLack(ctx context.Context, repo *repository.Repository, store string) (l
 	}
 	why := fmt.Sprintf("store %s is empty, so nothing is copied from there: is it mounted, with the right path or "+
 		"bucket?", strings.Join(empty, ", "))
-	if len(empty) == others {
+	if len(empty) == len(others) {
 		return lack, fmt.Errorf("%w: %s", catalog.ErrNothingToRestore, why)
 	}
 	lack.Unknown = errors.Join(lack.Unknown, fmt.Errorf("%w: %s", backup.ErrPartial, why))

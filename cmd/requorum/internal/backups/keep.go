@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -88,8 +89,8 @@ func reportEmptyStores(ctx context.Context, t *wiring.Target) error {
 	if err != nil {
 		return err
 	}
-	snaps, _ := repo.Marked(ctx) // storing has reported the stores that do not answer
-	if empty := state.EmptyStores(repo.Stores(), snaps); len(empty) > 0 {
+	snaps, err := repo.Marked(ctx) // storing has reported the stores that do not answer
+	if empty := holdings.Of(repo.Stores(), snaps, err).Emptied(); len(empty) > 0 {
 		return fmt.Errorf("%w: store %s is empty: if it is not mounted, repeat this when it is; if it is new: "+
 			"requorum copy %s --to %[2]s", backup.ErrPartial, empty[0], t.Cluster.Name)
 	}

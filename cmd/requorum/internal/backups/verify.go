@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/trial"
+	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -101,7 +102,7 @@ func chooseToVerify(ctx context.Context, t *wiring.Target, repo *repository.Repo
 	f verifyFlags) (c toVerify, err error) {
 	if f.all { // without any backup, it fails as for the latest
 		if c.backups, c.listErr = repo.Snapshots(ctx); len(c.backups) > 0 {
-			for _, doubt := range (&state.Finder{Snaps: c.backups, Unlisted: c.listErr}).Doubts(repo.Stores()) {
+			for _, doubt := range holdings.Of(repo.Stores(), c.backups, c.listErr).Doubts() {
 				t.PrintNote("%s", doubt)
 			}
 			return c, nil

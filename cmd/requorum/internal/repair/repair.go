@@ -73,9 +73,10 @@ type repairRun struct {
 	plain      cli.Streams    // for the commands that it runs
 	discovered *setup.Cluster // nil unless this call has written the only configuration
 
-	checked *check.Result // the last one
-	steps   []repairStep
-	shown   []string // the causes that were printed
+	checked  *check.Result // the last one
+	steps    []repairStep
+	shown    []string // the causes that were printed
+	starting []string // the members whose starts have no result yet
 }
 
 func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
@@ -101,17 +102,25 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	return r.finish(result, err)
 }
 
-func (r *repairRun) gather(ctx context.Context, gone []string) (_ diagnosis.Facts, err error) {
+func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis.Facts, err error) {
 	target := r.CheckTarget()
-	target.ReadsHosts = true
-	if r.Restorable() {
-		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) {
-			return r.Restorer(ctx, wiring.RestoreFlags{Without: gone, Fenced: gone})
+	target.Repair = func(f *diagnosis.Facts) {
+		f.Gone, f.Started = known.Gone, known.Started
+		if r.discovered == nil {
+			return
+		}
+		f.Stores.Unseen = nil // there are no backups but those of earlier repairs
+		if !r.discovered.KnowsAgents() {
+			f.Agents.Promote, f.Agents.PrimariesWait = true, false // a restore finds them in its source
 		}
 	}
-	r.checked, err = check.Run(ctx, target, 0)
-	if disks := r.checked.Facts.Disks; disks != nil && r.discovered != nil && !r.discovered.KnowsAgents() {
-		disks.Promotes, disks.PrimariesWait = true, false // a restore finds them in its source
+	if r.Restorable() {
+		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) {
+			return r.Restorer(ctx, wiring.RestoreFlags{Without: known.Gone, Fenced: known.Gone})
+		}
+	}
+	if r.checked, err = check.Run(ctx, target, 0); err == nil {
+		r.reportStarts()
 	}
 	return r.checked.Facts, err
 }
@@ -127,22 +136,23 @@ func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, err
 }
 
 // apply carries out a remedy, after the question that it needs.
-func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, gone []string) error {
-	step := repair.Request{Plan: r.plan, Yes: r.yes, From: r.from}.ChooseStep(c, gone)
+func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+	step := repair.Request{Plan: r.plan, Yes: r.yes, From: r.from}.ChooseStep(c, known.Gone)
 	switch {
 	case step.Action == repair.Skip:
-		return nil
+		return nil, nil
 	case step.Question != repair.NoQuestion && !cli.IsTerminal(r.In):
-		return cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan shows it")
+		return nil, cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan " +
+			"shows it")
 	case step.Question == repair.CallerAsks:
 		if err := r.confirmRemedy(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if step.Action == repair.StartMembers {
-		return r.start(ctx, c, gone)
+		return r.start(ctx, c, known)
 	}
-	return r.runCommand(ctx, c, step.Command)
+	return nil, r.runCommand(ctx, c, step.Command)
 }
 
 func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
@@ -154,25 +164,24 @@ func (r *repairRun) confirmRemedy(ctx context.Context) (err error) {
 }
 
 // start starts the members of a cause. After a question, it first makes sure that the disks still allow that.
-func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, gone []string) error {
-	if !r.yes || len(gone) > 0 {
-		facts, err := r.gather(ctx, gone)
-		facts.Gone = gone
+func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+	if !r.yes || c.Remedy.If != "" {
+		facts, err := r.gather(ctx, known)
 		isSame := func(now diagnosis.Cause) bool { return now.Kind == c.Kind && slices.Equal(now.Members, c.Members) }
-		if err != nil || !slices.ContainsFunc(diagnosis.Find(facts), isSame) {
-			return err
+		if err != nil || !slices.ContainsFunc(diagnosis.Find(facts).Causes, isSame) {
+			return nil, err
 		}
 	}
 	members, err := r.MemberHosts()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := repair.Start(ctx, members, c.Members); err != nil {
-		return &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
+	started, err := repair.Start(ctx, members, c.Members)
+	if err != nil {
+		return nil, &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
 	}
-	r.steps = append(r.steps, repairStep{Cause: c})
-	r.say("  ok  etcd is started on %s", strings.Join(c.Members, ", "))
-	return nil
+	r.steps, r.starting = append(r.steps, repairStep{Cause: c}), slices.Clone(c.Members)
+	return started, nil
 }
 
 // runCommand runs a command as if the person had typed it. The repair continues after one that is partly done.

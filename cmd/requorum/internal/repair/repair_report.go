@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/check"
 	"github.com/requorum/requorum/internal/monitor/health"
@@ -20,12 +21,14 @@ import (
 // repaired is the JSON contract of repair.
 type repaired struct {
 	Cluster  string            `json:"cluster"`
-	OK       bool              `json:"ok"` // etcd is healthy now
+	OK       bool              `json:"ok"` // etcd is healthy now, and was compared with its backups
 	Steps    []repairStep      `json:"steps"`
 	Causes   []diagnosis.Cause `json:"causes"`   // that are left
 	Problems []check.Entry     `json:"problems"` // of the last check
 	Unseen   []string          `json:"unseen"`
-	Seconds  float64           `json:"seconds"`
+	// Uncompared is why it is unknown whether etcd has all of its data.
+	Uncompared []string `json:"uncompared"`
+	Seconds    float64  `json:"seconds"`
 }
 
 // A repairStep is a remedy that was applied, or planned.
@@ -66,21 +69,34 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 	}
 }
 
-// etcdProblems are the problems of check with which etcd is not healthy, also if no cause is known.
-var etcdProblems = []string{health.Access, health.Mixed, health.Corrupt, health.Diverged, health.WentBack}
+// reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
+func (r *repairRun) reportStarts() {
+	var started []string
+	for _, m := range r.checked.Facts.Members {
+		isUp := m.Answer == diagnosis.Serves || m.Answer == diagnosis.NoLeader && !r.checked.Facts.HasDied(m)
+		if slices.Contains(r.starting, m.Name) && isUp {
+			started = append(started, m.Name)
+		}
+	}
+	if len(started) > 0 {
+		r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
+	}
+	r.starting = slices.DeleteFunc(r.starting, func(name string) bool { return slices.Contains(started, name) })
+}
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.
 func (r *repairRun) finish(result repair.Result, failed error) error {
 	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...), Causes: []diagnosis.Cause{},
-		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.Facts.Unseen...),
+		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.UnseenHosts()...),
 		Seconds: cli.Now().Sub(r.Began).Seconds()}
-	for _, c := range result.Left {
+	for _, c := range result.Causes {
 		report.Causes = append(report.Causes, r.spellCause(c))
 	}
-	isUnhealthy := slices.ContainsFunc(report.Problems, func(p check.Entry) bool {
-		return slices.Contains(etcdProblems, p.Name)
-	})
-	report.OK = len(result.Left) == 0 && !isUnhealthy
+	if r.checked.Unseen != "" {
+		report.Unseen = append(report.Unseen, r.checked.Unseen)
+	}
+	report.Uncompared = append([]string{}, result.Uncompared...)
+	report.OK = result.Verdict() == diagnosis.Healthy && len(r.checked.Critical()) == 0
 	if failed == nil { // else the command has printed how to continue
 		r.showLeft(report)
 		outcome, code := r.judge(result, report)
@@ -124,12 +140,26 @@ func (r *repairRun) showLeft(report repaired) {
 			}
 		}
 	}
+	if critical := r.checked.Critical(); len(report.Causes) == 0 && len(critical) > 0 {
+		r.showAdvice(critical[0])
+	}
+	for _, why := range report.Uncompared {
+		r.say("Not compared: %s.", safetext.Line(why))
+	}
 	if r.isUncompared(report) {
 		r.say("If data is missing, and requorum or its Helm chart has taken backups, run this and repeat the repair:\n" +
 			"  requorum config recover CLUSTER --store URL --identity-file requorum.key")
 	}
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
+	}
+}
+
+func (r *repairRun) showAdvice(p check.Entry) {
+	if p.Offer != nil {
+		fmt.Fprint(r.text(), p.Offer.List("  try"))
+	} else if p.Advice != "" {
+		r.say("  try: %s", safetext.Line(p.Advice))
 	}
 }
 
@@ -148,11 +178,14 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 		return "needs no repair: etcd is healthy", cli.ExitOK
 	case report.OK && !isPartly:
 		return fmt.Sprintf("is repaired, in %.0f s", report.Seconds), cli.ExitOK
+	case result.Verdict() == diagnosis.NotCompared && len(r.checked.Critical()) == 0:
+		return "serves, but it is unknown whether it has all its data: repeat this command when its backups can be read",
+			cli.ExitPartly
 	case r.plan && len(result.Applied) > 0:
 		return "was not changed", cli.ExitOK
 	case result.Unanswered:
 		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
-	case len(r.steps) > 0 && r.checked.Facts.Serves:
+	case len(r.steps) > 0 && result.Quorum == decide.QuorumYes:
 		return "serves, but is only partly repaired", cli.ExitPartly
 	case len(r.steps) > 0:
 		return "is not repaired", cli.ExitError

@@ -31,7 +31,7 @@ func (t *Target) FinderIn(ctx context.Context, repo *repository.Repository) (*st
 	if f.Unlisted != nil {
 		t.PrintNote("warning: not all backups are known: %v", f.Unlisted)
 	} else {
-		for _, doubt := range f.Doubts(repo.Stores()) {
+		for _, doubt := range f.Holdings().Doubts() {
 			t.PrintNote("warning: %s", doubt)
 		}
 	}

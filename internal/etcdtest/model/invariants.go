@@ -1,0 +1,230 @@
+package model
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/holdings"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/recovery/repair"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// The invariants:
+//
+//  1. No acknowledged write that a readable copy has is given up without a question, and the stated loss is never too
+//     small.
+//  2. Hiding a fact never makes the verdict more confident.
+//  3. A repair ends: healthy, or with a named task for a person.
+//  4. There is no restore and no question where the facts show that a start or a replacement loses nothing.
+
+// givenUpIn returns the acknowledged writes that a remedy has given up: a cluster that it has opened lacks them, or
+// they have left the data dirs.
+func (w *World) givenUpIn(after *World) []write {
+	leader, was := after.leader(), w.leader()
+	if leader != nil && (was == nil || was.disk.cluster != leader.disk.cluster) {
+		return after.lacks(w.readable())
+	}
+	return without(w.onDisks(), after.onDisks())
+}
+
+func losesNothing(c diagnosis.Cause) bool { return c.Remedy != nil && c.Remedy.Loses == "nothing" }
+
+// checkLoss checks invariant 1 after a remedy.
+func (p *Play) checkLoss(before *World, c diagnosis.Cause) {
+	w := p.World
+	if lost := before.givenUpIn(w); len(lost) > 0 && !p.isAsked {
+		p.violate(1, "the writes %v are given up without a question", lost)
+	}
+	if before.leader() != nil || w.leader() == nil {
+		return
+	}
+	if before.queued != nil && len(w.lacks(before.queued.writes())) > 0 && !p.isAsked && len(before.onDisks()) > 0 {
+		p.violate(1, "the queue knows later writes, and there was no question")
+	}
+	isStated := c.Remedy.Loses != "" && !losesNothing(c) || p.isAsked || len(p.gone) > 0
+	if lost := w.lacks(before.acknowledged); len(lost) > 0 && !isStated && !before.hasLiar {
+		p.violate(1, "the writes %v are lost, and the stated loss is %q", lost, c.Remedy.Loses)
+	}
+	isAnyUnseen := !before.isStoreKnown() && before.store != StoreNone ||
+		slices.ContainsFunc(before.members, func(m *member) bool { return m.isGone })
+	if isAnyUnseen && losesNothing(c) {
+		p.violate(1, "nothing is said to be lost, although a copy is unseen")
+	}
+	if before.store == StoreNone || before.isStoreKnown() {
+		w.acknowledged = without(w.acknowledged, w.lacks(before.acknowledged)) // what is given up is not missed again
+	}
+}
+
+// checkVerdict checks invariant 1 at the end of a repair.
+func (p *Play) checkVerdict(result repair.Result) {
+	w := p.World
+	if result.Verdict() != diagnosis.Healthy {
+		return
+	}
+	isOutside := func(m *member) bool { return !m.serves || m.disk.cluster != w.leader().disk.cluster }
+	switch {
+	case slices.ContainsFunc(w.members, isOutside):
+		p.violate(1, "it is called healthy, and a member does not serve")
+	case !w.isStoreKnown() && w.store != StoreNone:
+		p.violate(1, "it is called healthy, although the store is unseen")
+	case len(w.lacks(w.readable())) > 0:
+		p.violate(1, "it is called healthy, and lacks the writes %v", w.lacks(w.readable()))
+	}
+}
+
+// checkHiding checks invariant 2: it hides the stores, the hosts, each disk, and the entries of the best log.
+func (p *Play) checkHiding(f diagnosis.Facts) {
+	hide := map[string]func(*diagnosis.Facts){
+		"the stores": func(f *diagnosis.Facts) {
+			f.Stores, f.WentBack = holdings.Summary{Unseen: []string{"store main does not answer"}}, nil
+			for i := range f.Members {
+				f.Members[i].Disk.Stored = 0
+			}
+		},
+		"the hosts": func(f *diagnosis.Facts) {
+			f.Hosts = diagnosis.Hosts{Access: diagnosis.HostsFail}
+			for i := range f.Members {
+				f.Members[i].Machine, f.Members[i].Disk = nil, diagnosis.Disk{}
+			}
+		},
+		"the entries": func(f *diagnosis.Facts) {
+			for i := range f.Members {
+				f.Members[i].Disk.Entries = nil
+			}
+		},
+	}
+	for i, m := range f.Members {
+		hide["the disk of "+m.Name] = func(f *diagnosis.Facts) { f.Members[i].Disk = diagnosis.Disk{} }
+	}
+	whole := diagnosis.Find(f)
+	for what, hide := range hide {
+		less := f
+		less.Members = slices.Clone(f.Members)
+		hide(&less)
+		part := diagnosis.Find(less)
+		if part.Verdict() == diagnosis.Healthy && whole.Verdict() != diagnosis.Healthy {
+			p.violate(2, "without %s, it is called healthy", what)
+		}
+		for _, c := range part.Causes {
+			isSame := func(o diagnosis.Cause) bool {
+				return losesNothing(o) && len(slices.DeleteFunc(slices.Clone(c.Members), func(name string) bool {
+					return slices.Contains(o.Members, name)
+				})) == 0
+			}
+			if losesNothing(c) && !slices.ContainsFunc(whole.Causes, isSame) {
+				p.violate(2, "without %s, a start of %v is said to lose nothing", what, c.Members)
+			}
+		}
+	}
+}
+
+// checkEnd checks invariant 3 at the end of a repair, and reports whether it holds.
+func (p *Play) checkEnd(result repair.Result) bool {
+	isTask := func(c advice.Choice) bool { return c.First != "" || c.If != "" }
+	namesTask := false
+	for _, c := range result.Causes {
+		p.tell("left: %s: %s", c.Kind, c.What)
+		namesTask = namesTask || slices.ContainsFunc(c.Choices(), isTask)
+		if c.Kind == diagnosis.Unknown && !slices.ContainsFunc(p.World.members, func(m *member) bool { return m.isGone }) {
+			p.violate(3, "a cause is unknown, although all was read")
+			return false
+		}
+	}
+	if len(result.Causes) > 0 && !namesTask {
+		p.violate(3, "it ends without a task")
+		return false
+	}
+	return true
+}
+
+// checkEconomy checks invariant 4, and that a refusal leads to no change.
+func (p *Play) checkEconomy(d diagnosis.Diagnosis, known repair.Known) {
+	w := p.World
+	isRefused := slices.ContainsFunc(w.members, func(m *member) bool { return m.refuses && m.runs })
+	for _, c := range d.Causes {
+		switch {
+		case c.Remedy == nil || w.unfinished != nil:
+		case c.Kind != diagnosis.Stopped && isRefused:
+			p.violate(4, "%s is proposed while a member refuses the login", c.Remedy.Command)
+		case c.Remedy.If == "" && c.Remedy.Command.Verb != string(decide.Restore):
+		case w.leader() == nil && w.canStartWithoutLoss(known):
+			p.violate(4, "a start loses nothing, and the remedy is %s %s", c.Remedy.Intro(), c.Remedy.Command)
+		case w.leader() != nil && w.canRejoinWithoutLoss(c):
+			p.violate(4, "a replacement loses nothing, and the remedy is %s %s", c.Remedy.Intro(), c.Remedy.Command)
+		}
+	}
+}
+
+// mayBeAcknowledged returns the writes of a disk, without a last one that enough logs prove to be overruled.
+func (w *World) mayBeAcknowledged(d *disk) []write {
+	denials := w.membersWith(func(m *member) bool {
+		isLater := !m.isGone && m.disk != nil && m.disk.cluster == d.cluster && m.disk.since == d.since &&
+			m.disk.term() > d.term()
+		return isLater && (w.leader() == nil || len(w.lacks(m.disk.writes())) == 0) // only the best log is searched
+	})
+	if len(d.voters)-len(denials) < lineage.Majority(len(d.voters)) {
+		return d.writesUpTo(d.commit)
+	}
+	return d.writes()
+}
+
+// canStartWithoutLoss reports whether the world shows that some members can be started, so that whoever wins the
+// election has every acknowledged write. It tries every set of members.
+func (w *World) canStartWithoutLoss(known repair.Known) bool {
+	cluster := w.history[len(w.history)-1]
+	witnesses := w.membersWith(func(m *member) bool {
+		return !m.isGone && m.disk != nil && m.disk.cluster == cluster && m.disk.since > 0
+	})
+	isUnread := func(m *member) bool { return m.isGone && !slices.Contains(known.Gone, m.name) }
+	if len(witnesses) == 0 || !w.isStoreKnown() && slices.ContainsFunc(w.members, isUnread) {
+		return false
+	}
+	if voters := len(witnesses[0].disk.voters); voters-len(witnesses) >= lineage.Majority(voters) {
+		return false
+	}
+	wanted := w.readable()
+	for _, m := range witnesses {
+		wanted = append(wanted, w.mayBeAcknowledged(m.disk)...)
+	}
+	if w.queued != nil {
+		wanted = append(wanted, w.queued.writes()...)
+		// The queue has only revisions, and the database of a member that runs without a quorum cannot be read.
+		showsRevision := func(m *member) bool { return !m.runs && len(without(wanted, m.disk.writes())) == 0 }
+		if !slices.ContainsFunc(witnesses, showsRevision) {
+			return false
+		}
+	}
+	startable := slices.DeleteFunc(slices.Clone(witnesses), func(m *member) bool {
+		_, isTried := known.Started[m.name]
+		return m.runs || m.isBlocked || m.disk.isDamaged || isTried
+	})
+	for set := 1; set < 1<<len(startable); set++ {
+		members := w.runningIn(cluster)
+		for i, m := range startable {
+			if set>>i&1 == 1 {
+				members = append(members, m)
+			}
+		}
+		winners := electable(members)
+		lacks := func(m *member) bool { return len(without(wanted, m.disk.writes())) > 0 }
+		if len(winners) > 0 && !slices.ContainsFunc(winners, lacks) {
+			return true
+		}
+	}
+	return false
+}
+
+// canRejoinWithoutLoss reports whether a cause is about members of the cluster that serves, and the world shows that
+// the cluster has all their writes, and those of the stores.
+func (w *World) canRejoinWithoutLoss(c diagnosis.Cause) bool {
+	leader := w.leader().disk
+	if len(c.Members) == 0 || w.isStoreKnown() && len(w.lacks(w.backup.writes())) > 0 {
+		return w.isStoreKnown() && len(w.lacks(w.readable())) == 0
+	}
+	m := w.member(c.Members[0])
+	isKnownCause := !m.dies || m.deathLine != nil
+	isOwn := m.disk == nil || m.disk.cluster == leader.cluster && len(w.lacks(w.mayBeAcknowledged(m.disk))) == 0
+	return slices.Contains(leader.voters, m.name) && !m.isGone && isKnownCause && isOwn
+}

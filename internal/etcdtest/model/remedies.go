@@ -1,0 +1,162 @@
+package model
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+var (
+	// ErrChoice means that a restore has refused, so that a person chooses its source.
+	ErrChoice = errors.New("the restore offers several sources")
+	// ErrNothing means that a restore has found no data.
+	ErrNothing = errors.New("there is nothing to restore")
+)
+
+// apply carries out a remedy while some members are given up. It returns the members that it has tried to start.
+func (w *World) apply(c diagnosis.Cause, gone []string) (started map[string]string, err error) {
+	command := c.Remedy.Command
+	if c.Kind == diagnosis.Unfinished {
+		w.unfinished = nil
+	}
+	switch {
+	case c.Kind == diagnosis.Stopped:
+		return w.start(c.Members), nil
+	case command.Verb == string(decide.ReplaceMember):
+		return nil, w.replace(w.member(command.Args[1]))
+	case command.Verb == string(decide.Restore):
+		return nil, w.restore(command, gone)
+	}
+	return nil, fmt.Errorf("the model cannot run %s", command)
+}
+
+func (w *World) start(names []string) map[string]string {
+	started := map[string]string{}
+	for _, name := range names {
+		m := w.member(name)
+		started[name], m.lastEnd = "", m.deathLine
+		m.runs = !m.dies && !m.isBlocked && m.disk != nil && !m.disk.isDamaged
+	}
+	w.settle()
+	return started
+}
+
+// replace gives a member a copy of the leader's data.
+func (w *World) replace(m *member) error {
+	m.runs, m.serves = false, false
+	w.settle()
+	leader := w.leader()
+	if leader == nil || m.isGone || m.isBlocked {
+		return fmt.Errorf("%s cannot be replaced", m.name)
+	}
+	voters := slices.Compact(slices.Sorted(slices.Values(append([]string{m.name}, leader.disk.voters...))))
+	for _, other := range w.runningIn(leader.disk.cluster) {
+		other.disk.voters = voters
+	}
+	*m = member{name: m.name, disk: leader.disk.clone(), runs: true, serves: true, refuses: m.refuses}
+	m.disk.since = m.disk.term()
+	return nil
+}
+
+// restore builds a new cluster of the members that are not given up.
+func (w *World) restore(command advice.Command, gone []string) error {
+	members := w.membersWith(func(m *member) bool { return !slices.Contains(gone, m.name) })
+	if slices.ContainsFunc(members, func(m *member) bool { return m.isGone || m.isBlocked }) {
+		return errors.New("a host fails the checks of the restore")
+	}
+	source := w.backup
+	if !slices.Contains(command.Flags, advice.At("b1")) {
+		var err error
+		if source, err = w.chooseSource(members); err != nil {
+			return err
+		}
+	}
+	var voters []string
+	for _, m := range members {
+		voters = append(voters, m.name)
+	}
+	cluster := fmt.Sprint("restored", len(w.history))
+	w.history, w.queued = append(w.history, cluster), nil
+	for _, m := range members {
+		*m = member{name: m.name, disk: found(cluster, voters, append(source.writes(), 0)), runs: true, refuses: m.refuses}
+	}
+	w.settle()
+	if w.store != StoreAway && w.store != StoreQueued { // the backup also lands in a mount point
+		w.backup, w.store = w.leader().disk.clone(), StoreCurrent
+	}
+	return nil
+}
+
+// chooseSource lets package decide choose between the disks and the backup. A restore then opens the source and
+// compares its keys with the other copies, which the model does with their writes.
+func (w *World) chooseSource(members []*member) (*disk, error) {
+	f := decide.Facts{DisksCompete: true}
+	for _, m := range members {
+		if m.disk != nil {
+			d := w.describeMember(m).Disk.Disk
+			d.Salvaged = m.disk.isDamaged
+			f.Disks = append(f.Disks, d)
+		}
+	}
+	lineage.Rank(f.Disks)
+	var source *disk
+	if w.isStoreKnown() {
+		f.Stores.Latest, source = w.latest(), w.backup
+	}
+	if best := decide.Choose(f); best != nil {
+		source = w.member(best.Name).disk
+	}
+	switch {
+	case source == nil || len(source.writes()) == 0:
+		return nil, ErrNothing
+	case decide.Assess(f, decide.Request{Action: decide.Restore, Cluster: clusterName}).Err() != nil:
+		return nil, ErrChoice
+	case w.isStoreKnown() && source != w.backup && len(without(source.writes(), w.backup.writes())) == 0:
+		source = w.backup // the disk has turned out to be behind
+	}
+	for _, m := range members {
+		isForked := m.disk != nil && len(without(m.disk.writes(), source.writes())) > 0 &&
+			len(without(source.writes(), m.disk.writes())) > 0
+		if isForked {
+			return nil, ErrChoice
+		}
+	}
+	if w.isStoreKnown() && len(without(w.backup.writes(), source.writes())) > 0 {
+		return nil, ErrChoice
+	}
+	return source, nil
+}
+
+// fail interrupts a remedy. A run stays unfinished, and a restore has stopped the members.
+func (w *World) fail(c diagnosis.Cause) {
+	if c.Kind == diagnosis.Stopped {
+		return
+	}
+	w.unfinished = &decide.OpenRun{ID: "r1", Resume: c.Remedy.Command}
+	for _, m := range w.members {
+		if c.Remedy.Command.Verb == string(decide.Restore) || m.name == c.Remedy.Command.Args[1] {
+			m.runs, m.serves = false, false
+		}
+	}
+	w.settle()
+}
+
+// doTasks does what only a person can do about some causes, and reports whether that has changed anything.
+func (w *World) doTasks(causes []diagnosis.Cause) (hasChanged bool) {
+	for _, c := range causes {
+		for _, name := range c.Members {
+			switch m := w.member(name); c.Kind {
+			case diagnosis.DiskFull:
+				m.isBlocked, hasChanged = false, true
+			case diagnosis.Refused:
+				m.refuses, hasChanged = false, true
+			}
+		}
+	}
+	return hasChanged
+}

@@ -1,0 +1,212 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/history/lineage"
+)
+
+// A member is one machine.
+type member struct {
+	name string
+	disk *disk // nil without data
+
+	runs, serves       bool
+	isGone, isBlocked  bool
+	refuses            bool
+	dies               bool       // on its present data
+	lastEnd, deathLine *fatal.End // how its last run has ended, and how each start ends
+}
+
+// A World has members, stores, and the truth about the writes.
+type World struct {
+	members []*member
+	store   Store
+	backup  *disk    // the newest one, with its captured changes
+	queued  *disk    // what the queue has, or nil
+	history []string // the ids of the clusters, of which a recorded restore has built each but the first
+
+	acknowledged []write
+	// hasLiar means that a member has forgotten writes and looks like one that has not, so that no fact can show a loss.
+	hasLiar bool
+	writes  write // the number of the last one
+	// unfinished is a run that has failed, or nil.
+	unfinished *decide.OpenRun
+}
+
+// New returns the world of a state.
+func New(s State) *World {
+	w := &World{store: s.Store, history: []string{"first", "second"}, writes: 6, acknowledged: []write{1, 2, 3, 4, 5}}
+	var all, restored []string
+	for i, v := range s.Members {
+		name := fmt.Sprint("m", i+1)
+		if all = append(all, name); v != Back || s.count(Back) == len(s.Members) {
+			restored = append(restored, name)
+		}
+	}
+	first := found("first", all, nil).with(2, 0, 1)
+	begun := found("second", restored, first.writes()).with(2, 0)
+	earlier := begun.with(2, 2)
+	stale := earlier.with(2, 3)
+	current := stale.with(3, 0, 4, 5)
+	deposed := stale.with(2, 6)
+	deposed.commit = stale.commit
+	disks := map[Value]*disk{Stale: stale, Lagging: stale, Earlier: earlier, Deposed: deposed, Replaced: first,
+		Back: first, Wiped: nil, Empty: found("first", all, nil)} // etcd derives the id from its flags, which are still the first ones
+	for i, v := range s.Members {
+		d, isSpecial := disks[v]
+		if !isSpecial {
+			d = current
+		}
+		m := &member{name: all[i], disk: d.clone(), isGone: v == Gone, isBlocked: v == Blocked, refuses: v == Refusing,
+			runs: slices.Contains([]Value{Serving, Lagging, Empty, Back, Refusing}, v), dies: v == Dying || v == DyingMuted}
+		if v == Damaged {
+			m.disk.isDamaged = true
+		}
+		if v == Dying {
+			m.deathLine = &fatal.End{Line: "panic: tocommit is out of range", Fault: fatal.Data}
+		}
+		w.members = append(w.members, m)
+	}
+	if s.count(Back, Replaced) == 0 { // then no restore is needed, and an empty member has the id of the others
+		w.skipRestore(begun, current)
+	}
+	w.backup = current
+	if s.Store == StoreOld {
+		w.backup = begun
+	} else if s.Store == StoreQueued {
+		w.queued = current
+	}
+	isMinority := len(restored)-s.count(Stale, Lagging, Deposed) >= lineage.Majority(len(restored))
+	hasNoTraceOfRestore := s.count(Back, Replaced) > 0 && s.count(Back, Replaced, Wiped, Empty, Gone) == len(s.Members)
+	w.hasLiar = s.count(Earlier) > 0 || !isMinority || hasNoTraceOfRestore
+	w.settle()
+	return w
+}
+
+// skipRestore makes the second cluster the only one that there ever was.
+func (w *World) skipRestore(stored ...*disk) {
+	w.history, w.acknowledged = []string{"second"}, without(w.acknowledged, []write{1})
+	for _, m := range w.members {
+		if m.disk != nil {
+			stored = append(stored, m.disk)
+		}
+	}
+	for _, d := range stored {
+		d.cluster, d.base = "second", nil
+	}
+}
+
+func (w *World) clone() *World {
+	c := *w
+	c.members, c.acknowledged, c.history = nil, slices.Clone(w.acknowledged), slices.Clone(w.history)
+	for _, m := range w.members {
+		copied := *m
+		copied.disk = m.disk.clone()
+		c.members = append(c.members, &copied)
+	}
+	return &c
+}
+
+func (w *World) member(name string) *member {
+	return w.members[slices.IndexFunc(w.members, func(m *member) bool { return m.name == name })]
+}
+
+func (w *World) membersWith(matches func(*member) bool) (found []*member) {
+	for _, m := range w.members {
+		if matches(m) {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+func (w *World) runningIn(cluster string) []*member {
+	return w.membersWith(func(m *member) bool {
+		return m.runs && m.disk.cluster == cluster && slices.Contains(m.disk.voters, m.name)
+	})
+}
+
+// settle lets the members that run elect leaders and replicate. Of those that can win an election, the one with the
+// shortest log does. A cluster that gets a quorum takes a write.
+func (w *World) settle() {
+	for _, cluster := range w.history {
+		members := w.runningIn(cluster)
+		serving := slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.serves })
+		winners := electable(members)
+		if len(winners) == 0 {
+			for _, m := range members {
+				m.serves = false
+			}
+			continue
+		}
+		var led *disk
+		if len(serving) > 0 {
+			led = serving[0].disk
+		} else {
+			led = w.elect(slices.MinFunc(winners, func(a, b *member) int { return a.disk.compare(b.disk) }), members)
+		}
+		for _, m := range members {
+			since := m.disk.since
+			if m.disk, m.serves = led.clone(), true; since == 0 {
+				since = led.term()
+			}
+			m.disk.since = since
+		}
+	}
+}
+
+// elect returns the log of a new leader after its first write.
+func (w *World) elect(leader *member, members []*member) *disk {
+	term := uint64(0)
+	for _, m := range members {
+		term = max(term, m.disk.term())
+		w.hasLiar = w.hasLiar || m.disk.since == 0 && len(m.disk.base) == 0 // it was empty, and has voted
+	}
+	w.writes++
+	w.acknowledged = append(w.acknowledged, w.writes)
+	return leader.disk.with(term+1, 0, w.writes)
+}
+
+// leader returns a member that serves, of the newest cluster that does; or nil.
+func (w *World) leader() *member {
+	for _, cluster := range slices.Backward(w.history) {
+		if serving := w.membersWith(func(m *member) bool { return m.serves && m.disk.cluster == cluster }); len(serving) > 0 {
+			return serving[0]
+		}
+	}
+	return nil
+}
+
+// Lost returns how many acknowledged batches of writes the cluster lacks. It lacks all unless it serves.
+func (w *World) Lost() int { return len(w.lacks(w.acknowledged)) }
+
+func (w *World) lacks(writes []write) []write {
+	if leader := w.leader(); leader != nil {
+		return without(writes, leader.disk.writes())
+	}
+	return writes
+}
+
+func (w *World) isStoreKnown() bool { return w.store == StoreCurrent || w.store == StoreOld }
+
+// onDisks returns the acknowledged writes that the present data dirs have, as far as they can be read.
+func (w *World) onDisks() (writes []write) {
+	for _, m := range w.members {
+		if m.disk != nil && !m.isGone {
+			writes = append(writes, m.disk.writes()...)
+		}
+	}
+	return without(writes, without(writes, w.acknowledged))
+}
+
+// readable returns the acknowledged writes of all copies that can be read.
+func (w *World) readable() []write {
+	if w.isStoreKnown() {
+		return append(w.onDisks(), w.backup.writes()...)
+	}
+	return w.onDisks()
+}
