@@ -54,8 +54,9 @@ func New(s State) *World {
 	current := stale.with(3, 0, 4, 5)
 	deposed := stale.with(2, 6)
 	deposed.commit = stale.commit
+	// An empty etcd derives its id from its flags, which are still the first ones.
 	disks := map[Value]*disk{Stale: stale, Lagging: stale, Earlier: earlier, Deposed: deposed, Replaced: first,
-		Back: first, Wiped: nil, Empty: found("first", all, nil)} // etcd derives the id from its flags, which are still the first ones
+		Back: first, Wiped: nil, Empty: found("first", all, nil)}
 	for i, v := range s.Members {
 		d, isSpecial := disks[v]
 		if !isSpecial {
