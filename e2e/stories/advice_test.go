@@ -67,8 +67,13 @@ func (s *site) isTrue(o command.Offer) bool {
 	case offered.has("--fenced"), offered.has("--gone"), strings.Contains(o.Intro, "does not serve"):
 		return !s.serves()
 	}
-	return strings.Contains(o.Intro, "the run is dead") || strings.Contains(o.Intro, "the backup is right")
+	return slices.ContainsFunc(trueConditions, func(condition string) bool {
+		return strings.Contains(o.Intro, condition)
+	})
 }
+
+// trueConditions hold in every story. Nothing but its data keeps a member from starting.
+var trueConditions = []string{"the run is dead", "the backup is right", "went back by accident", "data is the cause"}
 
 // follow runs an offer of a call. The first true offer of a refused restore must work: this is half of invariant 6.
 func (s *site) follow(c *call, o command.Offer) *call {
@@ -199,7 +204,7 @@ func (s *site) followAdvice() {
 			last = check()
 			next = s.trueOffers(last)
 		}
-		switch start := last.name() == "check" && strings.Contains(last.Stdout, "quorum lost: etcd is stopped on"); {
+		switch start := last.advisesStartByHand(); {
 		case start && !started:
 			s.boot(filter(s.Members, func(m *etcdtest.Member) bool { return exists(m.DataDir) })...)
 			if started = true; broken() {

@@ -20,6 +20,11 @@ var (
 		`lines accept) dcs(?: m\d\b| [blr][0-9a-z]{11}\b)?` + flags + `)`)
 )
 
+// advisesStartByHand reports whether check has told the operator to start etcd, in the place of a command.
+func (c *call) advisesStartByHand() bool {
+	return c.name() == "check" && strings.Contains(c.Stdout, "quorum lost: start etcd on")
+}
+
 // offersInProse returns the call with the first answer to each refusal, or else the first command in its output.
 func (c *call) offersInProse() []command.Offer {
 	args := slices.Clone(c.args)
