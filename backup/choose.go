@@ -35,7 +35,7 @@ func (r *backupRun) checkHolds(ctx context.Context) error {
 		if h.Run == r.Run {
 			continue
 		}
-		if lines, _ := r.Repository.Lines(ctx); identity.IsProven(h, lines) { // without its line, the hold counts
+		if lines, _ := r.Repository.Lines(ctx); !identity.PausesBackups(h, lines) { // without its line, the hold counts
 			continue
 		}
 		if r.RefuseHeld {

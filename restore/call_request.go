@@ -89,7 +89,7 @@ func (r *call) unfinishedError(last *HostRun) error {
 	err := fmt.Errorf("run %s, a %s of %s begun at %s, is unfinished (%d of %d steps done): continue with %q",
 		last.Plan.Run, last.Plan.Kind, last.Plan.Source.ID, stamp(last.Plan.Started), last.Plan.progress(),
 		len(last.Plan.Steps), r.resumeCommand(last.Plan))
-	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) && !last.Plan.isRemovalBegun() {
+	if undo := r.commandLine("rollback"); undo != r.resumeCommand(last.Plan) {
 		err = fmt.Errorf("%w, or undo it with %q", err, undo)
 	}
 	if last.Lock != nil && !last.LockDead {

@@ -166,3 +166,15 @@ func (ar *archive) newFinder(history *storedHistory, store string) *state.Finder
 	}
 	return f
 }
+
+// listHolds returns the holds of the cluster that can be read. check reports the others.
+func (ar *archive) listHolds(ctx context.Context) []catalog.Hold {
+	repo, ok := ar.Repository.(interface {
+		Holds(context.Context) ([]catalog.Hold, error)
+	})
+	if !ok {
+		return nil
+	}
+	holds, _ := repo.Holds(ctx)
+	return slices.DeleteFunc(holds, func(h catalog.Hold) bool { return h.Cluster != ar.Cluster })
+}

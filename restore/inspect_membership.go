@@ -15,11 +15,12 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
-// A memberList is the cluster's own list of voting members, which may differ from the configuration.
+// A memberList is the cluster's own list of members, which may differ from the configuration.
 type memberList struct {
-	from    string // where it was found
-	time    time.Time
-	members []ListedMember
+	from     string // where it was found
+	time     time.Time
+	members  []ListedMember // that vote
+	learners []ListedMember
 	// quorum is what each of the members answered that the configuration does not name, by name.
 	quorum map[string]decide.Voter
 }
@@ -31,6 +32,15 @@ func votersOf(m catalog.Manifest) (voters []ListedMember) {
 		}
 	}
 	return voters
+}
+
+func learnersOf(m catalog.Manifest) (learners []ListedMember) {
+	for _, one := range m.Members {
+		if one.Learner {
+			learners = append(learners, ListedMember{Name: one.Name, PeerURLs: one.PeerURLs})
+		}
+	}
+	return learners
 }
 
 // configuredAs returns the configured member that a listed one is, or nil.
@@ -120,12 +130,7 @@ func (fl *fleet) findOldAddress(ctx context.Context, name string, s State) strin
 // loadMembership returns the cluster's id and members. It also asks the members that are not configured for their
 // status.
 func (fl *fleet) loadMembership(ctx context.Context, o *observation) (uint64, []cluster.Member, error) {
-	// The member itself may have restarted as a cluster of its own.
-	ask := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == fl.targets()[0].ClientURL })
-	if len(ask) == 0 {
-		ask = o.healthy
-	}
-	c, err := fl.Connect(ask)
+	c, err := fl.Connect(o.servingBeside(fl.targets()[0].Member))
 	if err != nil {
 		return 0, nil, fmt.Errorf("connect to cluster %s: %w", fl.Cluster, err)
 	}
@@ -135,6 +140,25 @@ func (fl *fleet) loadMembership(ctx context.Context, o *observation) (uint64, []
 		err = fl.askUnlisted(ctx, o, members)
 	}
 	return id, members, err
+}
+
+// servingBeside returns the URLs that serve. It leaves out that of a member unless no other serves, because the member
+// may have restarted as a cluster of its own.
+func (o *observation) servingBeside(m Member) []string {
+	others := slices.DeleteFunc(slices.Clone(o.healthy), func(u string) bool { return u == m.ClientURL })
+	if len(others) == 0 {
+		return o.healthy
+	}
+	return others
+}
+
+// connectWithout connects to all configured members except one.
+func (r *call) connectWithout(name string) (*cluster.Client, error) {
+	c, err := r.Connect(clientURLs(except(r.Members, []string{name})))
+	if err != nil {
+		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", r.Cluster, err)
+	}
+	return c, nil
 }
 
 // is reports whether a member of the cluster is the configured one.

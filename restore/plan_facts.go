@@ -227,14 +227,14 @@ func (ga *gatherer) findMembers(ctx context.Context, history *storedHistory, o *
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.states)) {
 		s := o.states[name]
-		take(memberList{from: "the data dir of " + name, time: s.LastWrite, members: s.Listed})
+		take(memberList{from: "the data dir of " + name, time: s.LastWrite, members: s.Listed, learners: s.Learners})
 	}
 	var after time.Time
 	if o.last != nil {
 		after = o.last.time
 	}
 	if m := ga.newestOwnManifest(ctx, history, o, after); m != nil {
-		take(memberList{from: "backup " + m.ID, time: m.Time, members: votersOf(*m)})
+		take(memberList{from: "backup " + m.ID, time: m.Time, members: votersOf(*m), learners: learnersOf(*m)})
 	}
 	if o.last == nil {
 		return

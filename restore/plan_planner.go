@@ -125,9 +125,9 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 		return nil, err
 	}
 	plan.Checks = slices.Concat(pl.fleet.checkUnconfigured(ctx, o), pl.fleet.checkHosts(o), pl.fleet.checkHooks(o),
-		pl.fleet.checkOldCluster(ctx))
+		pl.fleet.checkOldCluster(ctx), pl.fleet.checkDroppedLearners(ctx, o))
 	for _, c := range plan.Checks {
-		if c.Name == "service" && c.Status == CheckWarning {
+		if (c.Name == "service" || c.Name == learnersCheck) && c.Status == CheckWarning {
 			pl.warnIfUnseen(c.Member + ": " + c.Detail)
 		}
 	}

@@ -40,7 +40,9 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 		return plan, err
 	}
 	plan.Replace.ClusterID = cluster.HexID(clusterID)
-	checks := pl.checkReplacement(&plan, o, members)
+	target := pl.member(name).Member
+	checks := slices.Concat(pl.checkReplacement(&plan, o, members), pl.fleet.checkRoomForLearner(ctx, target, o, members),
+		pl.checkNoSpace(o, target))
 	data, err := pl.checkData(ctx, o, members)
 	if err != nil {
 		return plan, err
@@ -78,11 +80,11 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 	for _, m := range members {
 		switch {
 		case target.is(m):
-			rep.OldID = cluster.HexID(m.ID)
-		case m.IsLearner:
-			add(CheckWarning, "learners", "member %s is a learner already: etcd allows one at a time unless "+
-				"--max-learners says otherwise", labelOf(m))
-		default:
+			if rep.OldID = cluster.HexID(m.ID); m.IsLearner {
+				add(CheckWarning, learnersCheck, "the learner %s becomes a voter, and counts for the quorum", target.Name)
+				pl.warnIfUnseen(checks[len(checks)-1].Detail)
+			}
+		case !m.IsLearner:
 			rep.Voters = append(rep.Voters, labelOf(m))
 			if o.serves(m.ID) {
 				rep.Serving = append(rep.Serving, labelOf(m))
@@ -110,6 +112,23 @@ func (pl *planner) checkReplacement(plan *Plan, o *observation, members []cluste
 			target.PeerURL)
 	}
 	return checks
+}
+
+// checkNoSpace finds a NOSPACE alarm, under which the new member gets a full database, and no write can prove it. The
+// check only warns if the data of the members may differ, because defrag must wait until that has ended.
+func (pl *planner) checkNoSpace(o *observation, target Member) []Check {
+	others := o.servingBeside(target)
+	isFull := func(s cluster.MemberStatus) bool { return s.KnowsNoSpace() && slices.Contains(others, s.Endpoint) }
+	if !slices.ContainsFunc(o.statuses, isFull) {
+		return nil
+	}
+	status, when := CheckFailed, "first"
+	isCorrupt := slices.ContainsFunc(o.statuses, cluster.MemberStatus.KnowsCorruption)
+	if isCorrupt || slices.Contains(o.healthy, target.ClientURL) {
+		status, when = CheckWarning, "after the replacement"
+	}
+	return []Check{{Name: "alarms", Status: status,
+		Detail: "the cluster has a NOSPACE alarm; " + when + ": " + pl.commandLine("defrag", "--compact")}}
 }
 
 // checkData checks that a new member gets the right data: the cluster continues its backups, and the members that stay

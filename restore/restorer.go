@@ -43,6 +43,9 @@ func (r *Restorer) Plan(ctx context.Context) (Plan, error) { return r.begin().pl
 // dirs its cluster does not exist any more: its etcd stays stopped, and starts stay forbidden, until it is added to the
 // present cluster ([ErrPartly]).
 //
+// An unfinished replacement that has removed the old member is abandoned: its learner is removed, and its old dirs are
+// put back.
+//
 // A run is rolled back once, and a restore that was killed while it was planned has changed nothing: both return
 // [ErrNothingToRollBack]. To undo a rollback, name its own run.
 func (r *Restorer) Rollback(ctx context.Context, run string) (Report, error) {

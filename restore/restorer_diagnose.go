@@ -73,7 +73,7 @@ func (r *restoration) diagnose(ctx context.Context) (Diagnosis, error) {
 func (r *restoration) gatherFacts(ctx context.Context, g *groundwork) (diagnosis.Facts, error) {
 	o, last := g.o, latest(g.o.states)
 	f := diagnosis.Facts{Cluster: r.Cluster, Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Gone: r.without,
-		Stores: r.archive.newFinder(g.history, "").Summarize(ctx), Unfinished: describeOpenRun(r.Cluster, last)}
+		Stores: r.archive.newFinder(g.history, "").Summarize(ctx), Unfinished: describeOpenRun(r.Cluster, o.states)}
 	disks, err := r.readDisks(ctx, g)
 	if err != nil {
 		return f, err

@@ -175,9 +175,12 @@ func (fl *fleet) addDamage(ctx context.Context, disks []lineage.Disk) {
 }
 
 // describeOpenRun returns a run with the command that finishes it, or nil unless it is unfinished.
-func describeOpenRun(cluster string, last *HostRun) *decide.OpenRun {
+func describeOpenRun(cluster string, states map[string]State) *decide.OpenRun {
+	last := latest(states)
 	if last == nil || last.Ended {
 		return nil
 	}
-	return &decide.OpenRun{ID: last.Plan.Run, Resume: last.Plan.resumedBy(decide.Request{Cluster: cluster})}
+	isExchanged := func(name string) bool { return !states[name].Journal.Here.SwapBegun.IsZero() }
+	return &decide.OpenRun{ID: last.Plan.Run, Resume: last.Plan.resumedBy(decide.Request{Cluster: cluster}),
+		IsNeedless: last.Plan.Live != nil && !last.Plan.Abandoned && !slices.ContainsFunc(last.Members, isExchanged)}
 }

@@ -86,10 +86,6 @@ func TestReplaceMember(t *testing.T) {
 			}
 			continue
 		}
-		if _, err := b.restorer(nil).Rollback(t.Context(), ""); err == nil || !strings.Contains(err.Error(),
-			"never lets it back in") {
-			t.Errorf("rollback of a replacement cut off at %s: %v", point, err)
-		}
 		if point == "done:exchange" { // an etcd that ends at once is not waited for
 			flags := lost.Args
 			lost.Args = append(slices.Clone(flags), "--no-such-flag")

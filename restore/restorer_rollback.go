@@ -18,11 +18,19 @@ import (
 func (r *restoration) rollback(ctx context.Context, run string) (Report, error) {
 	begun := r.Now()
 	last, err := r.findRun(ctx, run)
+	if errors.Is(err, ErrNothingToRollBack) || err == nil && last.Ended {
+		if hold := r.findHeldReplacement(ctx, run, last); hold != nil {
+			return r.abandonHeld(ctx, *hold, begun)
+		}
+	}
 	if err != nil {
 		return Report{}, err
 	}
 	r.spool.removePlanningNotes()
 	plan := last.Plan
+	if plan.Kind == PlanReplace && (plan.abandons() || !plan.reverts()) {
+		return r.rollbackReplacement(ctx, last, begun)
+	}
 	left, err := r.findOrphans(ctx, last)
 	if err != nil {
 		return Report{}, err
@@ -44,11 +52,6 @@ func (r *restoration) rollback(ctx context.Context, run string) (Report, error) 
 	})
 	r.without = slices.Concat(plan.Without, plan.participants(r.without))
 	plan.Lost = append(plan.Lost, plan.participants(r.without)...)
-	if plan.Kind == PlanReplace {
-		if err := r.refuseReplaced(plan, last.Ended); err != nil {
-			return Report{}, err
-		}
-	}
 	switch {
 	case plan.reverts():
 		return r.revertDirs(ctx, plan, begun, !last.Ended)
@@ -299,21 +302,6 @@ func (dr *diskReader) oldDirSource(of Plan, s lineage.Disk, all []lineage.Disk) 
 		src.Time = stop.Begun
 	}
 	return src
-}
-
-// refuseReplaced refuses to roll back a replacement that has removed the old member.
-func (r *restoration) refuseReplaced(plan Plan, ended bool) error {
-	switch {
-	case ended:
-		return fmt.Errorf("the last run, %s, replaced member %s, which cannot be rolled back: the cluster has "+
-			"forgotten the old one; for an earlier restore name its run: %s",
-			plan.Run, plan.Replace.Member, r.commandLine("runs"))
-	case plan.isRemovalBegun():
-		return fmt.Errorf("run %s has begun to remove the old member %s from the cluster, which never lets it "+
-			"back in: continue with %q",
-			plan.Run, plan.Replace.Member, r.replaceCommand(plan.Replace.Member))
-	}
-	return nil
 }
 
 // repeatAllow allows starts after a run was rolled back. Rollbacks by an earlier version can have left them forbidden.

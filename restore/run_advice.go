@@ -93,12 +93,18 @@ func (x reporter) nextOfRetirement(bool) []advice.Choice {
 
 // nextOfReplacement returns the commands for a replacement that has stopped.
 func (x reporter) nextOfReplacement(bool) []advice.Choice {
-	next := []advice.Choice{{Command: x.command("replace-member", x.plan.Replace.Member), Note: "continues from here"}}
-	if !x.plan.isRemovalBegun() {
-		next = append(next, advice.Choice{Command: x.command("rollback"),
-			Note: "starts what was there before; the cluster has not removed it yet"})
+	back := "starts what was there before; the cluster has not removed it yet"
+	if x.plan.isRemovalBegun() {
+		back = "abandons the replacement, and removes its learner"
 	}
-	return next
+	return []advice.Choice{{Command: x.command("replace-member", x.plan.Replace.Member), Note: "continues from here"},
+		{Command: x.command("rollback"), Note: back}}
+}
+
+// nextOfAbandonment returns the command for an abandonment that has stopped.
+func (x reporter) nextOfAbandonment(bool) []advice.Choice {
+	return []advice.Choice{{Command: x.command("rollback", x.plan.Run).With(advice.Each("--without", x.plan.Lost...)...),
+		Note: "continues to abandon the replacement"}}
 }
 
 // The rest of this file has what follows from members that a restore leaves out.

@@ -208,6 +208,11 @@ func executeRevert(ctx context.Context, r *parts, plan Plan, resumed bool, begun
 	if !plan.reverts() || (r.WithoutHold || !resumed) && r.roster.hasAgentsToHold(&plan) && !plan.retires() {
 		plan.Abandoned, plan.Steps, plan.Notes = true, r.planSteps(&revertRun), r.roster.revertNotes(plan)
 	}
+	return executeUndo(ctx, r, plan, resumed, begun)
+}
+
+// executeUndo takes the steps that have replaced those of an abandoned run. It asks first, unless they have begun.
+func executeUndo(ctx context.Context, r *parts, plan Plan, resumed bool, begun time.Time) (Report, error) {
 	x := &execution{parts: r, plan: &plan, begun: begun, resumed: resumed}
 	if r.Confirm != nil && !resumed {
 		asked := r.Now()

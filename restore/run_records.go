@@ -166,18 +166,15 @@ func (x recorder) createHolds(ctx context.Context) {
 	}
 }
 
-// releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster. Such a run has lost
-// its journals, or ended while a store was unreachable. No command can finish it, and its hold stops scheduled backups.
+// releaseEarlierHolds removes the holds of earlier runs, once this one has rebuilt their cluster or their member. Such
+// a run has lost its journals, or ended while a store was unreachable.
 func (x recorder) releaseEarlierHolds(ctx context.Context) {
-	repo, ok := x.Repository.(interface {
-		Holds(context.Context) ([]catalog.Hold, error)
-	})
-	if !ok || x.plan.Replace != nil || !x.plan.proven() {
+	if !x.plan.proven() {
 		return
 	}
-	holds, _ := repo.Holds(ctx) // check reports those that cannot be read
-	for _, h := range holds {
-		if h.Cluster != x.Cluster || !h.Started.Before(x.plan.Started) {
+	for _, h := range x.archive.listHolds(ctx) {
+		isRebuilt := x.plan.Replace == nil || h.Member == x.plan.Replace.Member
+		if !isRebuilt || !h.Started.Before(x.plan.Started) {
 			continue
 		}
 		if err := x.releaseHolds(ctx, h.Run); err != nil {

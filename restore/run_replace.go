@@ -22,25 +22,10 @@ const (
 // A replacer takes the steps that replace one member.
 type replacer struct{ *execution }
 
-// connectOthers connects to all members except the replaced one.
-func (x replacer) connectOthers() (*cluster.Client, error) {
-	var rest []Placed
-	for _, m := range x.Members {
-		if m.Name != x.plan.Replace.Member {
-			rest = append(rest, m)
-		}
-	}
-	c, err := x.Connect(clientURLs(rest))
-	if err != nil {
-		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", x.Cluster, err)
-	}
-	return c, nil
-}
-
 // changeMembership calls f, which changes the membership, until it succeeds: a leader can refuse changes for a while.
 func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Context, c *cluster.Client,
 	members []cluster.Member) error) error {
-	c, err := x.connectOthers()
+	c, err := x.connectWithout(x.plan.Replace.Member)
 	if err != nil {
 		return err
 	}
@@ -108,7 +93,7 @@ func (x replacer) removeMember(ctx context.Context) (string, error) {
 // isRemoved reports whether the other members answer that the old member is not in the cluster. It does not ask the
 // member itself, whose etcd may accept connections and not respond until it has joined.
 func (x replacer) isRemoved(ctx context.Context) bool {
-	c, err := x.connectOthers()
+	c, err := x.connectWithout(x.plan.Replace.Member)
 	if err != nil {
 		return false
 	}
@@ -128,18 +113,8 @@ func (x replacer) addLearner(ctx context.Context) (string, error) {
 				return nil
 			}
 		}
-		if x.states == nil {
-			if err := x.refresh(ctx); err != nil {
-				return err
-			}
-		}
-		if s := x.states[target.Name]; s.Place != PlaceOld {
-			return &HostError{Code: HostChanged, Member: target.Name,
-				What: fmt.Sprintf("somebody removed the new member (%s) from the cluster; its identity is "+
-					"already in %s", rep.NewID,
-					s.DataDir),
-				Advice: "stop its etcd, move that dir away and " + s.Before + " back, remove " +
-					strings.TrimSuffix(s.Marker, "inhibited") + " and plan anew"}
+		if err := x.dropRemovedIdentity(ctx); err != nil {
+			return err
 		}
 		id, err := c.AddLearner(ctx, []string{target.PeerURL})
 		if err == nil {
@@ -153,6 +128,56 @@ func (x replacer) addLearner(ctx context.Context) (string, error) {
 			x.checkAddition(ctx))
 	}
 	return "member id " + rep.NewID, nil
+}
+
+// dropRemovedIdentity puts the old dirs back if the member has the identity of an earlier attempt, which others have
+// removed from the cluster since.
+func (x replacer) dropRemovedIdentity(ctx context.Context) error {
+	if err := x.refresh(ctx); err != nil || noneExchanged(x.states) {
+		return err
+	}
+	x.noteEvent("somebody removed the new member (%s) from the cluster; it is added again", x.plan.Replace.NewID)
+	if err := x.stop(ctx); err != nil {
+		return err
+	}
+	if err := x.revert(ctx); err != nil {
+		return err
+	}
+	return x.refresh(ctx)
+}
+
+// removeLearner removes the learner of an abandoned replacement. If that fails, the run still ends, and reports it.
+func (x replacer) removeLearner(ctx context.Context) (string, error) {
+	var found *cluster.Member
+	err := x.changeMembership(ctx, func(ctx context.Context, c *cluster.Client, members []cluster.Member) error {
+		if found = x.plan.findNewMember(members); found == nil || !found.IsLearner {
+			return nil
+		}
+		return c.RemoveMember(ctx, found.ID)
+	})
+	switch name := x.plan.Replace.Member; {
+	case ctx.Err() != nil:
+		return "", context.Cause(ctx)
+	case err != nil:
+		x.partly = append(x.partly, omit("other", "the learner %s may still be in the cluster: %v; this shows it: %s",
+			name, err, x.commandLine("check")))
+		return "failed", nil
+	case found != nil && found.IsLearner:
+		return "member id " + cluster.HexID(found.ID), nil
+	case found != nil && x.plan.reverts():
+		return "", fmt.Errorf("%s has got its vote meanwhile", name)
+	}
+	return "there is none", nil
+}
+
+// findNewMember returns the member of the cluster in the place of the replaced one, or nil.
+func (p *Plan) findNewMember(members []cluster.Member) *cluster.Member {
+	for _, m := range members {
+		if m.Name == p.Replace.Member || slices.ContainsFunc(p.Members, func(own Member) bool { return own.is(m) }) {
+			return &m
+		}
+	}
+	return nil
 }
 
 // stageIdentity stages the new member beside the old data dir.
@@ -203,8 +228,11 @@ func (x replacer) checkAddition(ctx context.Context) error {
 			return nil
 		}
 	}
-	if c := x.fleet.checkAdditionRule(target, o, members); c.Status == CheckFailed {
-		return errors.New(c.Detail)
+	for _, c := range append(x.fleet.checkRoomForLearner(ctx, target, o, members),
+		x.fleet.checkAdditionRule(target, o, members)) {
+		if c.Status == CheckFailed {
+			return errors.New(c.Detail)
+		}
 	}
 	return nil
 }
@@ -212,7 +240,7 @@ func (x replacer) checkAddition(ctx context.Context) error {
 // promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.
 func (x replacer) promote(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
-	c, err := x.connectOthers()
+	c, err := x.connectWithout(x.plan.Replace.Member)
 	if err != nil {
 		return "", err
 	}

@@ -55,7 +55,8 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 		}
 	}
 	revision, stopped := peers[0].Revision, peers[0].KnowsCorruption()
-	if !stopped { // until a person disarms the alarm, the cluster takes no writes
+	isFull := peers[0].KnowsNoSpace()
+	if !stopped && !isFull { // until these alarms end, the cluster takes no writes
 		if revision, err = c.Probe(ctx); err != nil {
 			return fmt.Errorf("write and read a key: %w", err)
 		}
@@ -70,6 +71,8 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	if stopped {
 		x.plan.Notes = append(x.plan.Notes, "the cluster takes no writes until its CORRUPT alarm ends: "+
 			x.disarmCommand())
+	} else if isFull {
+		x.plan.noteOnce("the cluster takes no writes until its NOSPACE alarm ends: " + x.commandLine("defrag", "--compact"))
 	} else {
 		x.addProof("write", true, fmt.Sprintf("a leased key was written at revision %d, read from %s and every "+
 			"other member that serves, and removed", revision, rep.Member))
@@ -87,8 +90,8 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	return nil
 }
 
-// findReplaced returns the status of the new member, and those of the others that serve, followers first. The error is
-// why to try again.
+// findReplaced returns the status of the new member, and those of the other voters that serve, followers first. The
+// error is why to try again.
 func (x replacer) findReplaced(ctx context.Context) (own cluster.MemberStatus, peers []cluster.MemberStatus,
 	err error) {
 	rep, target := x.plan.Replace, x.targets()[0]
@@ -105,7 +108,7 @@ func (x replacer) findReplaced(ctx context.Context) (own cluster.MemberStatus, p
 		switch {
 		case s.Endpoint == target.ClientURL:
 			own = s
-		case s.Err == nil && cluster.HexID(s.ClusterID) == rep.ClusterID && s.Leader != 0:
+		case s.Err == nil && cluster.HexID(s.ClusterID) == rep.ClusterID && s.Leader != 0 && !s.IsLearner:
 			peers = append(peers, s)
 		}
 	}

@@ -158,6 +158,8 @@ func (s State) describe() string {
 	switch {
 	case s.Stopped():
 		parts = append(parts, "etcd is stopped")
+	case s.Journal != nil && s.Journal.Here.Stopping:
+		parts = append(parts, "etcd is being stopped, and can end at any moment")
 	case !s.Active && len(s.Running) == 0 && s.Ports[0].PID != 0:
 		parts = append(parts, fmt.Sprintf("etcd does not run, but process %d (%s) serves %s", s.Ports[0].PID,
 			s.Ports[0].Owner, s.Ports[0].URL))
@@ -197,8 +199,11 @@ func (x reporter) report(failure error) Report {
 		Notes:       slices.Concat(p.Notes, x.describeWatches(), partly),
 		PartlyKinds: kinds, Gone: x.goneMachines(x.plan), Started: p.Started,
 		Ended: now.UTC()}
-	if x.plan.reverts() {
+	if p.reverts() || p.abandons() {
 		r.Kind, r.Effect = PlanRollback, nil
+	}
+	if p.Replace != nil && p.Abandoned { // the other members serve, and were not left out
+		r.Without = nil
 	}
 	r.OK = failure == nil && (!x.healthyAt.IsZero() && x.areAgentsBack() || x.reverted())
 	if failure != nil {
@@ -287,9 +292,9 @@ func (x reporter) addTimes(r *Report) {
 	}
 }
 
-// reverted reports whether the run has put the old dirs back.
+// reverted reports whether the run has put the old dirs back, or has given a replacement up.
 func (x reporter) reverted() bool {
-	s := x.plan.step(StepRevert)
+	s := cmp.Or(x.plan.step(StepRevert), x.plan.step(stepAbandon))
 	return s != nil && !s.Done.IsZero()
 }
 

@@ -49,11 +49,27 @@ var (
 			&promoteStep, &proveReplacedStep, &resumeStep, &endStep},
 		next: reporter.nextOfReplacement,
 	}
+	// abandonRun ends a replacement that has removed the old member. Its plan is that of the replacement, with other
+	// steps. The member stays stopped, because the cluster has no place for its old data.
+	abandonRun = runKind{
+		steps: []*stepDefinition{&abandonStep, &stopExchangedStep, &revertStep, &discardStep, &allowAbandonedStep,
+			&resumeStep, &endStep},
+		next: reporter.nextOfAbandonment,
+	}
+	// abandonInPlaceRun is abandonRun for a member whose dirs stay as they are: it has its vote, or its journal is lost.
+	abandonInPlaceRun = runKind{
+		steps: []*stepDefinition{&abandonStep, &allowAbandonedStep, &resumeStep, &endStep},
+		next:  reporter.nextOfAbandonment,
+	}
 )
 
 // kind returns the plan's kind of run.
 func (p *Plan) kind() *runKind {
 	switch {
+	case p.abandons() && p.reverts():
+		return &abandonRun
+	case p.abandons():
+		return &abandonInPlaceRun
 	case p.retires():
 		return &retireRun
 	case p.reverts():
@@ -193,6 +209,16 @@ var (
 		kind: StepProve,
 		does: proveStep.does,
 		run:  as(replacer.proveReplaced),
+	}
+	abandonStep = stepDefinition{
+		kind: stepAbandon,
+		does: "remove the new member from the cluster, if it is a learner",
+		run:  as(replacer.removeLearner),
+	}
+	allowAbandonedStep = stepDefinition{
+		kind: StepAllow,
+		does: allowStep.does,
+		run:  onEveryMember(ActAllow),
 	}
 )
 

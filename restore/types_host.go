@@ -238,9 +238,10 @@ type State struct {
 	EntrySum *uint32 `json:"entry_sum,omitempty"`
 	// Unsavable describes, with Log, what the kept dirs have that no saved database would have; "" if there is nothing.
 	Unsavable string `json:"unsavable,omitempty"`
-	// Listed are the voting members that the member's database names, with Deep.
-	Listed []ListedMember `json:"listed,omitempty"`
-	Answer *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
+	// Listed and Learners are the members with and without a vote that the member's database names, with Deep.
+	Listed   []ListedMember `json:"listed,omitempty"`
+	Learners []ListedMember `json:"learners,omitempty"`
+	Answer   *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
 	// These two contain private keys, and are only set on request.
 	File         *files.File   `json:"file,omitempty"`
 	ControlPlane *kubeadm.Host `json:"control_plane,omitempty"`
@@ -305,6 +306,7 @@ type Flags struct {
 	ClientCA string `json:"client_ca,omitempty"`
 	// InitialState is --initial-cluster-state. Empty means "new", if Complete.
 	InitialState string `json:"initial_cluster_state,omitempty"`
+	MaxLearners  int    `json:"max_learners,omitempty"` // 0: etcd's default, one
 	// File is where a person changes these settings: etcd's config file, or the file of its unit that has them.
 	File string `json:"file,omitempty"`
 }
@@ -374,7 +376,7 @@ type FileStamp struct {
 	Ctime int64  `json:"ctime"` // ns
 }
 
-// A ListedMember is a voting member as the cluster itself lists it.
+// A ListedMember is a member as the cluster itself lists it.
 type ListedMember struct {
 	ID         string   `json:"id,omitempty"` // 16 hex digits; empty if unknown
 	Name       string   `json:"name"`

@@ -30,6 +30,7 @@ func (p Plan) Text() string {
 	switch {
 	case p.reverts():
 		p.describeRevert(line)
+	case p.abandons(): // its note has all that it does
 	case p.Kind == PlanReplace:
 		p.describeReplacement(line)
 	default:

@@ -216,9 +216,9 @@ func get(ctx context.Context, u string) (*http.Response, error) {
 	return (&http.Client{Transport: transport, Timeout: askTimeout}).Do(request)
 }
 
-// readMembers returns the voting members in a member's database, or nil if it cannot be read. It takes no lock, because
+// readMembers returns the members in a member's database, or nil if it cannot be read. It takes no lock, because
 // another command may be reading the file. If a running etcd writes to it meanwhile, it is read again.
-func readMembers(db string) (listed []restore.ListedMember) {
+func readMembers(db string) (voters, learners []restore.ListedMember) {
 	members, err := dbfile.ReadMembers(db)
 	for range 3 {
 		if err == nil || isMissing(err) {
@@ -227,14 +227,15 @@ func readMembers(db string) (listed []restore.ListedMember) {
 		members, err = dbfile.ReadMembers(db)
 	}
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	for _, m := range members {
-		if !m.Learner {
-			listed = append(listed, restore.ListedMember{ID: cluster.HexID(m.ID), Name: m.Name,
-				PeerURLs:   m.PeerURLs,
-				ClientURLs: m.ClientURLs})
+		listed := restore.ListedMember{ID: cluster.HexID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
+		if m.Learner {
+			learners = append(learners, listed)
+		} else {
+			voters = append(voters, listed)
 		}
 	}
-	return listed
+	return voters, learners
 }

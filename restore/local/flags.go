@@ -233,6 +233,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		AdvertisePeer: list("initial-advertise-peer-urls"), AdvertiseClient: list("advertise-client-urls"),
 		ForceNewCluster: set["force-new-cluster"] == "true", InitialState: set["initial-cluster-state"]}
 	f.QuotaBytes, _ = strconv.ParseInt(set["quota-backend-bytes"], 10, 64)
+	f.MaxLearners, _ = strconv.Atoi(cmp.Or(set["max-learners"], set["experimental-max-learners"]))
 	f.MetricsURLs = list("listen-metrics-urls")
 	f.ClientCA = file(set["trusted-ca-file"])
 	if ms, err := strconv.ParseInt(set["election-timeout"], 10, 32); err == nil {

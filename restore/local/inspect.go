@@ -131,7 +131,7 @@ func (h *Host) inspectRun(ctx context.Context, p *memberDirs, req restore.Inspec
 func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State) {
 	s.Problems = append(s.Problems, p.inspectPlaces(s)...)
 	if p.checkDB(p.unitDir()) == nil {
-		s.Listed = readMembers(p.dbPath(p.unitDir()))
+		s.Listed, s.Learners = readMembers(p.dbPath(p.unitDir()))
 	}
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.problems...)

@@ -22,6 +22,7 @@ import (
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/restore/ssh"
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // UpdateOptions are what [FindUpdate] needs.
@@ -31,10 +32,11 @@ type UpdateOptions struct {
 	Hosts   *ssh.Hosts
 	User    string // see [Options]
 
-	Endpoints    []string // where the cluster is asked; empty: at the configured endpoints
-	HasEndpoints bool     // the file has the key endpoints
-	OtherCluster bool     // the cluster need not have a configured member
-	Forget       []string // REST URLs of Patroni nodes that are gone
+	Endpoints    []string       // where the cluster is asked; empty: at the configured endpoints
+	HasEndpoints bool           // the file has the key endpoints
+	OtherCluster bool           // the cluster need not have a configured member
+	Forget       []string       // REST URLs of Patroni nodes that are gone
+	Holds        []catalog.Hold // of the runs that the stores know to be unfinished
 }
 
 // A Change is one difference between a configuration and its cluster. Was is empty for something new, and Now for
@@ -85,7 +87,8 @@ func without(list, others []string) []string {
 // A survey is what the running cluster shows.
 type survey struct {
 	voters   []foundMember
-	learners []string
+	learners []foundMember
+	kept     []keptMember
 	answers  map[string]uint64 // the ids of the members that answered, by their URLs
 	scopes   []foundScope
 }
@@ -104,8 +107,10 @@ func FindUpdate(ctx context.Context, file []byte, o UpdateOptions) (*Update, err
 
 func (o UpdateOptions) compare(file []byte, s survey, isSame func(a, b string) bool) (*Update, error) {
 	u := &Update{Changes: []Change{}, Unknown: []string{}, Notes: []string{}, edit: config.NewEdit(file, o.Cluster.Name)}
-	for _, name := range s.learners {
-		u.Notes = append(u.Notes, name+" is a learner, and is added once it is promoted")
+	for _, l := range s.learners {
+		if l.configuredIn(o.members()) < 0 {
+			u.Notes = append(u.Notes, cmp.Or(l.Name, first(l.PeerURLs))+" is a learner, and is added once it is promoted")
+		}
 	}
 	var gone []config.Member
 	if was := o.members(); len(was) > 0 {
@@ -149,7 +154,7 @@ func (o UpdateOptions) survey(ctx context.Context) (s survey, err error) {
 	urls := slices.Concat(client.Endpoints(), setting.Texts(o.Cluster.Endpoints))
 	for _, m := range listed {
 		if m.IsLearner {
-			s.learners = append(s.learners, cmp.Or(m.Name, first(m.PeerURLs)))
+			s.learners = append(s.learners, foundMember{Member: m})
 		} else {
 			s.voters, urls = append(s.voters, foundMember{Member: m}), append(urls, m.ClientURLs...)
 		}
@@ -166,6 +171,7 @@ func (o UpdateOptions) survey(ctx context.Context) (s survey, err error) {
 	}
 	var asking sync.WaitGroup
 	asking.Go(func() { s.answers = client.MemberIDs(ctx, id, urls) })
+	asking.Go(func() { s.kept = o.findKept(ctx, listed) })
 	if len(o.members()) > 0 {
 		err = o.inspect(ctx, s.voters)
 	}
@@ -214,16 +220,20 @@ func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMembe
 
 // checkOldDirs returns what the host of a voter finds if its present container is to run on the configured directories.
 func (o UpdateOptions) checkOldDirs(ctx context.Context, v foundMember, m restore.Member) ([]restore.Problem, error) {
-	var host restore.Host = local.New(local.Options{})
-	if v.host != "" {
-		var err error
-		if host, err = o.Hosts.Host(v.host); err != nil {
-			return nil, err
-		}
+	host, err := o.connectHost(config.Host(v.host))
+	if err != nil {
+		return nil, err
 	}
 	m.Service = v.service
 	s, err := host.Inspect(ctx, restore.InspectRequest{Member: m, Deep: true})
 	return s.Problems, err
+}
+
+func (o UpdateOptions) connectHost(host config.Host) (restore.Host, error) {
+	if host == "" || host.Local() {
+		return local.New(local.Options{}), nil
+	}
+	return o.Hosts.Host(string(host))
 }
 
 func (m foundMember) hasPeerURL(c config.Member) bool {
@@ -307,7 +317,8 @@ func (s survey) updateEndpoints(was []string, gone []config.Member) []string {
 	isSilent := func(v foundMember) bool { return s.urlOf(v) == "" }
 	allAnswer := !slices.ContainsFunc(s.voters, isSilent)
 	now := slices.DeleteFunc(slices.Clone(was), func(e string) bool {
-		if s.answers[e] != 0 || slices.ContainsFunc(s.voters, func(v foundMember) bool { return v.isAt(e) }) {
+		isKept := slices.ContainsFunc(s.kept, func(k keptMember) bool { return string(k.ClientURL) == e })
+		if isKept || s.answers[e] != 0 || slices.ContainsFunc(s.voters, func(v foundMember) bool { return v.isAt(e) }) {
 			return false
 		}
 		return allAnswer || slices.ContainsFunc(gone, func(m config.Member) bool { return string(m.ClientURL) == e })

@@ -12,7 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 )
 
-// updateMembers returns the voters as members: first those that stay, in their order.
+// updateMembers returns the voters and the kept members: first those that stay, in their order.
 func (u *Update) updateMembers(was []config.Member, s survey) ([]config.Member, error) {
 	var now []config.Member
 	for _, v := range s.voters {
@@ -25,6 +25,9 @@ func (u *Update) updateMembers(was []config.Member, s survey) ([]config.Member, 
 			return nil, err
 		}
 		now = append(now, m)
+	}
+	for _, k := range s.kept {
+		now, u.Notes = append(now, k.Member), append(u.Notes, k.Name+" has no vote, and stays because "+k.why)
 	}
 	place := func(m config.Member) int {
 		if i := indexOfMember(was, m.Name); i >= 0 {

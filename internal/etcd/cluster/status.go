@@ -72,6 +72,11 @@ type MemberStatus struct {
 	Lag uint64
 }
 
+// KnowsNoSpace reports whether the member knows a NOSPACE alarm, about any member.
+func (s MemberStatus) KnowsNoSpace() bool {
+	return slices.ContainsFunc(s.Alarms, func(a Alarm) bool { return a.Type == AlarmNoSpace })
+}
+
 // IsLeader reports whether the member regards itself as the leader.
 func (s MemberStatus) IsLeader() bool { return s.Leader != 0 && s.Leader == s.MemberID }
 

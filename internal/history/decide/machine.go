@@ -34,4 +34,6 @@ type Machine struct {
 type OpenRun struct {
 	ID     string
 	Resume advice.Command
+	// IsNeedless means that the run is a live drill that has changed no data. It is no reason to stop a cluster.
+	IsNeedless bool
 }

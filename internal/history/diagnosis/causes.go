@@ -30,6 +30,7 @@ const (
 	OwnCluster   Kind = "own_cluster"
 	Unconfigured Kind = "unconfigured"
 	NotStarted   Kind = "not_started"
+	IdleLearner  Kind = "idle_learner"
 	NoSpace      Kind = "no_space"
 	Deletion     Kind = "deletion"
 	Certificate  Kind = "certificate"
@@ -108,7 +109,9 @@ var rules = []rule{
 	{(*cluster).findStopped, false},
 	{(*cluster).findNoSpace, false},
 	{(*cluster).findJoining, false},
+	{(*cluster).findIdleLearners, false},
 	{(*cluster).findLostMembers, false},
+	{(*cluster).findReplacementWithoutJournal, false},
 	{(*cluster).findDeletion, false},
 }
 
@@ -120,7 +123,7 @@ func Find(f Facts) Diagnosis {
 	for _, r := range rules {
 		found := r.find(c)
 		for _, cause := range found {
-			d.Causes = append(d.Causes, c.withholdUnlessAdmitted(cause))
+			d.Causes = append(d.Causes, c.withholdUnlessAdmitted(c.mindLearners(cause)))
 		}
 		if r.isFinal && len(found) > 0 {
 			break
@@ -168,31 +171,6 @@ func (f Facts) quorum() decide.Quorum {
 		return decide.QuorumUnknown
 	}
 	return decide.QuorumNo
-}
-
-// findUnfinished finds a run that must end first. A replacement needs a quorum, and room for a write.
-func (c *cluster) findUnfinished() []Cause {
-	run := c.Unfinished
-	isAnyReached := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Disk.State != Unread })
-	switch {
-	case run == nil && (c.Hold == nil || c.serves() || isAnyReached):
-		return nil
-	case run == nil:
-		return []Cause{{Kind: Unfinished, IsOfQuorum: true, Otherwise: []advice.Choice{c.Hold.Finish},
-			What: "no member serves while run " + c.Hold.Run + " rebuilds the members: do not start them by hand"}}
-	}
-	found := Cause{Kind: Unfinished, IsOfQuorum: !c.serves(), What: "run " + run.ID + " is unfinished",
-		Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}}
-	switch {
-	case run.Resume.Verb != string(decide.ReplaceMember) && !c.serves():
-		found.What += ": do not start etcd by hand"
-	case run.Resume.Verb != string(decide.ReplaceMember):
-	case !c.serves():
-		return nil
-	default:
-		return append(c.findNoSpace(), found)
-	}
-	return []Cause{found}
 }
 
 func (f Facts) run(verb string, args ...string) advice.Choice {

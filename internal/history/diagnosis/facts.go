@@ -15,14 +15,15 @@ import (
 
 // Facts are what was seen of a cluster, without any conclusion. The zero value of a fact means that it is unknown.
 type Facts struct {
-	Cluster string
-	Members []Member // the configured voters, and those that only the cluster's own list has
-	Unasked int      // further voters, of which not even an endpoint is known
-	Joining []Joining
-	Hosts   Hosts
-	Stores  holdings.Summary
-	Agents  Agents
-	NoSpace bool // the alarm is raised
+	Cluster  string
+	Members  []Member // the configured voters, and those that only the cluster's own list has
+	Unasked  int      // further voters, of which not even an endpoint is known
+	Joining  []Joining
+	Learners []Learner // by the cluster's own list; a configured one that does not answer is also among Members
+	Hosts    Hosts
+	Stores   holdings.Summary
+	Agents   Agents
+	NoSpace  bool // the alarm is raised
 
 	Unfinished *decide.OpenRun // by the journals on the hosts
 	Hold       *Hold           // by the stores
@@ -82,6 +83,9 @@ type Failure struct {
 
 // A Joining member was added to the cluster, and has never started.
 type Joining struct{ ID, PeerURLs string }
+
+// A Learner is a member without a vote. It has no name until it has started.
+type Learner struct{ Name, ID, PeerURLs string }
 
 // A DiskState is how much was read of a member's data.
 type DiskState string
@@ -150,6 +154,7 @@ type Scope struct {
 // A Hold is a run that is unfinished according to the stores.
 type Hold struct {
 	Run    string
+	Member string // that it replaces, or "" if it rebuilds all
 	Finish advice.Choice
 }
 

@@ -133,9 +133,10 @@ func (h History) oldestOf(line string) (first *catalog.Snapshot) {
 	return first
 }
 
-// IsProven reports whether the run of a hold has proven its new cluster, which may be backed up from then on. The run
-// shows that by opening the current line.
-func IsProven(hold catalog.Hold, lines []catalog.Line) bool {
+// PausesBackups reports whether the run of a hold rebuilds the cluster, and has not proven it yet. The run shows its
+// proof by opening the current line. The replacement of a member pauses no backup, because the cluster serves
+// meanwhile.
+func PausesBackups(hold catalog.Hold, lines []catalog.Line) bool {
 	current, ok := catalog.Current(lines)
-	return ok && current.Run == hold.Run
+	return hold.Member == "" && (!ok || current.Run != hold.Run)
 }

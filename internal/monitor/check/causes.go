@@ -60,7 +60,9 @@ func addHosts(f *diagnosis.Facts, hosts diagnosis.Facts, o health.Observation) {
 		}
 	}
 	f.Members = slices.DeleteFunc(members, func(m diagnosis.Member) bool {
-		return slices.ContainsFunc(o.Members, func(seen health.Member) bool { return seen.Name == m.Name && seen.Learner })
+		answersAsLearner := func(seen health.Member) bool { return seen.Name == m.Name && seen.Learner }
+		runs := m.Machine != nil && m.Machine.Running && m.Answer != diagnosis.Closed // no learner can serve
+		return slices.ContainsFunc(o.Members, answersAsLearner) || runs && f.IsLearner(m.Name)
 	})
 	f.Stores.Superseded = append(f.Stores.Superseded, hosts.Stores.Superseded...)
 	f.Agents, f.Unfinished, f.Gone, f.WaysBack = hosts.Agents, hosts.Unfinished, hosts.Gone, hosts.WaysBack

@@ -31,6 +31,12 @@ func (o Observation) Facts(name string) diagnosis.Facts {
 	for _, m := range o.joining {
 		f.Joining = append(f.Joining, diagnosis.Joining{ID: cluster.HexID(m.ID), PeerURLs: strings.Join(m.PeerURLs, ", ")})
 	}
+	for _, m := range o.listed {
+		if m.IsLearner {
+			f.Learners = append(f.Learners,
+				diagnosis.Learner{Name: m.Name, ID: cluster.HexID(m.ID), PeerURLs: strings.Join(m.PeerURLs, ", ")})
+		}
+	}
 	if o.Difference.What != "" {
 		f.Diverged = &diagnosis.Divergence{What: o.Difference.What}
 		for _, m := range o.Difference.Outvoted {
@@ -80,13 +86,13 @@ func WentBackFact(name string, h identity.Continuity) *diagnosis.WentBack {
 		Accept: h.OfferAccept(name)}
 }
 
-// HoldFact returns the first run that rebuilds all members, or nil. The replacement of one member does not count,
-// because it needs the quorum of the others, and cannot bring it back.
+// HoldFact returns the run of a hold, or nil. One that rebuilds all members comes before a replacement.
 func HoldFact(holds []catalog.Hold) *diagnosis.Hold {
-	if len(holds) == 0 || holds[0].Member != "" {
+	if len(holds) == 0 {
 		return nil
 	}
-	return &diagnosis.Hold{Run: holds[0].Run, Finish: FinishRun(holds[0])}
+	h := holds[max(0, slices.IndexFunc(holds, func(h catalog.Hold) bool { return h.Member == "" }))]
+	return &diagnosis.Hold{Run: h.Run, Member: h.Member, Finish: FinishRun(h)}
 }
 
 // FinishRun returns the choice to finish the run of a hold.

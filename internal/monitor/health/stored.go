@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/readiness"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
@@ -242,9 +243,13 @@ func (j *storedJudgement) restores() {
 			advice.Run("runs acknowledge", j.name, v.Run).OnlyIf("the data's owner accepts that"))
 	}
 	for _, h := range j.Holds {
-		j.offer(problem.Warning, Held, h.Run, fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is "+
-			"expired and no scheduled backup is taken", h.Run, h.Owner, h.Started.Format(time.RFC3339)),
-			FinishRun(h))
+		what := fmt.Sprintf("run %s of %s began at %s and has not ended: nothing is expired", h.Run, h.Owner,
+			h.Started.Format(time.RFC3339))
+		if h.Member == "" {
+			j.offer(problem.Warning, Held, h.Run, what+" and no scheduled backup is taken", FinishRun(h))
+		} else {
+			j.offer(problem.Warning, Held, h.Run, what, FinishRun(h), diagnosis.Abandon(j.name, h.Run))
+		}
 	}
 }
 

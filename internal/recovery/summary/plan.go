@@ -19,6 +19,8 @@ const stillServes = "the cluster still serves"
 func (w *Writer) Plan(p restore.Plan) {
 	w.plan = p
 	switch {
+	case p.Replace != nil && p.Abandoned:
+		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
 	case p.Replace != nil:
 		w.line("Replace member %s of %s, while %s keep serving", p.Replace.Member, p.Cluster, join(p.Replace.Serving))
 		for _, c := range p.Checks {

@@ -89,6 +89,8 @@ func (w *Writer) Report(r restore.Report, cluster string) {
 	}
 	switch {
 	case !r.OK:
+	case w.plan.Replace != nil && w.plan.Abandoned:
+		w.line("The replacement of %s is abandoned.", w.plan.Replace.Member)
 	case w.plan.Replace != nil:
 		w.line("%s is replaced, %s.", w.plan.Replace.Member, took)
 	case reverts(w.plan):

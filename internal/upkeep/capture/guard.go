@@ -111,7 +111,7 @@ func (c *capture) isHeld(ctx context.Context) bool {
 	holds, _ := briefly(ctx, c.Repository.Holds) // the backup asks again
 	return slices.ContainsFunc(holds, func(h catalog.Hold) bool {
 		lines, _ := briefly(ctx, c.Repository.Lines)
-		return !identity.IsProven(h, lines)
+		return identity.PausesBackups(h, lines)
 	})
 }
 

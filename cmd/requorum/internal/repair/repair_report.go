@@ -170,7 +170,9 @@ func (r *repairRun) isUncompared(report repaired) bool {
 
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
-	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool { return s.Code == cli.ExitPartly })
+	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
+		return s.Code == cli.ExitPartly && s.Cause.Kind != diagnosis.NoSpace // defrag leaves a lost member out
+	})
 	switch {
 	case r.isUncompared(report):
 		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK

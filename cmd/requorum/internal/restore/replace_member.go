@@ -18,7 +18,8 @@ func NewReplaceMemberCommand(env *wiring.Env) *cobra.Command {
 dir, and promotes it when it has caught up. The old data dir is kept as DIR.before-RUN. You need not change
 the member's --initial-cluster flags.
 
-It refuses (exit code 14) to replace a healthy member. After an interruption, the same command continues.`,
+It refuses (exit code 14) to replace a healthy member. After an interruption, the same command continues,
+and "requorum rollback" abandons the replacement.`,
 		Args: env.ExactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.Plan = f.Plan || f.DryRun

@@ -19,7 +19,7 @@ func NewRollbackCommand(env *wiring.Env) *cobra.Command {
 		Short: "Undo a restore",
 		Long: `Undoes the last restore, or RUN. If no restored member has started yet, it renames the old data dirs back.
 Otherwise it restores the cluster from the old data dirs, and refuses (exit code 14) if clients have written
-since.
+since. Of an unfinished replace-member, it removes the learner.
 
 If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.`,
 		Args: func(cmd *cobra.Command, args []string) error {

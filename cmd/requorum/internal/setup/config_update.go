@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +67,7 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 	}
 	update, err := setup.FindUpdate(ctx, old, setup.UpdateOptions{
 		Cluster: t.Cluster, Connect: t.DialTo, Hosts: t.SSH, User: wiring.Username(),
-		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget,
+		Endpoints: f.endpoints, OtherCluster: f.otherCluster, Forget: f.forget, Holds: readHolds(ctx, t),
 		HasEndpoints: slices.Contains(t.Config.Positions(), t.Key("endpoints")),
 	})
 	if err != nil {
@@ -100,6 +101,18 @@ func updateConfig(ctx context.Context, t *wiring.Target, f updateFlags) error {
 		fmt.Fprintf(t.Out, "%s: nothing to change for %s\n", result.File, result.Cluster)
 	}
 	return err
+}
+
+// readHolds returns the holds in the stores that answer soon. The hosts know the same runs.
+func readHolds(ctx context.Context, t *wiring.Target) []catalog.Hold {
+	repo, err := t.Repository(ctx)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	holds, _ := repo.Holds(ctx)
+	return holds
 }
 
 func showUpdate(a *cli.App, update *setup.Update) {

@@ -1,0 +1,67 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+// This file has the causes that are runs which have not ended.
+
+// findUnfinished finds a run that must end first.
+func (c *cluster) findUnfinished() []Cause {
+	run := c.Unfinished
+	isAnyReached := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Disk.State != Unread })
+	switch {
+	case run == nil && (c.Hold == nil || c.Hold.Member != "" || c.serves() || isAnyReached):
+		return nil
+	case run == nil:
+		return []Cause{{Kind: Unfinished, IsOfQuorum: true, Otherwise: []advice.Choice{c.Hold.Finish},
+			What: "no member serves while run " + c.Hold.Run + " rebuilds the members: do not start them by hand"}}
+	}
+	found := Cause{Kind: Unfinished, IsOfQuorum: !c.serves(), What: "run " + run.ID + " is unfinished",
+		Remedy: &advice.Choice{Command: run.Resume, Note: "finishes it"}}
+	switch {
+	case run.Resume.Verb == string(decide.ReplaceMember):
+		return c.orderReplacement(found, run.Resume.Args[1])
+	case run.IsNeedless && c.serves():
+		found.Remedy = new(c.run("rollback").Noting("undoes it, while etcd continues to serve"))
+	case !c.serves():
+		found.What += ": do not start etcd by hand"
+	}
+	return []Cause{found}
+}
+
+// orderReplacement puts an unfinished replacement after the remedies that it needs: a quorum, members that run, and
+// room for a write. But a learner that has started needs its vote before it can be defragmented.
+func (c *cluster) orderReplacement(unfinished Cause, member string) (causes []Cause) {
+	if !c.serves() {
+		return nil
+	}
+	unfinished.Otherwise = []advice.Choice{Abandon(c.Cluster, c.Unfinished.ID)}
+	if stopped := c.votersWith(func(v voter) bool { return v.Name != member && c.mayStart(v) }); len(stopped) > 0 {
+		causes = append(causes, c.start(stopped, ""))
+	}
+	if !c.IsLearner(member) {
+		causes = append(causes, c.findNoSpace()...)
+	}
+	return append(causes, unfinished)
+}
+
+// findReplacementWithoutJournal finds a replacement that only the stores know, and that no other cause leads to repeat.
+func (c *cluster) findReplacementWithoutJournal() []Cause {
+	if c.Hold == nil || c.Hold.Member == "" || c.Hosts.Access != HostsAsked {
+		return nil
+	}
+	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.Name == c.Hold.Member && m.Answer != Serves }) {
+		return nil
+	}
+	return []Cause{{Kind: Unfinished, Otherwise: []advice.Choice{Abandon(c.Cluster, c.Hold.Run)},
+		What: "run " + c.Hold.Run + " was to replace " + c.Hold.Member + ", and no configured host can continue it"}}
+}
+
+// Abandon returns the choice to give up the replacement of a member.
+func Abandon(cluster, run string) advice.Choice {
+	return advice.Run("rollback", cluster, run).Noting("abandons the replacement, and removes its learner")
+}
