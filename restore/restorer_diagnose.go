@@ -78,6 +78,7 @@ func (r *restoration) gatherFacts(ctx context.Context, g *groundwork) (diagnosis
 	if err != nil {
 		return f, err
 	}
+	r.fleet.addEnds(ctx, o)
 	for _, m := range r.Members {
 		member := o.describeMember(m)
 		member.Disk = disks[m.Name]

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/lineage"
@@ -110,13 +111,37 @@ func (h *storedHistory) findReplacedBy(j *Journal, disk diagnosis.Disk) (ids []s
 	return ids
 }
 
+// addEnds inspects the members again that do not serve, and adds how their etcd has last ended. It may have done so
+// since the first inspection.
+func (fl *fleet) addEnds(ctx context.Context, o *observation) {
+	idle := slices.DeleteFunc(fl.targets(), func(m Placed) bool {
+		_, isReached := o.states[m.Name]
+		return !isReached || slices.Contains(o.healthy, m.ClientURL)
+	})
+	states, _, _ := inspectMembers(ctx, idle, InspectRequest{End: true}) // no answer is unknown
+	for name, s := range states {
+		now := o.states[name]
+		now.Active, now.StatusOutput, now.Exits, now.Running, now.Ports = s.Active, s.StatusOutput, s.Exits, s.Running,
+			s.Ports
+		if now.LastEnd = s.LastEnd; s.LastEnd != nil {
+			now.LastEnd.Line = fatal.Printable(s.LastEnd.Line)
+		}
+		o.states[name] = now
+	}
+}
+
 // describeMachine returns what the host of a member has shown.
 func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Member, s State,
 	disk diagnosis.Disk) *decide.Machine {
 	m := &decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
-		Crashing: o.keepsCrashing(member.Name), Exits: s.Exits, Damage: disk.Log.DBDamage, Start: describeStart(member),
+		Exits: s.Exits, LastEnd: s.LastEnd, Damage: disk.Log.DBDamage, Start: describeStart(member),
 		Blank: disk.State == diagnosis.NoData || disk.State == diagnosis.Read && disk.IsWhole() && disk.IsBlank(),
 		WasAt: fl.findOldAddress(ctx, member.Name, s)}
+	// A service manager that has given up keeps its count, and only a new start shows whether the cause is still there.
+	m.Crashing = o.keepsCrashing(member.Name) && (s.Active || s.Exits == 0)
+	if taken := checkPorts(member, s); len(taken) > 0 && s.OtherDir == "" && !s.Active && len(s.Running) == 0 {
+		m.TakenPort = taken[0].Detail
+	}
 	if s.Device != "" {
 		m.Free = &s.FreeBytes
 	}
@@ -128,6 +153,8 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 	}
 	for _, p := range s.Problems {
 		switch {
+		case p.Check == decide.OwnerCheck && (!p.Warn || disk.State == diagnosis.Read):
+			m.Settings = append(m.Settings, p.Detail)
 		case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
 		case p.Check == decide.UnusedDataCheck:
 			m.UnusedData = p.Detail
@@ -135,7 +162,7 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 			m.Certificates = append(m.Certificates, p.Detail)
 		case p.Check == "flags" && s.Flags != nil && !strings.Contains(p.Detail, s.Flags.From):
 			m.Settings = append(m.Settings, p.Detail+" (see "+s.Flags.From+")")
-		case p.Check == "flags", p.Check == "owner":
+		case p.Check == "flags":
 			m.Settings = append(m.Settings, p.Detail)
 		}
 	}

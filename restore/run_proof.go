@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -208,7 +209,7 @@ func (x prover) checkRunning(ctx context.Context, targets []Placed, statuses []c
 			delete(looks, m.Name)
 			continue
 		}
-		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Run: x.plan.Run})
+		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Run: x.plan.Run, End: true})
 		if err != nil {
 			delete(looks, m.Name)
 			continue
@@ -239,13 +240,15 @@ func checkExit(m Placed, s State, looks map[string]exitRecord) error {
 	if now.stopped < stoppedLimit && !again {
 		return nil
 	}
-	said := ""
-	if s.StatusOutput != "" {
+	said, advice := "", "its log there has the reason; repair that and run the same command again"
+	if s.LastEnd != nil {
+		said, advice = ": "+fatal.Printable(s.LastEnd.Line), "repair that, and run the same command again"
+	} else if s.StatusOutput != "" {
 		said = ": " + s.StatusOutput
 	}
 	return &HostError{Code: HostCommand, Member: m.Name,
 		What:   fmt.Sprintf("its etcd was started%s, and has ended again%s", onHost(m.Host), said),
-		Advice: "its log there has the reason; repair that and run the same command again"}
+		Advice: advice}
 }
 
 // checkIdentities returns why to wait for the members, and an error if waiting does not help.

@@ -331,7 +331,7 @@ func (x replacer) watchLearner(ctx context.Context, w *learnerWatch) (silent, er
 	case x.Now().Sub(w.inspected) > diskInterval:
 		// The disk, because a learner checks no passwords, and does not report how much of a snapshot has arrived.
 		w.inspected = x.Now()
-		st, err := w.member.On.Inspect(ctx, InspectRequest{Member: w.member.Member, Run: x.plan.Run, Deep: true})
+		st, err := w.member.On.Inspect(ctx, InspectRequest{Member: w.member.Member, Run: x.plan.Run, Deep: true, End: true})
 		if err != nil {
 			clear(w.exits)
 			break

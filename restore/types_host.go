@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
@@ -77,6 +78,8 @@ type InspectRequest struct {
 	Entry uint64 `json:"entry,omitempty"`
 	// Ask also asks the running etcd whether it has a quorum, at the address that it listens on.
 	Ask bool `json:"ask,omitempty"`
+	// End also reads in the log of the service how etcd has last ended.
+	End bool `json:"end,omitempty"`
 	// File and ControlPlane each ask for nothing but the field of [State] with their name. For ControlPlane, a
 	// Member with only Service.StaticPod is enough.
 	File         string `json:"file,omitempty"`
@@ -211,7 +214,10 @@ type State struct {
 	// StoppedSeconds is for how long the member is proven to have been stopped; 0 if that is unknown.
 	StoppedSeconds int64 `json:"stopped_seconds,omitempty"`
 	// Exits is how often etcd has ended by itself since it was started, if a service manager restarts it and counts.
+	// It is 0 once etcd has stayed up.
 	Exits int `json:"exits,omitempty"`
+	// LastEnd is, with End, how the last run has ended, if that was by itself and on the present files.
+	LastEnd *fatal.End `json:"last_end,omitempty"`
 	// Ports are those of the member's URLs that something listens on.
 	Ports []Port `json:"ports,omitempty"`
 	// OtherDir is the data dir of an etcd that serves these URLs, if it differs from the configured one.
@@ -309,6 +315,8 @@ type Flags struct {
 	MaxLearners  int    `json:"max_learners,omitempty"` // 0: etcd's default, one
 	// File is where a person changes these settings: etcd's config file, or the file of its unit that has them.
 	File string `json:"file,omitempty"`
+	// LogFiles are the files among --log-outputs.
+	LogFiles []string `json:"log_files,omitempty"`
 }
 
 // A KeyPair is a certificate and its key, as paths of PEM files.

@@ -27,7 +27,7 @@ func TestSystemdStartsAgain(t *testing.T) {
 	neverActive := h.name + ": unit etcd.service did not start: it has ended "
 	for _, c := range []struct{ kind, says string }{
 		{"notify", neverActive},
-		{"simple", h.name + ": its etcd was started on " + h.ssh("root") + ", and has ended again: etcd.service is "},
+		{"simple", h.name + ": its etcd was started on " + h.ssh("root") + ", and has ended again: failed to verify"},
 	} {
 		t.Run("Type="+c.kind, func(t *testing.T) {
 			// The pause is long enough for no start limit to end it.

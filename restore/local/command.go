@@ -102,10 +102,13 @@ func (p *memberDirs) timeout() time.Duration {
 	return restore.DefaultCommandTimeout
 }
 
+// logPath returns the file with the last output of a command.
+func (p *memberDirs) logPath(verb string) string { return filepath.Join(p.state, verb+".log") }
+
 // openLog opens the file for a command's output: in the state directory if that exists, for a person to read.
 func (p *memberDirs) openLog(verb string) (f *os.File, remove func(), err error) {
 	if _, err := os.Stat(p.state); err == nil && verb != "status" {
-		f, err := os.OpenFile(filepath.Join(p.state, verb+".log"), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+		f, err := os.OpenFile(p.logPath(verb), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		return f, func() {}, err
 	}
 	if f, err = os.CreateTemp("", "requorum-"+verb+"-*"); err != nil {
@@ -114,8 +117,11 @@ func (p *memberDirs) openLog(verb string) (f *os.File, remove func(), err error)
 	return f, func() { os.Remove(f.Name()) }, nil
 }
 
-// tail returns the last lines of a command's output, each on a line of its own.
+// tail returns the last words of an etcd in a command's output, or else its last lines, each on a line of its own.
 func tail(f *os.File) string {
+	if end := readEndOfLog(f).End(); end != nil {
+		return quoteEnd(end)
+	}
 	lines := shell.Tail(f)
 	if len(lines) == 0 {
 		return ""

@@ -37,10 +37,10 @@ func (p *memberDirs) uptime() time.Duration {
 	return uptime
 }
 
-// inactiveFor returns the time since systemd saw the unit end, or 0 if it is unknown.
-func inactiveFor(p properties) time.Duration {
+// since returns the time since a monotonic timestamp of the unit, or 0 if it is unknown.
+func (p properties) since(timestamp string) time.Duration {
 	var now unix.Timespec
-	micros, err := strconv.ParseInt(p.get("InactiveEnterTimestampMonotonic"), 10, 64)
+	micros, err := strconv.ParseInt(p.get(timestamp), 10, 64)
 	if err != nil || micros <= 0 || unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
 		return 0
 	}

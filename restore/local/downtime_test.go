@@ -34,7 +34,7 @@ func TestInactiveFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	since := func(micros int64) time.Duration {
-		return inactiveFor(parseProperties(fmt.Sprintf("InactiveEnterTimestampMonotonic=%d\n", micros)))
+		return parseProperties(fmt.Sprintf("Ended=%d\n", micros)).since("Ended")
 	}
 	if got := since(now.Nano()/1000 - 3e6); got < 3*time.Second || got > time.Minute {
 		t.Errorf("a unit that ended 3 s ago is inactive for %s", got)

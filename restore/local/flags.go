@@ -214,8 +214,12 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		o.from += ", config file " + abs(name)
 	}
 	list := set.List
+	var logs []string
 	for _, log := range list("log-outputs") {
-		if log = pathOf(log); filepath.IsAbs(log) && o.host == nil { // a container has directories of its own
+		if log = pathOf(log); filepath.IsAbs(log) && file(log) != "" {
+			logs = append(logs, file(log))
+		}
+		if filepath.IsAbs(log) && o.host == nil { // a container has directories of its own
 			if _, err := os.Stat(filepath.Dir(file(log))); errors.Is(err, fs.ErrNotExist) {
 				wrong = errors.Join(wrong, fmt.Errorf("the directory of its log %s is not there", log))
 			}
@@ -234,7 +238,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 		ForceNewCluster: set["force-new-cluster"] == "true", InitialState: set["initial-cluster-state"]}
 	f.QuotaBytes, _ = strconv.ParseInt(set["quota-backend-bytes"], 10, 64)
 	f.MaxLearners, _ = strconv.Atoi(cmp.Or(set["max-learners"], set["experimental-max-learners"]))
-	f.MetricsURLs = list("listen-metrics-urls")
+	f.MetricsURLs, f.LogFiles = list("listen-metrics-urls"), logs
 	f.ClientCA = file(set["trusted-ca-file"])
 	if ms, err := strconv.ParseInt(set["election-timeout"], 10, 32); err == nil {
 		f.ElectionTimeout = time.Duration(ms) * time.Millisecond

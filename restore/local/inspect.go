@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
@@ -91,6 +92,9 @@ func (h *Host) inspect(ctx context.Context, p *memberDirs, req restore.InspectRe
 	if req.Deep {
 		h.inspectDeep(ctx, p, &s)
 	}
+	if req.End {
+		p.inspectEnd(ctx, &s)
+	}
 	if req.Ask {
 		s.Answer = p.askQuorum(ctx, u)
 	}
@@ -135,11 +139,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	}
 	o := p.service().forecast(ctx)
 	s.Problems = append(s.Problems, o.problems...)
-	if dir := p.unitDir(); o.owner.lacksAccess(dir) {
-		s.Problems = append(s.Problems, problem("owner", "%s belongs to another user than that of etcd, user "+
-			"%d, who may not write there: it would not start, and the new dir gets the old one's owner: chown -R "+
-			"%[2]d:%[3]d %[1]s", dir, o.owner.uid, o.owner.gid))
-	}
+	s.Problems = append(s.Problems, p.checkOwnerOfData(o.owner)...)
 	runs, user := p.readProcessFlags(ctx, s.Running)
 	if service := p.member.Service; runs != nil && !s.Active && service.Status != "" &&
 		strings.Contains(service.Stop, service.Status) {
@@ -178,6 +178,28 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
 		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags.TLSFiles, h.now())...)
 	}
+}
+
+// checkOwnerOfData finds a directory or a file in which the user of etcd may not write. The user can be nil. Only the
+// directory that is exchanged is in the way of a restore.
+func (p *memberDirs) checkOwnerOfData(user *owner) []restore.Problem {
+	const wrong = "%s belongs to another user than that of etcd, user %d, who may not write there: it would not start"
+	if dir := p.unitDir(); user.lacksAccess(dir) {
+		return []restore.Problem{problem(decide.OwnerCheck, wrong+", and the new dir gets the old one's owner: %s", dir,
+			user.uid, user.chown(dir))}
+	}
+	for _, path := range p.etcdFiles() {
+		if user.lacksAccess(path) {
+			dirs := []string{filepath.Join(p.data, "member")}
+			if p.apart {
+				dirs = append(dirs, p.wal)
+			}
+			found := problem(decide.OwnerCheck, wrong+" on its present data: %s", path, user.uid, user.chown(dirs...))
+			found.Warn = true
+			return []restore.Problem{found}
+		}
+	}
+	return nil
 }
 
 func problem(check, format string, args ...any) restore.Problem {

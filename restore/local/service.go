@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -73,12 +74,17 @@ type startForecast struct {
 // owner is a user and a group, by number.
 type owner struct{ uid, gid int }
 
-// lacksAccess reports whether dir exists and the owner may not write in it. The owner can be nil.
-func (o *owner) lacksAccess(dir string) bool {
+// chown returns the command that gives directories to the owner.
+func (o *owner) chown(dirs ...string) string {
+	return safetext.Command(append([]string{"chown", "-R", fmt.Sprintf("%d:%d", o.uid, o.gid)}, dirs...)...)
+}
+
+// lacksAccess reports whether a directory or a file exists and the owner may not write in it. The owner can be nil.
+func (o *owner) lacksAccess(path string) bool {
 	if o == nil || o.uid == 0 {
 		return false
 	}
-	info, err := os.Stat(dir)
+	info, err := os.Stat(path)
 	if err != nil {
 		return false
 	}

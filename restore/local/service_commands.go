@@ -42,6 +42,27 @@ func (c commands) apply(ctx context.Context, a restore.Action) error {
 	return c.exitError("stop", code, output)
 }
 
+var _ loggingService = commands{}
+
+// redirection matches a file that a command writes its output to.
+var redirection = regexp.MustCompile(`>\s*['"]?(/[^\s'";&|]+)`)
+
+// lastRun reads the output of the start command, the files that it is redirected to, and etcd's own log files.
+func (c commands) lastRun(ctx context.Context) endedRun {
+	files := []string{c.logPath("start")}
+	for _, found := range redirection.FindAllStringSubmatch(c.expandStart(), -1) {
+		files = append(files, found[1])
+	}
+	return c.readLogFiles(c.forecast(ctx), files...)
+}
+
+// expandStart returns the start command on one line, with the values of requorum's own variables.
+func (c commands) expandStart() string {
+	m := c.member
+	return strings.NewReplacer("$REQUORUM_MEMBER", m.Name, "${REQUORUM_MEMBER}", m.Name, "\\\n", "",
+		"$REQUORUM_DATA_DIR", m.DataDir, "${REQUORUM_DATA_DIR}", m.DataDir).Replace(m.Service.Start)
+}
+
 // forcesNewCluster matches the flag or the variable in a text for a shell, outside of comments.
 var forcesNewCluster = regexp.MustCompile(
 	`(?im)^[^#\n]*(-force-new-cluster([^=\w-]|$)|force[-_]new[-_]cluster=['"]?(1|t|true)\b)`)
@@ -49,9 +70,7 @@ var forcesNewCluster = regexp.MustCompile(
 // forecast reads the settings in the start command. What a shell or another program may change is unknown, but must
 // not mention force-new-cluster.
 func (c commands) forecast(context.Context) startForecast {
-	m := c.member
-	start := strings.NewReplacer("$REQUORUM_MEMBER", m.Name, "${REQUORUM_MEMBER}", m.Name, "\\\n", "",
-		"$REQUORUM_DATA_DIR", m.DataDir, "${REQUORUM_DATA_DIR}", m.DataDir).Replace(m.Service.Start)
+	start := c.expandStart()
 	words, plain := splitWords(start)
 	for i := 1; i < len(words); i++ {
 		if words[i-1] == "." || words[i-1] == "source" {

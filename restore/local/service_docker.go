@@ -28,6 +28,7 @@ type dockerContainer struct {
 var (
 	_ dirMaker        = dockerContainer{}
 	_ isolatedService = dockerContainer{}
+	_ loggingService  = dockerContainer{}
 )
 
 // guardFile makes etcd 3.4 to 3.7 end before it opens anything: a data dir must not have this name beside member, and
@@ -86,6 +87,16 @@ func (d dockerContainer) status(ctx context.Context) (s serviceStatus, err error
 		s.inactive = max(0, time.Since(c.State.FinishedAt))
 	}
 	return s, nil
+}
+
+func (d dockerContainer) lastRun(ctx context.Context) endedRun {
+	ctx, cancel := d.bound(ctx)
+	defer cancel()
+	c, _, err := d.inspect(ctx)
+	if err != nil || c.State.Running && !c.State.Restarting || c.State.FinishedAt.IsZero() {
+		return endedRun{}
+	}
+	return endedRun{Run: d.engine.LastRun(ctx, c), ended: c.State.FinishedAt}
 }
 
 func (d dockerContainer) apply(ctx context.Context, a restore.Action) (err error) {
@@ -242,7 +253,7 @@ func (d dockerContainer) forecast(ctx context.Context) (o startForecast) {
 		o.owner = &owner{uid, gid}
 	}
 	if o.owner.lacksAccess(d.data) {
-		o.problem("owner", "%s belongs to another user than that of container %s, who may not write there: chown "+
+		o.problem(decide.OwnerCheck, "%s belongs to another user than that of container %s, who may not write there: chown "+
 			"%d:%d %[1]s", d.data, d.name, o.owner.uid, o.owner.gid)
 	}
 	return o

@@ -3,6 +3,7 @@ package local
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -173,4 +174,26 @@ func (s staticPod) countExits(ctx context.Context, logs string) (exits int, log 
 		return 0, "" // this user may not see the process
 	}
 	return exits, log
+}
+
+var _ loggingService = staticPod{}
+
+func (s staticPod) lastRun(ctx context.Context) endedRun { return s.readLastRun(ctx, podLogs) }
+
+// readLastRun reads the last log below logs, unless etcd runs. Each line has a time, a stream, a tag and the text.
+func (s staticPod) readLastRun(ctx context.Context, logs string) endedRun {
+	_, log := s.countExits(ctx, logs)
+	if log == "" {
+		return endedRun{}
+	}
+	run := readLogFile(account{}, log)
+	for i, line := range run.Output {
+		var ofDocker struct{ Log string } // with cri-dockerd
+		if json.Unmarshal([]byte(line), &ofDocker) == nil {
+			run.Output[i] = ofDocker.Log
+		} else if fields := strings.SplitN(line, " ", 4); len(fields) == 4 {
+			run.Output[i] = fields[3]
+		}
+	}
+	return run
 }

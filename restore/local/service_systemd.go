@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -80,7 +80,7 @@ func isUp(active string) bool { return active != "inactive" && active != "failed
 
 func (s systemd) status(ctx context.Context) (serviceStatus, error) {
 	p, err := s.show(ctx, "Id", "ActiveState", "SubState", "Result", "NRestarts", "DropInPaths",
-		"InactiveEnterTimestampMonotonic")
+		"InactiveEnterTimestampMonotonic", "ExecMainStartTimestampMonotonic")
 	if err != nil {
 		return serviceStatus{}, err
 	}
@@ -90,9 +90,9 @@ func (s systemd) status(ctx context.Context) (serviceStatus, error) {
 			"systemctl does not tell the state of %s", s.unit)
 	}
 	found := serviceStatus{active: isUp(state), output: fmt.Sprintf("%s is %s (%s)", s.unit, state, p.get("SubState")),
-		exits: countExits(p), waits: isRestarting(p), inactive: inactiveFor(p)}
+		exits: countExits(p), waits: isRestarting(p), inactive: p.since("InactiveEnterTimestampMonotonic")}
 	if found.exits >= restore.EndsAgain {
-		found.output += fmt.Sprintf(", and has ended %d times since it was started%s", found.exits, s.lastLines(ctx))
+		found.output += fmt.Sprintf(", and has ended %d times since it was started", found.exits)
 	}
 	file := dropIn(p)
 	if _, err := os.Stat(file); isMissing(err) {
@@ -108,10 +108,19 @@ func (s systemd) status(ctx context.Context) (serviceStatus, error) {
 // isRestarting reports whether the unit's process has ended and systemd will restart it.
 func isRestarting(p properties) bool { return strings.HasPrefix(p.get("SubState"), "auto-restart") }
 
-// countExits returns how often the unit's process has ended by itself since it was started. systemd before 235 does not
-// count this.
+// countExits is countRestarts, but returns 0 once the unit's process has stayed up.
 func countExits(p properties) int {
-	n, _ := strconv.Atoi(p.get("NRestarts")) // of restarts
+	isRunning := isUp(p.get("ActiveState")) && !isRestarting(p)
+	if isRunning && p.since("ExecMainStartTimestampMonotonic") > fatal.SteadyAfter {
+		return 0
+	}
+	return countRestarts(p)
+}
+
+// countRestarts returns how often the unit's process has ended by itself since it was started. systemd before 235 does
+// not count this.
+func countRestarts(p properties) int {
+	n, _ := strconv.Atoi(p.get("NRestarts"))
 	if p.get("SubState") == "auto-restart" {
 		n++ // the next is still to come
 	}
@@ -247,7 +256,7 @@ func (s systemd) stop(ctx context.Context) error {
 }
 
 // start starts the unit and waits until it is ready or has run for a while: without a quorum etcd is never ready. If
-// etcd ends and systemd restarts it, it has [restore.EndsAgain] attempts.
+// etcd ends and systemd restarts it, it has [restore.EndsAgain] attempts. Outside of a run, the caller watches etcd.
 func (s systemd) start(ctx context.Context) error {
 	_, _ = s.systemctl(ctx, s.timeout(), "reset-failed", "--", s.unit) // it may not have failed
 	if _, err := s.systemctl(ctx, s.timeout(), "start", "--no-block", "--", s.unit); err != nil {
@@ -264,6 +273,8 @@ func (s systemd) start(ctx context.Context) error {
 		took := time.Since(begun)
 		switch {
 		case state == "active":
+			return nil
+		case state == "activating" && s.run == "" && (p.get("MainPID") != "0" || isRestarting(p)):
 			return nil
 		case state == "activating" && p.get("MainPID") != "0" && !isRestarting(p) && took > startTimeout:
 			return nil
@@ -286,54 +297,10 @@ func (s systemd) start(ctx context.Context) error {
 	}
 }
 
-// startError returns why the unit did not start, with the last lines of its log.
+// startError returns why the unit did not start, with etcd's last words.
 func (s systemd) startError(ctx context.Context, why string) error {
 	return s.hostError(restore.HostCommand, "see journalctl -u "+s.unit, "unit %s did not start: %s%s", s.unit, why,
-		s.lastLines(ctx))
-}
-
-// lastLines returns the last lines of the unit's log, as the end of a sentence.
-func (s systemd) lastLines(ctx context.Context) string {
-	out, err := s.runProgram(ctx, 10*time.Second, "journalctl", "--unit="+s.unit, "--lines=100", "--no-pager",
-		"--output=json")
-	lines := lastRun(out)
-	if err != nil || len(lines) == 0 {
-		return ""
-	}
-	const most = 8
-	if n := len(lines); n > most {
-		// A program that ends may say why in its first line: etcd writes how it is used after a flag that it does not
-		// know.
-		lines = append([]string{lines[0], "…"}, lines[n-most+2:]...)
-	}
-	return "; it wrote:\n    " + strings.Join(lines, "\n    ")
-}
-
-// lastRun returns the messages in a journal from the processes of the last run or, if they wrote nothing, from systemd.
-func lastRun(journal string) []string {
-	var run string
-	var own, manager []string
-	for line := range strings.Lines(journal) {
-		var e struct {
-			Message string `json:"MESSAGE"`
-			PID     string `json:"_PID"`
-			Run     string `json:"_SYSTEMD_INVOCATION_ID"` // of the unit, if a process of it wrote
-		}
-		switch err := json.Unmarshal([]byte(line), &e); {
-		case err != nil: // no text
-		case e.PID == "1":
-			manager = append(manager, e.Message)
-		default:
-			if e.Run != run {
-				run, own = e.Run, nil
-			}
-			own = append(own, e.Message)
-		}
-	}
-	if len(own) == 0 {
-		return manager
-	}
-	return own
+		quoteEnd(s.findLastRun(ctx).End()))
 }
 
 // forecast reads the unit as systemd has it.

@@ -210,8 +210,7 @@ func TestUnitStates(t *testing.T) {
 	}
 }
 
-// A unit that systemd starts again and again is counted, and told with what it wrote; one that came up at the second
-// attempt is not.
+// The ends of a unit that systemd starts again and again are counted, until it stays up.
 func TestUnitEndsAgain(t *testing.T) {
 	for _, c := range []struct {
 		text  string
@@ -224,14 +223,14 @@ func TestUnitEndsAgain(t *testing.T) {
 		{"ActiveState=activating\nSubState=auto-restart\nNRestarts=2\n", 3, true},
 		{"ActiveState=activating\nSubState=auto-restart-queued\nNRestarts=3\n", 3, true},
 		{"ActiveState=active\nSubState=running\nNRestarts=17\n", 17, false},
+		{"ActiveState=activating\nSubState=start\nNRestarts=17\nExecMainStartTimestampMonotonic=1\n", 0, false},
 	} {
 		show(t, "Id=etcd.service\n"+c.text)
-		journal(t, "no such flag")
 		s, err := (&memberDirs{}).at("etcd").status(t.Context())
 		if err != nil || s.exits != c.exits || s.waits != c.waits || !s.active {
 			t.Errorf("%q: %+v, %v", c.text, s, err)
 		}
-		if told := strings.Contains(s.output, "no such flag"); told != (c.exits >= restore.EndsAgain) {
+		if told := strings.Contains(s.output, "has ended"); told != (c.exits >= restore.EndsAgain) {
 			t.Errorf("%q: %s", c.text, s.output)
 		}
 	}
@@ -246,7 +245,7 @@ func eventually(f func() error) (err error) {
 	}
 }
 
-// A start ends as soon as it is known how: ready, or failed with the last lines of the journal.
+// A start ends as soon as it is known how: ready, or failed with etcd's last words.
 func TestUnitStarts(t *testing.T) {
 	for _, c := range []struct{ text, says string }{
 		{"ActiveState=active\nSubState=running\n", ""},
@@ -266,8 +265,8 @@ func TestUnitStarts(t *testing.T) {
 		{"ActiveState=inactive\nSubState=dead\nJob=17\nConditionResult=no\n", "after 2s it is still inactive"},
 	} {
 		show(t, c.text)
-		journal(t, "member has no quorum")
-		p := &memberDirs{member: restore.Member{Name: "etcd1"}}
+		fakeJournal(t, `{"MESSAGE":"panic: member has no quorum","_PID":"17"}`)
+		p := &memberDirs{run: "r1", member: restore.Member{Name: "etcd1", Service: restore.Service{Systemd: "etcd"}}}
 		if strings.HasPrefix(c.says, "after 2s") {
 			p.member.Service.Timeout = 2 * time.Second
 		}
@@ -278,7 +277,7 @@ func TestUnitStarts(t *testing.T) {
 			case c.says == "":
 				return err
 			case !errors.As(err, &h) || !strings.Contains(h.What, c.says) ||
-				!strings.Contains(h.What, "member has no quorum"):
+				!strings.Contains(h.What, "has ended with: panic: member has no quorum"):
 				return errors.Join(fmt.Errorf("not %q", c.says), err)
 			}
 			return nil
@@ -336,15 +335,11 @@ func TestUnitIsReloaded(t *testing.T) {
 	}
 }
 
-// journal makes a journalctl that has lines of a process.
-func journal(t *testing.T, lines ...string) {
+// fakeJournal makes a journalctl that prints a text.
+func fakeJournal(t *testing.T, text string) {
 	t.Helper()
 	dir := t.TempDir()
-	var text strings.Builder
-	for _, line := range lines {
-		fmt.Fprintf(&text, "{\"MESSAGE\":%q,\"_PID\":\"17\"}\n", line)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "lines"), []byte(text.String()), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "lines"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "journalctl"), []byte("#!/bin/sh\nexec cat '"+dir+"/lines'\n"),
@@ -352,34 +347,6 @@ func journal(t *testing.T, lines ...string) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-}
-
-// Of a journal a person is shown what the last run of the program wrote: its first line, and the last ones.
-func TestUnitWrote(t *testing.T) {
-	lines := make([]string, 12)
-	for i := range lines {
-		lines[i] = fmt.Sprint("line ", i)
-	}
-	journal(t, lines...)
-	if got, want := (&memberDirs{}).at("etcd").lastLines(t.Context()), "; it wrote:\n    line 0\n    …\n    "+
-		"line 6\n    line 7\n    line 8\n    line 9\n    line 10\n    line 11"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-	const (
-		before  = `{"MESSAGE":"of the run before","_PID":"16","_SYSTEMD_INVOCATION_ID":"a"}` + "\n"
-		manager = `{"MESSAGE":"Started etcd.","_PID":"1","INVOCATION_ID":"b"}` + "\n"
-		last    = `{"MESSAGE":"no such flag","_PID":"17","_SYSTEMD_INVOCATION_ID":"b"}` + "\n" +
-			`{"MESSAGE":[1,2],"_PID":"17","_SYSTEMD_INVOCATION_ID":"b"}` + "\n"
-	)
-	for journal, want := range map[string][]string{
-		before + manager + last + manager: {"no such flag"},
-		manager + "cut of":                {"Started etcd."},
-		"":                                nil,
-	} {
-		if got := lastRun(journal); !slices.Equal(got, want) {
-			t.Errorf("%q: %q, want %q", journal, got, want)
-		}
-	}
 }
 
 // Whom a unit runs as is asked of the system, which may know users from elsewhere than files.

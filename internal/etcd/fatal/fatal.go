@@ -1,5 +1,15 @@
-// Package fatal describes why an etcd has ended.
+// Package fatal finds out why an etcd has ended, from its output and from what its service manager reports.
 package fatal
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/requorum/requorum/internal/text/safetext"
+)
 
 // A Fault is where the cause of an end is.
 type Fault string
@@ -13,6 +23,144 @@ const (
 
 // An End is how a run of etcd has ended by itself.
 type End struct {
-	Line  string `json:"line"` // etcd's own words
+	Line  string `json:"line"` // etcd's own words, as one printable line
 	Fault Fault  `json:"fault,omitempty"`
+	// IsLate means that the run has served, or may have, so that the next start need not fail.
+	IsLate bool `json:"late,omitempty"`
+}
+
+// An Exit is how a process has ended, according to its service manager.
+type Exit int
+
+// The exits.
+const (
+	NoFailure   Exit = iota // also if that is unknown
+	Failure                 // an exit code other than 0, or a signal that is no request to stop
+	OutOfMemory             // the kernel has killed it
+)
+
+// ContainerExit returns the exit of a container with an exit code.
+func ContainerExit(code int) Exit {
+	const byInterrupt, byTermination = 130, 143
+	if code == 0 || code == byInterrupt || code == byTermination {
+		return NoFailure
+	}
+	return Failure
+}
+
+// SteadyAfter is how long a run must last until the ends before it do not count. Docker has the same limit.
+const SteadyAfter = 10 * time.Second
+
+// MaxLines is how many of the last lines of an output are read. A fatal error is followed by the stacks of all
+// goroutines.
+const MaxLines = 3000
+
+// A Run is what is known of an etcd that has ended.
+type Run struct {
+	// Output has the last lines, at most [MaxLines]. Those of earlier runs may come first. A line can begin with its
+	// syslog priority, such as <2>.
+	Output []string
+	Exit   Exit
+	Status string // the exit, in the words of the service manager
+}
+
+// Lines returns an output in the form of [Run].Output.
+func Lines(output string) []string {
+	lines := strings.Split(strings.TrimRight(output, "\n"), "\n")
+	return lines[max(0, len(lines)-MaxLines):]
+}
+
+// End returns how the run has ended, or nil if nothing shows that it has failed.
+func (r Run) End() *End {
+	var lines []line
+	for _, text := range r.Output {
+		lines = append(lines, parseLine(text))
+	}
+	begin := lastIndex(lines, line.beginsRun)
+	isCut := begin < 0 && len(lines) > MaxLines/2 // a journal has further lines between these
+	lines = lines[max(0, begin):]
+
+	var end End
+	switch words := findLastWords(lines); {
+	case r.Exit == OutOfMemory:
+		end = End{Line: "the kernel has killed it for lack of memory", Fault: Machine}
+	case words >= 0:
+		last := lines[words]
+		end = End{Line: last.String(), Fault: classify(last.text, last.stack+firstStack(lines[words:]))}
+	case r.Exit == NoFailure:
+		return nil
+	case begin < 0 && !slices.ContainsFunc(lines, line.isRecord): // what was to run etcd has failed
+		end = Quote(cmp.Or(lastText(lines), r.Status))
+	default:
+		end.Line = r.Status
+	}
+	end.Line, end.IsLate = Printable(end.Line), isCut || slices.ContainsFunc(lines, line.reportsReady)
+	return &end
+}
+
+// Quote returns the end that another program than etcd has described. Such words prove no fault in the data.
+func Quote(text string) End {
+	if isOfMachine(text) || hasError(text, syscall.ENOENT) {
+		return End{Line: Printable(text), Fault: Machine}
+	}
+	return End{Line: Printable(text)}
+}
+
+// Printable returns a text as one line that does not act on a terminal, and does not fill it.
+func Printable(text string) string {
+	const longest = 300
+	line := []rune(safetext.Line(strings.Join(strings.Fields(text), " ")))
+	if len(line) > longest {
+		return string(line[:longest-1]) + "…"
+	}
+	return strings.TrimSuffix(string(line), ".")
+}
+
+// findLastWords returns the index of the line with the reason of the last end, or -1. A logger repeats its record as a
+// panic, without the details, and one panic can cause another. So the first of these lines counts.
+func findLastWords(lines []line) int {
+	words := lastIndex(lines, line.isLastWords)
+	if usage := lastIndex(lines, line.beginsUsage); usage > words && usage > 0 {
+		return usage - 1
+	}
+	for i := words - 1; i >= 0 && lines[words].isOfRuntime() && !lines[i].beginsStack(); i-- {
+		if lines[i].isOfRuntime() || lines[i].level == panicLevel || lines[i].level == criticalLevel {
+			words = i
+		}
+	}
+	return words
+}
+
+// firstStack returns the stack of the goroutine that has failed, which Go prints first.
+func firstStack(lines []line) string {
+	begin := slices.IndexFunc(lines, line.beginsStack)
+	if begin < 0 {
+		return ""
+	}
+	var stack strings.Builder
+	for _, l := range lines[begin+1:] {
+		if l.beginsStack() {
+			break
+		}
+		if !l.isRecord() {
+			stack.WriteString(l.text + "\n")
+		}
+	}
+	return stack.String()
+}
+
+func lastText(lines []line) string {
+	if i := lastIndex(lines, func(l line) bool { return l.text != "" }); i >= 0 {
+		return lines[i].text
+	}
+	return ""
+}
+
+func lastIndex(lines []line, matches func(line) bool) int {
+	for i, l := range slices.Backward(lines) {
+		if matches(l) {
+			return i
+		}
+	}
+	return -1
 }

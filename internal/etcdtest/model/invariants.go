@@ -198,7 +198,7 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 	}
 	startable := slices.DeleteFunc(slices.Clone(witnesses), func(m *member) bool {
 		_, isTried := known.Started[m.name]
-		return m.runs || m.isBlocked || m.disk.isDamaged || isTried
+		return m.runs || m.isBlocked || m.disk.isDamaged || isTried || m.lastEnd != nil // an earlier repair has tried
 	})
 	for set := 1; set < 1<<len(startable); set++ {
 		members := w.runningIn(cluster)

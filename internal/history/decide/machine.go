@@ -5,6 +5,9 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
+// OwnerCheck is the name of the check that etcd's user may write its files.
+const OwnerCheck = "owner"
+
 // A Machine is what a login on the host of a member has shown, besides its data.
 type Machine struct {
 	Name    string // its own
@@ -18,6 +21,8 @@ type Machine struct {
 	UnusedData string
 	// ForcesNewCluster is where force-new-cluster is set, or "".
 	ForcesNewCluster string
+	// TakenPort describes another program that listens on a port of the stopped etcd, or is "".
+	TakenPort string
 
 	Running  bool       // or its service keeps starting it
 	Crashing bool       // its etcd ends each time that it is started
@@ -25,7 +30,7 @@ type Machine struct {
 	LastEnd  *fatal.End // how its last run has ended, if that was by itself
 	Blank    bool       // its data dir has no write
 	Damage   string     // of its database, or ""
-	Status   string     // of its service; after crashes, with the last lines of etcd's log
+	Status   string     // of its service
 	Start    string     // what a person does to start its etcd, or "" if that is unknown
 	WasAt    string     // the peer URL that its own data has for it, if the configured one leads elsewhere
 }

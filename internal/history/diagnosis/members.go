@@ -173,6 +173,8 @@ func (c *cluster) describeUnknown(v voter) string {
 		return strings.TrimSuffix(v.Name+" does not serve, and its disk was not read ("+v.Disk.Why+")", " ()")
 	case death != nil:
 		return "the etcd of " + v.Name + " ends at its start: " + death.Line
+	case v.Machine.Running && v.Machine.LastEnd != nil && !v.Machine.LastEnd.IsLate:
+		return "the etcd of " + v.Name + " runs, but does not serve; its last run has ended with: " + v.Machine.LastEnd.Line
 	case v.Machine.Running:
 		return "the etcd of " + v.Name + " runs, but does not serve"
 	case v.standing == unseen && c.serves():

@@ -95,8 +95,15 @@ func (c *cluster) findObstaclesOf(m Member) (causes []Cause) {
 		add(DiskFull, fmt.Sprintf("the disk of %s is full: the file system of %s has %s free, and etcd needs %s for "+
 			"its next log file", where, machine.DataDir, catalog.Size(*machine.Free), catalog.Size(logFileSize)), choices)
 	}
+	if machine.TakenPort != "" && m.Answer != Serves && m.Answer != NoLeader {
+		add(StartFails, "the etcd of "+where+" cannot start: "+machine.TakenPort, c.byHand("remove this cause there"))
+	}
 	if death := c.deathOf(m); death != nil && death.Fault == fatal.Machine && len(causes) == 0 {
-		add(StartFails, "the etcd of "+where+" ends at its start: "+death.Line, c.byHand("remove this cause there"))
+		step := "remove this cause there"
+		if machine.Running { // its service may wait for minutes before the next attempt
+			step += ", and restart etcd"
+		}
+		add(StartFails, "the etcd of "+where+" ends at its start: "+death.Line, c.byHand(step))
 	}
 	return causes
 }
@@ -165,19 +172,25 @@ func (c *cluster) hasObstacle(name string, kind Kind) bool {
 	return slices.ContainsFunc(c.obstacles, func(o Cause) bool { return o.Members[0] == name && o.Kind == kind })
 }
 
-// deathOf returns why the etcd of a member ends at its start, or nil. An end before this repair counts only while the
-// service repeats it, because a person may have removed its cause.
+// deathOf returns why the etcd of a member ends at its start, or nil. An end before this repair counts while the
+// service repeats it, and if a start has failed on the present data. Of any other, a person may have removed the cause.
 func (f Facts) deathOf(m Member) *fatal.End {
 	failure, isStarted := f.Started[m.Name]
 	machine, _ := machineOf(m)
+	last := machine.LastEnd
 	hasEnded := m.Machine != nil && (!machine.Running || machine.Exits > 0)
-	if m.Answer == Serves || !machine.Crashing && (!isStarted || !hasEnded) {
+	hasFailedOnData := last != nil && last.Fault == fatal.Data && !last.IsLate
+	if isDead := machine.Crashing || hasEnded && (isStarted || hasFailedOnData); m.Answer == Serves || !isDead {
 		return nil
 	}
-	if machine.LastEnd != nil {
-		return machine.LastEnd
+	quoted := fatal.Quote(failure)
+	switch isRefused := quoted.Fault == fatal.Machine; { // then the last end may be that of an earlier run
+	case last != nil && (last.Fault == fatal.Machine || !isRefused):
+		return last
+	case failure != "":
+		return &quoted
 	}
-	return &fatal.End{Line: cmp.Or(failure, machine.Status, "its output cannot be read")}
+	return &fatal.End{Line: strings.TrimSuffix("its output cannot be read ("+fatal.Printable(machine.Status)+")", " ()")}
 }
 
 // HasDied reports whether the etcd of a member ends at its start.

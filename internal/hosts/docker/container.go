@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/requorum/requorum/internal/etcd/fatal"
 )
 
 // A Container is the part of the output of docker inspect that matters here.
@@ -19,6 +21,7 @@ type Container struct {
 	State        struct {
 		Status                string
 		Running, Restarting   bool // Running is also true while it waits for a restart, or is paused
+		OOMKilled             bool
 		Pid, ExitCode         int
 		StartedAt, FinishedAt time.Time
 	}
@@ -83,6 +86,20 @@ func (c Container) DescribeState() string {
 		text += ", and Docker restarts it"
 	}
 	return text
+}
+
+// LastRun returns the last run of a container that has ended. It has no output if the log driver cannot read.
+func (e *Engine) LastRun(ctx context.Context, c Container) fatal.Run {
+	run := fatal.Run{Exit: fatal.ContainerExit(c.State.ExitCode), Status: c.DescribeState()}
+	if c.State.OOMKilled {
+		run.Exit = fatal.OutOfMemory
+	}
+	output, err := e.run(ctx, "logs", "--tail", strconv.Itoa(fatal.MaxLines), "--since",
+		c.State.StartedAt.Format(time.RFC3339Nano), "--", c.Name())
+	if err == nil {
+		run.Output = fatal.Lines(string(output))
+	}
+	return run
 }
 
 // User returns the user and the group that a container starts with. ok is false if they are unknown.

@@ -27,7 +27,8 @@ import (
 // ErrMissing means that the engine has no container with the name.
 var ErrMissing = errors.New("Docker has no such container") //nolint:staticcheck // a name
 
-// A Runner runs docker with arguments, and returns its standard output. An error contains its standard error.
+// A Runner runs docker with arguments, and returns its standard output. An error contains its standard error. For
+// docker logs, it returns both.
 type Runner func(ctx context.Context, args ...string) ([]byte, error)
 
 // An Engine is the one that a docker program talks to. It is safe for concurrent use.
@@ -46,9 +47,13 @@ func Local() *Engine { return New(runHere) }
 
 func runHere(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "docker", args...)
-	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
-	out, err := cmd.Output()
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second
+	if args[0] == "logs" {
+		cmd.Stderr = &stdout
+	}
+	err := cmd.Run()
+	out := stdout.Bytes()
 	switch said := strings.Join(strings.Fields(stderr.String()), " "); {
 	case err == nil:
 		return out, nil

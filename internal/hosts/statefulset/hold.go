@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/fatal"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeapi"
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -47,7 +48,9 @@ func (t template) describe(pod kubeapi.Object) *kube.MemberPod {
 	if p.Status = "pod " + t.pod + " is stopped"; p.Active {
 		p.Runs, p.Status = status.Field("state", "running") != nil, "pod "+t.pod+": "+describeStatus(pod)
 	}
-	if p.Active && (!p.Runs || status["ready"] != true) { // a pod that serves has got over its restarts
+	started, err := time.Parse(time.RFC3339, status.Text("state", "running", "startedAt"))
+	isSteady := p.Runs && (status["ready"] == true || err == nil && time.Since(started) > fatal.SteadyAfter)
+	if p.Active && !isSteady {
 		p.Exits = int(status.Number("restartCount"))
 	}
 	return p

@@ -120,6 +120,9 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		s.Problems = []restore.Problem{{Check: "statefulset", Warn: true,
 			Detail: "claim " + lost[0].Name() + " does not exist, and is created with a new volume"}}
 	}
+	if req.End && err == nil {
+		s.LastEnd = t.findLastEnd(ctx)
+	}
 	if s.Host = h.pod; req.Deep && err == nil {
 		s.Problems = slices.Concat(s.Problems, t.problems(), t.missingRights(ctx))
 	}

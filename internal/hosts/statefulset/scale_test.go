@@ -53,6 +53,17 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(f.objects[path.Base(r.URL.Path)])
 }
 
+func loginTo(t *testing.T, server *httptest.Server) kubeapi.Login {
+	t.Helper()
+	login := kubeapi.Login{Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	if err := os.WriteFile(login.Kubeconfig, fmt.Appendf(nil, `{current-context: c,
+  contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: %q}}]}`, server.URL),
+		0o600); err != nil {
+		t.Fatal(err)
+	}
+	return login
+}
+
 // etcd-operator answers zero replicas with one, and writes the metadata of the set anew.
 func TestOperatorErasesTheNote(t *testing.T) {
 	for _, isKilled := range []bool{false, true} {
@@ -62,16 +73,13 @@ func TestOperatorErasesTheNote(t *testing.T) {
 		}
 		server := httptest.NewServer(api)
 		defer server.Close()
-		login := kubeapi.Login{Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
 		must := func(err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		must(os.WriteFile(login.Kubeconfig, fmt.Appendf(nil, `{current-context: c,
-  contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: %q}}]}`, server.URL), 0o600))
-		set := New(Options{Namespace: "db", Name: "etcd", Login: login})
+		set := New(Options{Namespace: "db", Name: "etcd", Login: loginTo(t, server)})
 		read := func() view {
 			t.Helper()
 			v, err := set.read(t.Context())

@@ -101,6 +101,12 @@ func (c *Client) Get(ctx context.Context, path string) (Object, error) {
 	return o, err
 }
 
+// GetText returns what is no object, such as the log of a pod. The path can have a query.
+func (c *Client) GetText(ctx context.Context, path string) (string, error) {
+	text, err := c.rest.Get().RequestURI(path).Timeout(time.Minute).DoRaw(ctx)
+	return string(text), err
+}
+
 // Create adds an object to the list at a path.
 func (c *Client) Create(ctx context.Context, path string, o Object) (Object, error) {
 	return send(ctx, c.rest.Post().SetHeader("Content-Type", "application/json"), path, o)

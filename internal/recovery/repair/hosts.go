@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -13,31 +12,6 @@ import (
 
 	"github.com/requorum/requorum/restore"
 )
-
-// Start starts the named members at the same time, because each may wait for a quorum. It returns the error of each
-// start, or "". Whether a start has succeeded is for the next diagnosis to find. An error means that a run has a claim
-// on a member, or that a host was not reached.
-func Start(ctx context.Context, members []restore.Placed, names []string) (map[string]string, error) {
-	errs := make([]error, len(members))
-	var wg sync.WaitGroup
-	for i, m := range members {
-		if slices.Contains(names, m.Name) {
-			wg.Go(func() { errs[i] = m.On.Apply(ctx, restore.ApplyRequest{Action: restore.ActStart, Member: m.Member}) })
-		}
-	}
-	wg.Wait()
-	started := map[string]string{}
-	for i, m := range members {
-		failure, isOfHost := errors.AsType[*restore.HostError](errs[i])
-		switch {
-		case isOfHost && failure.Code == restore.HostCommand:
-			started[m.Name], errs[i] = failure.What, nil
-		case errs[i] == nil && slices.Contains(names, m.Name):
-			started[m.Name] = ""
-		}
-	}
-	return started, cmp.Or(context.Cause(ctx), errors.Join(errs...))
-}
 
 // findAnswers returns what answers until the end of ctx on machines that are said to be gone, by their members. A
 // closed port is an answer, unless the address also leads to a member that stays, as with forwarded ports.

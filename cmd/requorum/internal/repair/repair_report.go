@@ -52,7 +52,7 @@ func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), form
 func (r *repairRun) showCause(c diagnosis.Cause) {
 	if !slices.Contains(r.shown, c.What) {
 		r.shown = append(r.shown, c.What)
-		r.say("Cause:  %s.", c.What)
+		r.say("Cause:  %s", strings.Replace(c.What+".", "?.", "?", 1)) // etcd's words can end with a question
 	}
 }
 
@@ -71,17 +71,20 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 
 // reportStarts prints the starts that have succeeded since the last check. The diagnosis names those that have failed.
 func (r *repairRun) reportStarts() {
-	var started []string
+	var started, waiting []string
 	for _, m := range r.checked.Facts.Members {
-		isUp := m.Answer == diagnosis.Serves || m.Answer == diagnosis.NoLeader && !r.checked.Facts.HasDied(m)
-		if slices.Contains(r.starting, m.Name) && isUp {
+		switch {
+		case !slices.Contains(r.starting, m.Name), r.checked.Facts.HasDied(m):
+		case m.Answer == diagnosis.Serves, m.Answer == diagnosis.NoLeader:
 			started = append(started, m.Name)
+		default:
+			waiting = append(waiting, m.Name)
 		}
 	}
 	if len(started) > 0 {
 		r.say("  ok  etcd is started on %s", strings.Join(started, ", "))
 	}
-	r.starting = slices.DeleteFunc(r.starting, func(name string) bool { return slices.Contains(started, name) })
+	r.starting = waiting
 }
 
 // finish prints what is left and the result, and returns the exit code. failed is the error of a remedy, or nil.

@@ -10,6 +10,7 @@ rules:
     resourceNames: [{{ required "restore.enabled needs statefulSet" .Values.statefulSet | quote }}]
     verbs: [get, patch]
   - {apiGroups: [""], resources: [pods], verbs: [get, list, create, patch, delete]}
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [""], resources: [pods/exec, pods/portforward, persistentvolumeclaims], verbs: [get, create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
