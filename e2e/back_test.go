@@ -185,8 +185,7 @@ func TestCorruptAlarmIsRepaired(t *testing.T) {
 				t.Fatal(err)
 			}
 			advice, _ := s.critical("diverged")
-			s.paste(advice, "replace-member", "--yes").Exits(t, command.ExitOK, "alarm disarm")
-			tool(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "--endpoints", bad.ClientURL, "alarm", "disarm")
+			s.paste(advice, "replace-member", "--yes").Exits(t, command.ExitOK, "CORRUPT alarm is ended")
 			etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t, bad.ClientURL)))
 			etcdtest.Put(t, s.Client(t), "/data/new", "written")
 			s.healthy()
@@ -212,7 +211,6 @@ func TestCorruptLeaderIsRepaired(t *testing.T) {
 	until(t, "the alarm", func() bool { return len(bad.Status(t).Errors) > 0 })
 	advice, _ := s.critical("diverged")
 	s.paste(advice, "replace-member", "--yes")
-	tool(t, etcdtest.Binary(t, "etcdctl", etcdtest.Latest), "--endpoints", bad.ClientURL, "alarm", "disarm")
 	etcdtest.MustEqual(t, want, etcdtest.Rows(t, s.Client(t, bad.ClientURL)))
 	s.healthy()
 }

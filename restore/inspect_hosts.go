@@ -275,7 +275,7 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 		return src.serverVersion, check, nil
 	}
 	return "", check, fmt.Errorf("the version of the servers is not known, neither from the hosts nor from "+
-		"the source: say it with --target-version, or set target_version of cluster %s", fl.Cluster)
+		"the source: set target_version of cluster %s in the configuration, or give restore --target-version", fl.Cluster)
 }
 
 func minor(v string) string {

@@ -40,8 +40,12 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 		return plan, err
 	}
 	plan.Replace.ClusterID = cluster.HexID(clusterID)
+	staying, vacant, err := pl.planSuccession(plan.Replace, o, members)
+	if err != nil {
+		return plan, err
+	}
 	target := pl.member(name).Member
-	checks := slices.Concat(pl.checkReplacement(&plan, o, members), pl.fleet.checkRoomForLearner(ctx, target, o, members),
+	checks := slices.Concat(pl.checkReplacement(&plan, o, staying), pl.fleet.checkRoomForLearner(ctx, target, o, members),
 		pl.checkNoSpace(o, target))
 	data, err := pl.checkData(ctx, o, members)
 	if err != nil {
@@ -52,6 +56,9 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 		Serves:  slices.ContainsFunc(members, func(m cluster.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }),
 		Foreign: pl.fleet.describeForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members)),
 	}}
+	if facts.Replacement.Vacant = vacant; len(vacant) > 0 { // the checks are those of a larger cluster, which is refused
+		checks = data
+	}
 	if failedChecks(data) == nil { // else no flag would help
 		facts.Replacement.Revision = pl.readReplaced(ctx, &plan, o)
 	}
@@ -175,7 +182,7 @@ func (pl *planner) checkData(ctx context.Context, o *observation, members []clus
 		}
 	}
 	return []Check{{Name: "alarms", Status: CheckWarning,
-		Detail: "the cluster has a CORRUPT alarm; after the replacement: " + pl.disarmCommand()}}, nil
+		Detail: "the cluster has a CORRUPT alarm, which is ended if all members have the same data afterwards"}}, nil
 }
 
 // readReplaced returns the revision of the member's disk if the member does not serve, or 0. A disk with a lower
@@ -201,9 +208,4 @@ func (pl *planner) readReplaced(ctx context.Context, plan *Plan, o *observation)
 	}
 	defer remove()
 	return db.Whole.Revision
-}
-
-// disarmCommand returns the command that ends the alarms of the cluster.
-func (r *call) disarmCommand() string {
-	return r.Etcdctl + " --endpoints " + r.targets()[0].ClientURL + " alarm disarm"
 }

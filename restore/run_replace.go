@@ -229,7 +229,7 @@ func (x replacer) checkAddition(ctx context.Context) error {
 		}
 	}
 	for _, c := range append(x.fleet.checkRoomForLearner(ctx, target, o, members),
-		x.fleet.checkAdditionRule(target, o, members)) {
+		x.fleet.checkAdditionRule(target, o, x.plan.Replace.withoutOld(members))) {
 		if c.Status == CheckFailed {
 			return errors.New(c.Detail)
 		}

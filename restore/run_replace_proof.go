@@ -54,7 +54,11 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 			return fmt.Errorf("linearizable read: %w", h.Err)
 		}
 	}
-	revision, stopped := peers[0].Revision, peers[0].KnowsCorruption()
+	corrupt, err := x.endCorruptAlarm(ctx, c, peers[0])
+	if err != nil {
+		return err
+	}
+	revision, stopped := peers[0].Revision, corrupt != nil
 	isFull := peers[0].KnowsNoSpace()
 	if !stopped && !isFull { // until these alarms end, the cluster takes no writes
 		if revision, err = c.Probe(ctx); err != nil {
@@ -69,8 +73,8 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	x.addProof("health", true, fmt.Sprintf("%s serves linearizable reads as member %s, with its vote; so do %d others",
 		rep.Member, rep.NewID, len(peers)))
 	if stopped {
-		x.plan.Notes = append(x.plan.Notes, "the cluster takes no writes until its CORRUPT alarm ends: "+
-			x.disarmCommand())
+		x.plan.noteOnce(fmt.Sprintf("the cluster takes no writes until its CORRUPT alarm ends, and %v: %s", corrupt,
+			x.commandLine("repair")))
 	} else if isFull {
 		x.plan.noteOnce("the cluster takes no writes until its NOSPACE alarm ends: " + x.commandLine("defrag", "--compact"))
 	} else {
@@ -88,6 +92,21 @@ func (x replacer) checkReplaced(ctx context.Context) (waiting error) {
 	}
 	x.members = []ReportMember{member}
 	return nil
+}
+
+// endCorruptAlarm ends a CORRUPT alarm that a member knows. It returns why the alarm stays, and why to try again.
+func (x replacer) endCorruptAlarm(ctx context.Context, c *cluster.Client, s cluster.MemberStatus) (stays, err error) {
+	if !s.KnowsCorruption() {
+		return nil, nil
+	}
+	switch err := c.DisarmCorrupt(ctx); {
+	case errors.Is(err, cluster.ErrNotProvenEqual):
+		return err, nil
+	case err != nil:
+		return nil, fmt.Errorf("end the CORRUPT alarm: %w", err)
+	}
+	x.plan.noteOnce("the CORRUPT alarm is ended, because all members have the same hash")
+	return nil, nil
 }
 
 // findReplaced returns the status of the new member, and those of the other voters that serve, followers first. The

@@ -257,10 +257,11 @@ func (p *Plan) keptRevision() int64 {
 type Replace struct {
 	Member    string   `json:"member"`
 	ClusterID string   `json:"cluster_id"`
-	OldID     string   `json:"old_id,omitempty"` // empty: the cluster knows no such member
-	NewID     string   `json:"new_id,omitempty"` // once it was added
-	Voters    []string `json:"voters"`           // that stay, by name
-	Serving   []string `json:"serving"`          // those of them that serve
+	OldID     string   `json:"old_id,omitempty"`   // empty: the cluster knows no such member
+	OldName   string   `json:"old_name,omitempty"` // if the member takes the place of one with another name
+	NewID     string   `json:"new_id,omitempty"`   // once it was added
+	Voters    []string `json:"voters"`             // that stay, by name
+	Serving   []string `json:"serving"`            // those of them that serve
 }
 
 // liveState is what the plan of a live drill has beyond that of a restore.

@@ -101,6 +101,9 @@ func (p Plan) describeReplacement(line lineWriter) {
 	if p.Replace.OldID != "" {
 		old = "member id " + p.Replace.OldID
 	}
+	if p.Replace.OldName != "" {
+		old = "in the place of " + p.Replace.OldName + ", " + old
+	}
 	for _, m := range p.Members {
 		line("member", "%s on %s: %s, %s", m.Name, m.Host, m.DataDir, old)
 	}

@@ -48,6 +48,17 @@ func TestIncidents(t *testing.T) {
 		s.sh("requorum repair dcs --yes", "replace-member")
 		s.has("later", three...)
 	})
+	t.Run("Docker, a volume that was reverted", func(t *testing.T) {
+		const member = "/var/lib/docker/volumes/app_data2/_data/member"
+		s := newSite(t).up("three.yaml", "etcd1")
+		s.sh(initCommand)
+		s.sh("docker compose stop etcd2; cp -a " + member + " old; docker compose start etcd2")
+		s.put("etcd1", "later")
+		s.until("docker compose exec -T etcd2 etcdctl endpoint health")
+		s.sh("docker compose stop etcd2; rm -r " + member + "; mv old " + member)
+		s.sh("requorum repair dcs --yes", "tocommit", "replace-member")
+		s.has("later", three...)
+	})
 	t.Run("Docker, a lost quorum", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
 		s.sh(initCommand)

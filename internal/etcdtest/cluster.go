@@ -356,6 +356,14 @@ func (c *Cluster) Followers(t testing.TB) []*Member {
 	return followers
 }
 
+// NewMachine returns a member that the cluster does not know, and that has never run.
+func (c *Cluster) NewMachine(t testing.TB) *Member {
+	t.Helper()
+	m := c.prepareMember(t)
+	m.Args = c.args(t, m, c.InitialCluster(), "existing")
+	return m
+}
+
 // AddMember adds a member with a vote to the running cluster, starts it and waits until it is healthy.
 func (c *Cluster) AddMember(t testing.TB) *Member {
 	t.Helper()
@@ -389,8 +397,7 @@ func (c *Cluster) addMember(
 ) *Member {
 	t.Helper()
 	client := c.Client(t)
-	m := c.prepareMember(t)
-	m.Args = c.args(t, m, c.InitialCluster(), "existing")
+	m := c.NewMachine(t)
 	// After an election, the leader rejects new members until it has a connection to all others. An attempt can also
 	// succeed without a response, and must not be repeated then.
 	err := poll(t.Context(), healthTimeout, func(ctx context.Context) error {

@@ -88,6 +88,9 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 			log.Commit, log.Damage
 		l.Change, l.ChangeSum, l.Settled, l.SettledSum = log.Change, log.ChangeSum, log.Settled, log.SettledSum
 		l.OpenTerm, l.Since = log.OpenTerm, log.Since
+		if l.DBDamage != "" && l.Version == "" {
+			addVersion(l, log.ClusterVersion)
+		}
 		if at != nil && at.IsRestoredAfter(log) {
 			l.Damage = "it is from before the database was restored: was wal_dir not configured then?"
 		} else if at != nil && at.Index > log.Index && l.Damage == "" {
@@ -109,8 +112,12 @@ func (p *memberDirs) inspectLog(ctx context.Context, req restore.InspectRequest,
 // addPosition adds what a database has applied of the log.
 func addPosition(l *restore.RaftLog, at dbfile.Position) {
 	l.DBIndex, l.DBRevision, l.DBAuth, l.DBAccess = at.Index, at.Revision, at.AuthHash, at.AccessHash
-	if at.ClusterVersion != "3.0.0" { // etcd has this until every member has reported its version
-		l.Version = at.ClusterVersion
+	addVersion(l, at.ClusterVersion)
+}
+
+func addVersion(l *restore.RaftLog, clusterVersion string) {
+	if clusterVersion != "3.0.0" { // etcd has this until every member has reported its version
+		l.Version = clusterVersion
 	}
 }
 

@@ -53,13 +53,15 @@ func (c *Client) MoveLeader(ctx context.Context, endpoint string, to uint64) err
 }
 
 // DisarmNoSpace ends the NOSPACE alarms of all members. Other alarms stay.
-func (c *Client) DisarmNoSpace(ctx context.Context) error {
+func (c *Client) DisarmNoSpace(ctx context.Context) error { return c.disarm(ctx, pb.AlarmType_NOSPACE) }
+
+func (c *Client) disarm(ctx context.Context, kind pb.AlarmType) error {
 	alarms, err := c.Alarms(ctx)
 	for _, a := range alarms {
-		if a.Type != AlarmNoSpace {
+		if a.Type != kind.String() {
 			continue
 		}
-		request := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID, Alarm: pb.AlarmType_NOSPACE}
+		request := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID, Alarm: kind}
 		err = errors.Join(err, c.callAny(ctx, "end of an alarm", func(ctx context.Context, e *endpoint) error {
 			_, err := pb.NewMaintenanceClient(e.conn).Alarm(ctx, request)
 			return err

@@ -51,6 +51,8 @@ type Log struct {
 	// Since is the term in which the log got its first entry from a leader, or 0. A member that was started empty has
 	// copied older entries, and so cannot tell what it had acknowledged before this term.
 	Since uint64 `json:"since,omitempty"`
+	// ClusterVersion is the last one that an entry sets, as in [Position]; or "".
+	ClusterVersion string `json:"cluster_version,omitempty"`
 	// Damage is the place and the reason if the log could not be read to its end. An incomplete last record is not
 	// damage: the member crashed while writing it and had not acknowledged it.
 	Damage string `json:"damage,omitempty"`
@@ -365,6 +367,9 @@ func (r *logReader) addEntry(e *raftpb.Entry) {
 		r.open = append(r.open, change{position{index: r.Index, term: r.Term}, r.ChangeSum})
 	} else if r.Index <= r.Change {
 		r.Change = 0
+	}
+	if e.GetType() == raftpb.EntryNormal && r.Change != r.Index {
+		r.ClusterVersion = cmp.Or(clusterVersionIn(e.Data), r.ClusterVersion)
 	}
 	if e.GetType() == raftpb.EntryConfChange && r.Index == r.founded+1 {
 		r.founded++

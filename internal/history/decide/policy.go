@@ -102,6 +102,7 @@ var policy = []rule{
 	{"shrunk-old-dirs", inRollback, LostWrites, Refuse, by(discardWrites), findShrunkOldDirs},
 	{"healthy-member", inReplace, Interruption, Refuse, by(replaceMember), findHealthyMember},
 	{"foreign-host", inReplace, ForeignData, Refuse, by(otherCluster), findForeignHost},
+	{"lost-voter", inReplace, Interruption, Refuse, by(fencedEach), findVacancies},
 	{"member-ahead", inReplace, LostWrites, Refuse, by(replaceMember), findMemberAhead},
 	{"unproven-run", inPrune, LostWayBack, Refuse, by(unproven), findUnprovenRun},
 	{"unsaved-dirs", inPrune, LostWrites, Refuse, by(discardWrites), findUnsavedDirs},

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/requorum/requorum/internal/text/advice"
 )
@@ -11,6 +12,8 @@ type Replacement struct {
 	Serves   bool
 	Foreign  string // what shows that its disk is another cluster's, or ""
 	Revision int64  // of its disk, if it does not serve; 0 if unknown
+	// Vacant are the voters that neither serve nor are configured, if the member is new to the cluster.
+	Vacant []string
 }
 
 func findHealthyMember(f Facts, r Request) []Finding {
@@ -22,6 +25,24 @@ func findHealthyMember(f Facts, r Request) []Finding {
 		Risk:    "until the new one has caught up, the cluster can lose one member less than now",
 		answers: allow(replaceHealthy(r.Member), "the data of the other members", ""),
 	}}
+}
+
+// findVacancies finds lost voters that would stay beside a new member.
+func findVacancies(f Facts, r Request) []Finding {
+	vacant := f.Replacement.Vacant
+	if len(vacant) == 0 || len(r.values("--fenced")) > 0 {
+		return nil
+	}
+	found := Finding{
+		What: r.Member + " is new to the cluster, and the configuration lacks the voter " + strings.Join(vacant, " and ") +
+			", which does not serve",
+		Risk: "a lost voter that stays counts for the quorum, so the cluster survives fewer failures",
+	}
+	for _, name := range vacant {
+		found.answers = append(found.answers, allowIf(r.Member+" takes the place of "+name+", which stays powered off", "",
+			advice.Each("--fenced", name)...)...)
+	}
+	return []Finding{found}
 }
 
 func findForeignHost(f Facts, _ Request) []Finding {

@@ -27,11 +27,13 @@ const (
 	DataLost     Kind = "data_lost"
 	DataUnfit    Kind = "data_unfit"
 	Removed      Kind = "removed"
+	Renamed      Kind = "new_machine"
 	OwnCluster   Kind = "own_cluster"
 	Unconfigured Kind = "unconfigured"
 	NotStarted   Kind = "not_started"
 	IdleLearner  Kind = "idle_learner"
 	NoSpace      Kind = "no_space"
+	Corrupt      Kind = "corrupt"
 	Deletion     Kind = "deletion"
 	Certificate  Kind = "certificate"
 	DiskFull     Kind = "disk_full"
@@ -107,6 +109,7 @@ var rules = []rule{
 
 	// etcd adds a member only while the others run, and a replacement is proven by a write.
 	{(*cluster).findStopped, false},
+	{(*cluster).findCorruptAlarm, false},
 	{(*cluster).findNoSpace, false},
 	{(*cluster).findJoining, false},
 	{(*cluster).findIdleLearners, false},

@@ -24,6 +24,7 @@ type Facts struct {
 	Stores   holdings.Summary
 	Agents   Agents
 	NoSpace  bool // the alarm is raised
+	Corrupt  bool // the alarm is raised
 
 	Unfinished *decide.OpenRun // by the journals on the hosts
 	Hold       *Hold           // by the stores

@@ -125,6 +125,20 @@ func (c *cluster) findDivergence() []Cause {
 		Remedy: new(c.replaceHealthy(d.Outvoted[0]).OnlyIf("the data of the majority is right"))}}
 }
 
+// findCorruptAlarm finds an alarm for which no difference is left. Only all members together can prove that.
+func (c *cluster) findCorruptAlarm() []Cause {
+	if !c.Corrupt {
+		return nil
+	}
+	found := Cause{Kind: Corrupt,
+		What:   "a CORRUPT alarm stops all writes, and no difference between the members was found",
+		Remedy: new(c.run("repair").Noting("ends the alarm if all members have the same hash"))}
+	if down := c.membersWith(func(m Member) bool { return m.Answer != Serves }); len(down) > 0 {
+		found.Remedy, found.Otherwise = nil, c.byHand("bring back "+list(down)+", so that all members can be compared")
+	}
+	return []Cause{found}
+}
+
 // offerServingData returns a restore from each member that serves, and from the backup of a cluster that went back, if
 // any. The highest revision comes first. Of the members of a majority, one is offered.
 func (c *cluster) offerServingData(back *WentBack) (choices []advice.Choice) {

@@ -57,13 +57,33 @@ func (c *cluster) findJoining() (causes []Cause) {
 
 // findLostMembers finds the members that a start does not bring back.
 func (c *cluster) findLostMembers() (causes []Cause) {
+	causes = c.findSuccessors()
 	for _, v := range c.voters {
-		isExplained := c.isBlocked(v.Name) || v.refuses() || c.mayStart(v)
+		hasCause := slices.ContainsFunc(causes, func(found Cause) bool { return slices.Contains(found.Members, v.Name) })
+		isExplained := hasCause || c.isBlocked(v.Name) || v.refuses() || c.mayStart(v)
 		if (v.Answer != Serves || c.isOwnCluster(v.Member)) && !isExplained {
 			found := c.explain(v)
 			found.Members = []string{v.Name}
 			causes = append(causes, found)
 		}
+	}
+	return causes
+}
+
+// findSuccessors pairs the configured machines that are new to the cluster with the lost voters that are no longer
+// configured.
+func (c *cluster) findSuccessors() (causes []Cause) {
+	added := c.votersWith(func(v voter) bool { return v.Unlisted && v.standing == lost && !c.isBlocked(v.Name) })
+	vacant := c.membersWith(func(m Member) bool {
+		return m.Unconfigured && (m.Answer == Silent || m.Answer == Closed || m.Answer == Unclear) && !m.refuses()
+	})
+	for i := range min(len(added), len(vacant)) {
+		name, old := added[i], vacant[i]
+		causes = append(causes, Cause{Kind: Renamed, Members: []string{name, old},
+			What: "the voter " + old + " does not serve, and the configuration has the new machine " + name + " instead",
+			Remedy: new(c.run("replace-member", name).With(advice.Each("--fenced", old)...).
+				OnlyIf(name + " takes the place of " + old + ", which stays powered off").
+				Noting("removes " + old + ", and gives " + name + " a copy of the others"))})
 	}
 	return causes
 }
@@ -107,6 +127,10 @@ func (c *cluster) explain(v voter) Cause {
 			Otherwise: c.byHand("before you start it, let requorum read its disk and those of the others")}
 	case v.standing == forked, v.standing == foreign:
 		return c.describeOtherWrites(v, what)
+	case v.Unlisted && v.standing == lost:
+		return Cause{Kind: Removed, What: v.Name + " is not in the cluster, and has no data",
+			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member")),
+			Otherwise: []advice.Choice{c.run("check").After("drop " + v.Name + " from the configuration")}}
 	case v.Unlisted:
 		return Cause{Kind: Removed, What: v.Name + " was removed from the cluster, so its etcd cannot start",
 			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member again")),

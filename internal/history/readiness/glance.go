@@ -85,7 +85,7 @@ func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
 				strings.TrimSpace(l.Name+" at "+strings.Join(l.PeerURLs, ", "))))
 		}
 	}
-	hasNewMember := len(differences) > 0
+	unconfigured := len(differences)
 	for _, m := range g.Configured {
 		if !found[m.Name] {
 			differences = append(differences, fmt.Sprintf("%s was removed, or has never joined (%s)", m.Name,
@@ -97,8 +97,12 @@ func (g Glance) compareMembers(ctx context.Context, name string) []Finding {
 	}
 	f := Finding{Check: MembersCheck, State: Failed, What: strings.Join(differences, "; ")}
 	choices := []advice.Choice{advice.Run("config update", name)}
-	if !hasNewMember {
-		choices = append(choices, advice.Run("repair", name).OnlyIf("it is to be a member again"))
+	switch repair := advice.Run("repair", name); {
+	case unconfigured == 0:
+		choices = append(choices, repair.OnlyIf("it is to be a member again"))
+	case unconfigured < len(differences):
+		choices = []advice.Choice{choices[0].OnlyIf("the cluster has the right members"),
+			repair.OnlyIf("the configuration has the right members")}
 	}
 	return []Finding{f.Offering(choices...)}
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/requorum/requorum/internal/etcd/fatal"
 )
 
 // answering returns an engine that answers the commands which contain a key, and knows no other container.
@@ -145,6 +147,22 @@ func TestUser(t *testing.T) {
 		"900": "900 901 true", "etcd": "900 901 true", "etcd:staff": "900 50 true", "unknown": "0 0 false"} {
 		if got := fmt.Sprint(e.User(t.Context(), containerOf(t, `"Config": {"User": "`+user+`"}`))); got != want {
 			t.Errorf("user %q is %s, want %s", user, got, want)
+		}
+	}
+}
+
+// etcd writes to its standard error, which docker logs passes on as such.
+func TestLastRun(t *testing.T) {
+	dir := t.TempDir()
+	script := "#!/bin/sh\ncase \"$*\" in logs*'--since 2026-01-02T03:04:05Z -- etcd') echo 'panic: wal: torn' >&2;; esac\n"
+	if err := os.WriteFile(dir+"/docker", []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for state, want := range map[string]fatal.Fault{`"ExitCode": 2`: fatal.Data, `"OOMKilled": true`: fatal.Machine} {
+		c := containerOf(t, `"State": {"StartedAt": "2026-01-02T03:04:05Z", `+state+`}`)
+		if end := Local().LastRun(t.Context(), c).End(); end == nil || end.Fault != want {
+			t.Errorf("%s: %+v, want a fault of the %s", state, end, want)
 		}
 	}
 }

@@ -18,8 +18,11 @@ import (
 
 // Facts returns what the observation shows of the cluster with this name, for its diagnosis.
 func (o Observation) Facts(name string) diagnosis.Facts {
-	f := diagnosis.Facts{Cluster: name, Unasked: o.Unasked,
-		NoSpace: slices.ContainsFunc(o.Alarms, func(a Alarm) bool { return a.Type == cluster.AlarmNoSpace })}
+	isRaised := func(kind string) bool {
+		return slices.ContainsFunc(o.Alarms, func(a Alarm) bool { return a.Type == kind })
+	}
+	f := diagnosis.Facts{Cluster: name, Unasked: o.Unasked, NoSpace: isRaised(cluster.AlarmNoSpace),
+		Corrupt: isRaised(cluster.AlarmCorrupt)}
 	for _, m := range o.voters() {
 		found := diagnosis.Member{Name: m.Name, Answer: m.answer(), ClusterID: m.clusterID, Revision: m.Revision,
 			Unlisted: o.lacks(m), Fsync: m.fsync, PeerExpired: !m.peerCertificate.IsZero() && m.peerCertificate.Before(o.Time)}

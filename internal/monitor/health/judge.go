@@ -101,8 +101,9 @@ func (j *judgement) alarms() {
 			full := NewFinding(problem.Critical, NoSpace, what+": the cluster takes no writes", "").About(a.Member)
 			j.problems = append(j.problems, full.Offering(advice.Run("defrag", j.name).With(advice.Switch("--compact"))))
 		case cluster.AlarmCorrupt:
-			j.add(problem.Critical, Corrupt, a.Member, what+": members hold different data",
-				"see docs/alerts.md before anything is disarmed")
+			corrupt := NewFinding(problem.Critical, Corrupt, what+": etcd has found different data, and takes no writes", "")
+			j.problems = append(j.problems, corrupt.About(a.Member).Offering(advice.Run("repair", j.name).
+				Noting("compares the members, and ends the alarm when they are equal")))
 		}
 	}
 }

@@ -27,6 +27,7 @@ type Action int
 const (
 	RunCommand   Action = iota
 	StartMembers        // those of the cause; see [Start]
+	EndAlarm            // CORRUPT, if the members are proven equal
 	Skip                // a plan is asked for, and the remedy has no plan to show
 )
 
@@ -43,7 +44,8 @@ const (
 func (r Request) ChooseStep(c diagnosis.Cause, gone []string) Step {
 	command, question := c.Remedy.Command, NoQuestion
 	isBackup := command.Verb == "backup"
-	hasPlan := c.Kind != diagnosis.Stopped && c.Kind != diagnosis.Unfinished && !isBackup
+	own, isOwn := map[diagnosis.Kind]Action{diagnosis.Stopped: StartMembers, diagnosis.Corrupt: EndAlarm}[c.Kind]
+	hasPlan := !isOwn && c.Kind != diagnosis.Unfinished && !isBackup
 	switch {
 	case r.Plan && !hasPlan:
 		return Step{Action: Skip}
@@ -57,8 +59,8 @@ func (r Request) ChooseStep(c diagnosis.Cause, gone []string) Step {
 	default:
 		question = CallerAsks
 	}
-	if c.Kind == diagnosis.Stopped {
-		return Step{Action: StartMembers, Question: question}
+	if isOwn {
+		return Step{Action: own, Question: question}
 	}
 	if command.Verb == "restore" {
 		command = command.With(advice.Each("--gone", gone...)...)

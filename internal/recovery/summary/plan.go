@@ -23,6 +23,9 @@ func (w *Writer) Plan(p restore.Plan) {
 		w.line("Abandon the replacement of member %s of %s", p.Replace.Member, p.Cluster)
 	case p.Replace != nil:
 		w.line("Replace member %s of %s, while %s keep serving", p.Replace.Member, p.Cluster, join(p.Replace.Serving))
+		if old := p.Replace.OldName; old != "" {
+			w.line("  %s takes the place of %s, which is removed from the cluster", p.Replace.Member, old)
+		}
 		for _, c := range p.Checks {
 			if c.Name == "quorum" && c.Status == restore.CheckOK { // how many more may fail meanwhile
 				w.line("  %s", c)

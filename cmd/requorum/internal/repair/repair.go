@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -149,8 +150,11 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 			return nil, err
 		}
 	}
-	if step.Action == repair.StartMembers {
+	switch step.Action {
+	case repair.StartMembers:
 		return r.start(ctx, c, known)
+	case repair.EndAlarm:
+		return nil, r.endAlarm(ctx, c)
 	}
 	return nil, r.runCommand(ctx, c, step.Command)
 }
@@ -182,6 +186,27 @@ func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, known repair.K
 	}
 	r.steps, r.starting = append(r.steps, repairStep{Cause: c}), slices.Clone(c.Members)
 	return started, nil
+}
+
+// endAlarm ends a CORRUPT alarm, if the members that the last check has found are proven equal.
+func (r *repairRun) endAlarm(ctx context.Context, c diagnosis.Cause) error {
+	var endpoints []string
+	for _, m := range r.checked.Members {
+		endpoints = append(endpoints, m.Endpoint)
+	}
+	client, err := r.DialTo(endpoints)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := client.DisarmCorrupt(ctx); err != nil {
+		return &advice.Error{Err: fmt.Errorf("the CORRUPT alarm stays: %w", err), Offer: advice.Of(
+			advice.After(cli.RepairCause), advice.Run("check", r.Cluster.Name).
+				After("compare the members with etcdctl endpoint hashkv; if they are equal, run etcdctl alarm disarm"))}
+	}
+	r.steps = append(r.steps, repairStep{Cause: c})
+	r.say("  ok  all members have the same hash, and the alarm is ended")
+	return nil
 }
 
 // runCommand runs a command as if the person had typed it. The repair continues after one that is partly done.

@@ -34,7 +34,7 @@ type repaired struct {
 // A repairStep is a remedy that was applied, or planned.
 type repairStep struct {
 	Cause   diagnosis.Cause `json:"cause"`
-	Command string          `json:"command,omitempty"` // empty for a start
+	Command string          `json:"command,omitempty"` // empty for a start, and for the end of an alarm
 	Code    int             `json:"code"`
 	Result  json.RawMessage `json:"result,omitempty"` // what the command prints with -o json
 }
@@ -60,7 +60,7 @@ func (r *repairRun) showRemedy(c diagnosis.Cause) {
 	r.showCause(c)
 	effect := strings.TrimSuffix(c.Remedy.OnlyIf("").Intro(), ":")
 	switch c.Kind {
-	case diagnosis.Stopped:
+	case diagnosis.Stopped, diagnosis.Corrupt:
 		r.say("Repair: %s.", effect)
 	case diagnosis.Unreachable:
 		r.say("Repair: continue without %s; %s.", strings.Join(c.Members, " and "), effect)

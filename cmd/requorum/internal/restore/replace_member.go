@@ -33,6 +33,8 @@ and "requorum rollback" abandons the replacement.`,
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.TakeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "", "replace the member `NAME` although it serves, or is ahead")
+	flags.StringArrayVar(&f.Fenced, "fenced", nil,
+		"take the place of the member `NAME`, which is powered off and no longer configured")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false,
 		"replace the member although its disk has data of another cluster")
 	return cmd
