@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"sync"
@@ -155,14 +153,10 @@ func TestExpiredScopeStaysHeld(t *testing.T) {
 		t.Error("the first node to return would be promoted")
 	}
 
-	// A closed terminal ends a run in order.
-	if signal.Ignored(syscall.SIGHUP) { // under nohup; a child inherits that, but not a handler
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	}
 	waits := s.start("restore", "dcs", "--yes")
 	waits.WaitStage(t, "prove")
-	waits.Signal(t, syscall.SIGHUP)
-	waits.Wait(t).Exits(t, 128+int(syscall.SIGHUP), "stopped by hangup")
+	waits.Signal(t, syscall.SIGTERM)
+	waits.Wait(t).Exits(t, command.ExitTerminate, "stopped by")
 
 	s.run("restore", "dcs", "--yes", "--agent-deadline", "13s", "--accept-unverified", "db0").Exits(t,
 		command.ExitAgents, "ONLY on the last primary")

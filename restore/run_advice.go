@@ -20,16 +20,17 @@ func (x reporter) nextOfRestore(begun bool) []advice.Choice {
 	if !begun {
 		return []advice.Choice{x.repeat("restore", "begins anew; nothing was changed")}
 	}
-	back := "puts everything back as it was; no new member has run"
+	back := x.repeat("rollback", "puts everything back as it was; no new member has run")
 	switch {
 	case x.opened() && x.plan.Disks != nil && len(x.plan.Disks) == 0: // there is no old data
 		return x.offerResume("restore")
 	case x.opened():
-		back = "restores what was there before; it says first which writes that would discard"
+		back.Note = "restores what was there before; it says first which writes that would discard"
 	case x.plan.holdsAgents():
-		back = "puts the old data dirs back; a stopped etcd stays down until a restore"
+		back.Note = "puts the old data dirs back; a stopped etcd stays down until a restore"
+		back.Then = &advice.Choice{Command: x.command("repair"), Note: "starts etcd safely, if it is down"}
 	}
-	return append(x.offerResume("restore"), x.repeat("rollback", back))
+	return append(x.offerResume("restore"), back)
 }
 
 // nextWithout returns the commands for a restore that has lost the way to some hosts.

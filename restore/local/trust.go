@@ -160,12 +160,13 @@ func (a account) run(ctx context.Context, program string, args ...string) ([]byt
 	cmd := exec.CommandContext(ctx, program, args...)
 	out := &head{}
 	cmd.Stdout, cmd.WaitDelay = out, time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a hangup must not end it
 	if !a.isPrivileged() {
 		user := &syscall.Credential{Uid: uint32(a.uid), Gid: uint32(a.gid)}
 		for _, group := range a.groups {
 			user.Groups = append(user.Groups, uint32(group))
 		}
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user, Setsid: true}
+		cmd.SysProcAttr.Credential = user
 		cmd.Dir = "/"
 		cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH}
 		if a.root != "" { // the user may have no access to the container's root directory from outside

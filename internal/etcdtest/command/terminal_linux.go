@@ -17,8 +17,17 @@ func OpenTerminal(t testing.TB) (keyboard *os.File, path string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { keyboard.Close() })
-	n, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err = errors.Join(err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
+	conn, err := keyboard.SyscallConn() // after Fd, Close would wait for a Read
+	if err != nil {
+		t.Fatal(err)
+	}
+	var n uint32
+	var numberErr, unlockErr error
+	err = conn.Control(func(fd uintptr) {
+		n, numberErr = unix.IoctlGetUint32(int(fd), unix.TIOCGPTN)
+		unlockErr = unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0)
+	})
+	if err = errors.Join(err, numberErr, unlockErr); err != nil {
 		t.Fatal(err)
 	}
 	return keyboard, fmt.Sprint("/dev/pts/", n)

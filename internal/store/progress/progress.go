@@ -22,6 +22,8 @@ type Reporter struct {
 	// Brief, if it is set before the first use, prepares the lines of Say. Finished stages then leave no line, and bars
 	// have plain labels.
 	Brief func(text string) string
+	// Bars, if it is changed before the first use, gets the bars in the place of w, which gets only lines then.
+	Bars io.Writer
 
 	w     io.Writer
 	width func() int // nil without a terminal
@@ -46,7 +48,7 @@ type stage struct {
 // New returns a Reporter that writes to w. If w is a terminal, width returns its current number of columns. Otherwise
 // width is nil.
 func New(w io.Writer, width func() int) *Reporter {
-	return &Reporter{w: w, width: width}
+	return &Reporter{w: w, Bars: w, width: width}
 }
 
 // Start begins a stage. total is the expected number of bytes, or 0 if it is unknown. If a stage of this name is
@@ -217,7 +219,7 @@ func (r *Reporter) startAnimation() (stop func()) {
 
 func (r *Reporter) clearBars() {
 	if r.drawn > 0 {
-		fmt.Fprintf(r.w, "\x1b[%dA\r\x1b[J", r.drawn) // go up, clear everything below
+		fmt.Fprintf(r.Bars, "\x1b[%dA\r\x1b[J", r.drawn) // go up, clear everything below
 		r.drawn = 0
 	}
 }
@@ -231,7 +233,7 @@ func (r *Reporter) drawBars() {
 	for _, s := range r.stages {
 		b.WriteString(safetext.Line(s.bar(r.width(), r.frame)) + "\n")
 	}
-	_, _ = io.WriteString(r.w, b.String())
+	_, _ = io.WriteString(r.Bars, b.String())
 	r.drawn = len(r.stages)
 }
 

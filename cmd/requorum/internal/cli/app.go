@@ -30,6 +30,7 @@ type Streams struct {
 type App struct {
 	Streams
 	call
+	session    *session
 	ConfigFile string
 	Output     string // table or json
 	Quiet      bool
@@ -45,8 +46,9 @@ type App struct {
 
 // New returns the app for the arguments of a command line. Its streams replace control characters.
 func New(args []string, std Streams) *App {
+	std, session := joinSession(std)
 	std.Out, std.Err = &safetext.Writer{To: std.Out}, &safetext.Writer{To: std.Err}
-	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map)}
+	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session}
 }
 
 // Attach gives the root command the global flags, and checks the command line before any command runs.
@@ -122,6 +124,7 @@ func (a *App) startReporter() {
 // NewReporter returns a reporter of progress for a stream.
 func (a *App) NewReporter(to io.Writer) *progress.Reporter {
 	r := progress.New(safetext.Raw(to), columns(to))
+	r.Bars = withoutSession(safetext.Raw(to))
 	if !a.IsDetailed() {
 		r.Brief = a.finishText
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Ask prints a question and returns the answer, one line. It ends with ctx.
+// Ask prints a question and returns the answer, one line. It ends with ctx, and with a hangup.
 func (a *App) Ask(ctx context.Context, question string) (string, error) {
 	fmt.Fprint(a.Err, question)
 	answer := make(chan string, 1)
@@ -19,7 +19,14 @@ func (a *App) Ask(ctx context.Context, question string) (string, error) {
 	case <-ctx.Done():
 		fmt.Fprintln(a.Err) // the next message gets a line of its own
 		return "", context.Cause(ctx)
+	case <-a.session.ended:
+		fmt.Fprintln(a.Err)
+		return "", a.HungUp()
 	case line := <-answer:
+		if err := a.HungUp(); err != nil { // what was typed ahead is no answer to this question
+			return "", err
+		}
+		a.session.keepAnswer(line)
 		return line, nil
 	}
 }

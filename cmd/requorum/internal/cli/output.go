@@ -83,13 +83,16 @@ func (a *App) Table(header []string, rows [][]string) error {
 
 // IsTerminal reports whether a reader or writer is a terminal.
 func IsTerminal(w any) bool {
+	if s, ok := w.(*sessionStream); ok {
+		w = s.to
+	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // columns returns a function for the width of a terminal, or nil if w is no terminal that can show progress bars.
 func columns(w io.Writer) func() int {
-	if w = safetext.Raw(w); !IsTerminal(w) || os.Getenv("TERM") == "dumb" {
+	if w = withoutSession(safetext.Raw(w)); !IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}
 	fd := int(w.(*os.File).Fd())

@@ -28,21 +28,3 @@ func SignalContext(parent context.Context) (ctx context.Context, caught func() s
 	}()
 	return ctx, func() syscall.Signal { return syscall.Signal(got.Load()) }
 }
-
-// UntilHangup returns a context that also ends with the terminal, so that a run can leave its members in order. Later
-// hangups are ignored, because the kernel and the shell each send one. Under nohup, all are.
-func UntilHangup(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
-	hangups := make(chan os.Signal, 1)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(hangups, syscall.SIGHUP)
-	}
-	go func() {
-		select {
-		case <-hangups:
-			cancel(signalError{syscall.SIGHUP})
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
-}

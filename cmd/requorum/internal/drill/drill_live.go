@@ -39,6 +39,7 @@ func drillLive(ctx context.Context, t *wiring.Target, f drillFlags) error {
 	if err := checkConfirmable(t, f.confirm); err != nil {
 		return err
 	}
+	t.OutliveHangup(t.Spool().Dir, name)
 	o, err := liveOptions(ctx, t, t.Reporter)
 	if err != nil {
 		return err

@@ -87,6 +87,7 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if r.Target, err = env.Target(env.Named); err != nil {
 		return err
 	}
+	r.OutliveHangup(r.Spool().Dir, r.Cluster.Name)
 	if r.from != "" {
 		if err := r.ValidateRestore(wiring.RestoreFlags{From: r.from}); err != nil {
 			return err
@@ -127,8 +128,8 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 }
 
 func (r *repairRun) askWhether(ctx context.Context, condition string) (bool, error) {
-	if r.plan || !cli.IsTerminal(r.In) {
-		return false, nil
+	if err := r.HungUp(); err != nil || r.plan || !cli.IsTerminal(r.In) {
+		return false, err
 	}
 	var answer string
 	var err error
@@ -142,6 +143,8 @@ func (r *repairRun) apply(ctx context.Context, c diagnosis.Cause, known repair.K
 	switch {
 	case step.Action == repair.Skip:
 		return nil, nil
+	case r.HungUp() != nil:
+		return nil, fmt.Errorf("%w before this remedy: repeat the command", r.HungUp())
 	case step.Question != repair.NoQuestion && !cli.IsTerminal(r.In):
 		return nil, cli.NeedsYes("a repair must be confirmed: there is no terminal to ask on, so give --yes; --plan " +
 			"shows it")

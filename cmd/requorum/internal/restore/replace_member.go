@@ -53,6 +53,7 @@ func runReplaceMember(ctx context.Context, env *wiring.Env, name, member string,
 	}
 	healthy := f.ReplaceHealthy
 	f.ReplaceHealthy = "" // of a restore it is the cluster's name
+	t.OutliveHangup(t.Spool().Dir, t.Cluster.Name)
 	t.Narrate()
 	r, err := t.Restorer(ctx, f)
 	if err != nil {

@@ -83,6 +83,7 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err != nil {
 		return nil, nil, err
 	}
+	t.OutliveHangup(t.Spool().Dir, name)
 	if t, err = t.Elsewhere(ctx, &f); err != nil {
 		return nil, nil, err
 	}
@@ -98,8 +99,6 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 }
 
 func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.RestoreFlags) error {
-	ctx, cancel := cli.UntilHangup(ctx)
-	defer cancel(nil)
 	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
 		return err

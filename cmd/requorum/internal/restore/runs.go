@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -97,6 +98,11 @@ func readRuns(ctx context.Context, t *wiring.Target, from time.Time, last int) (
 		found.Runs = found.Runs[earlier:]
 		t.PrintNote("%s: %s since %s not shown: --last 0 shows all", t.Cluster.Name,
 			catalog.Count(earlier, "earlier run"), from.Format(time.RFC3339))
+	}
+	for _, path := range cli.FindHangupOutput(t.Spool().Dir, t.Cluster.Name) {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(from) {
+			t.PrintNote("%s: a command has lost its terminal, and its output is in %s", t.Cluster.Name, path)
+		}
 	}
 	found.Unfinished, err = unfinishedRun(ctx, t)
 	return found, err
