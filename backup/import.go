@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
-	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/etcd/snapfile"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -18,7 +18,7 @@ import (
 const StageRead = "read"
 
 // Import stores a database file of another program: a snapshot of etcdctl, or the raw member/snap/db of a stopped
-// member, which gets the sha256 trailer that a snapshot has. Both may be compressed, see [seal.Unpack]. The file is
+// member, which gets the sha256 trailer that a snapshot has. Both may be packed, see [snapfile.Open]. The file is
 // checked as in [Take]. The backup has the time of the file and a line of its own: no backup continues this line, and a
 // restore uses it only by name.
 //
@@ -86,7 +86,7 @@ func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFi
 	if in.modified.After(r.started) || r.Saved.File != nil {
 		in.modified = r.started
 	}
-	content, err := seal.Unpack(source)
+	content, err := snapfile.Open(source)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
 )
@@ -59,6 +60,9 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 	if err != nil {
 		return nil, err
 	}
+	if history.err != nil {
+		left.StoreError = history.err.Error()
+	}
 	states, errs, err := inspectMembers(ctx, ga.Members, InspectRequest{Log: true})
 	for _, m := range ga.Members {
 		s := states[m.Name]
@@ -73,11 +77,8 @@ func (ga *gatherer) findRemains(ctx context.Context, history *storedHistory) (*d
 	return left, err
 }
 
-// findReadableBackup returns what is left in the stores.
+// findReadableBackup returns what is left in the stores that answer.
 func (ar *archive) findReadableBackup(ctx context.Context, history *storedHistory) (*decide.Remains, error) {
-	if history.err != nil {
-		return &decide.Remains{StoreError: history.err.Error()}, nil
-	}
 	snaps := slices.Clone(history.snaps)
 	catalog.Mark(snaps, history.lines)
 	slices.SortFunc(snaps, func(a, b catalog.Snapshot) int { return b.Time.Compare(a.Time) })
@@ -104,7 +105,7 @@ func (ar *archive) findReadableBackup(ctx context.Context, history *storedHistor
 			lost += fmt.Sprintf("; the newest had %d keys, and Patroni writes some ten for each scope", m.Keys)
 		}
 	} else {
-		if lost = history.newestMissing(time.Time{}); lost == "" {
+		if lost = history.newestMissing(time.Time{}); lost == "" || history.err != nil {
 			return &decide.Remains{}, nil
 		}
 		lost, problem = "no store has "+lost, errors.New("is the store mounted, with the right path or bucket?")
@@ -147,8 +148,15 @@ func (sf *sourceFinder) suggestEmpty(ctx context.Context, history *storedHistory
 		return err
 	}
 	left, failure := sf.gatherer.findRemains(ctx, history)
-	if failure != nil || sf.assess(decide.Restore, decide.Facts{Remains: left}).Err() != nil {
+	if failure != nil {
 		return err
+	}
+	left.StoreError = "" // the choices below answer it
+	if sf.assess(decide.Restore, decide.Facts{Remains: left}).Err() != nil {
+		return err
+	}
+	if history.err != nil {
+		return &advice.Error{Err: err, Offer: advice.Of(decide.EmptyWithoutStore(advice.Switch("--empty"))...)}
 	}
 	return fmt.Errorf("%w\n  if this etcd had nothing but Patroni's state, a new, empty one is enough: %s", err,
 		sf.commandLine("restore", "--empty"))

@@ -84,7 +84,7 @@ func TestEmpty(t *testing.T) {
 	r := b.restorer(nil, seeds, empty)
 	r.Repository = silentStore{r.Repository}
 	if _, err := r.Run(t.Context()); !errors.As(err, new(restore.Refusal)) || !strings.Contains(err.Error(),
-		"repair the store") {
+		"bring the store back") {
 		t.Errorf("without an answer from the store: %v", err)
 	}
 

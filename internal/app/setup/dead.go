@@ -7,8 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,7 +19,6 @@ import (
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/sys/disk"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -215,25 +212,4 @@ func (c *Cluster) assumeLayout() {
 			c.members[i].service = model.service
 		}
 	}
-}
-
-// WriteForRepair writes a configuration and creates its store, both beside the spool of the flags, and returns the
-// file. The error is a [ChoiceError] if a person must complete the file.
-func (c *Cluster) WriteForRepair(f config.Flags, host string) (string, error) {
-	dir := RepairDir(f.SpoolDir)
-	store, file := filepath.Join(dir, "backups"), filepath.Join(dir, f.Cluster+".yaml")
-	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), os.MkdirAll(store, 0o700)); err != nil {
-		return "", err
-	}
-	f.Stores = []string{(&url.URL{Scheme: "file", Path: store}).String()}
-	d := c.Draft(f, host)
-	d.isForRepair = true
-	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	if err := disk.WriteNew(file, []byte(d.Text())); err != nil || d.Complete() {
-		return file, err
-	}
-	return "", ChoiceError("it is unknown how every member is started: complete members in " + file + ", then: " +
-		safetext.Command("requorum", "-c", file, "repair", f.Cluster))
 }

@@ -50,7 +50,7 @@ func (d Draft) Text() string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	if d.isForRepair {
-		line("# Written by requorum repair on %s. The next repair without -c replaces it.", d.Host)
+		line("# Written by requorum repair on %s. The next repair replaces it, unless you edit it.", d.Host)
 	} else {
 		line(initMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
 	}

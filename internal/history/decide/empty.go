@@ -34,16 +34,6 @@ func findRemains(f Facts, r Request) (all []Finding) {
 	if left == nil {
 		return nil
 	}
-	const risk = "a new, empty etcd has nothing of what the backup has"
-	if left.StoreError != "" {
-		all = append(all, Finding{
-			What: "not every store answered, so there may be a backup: " + left.StoreError,
-			Risk: risk,
-			answers: []advice.Choice{
-				advice.After("repair the store, or take it out of the cluster's stores if it is lost for good"),
-			},
-		})
-	}
 	if b := left.Readable; b != nil {
 		restore := advice.Choice{Command: r.Command("restore"), Keeps: "the newest backup or disk"}
 		if !left.IsLatest {
@@ -51,7 +41,7 @@ func findRemains(f Facts, r Request) (all []Finding) {
 		}
 		all = append(all, Finding{
 			What:    fmt.Sprintf("backup %s can be read", b),
-			Risk:    risk + ", and Patroni starts just as safely from the backup",
+			Risk:    "a new, empty etcd has nothing of what the backup has, and Patroni starts just as safely from the backup",
 			answers: []advice.Choice{restore},
 		})
 	}
@@ -90,17 +80,37 @@ func (m MemberRemains) find(r Request) []Finding {
 	return nil
 }
 
-func findUnreadableBackups(f Facts, _ Request) []Finding {
-	if f.Remains == nil || f.Remains.Unreadable == "" {
+// notPatronis is what an empty cluster loses.
+const notPatronis = "every key that Patroni does not write again"
+
+// EmptyWithoutStore returns the choices for a cluster without data whose store does not answer. flags are those that
+// the call lacks for an empty cluster, except for the answer.
+func EmptyWithoutStore(flags ...advice.Flag) []advice.Choice {
+	return []advice.Choice{advice.After("bring the store back"),
+		advice.Repeat(append(flags, discardBackups.flag())...).OnlyIf("Patroni cannot wait for the store").
+			Losing(notPatronis + ", and all users and roles; the backups stay in the store")}
+}
+
+func findUnreadableBackups(f Facts, _ Request) (all []Finding) {
+	if f.Remains == nil {
 		return nil
 	}
-	return []Finding{{
-		What: f.Remains.Unreadable,
-		Risk: "they may have keys that Patroni does not write again, such as data of applications: find the key or the " +
-			"store first, because a new, empty etcd has nothing of what they have",
-		answers: allowIf("these backups are lost for good", "every key that Patroni does not write again",
-			discardBackups.flag()),
-	}}
+	if f.Remains.StoreError != "" {
+		all = append(all, Finding{
+			What:    "not every store answered, so there may be a backup: " + f.Remains.StoreError,
+			Risk:    "a new, empty etcd has nothing of what the backup has",
+			answers: EmptyWithoutStore(),
+		})
+	}
+	if f.Remains.Unreadable != "" {
+		all = append(all, Finding{
+			What: f.Remains.Unreadable,
+			Risk: "they may have keys that Patroni does not write again, such as data of applications: find the key or " +
+				"the store first, because a new, empty etcd has nothing of what they have",
+			answers: allowIf("these backups are lost for good", notPatronis, discardBackups.flag()),
+		})
+	}
+	return all
 }
 
 func findNoScope(f Facts, r Request) []Finding {

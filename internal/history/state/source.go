@@ -11,6 +11,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/snapfile"
 	"github.com/requorum/requorum/internal/store/changes"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -60,7 +61,7 @@ func Stored(backups Fetcher, snap catalog.Snapshot, m catalog.Manifest) *Source 
 		Size: m.Data.Bytes, Backup: snap, Manifest: &m, backups: backups, compacted: m.CompactRevision}
 }
 
-// File returns an etcd snapshot of a size as a source.
+// File returns an etcd snapshot in a file of a size as a source. It can be packed, see [snapfile.Open].
 func File(path string, size int64) *Source {
 	write := func(ctx context.Context, dst *os.File, progress func(int64)) error {
 		f, err := os.Open(path)
@@ -68,7 +69,12 @@ func File(path string, size int64) *Source {
 			return err
 		}
 		defer f.Close()
-		return copyTo(ctx, dst, f, progress)
+		db, err := snapfile.Open(f)
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return copyTo(ctx, dst, db, progress)
 	}
 	return &Source{Kind: KindFile, ID: path, Size: size, Write: write}
 }

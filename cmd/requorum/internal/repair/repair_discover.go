@@ -3,18 +3,23 @@ package repair
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/sys/disk"
 )
 
 // discoverUnlessConfigured makes the cluster of this machine that of the call, if there is no configuration. It writes
-// one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, it
-// returns nil.
+// one beside the spool, so that the remedies can be continued and undone like any other run. With a configuration, or
+// if a person has edited that of an earlier repair, it returns nil.
 func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlags) (*setup.Cluster, error) {
 	if file, err := config.Find(env.ConfigFile); err == nil {
 		if f.dataDir != "" {
@@ -27,9 +32,21 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	if err != nil {
 		return nil, err
 	}
-	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, RepairDir: setup.RepairDir(string(defaults.SpoolDir))}
+	spool := string(defaults.SpoolDir)
+	if f.dataDir == "" { // the file can have what no search finds
+		isUsed, err := useEditedFile(env, config.Flags{Cluster: flags.Cluster, SpoolDir: spool}, nil)
+		if isUsed || err != nil {
+			return nil, err
+		}
+	}
+	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, RepairDir: setup.RepairDir(spool)}
 	if file, isFile := strings.CutPrefix(f.from, "file:"); isFile {
-		search.Snapshot = file
+		db, err := openDatabase(ctx, file, spool)
+		if err != nil {
+			return nil, fmt.Errorf("--from %s: %w", f.from, err)
+		}
+		defer db.Close()
+		search.Snapshot = fmt.Sprint("/dev/fd/", db.Fd())
 	}
 	found, err := env.InspectCluster(ctx, flags, search)
 	if err != nil {
@@ -40,10 +57,41 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		env.PrintNote("an earlier repair has called this cluster %s; its backups are used", name)
 		flags.Cluster, env.Named = name, name
 	}
-	flags.SpoolDir = string(defaults.SpoolDir)
+	flags.SpoolDir = spool
+	if isUsed, err := useEditedFile(env, flags, found); isUsed || err != nil {
+		return nil, err
+	}
 	if env.ConfigFile, err = found.WriteForRepair(flags, wiring.Hostname()); err != nil {
 		return nil, err
 	}
 	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
 	return found, nil
+}
+
+// useEditedFile makes the configuration of an earlier repair that of the call, if a person has edited it.
+func useEditedFile(env *wiring.Env, flags config.Flags, found *setup.Cluster) (isUsed bool, _ error) {
+	file, err := setup.FindEditedRepair(flags, found)
+	if file != "" {
+		env.ConfigFile = file
+		env.PrintNote("%s was edited, and is used; remove it to search for etcd again", file)
+	}
+	return file != "", err
+}
+
+// openDatabase opens a snapshot. It unpacks one that is packed, into a file without a name in the spool.
+func openDatabase(ctx context.Context, path, spool string) (*os.File, error) {
+	if _, err := dbfile.ReadMembers(path); err == nil {
+		return os.Open(path)
+	}
+	if err := disk.MkdirAll(spool); err != nil {
+		return nil, err
+	}
+	db, err := disk.Temp(spool)
+	if err != nil {
+		return nil, err
+	}
+	if err := state.File(path, 0).Write(ctx, db, func(int64) {}); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }
