@@ -10,6 +10,9 @@ import (
 
 // This file has the causes for which members serve the wrong data.
 
+// writesOfOldCluster is what is lost with a member that a restore has left out.
+const writesOfOldCluster = "what was written to the old cluster, and not restored"
+
 // findTwoClusters finds members that serve a cluster which a recorded restore has replaced, and clusters of which none
 // is known to be the right one.
 func (c *cluster) findTwoClusters() []Cause {
@@ -29,7 +32,7 @@ func (c *cluster) findTwoClusters() []Cause {
 			What: "two clusters serve: a restore has built the one on " + list(restored) + ", and the old one runs on " +
 				list(old),
 			Remedy: new(c.replaceHealthy(old[0]).OnlyIf("no one needs what only " + list(old) + " have").
-				Losing("what was written to the old cluster, and not restored")),
+				Losing(writesOfOldCluster)),
 			Otherwise: c.byHand("stop etcd on " + list(old) + " now, so that no client writes there")}}
 	case len(old) > 0 && c.WentBack == nil:
 		return []Cause{{Kind: TwoClusters, Members: old,

@@ -131,6 +131,9 @@ func (c *cluster) explain(v voter) Cause {
 		return Cause{Kind: Removed, What: v.Name + " is not in the cluster, and has no data",
 			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member")),
 			Otherwise: []advice.Choice{c.run("check").After("drop " + v.Name + " from the configuration")}}
+	case v.standing == superseded && c.isLeftOut(v.Member):
+		return Cause{Kind: Removed, What: "a restore has left " + v.Name + " out, and its old cluster may have served since",
+			Remedy: new(replace.OnlyIf("no one needs what only " + v.Name + " has").Losing(writesOfOldCluster))}
 	case v.Unlisted:
 		return Cause{Kind: Removed, What: v.Name + " was removed from the cluster, so its etcd cannot start",
 			Remedy:    new(replace.OnlyIf(v.Name + " is to be a member again")),
@@ -143,6 +146,13 @@ func (c *cluster) explain(v voter) Cause {
 	}
 	return Cause{Kind: Unknown, What: c.describeUnknown(v),
 		Otherwise: append(c.byHand("see the log of its etcd, and remove the cause"), replace.OnlyIf("its data is the cause"))}
+}
+
+// isLeftOut reports whether the cluster that serves lacks a member. While members of two clusters answer, only the best
+// disk shows that.
+func (c *cluster) isLeftOut(m Member) bool {
+	hasList := c.best != nil && len(c.best.Disk.Voters) > 0
+	return m.Unlisted || hasList && !slices.Contains(c.best.Disk.Voters, m.Name)
 }
 
 // describeOtherWrites returns the cause for a member whose disk has writes that the cluster lacks. Only a person knows

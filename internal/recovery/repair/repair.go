@@ -40,6 +40,7 @@ type Known struct {
 
 // A Result is the end of a repair.
 type Result struct {
+	Seen    []Seen // at the first diagnosis
 	Applied []diagnosis.Cause
 	// Diagnosis is the last one. It also has what was not compared before a remedy, because the backup after a restore
 	// makes an empty store look like one that has answered.
@@ -118,6 +119,9 @@ func (r Repair) diagnose(ctx context.Context, known Known, result *Result) error
 		}
 		result.Diagnosis = diagnosis.Find(facts)
 		if look == looks || facts.Hosts.Access != diagnosis.HostsAsked || !slices.ContainsFunc(result.Causes, isUnknown) {
+			if result.Seen == nil {
+				result.Seen = describeMembers(facts)
+			}
 			return nil
 		}
 		if err := r.Wait(ctx); err != nil {

@@ -21,7 +21,8 @@ import (
 // repaired is the JSON contract of repair.
 type repaired struct {
 	Cluster  string            `json:"cluster"`
-	OK       bool              `json:"ok"` // etcd is healthy now, and was compared with its backups
+	OK       bool              `json:"ok"`      // etcd is healthy now, and was compared with its backups
+	Members  []repair.Seen     `json:"members"` // before any remedy
 	Steps    []repairStep      `json:"steps"`
 	Causes   []diagnosis.Cause `json:"causes"`   // that are left
 	Problems []check.Entry     `json:"problems"` // of the last check
@@ -91,7 +92,7 @@ func (r *repairRun) reportStarts() {
 func (r *repairRun) finish(result repair.Result, failed error) error {
 	report := repaired{Cluster: r.Cluster.Name, Steps: append([]repairStep{}, r.steps...), Causes: []diagnosis.Cause{},
 		Problems: r.checked.Problems, Unseen: append([]string{}, r.checked.UnseenHosts()...),
-		Seconds: cli.Now().Sub(r.Began).Seconds()}
+		Members: append([]repair.Seen{}, result.Seen...), Seconds: cli.Now().Sub(r.Began).Seconds()}
 	for _, c := range result.Causes {
 		report.Causes = append(report.Causes, r.spellCause(c))
 	}
