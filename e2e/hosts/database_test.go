@@ -95,6 +95,7 @@ func (s *site) newDatabase(t testing.TB, nodes []*debian, primary *debian) *data
 	for _, h := range nodes {
 		config := fmt.Sprintf(patroniConfig, h.name, h.addr, strings.Join(etcd, ", "))
 		h.file(t, "/etc/patroni/config.yml", config, 0o644)
+		h.exec(t, "install", "-d", "-o", "postgres", "/run/postgresql") // the boot of a busy host has once not made it
 	}
 	primary.exec(t, "systemctl", "enable", "--now", "patroni")
 	d.app.file(t, "/etc/haproxy/haproxy.cfg", haproxyConfig+servers, 0o644)

@@ -95,8 +95,8 @@ func (d *desk) refuses(t *testing.T, cause string) {
 		t.Errorf("check does not name the cause, %q:\n%s", cause, r)
 	}
 	for line := range strings.Lines(strings.ReplaceAll(r.Stdout, ":\n    ", ": ")) { // a command with its condition
-		if strings.Contains(line, "quorum lost") || strings.Contains(line, "restore dcs") && !strings.Contains(line,
-			"destroyed") {
+		isLost := strings.Contains(line, "quorum lost") || strings.Contains(line, "quorum is lost")
+		if isLost || strings.Contains(line, "restore dcs") && !strings.Contains(line, "destroyed") {
 			t.Errorf("check takes the cluster for lost:\n%s", r)
 		}
 	}
