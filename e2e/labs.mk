@@ -46,7 +46,7 @@ TIER      := nightly
 ONLY      :=
 
 LAB_TARGETS := test-thorough bench-requests soak chaos incidents lab lab-danger lab-docker lab-hosts lab-live-drills \
-               lab-kubernetes lab-stores lab-release
+               lab-kubernetes lab-stores lab-release states
 $(LAB_TARGETS): export REQUORUM_TIER := $(TIER)
 
 .PHONY: $(LAB_TARGETS) nightly bench bench-fast bench-disk fuzz stories docker kubernetes manifests
@@ -60,7 +60,7 @@ test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, w
 	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
 
 lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)
-	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Year|LiveDrills|Release.*)$$' ./e2e/hosts
+	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -148,6 +148,10 @@ incidents: packages servers deb docker ## the 16 ordinary outages on systemd hos
 	REQUORUM_LAB_RELEASE='$(VERSION)' \
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
+
+states: SEED := 1
+states: packages servers ## `requorum repair` in 110 states of the model, built on systemd hosts (root; SEED=1; RUN=regexp)
+	REQUORUM_STATES_SEED=$(SEED) $(GO) test -v $(TESTFLAGS) -timeout 3h -run '^TestStates$$/($(value RUN))' ./e2e/hosts
 
 lab-live-drills: packages servers ## live drills under load, with Patroni 4 behind HAProxy (root; DRILLS=10)
 	REQUORUM_LIVE_DRILLS='$(or $(DRILLS),10)' $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^TestLiveDrills$$' ./e2e/hosts

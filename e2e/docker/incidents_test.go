@@ -130,7 +130,8 @@ func TestStartsAreForbidden(t *testing.T) {
 	}
 }
 
-// refusedByReleases checks that programs without plan format 9 leave an unfinished run alone, also with commands as the service.
+// refusedByReleases checks that programs without plan format 9 leave an unfinished run alone, also with commands as the
+// service.
 func refusedByReleases(s site) {
 	s.Helper()
 	s.sh(`sed -E -e 's/\{docker: (.*)\}/{start: docker start \1, stop: docker stop \1, status: docker top \1}/' \

@@ -44,6 +44,7 @@ type member struct {
 	host *host
 	url  string // of the host; empty: SSH as root
 	wal  string // its wal_dir, if apart
+	unit string // of systemd; empty: the host's script
 }
 
 // newDesk sets a desk up for a cluster on the hosts, all of which it knows and may log in to as root.
@@ -107,8 +108,12 @@ func (d *desk) configure(t testing.TB) {
 		if url == "" {
 			url = m.host.ssh("root")
 		}
+		service := m.host.service()
+		if m.unit != "" {
+			service = "{systemd: " + m.unit + "}"
+		}
 		line("      - {name: %s, host: %q, peer_url: %q, client_url: %q, data_dir: %s, wal_dir: %q, service: %s}",
-			m.host.name, url, m.host.peerURL(), m.host.clientURL(), dataDir, m.wal, m.host.service())
+			m.host.name, url, m.host.peerURL(), m.host.clientURL(), dataDir, m.wal, service)
 	}
 	line("stores:\n  main: {file: {path: %s}}", filepath.Join(d.site.dir, "store"))
 	line("spool_dir: %s\nallow_tmpfs_spool: true", filepath.Join(d.dir, "spool"))
@@ -119,9 +124,13 @@ func (d *desk) configure(t testing.TB) {
 // start starts requorum at the desk.
 func (d *desk) start(t testing.TB, args ...string) *command.Command {
 	t.Helper()
-	return command.Start(t, command.Options{Dir: d.dir, Env: d.env,
-		Through: []string{"ip", "netns", "exec", d.site.desk, "unshare", "--uts", "sh", "-c",
-			`hostname "$0"; exec "$@"`, d.name}}, append([]string{requorum}, args...)...)
+	return command.Start(t, d.login(), append([]string{requorum}, args...)...)
+}
+
+// login returns the options with which a command runs at the desk.
+func (d *desk) login() command.Options {
+	return command.Options{Dir: d.dir, Env: d.env, Through: []string{"ip", "netns", "exec", d.site.desk,
+		"unshare", "--uts", "sh", "-c", `hostname "$0"; exec "$@"`, d.name}}
 }
 
 // run runs requorum to its end.

@@ -18,8 +18,14 @@ import (
 // dataDir is where each host's etcd has its data, the same path on all.
 const dataDir = "/srv/etcd"
 
-func (h *host) clientURL() string { return "http://" + h.addr + ":2379" }
-func (h *host) peerURL() string   { return "http://" + h.addr + ":2380" }
+func (h *host) clientURL() string {
+	if h.site.certs != nil {
+		return "https://" + h.addr + ":2379"
+	}
+	return "http://" + h.addr + ":2379"
+}
+
+func (h *host) peerURL() string { return "http://" + h.addr + ":2380" }
 
 // service is the host's etcd as a configuration names it: a script that is to etcd what a service manager would be. It
 // outlives a power cut, as the file that forbids starts does.
@@ -104,14 +110,23 @@ func (s *site) client(t testing.TB, hosts ...*host) *clientv3.Client {
 	for _, h := range hosts {
 		endpoints = append(endpoints, h.clientURL())
 	}
-	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 5 * time.Second,
-		Logger:      zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.dial)}})
+	client, err := clientv3.New(s.clientConfig(endpoints...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
 	return client
+}
+
+// clientConfig is that of the test's own clients, which accept any certificate of a server.
+func (s *site) clientConfig(endpoints ...string) clientv3.Config {
+	config := clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.dial)}}
+	if s.certs != nil {
+		config.TLS = s.certs.ClientTLS(s.certs.Client)
+		config.TLS.InsecureSkipVerify = true
+	}
+	return config
 }
 
 // serves waits until each of the client's endpoints answers a linearizable read.
@@ -121,8 +136,7 @@ func (s *site) serves(t testing.TB, client *clientv3.Client) {
 		until(t, e+" to serve", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			one, err := clientv3.New(clientv3.Config{Endpoints: []string{e}, Logger: zap.NewNop(),
-				DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.dial)}})
+			one, err := clientv3.New(s.clientConfig(e))
 			if err != nil {
 				t.Fatal(err)
 			}

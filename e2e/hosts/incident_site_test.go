@@ -2,10 +2,8 @@ package hosts
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -160,24 +158,8 @@ func (s *scene) awaitCrashes(h *debian) {
 	})
 }
 
-var question = regexp.MustCompile(`Type (\w+) to continue: |\[(yes)/no\] `)
-
 // requorum runs a command on a terminal of the first host, and agrees to all its questions.
 func (s *scene) requorum(args ...string) command.Result {
-	keyboard, terminal := command.OpenTerminal(s.t)
-	login := []string{"sh", "-c", `exec "$@" <"$0"`, terminal, "nsenter", "--all", "-t", s.all[0].init(s.t), "--",
-		"env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin"}
-	c := command.Start(s.t, command.Options{Through: append(login, s3Login...)},
+	return converse(s.t, s.all[0].login(s.t, s3Login...), func(string) bool { return true },
 		append([]string{"/usr/bin/requorum"}, args...)...)
-	for answered := 0; ; { // until the command ends, or its time is over
-		select {
-		case <-c.Ended():
-			return c.Wait(s.t)
-		case <-time.After(50 * time.Millisecond):
-		}
-		for _, asked := range question.FindAllStringSubmatch(c.Stderr.String(), -1)[answered:] {
-			fmt.Fprintln(keyboard, asked[1]+asked[2])
-			answered++
-		}
-	}
 }

@@ -177,15 +177,7 @@ func (s *scene) damagePage() {
 	s.shell("systemctl stop requorum", h)
 	s.record("/app/last/")
 	s.shell("systemctl stop etcd", h)
-	path := h.disk("root", debianData, "member/snap/db")
-	db, err := os.ReadFile(path)
-	s.must(err)
-	for page := range slices.Chunk(db, os.Getpagesize()) {
-		if bytes.Contains(page, []byte(s.ledger[100])) {
-			copy(page, make([]byte, len(page)))
-		}
-	}
-	s.must(os.WriteFile(path, db, 0o600))
+	zeroPages(s.t, h.disk("root", debianData, "member/snap/db"), s.ledger[100])
 	s.shell(restartEtcd, h)
 	s.awaitCrashes(h)
 }

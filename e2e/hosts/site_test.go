@@ -36,7 +36,8 @@ type site struct {
 
 	view string // network namespace from which the test itself connects to etcd
 
-	key gossh.Signer // what the hosts let in
+	key   gossh.Signer    // what the hosts let in
+	certs *etcdtest.Certs // with which etcd serves its clients; nil without TLS
 }
 
 const (

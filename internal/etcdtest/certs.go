@@ -35,14 +35,14 @@ type Certs struct {
 	pool *x509.CertPool
 }
 
-// NewCerts creates the directory dir and writes certificates into it.
-func NewCerts(t testing.TB, dir string) *Certs {
+// NewCerts creates the directory dir and writes certificates into it. They are also valid for the given addresses.
+func NewCerts(t testing.TB, dir string, addresses ...net.IP) *Certs {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ca := newAuthority(t, dir, "ca")
-	other := newAuthority(t, dir, "other-ca")
+	ca := newAuthority(t, dir, "ca", addresses)
+	other := newAuthority(t, dir, "other-ca", addresses)
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.cert)
 	valid := time.Now().Add(90 * 24 * time.Hour) // long enough that requorum does not warn
@@ -66,9 +66,11 @@ type authority struct {
 	file string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
+
+	addresses []net.IP // of its certificates, besides loopback
 }
 
-func newAuthority(t testing.TB, dir, name string) *authority {
+func newAuthority(t testing.TB, dir, name string, addresses []net.IP) *authority {
 	t.Helper()
 	key := newKey(t)
 	template := &x509.Certificate{
@@ -90,7 +92,7 @@ func newAuthority(t testing.TB, dir, name string) *authority {
 	}
 	file := filepath.Join(dir, name+".pem")
 	writePEM(t, file, "CERTIFICATE", der)
-	return &authority{file: file, cert: cert, key: key}
+	return &authority{file: file, cert: cert, key: key, addresses: addresses}
 }
 
 func (a *authority) issue(t testing.TB, dir, name string, notAfter time.Time) KeyPair {
@@ -104,7 +106,7 @@ func (a *authority) issue(t testing.TB, dir, name string, notAfter time.Time) Ke
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		DNSNames:     []string{"localhost"},
-		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+		IPAddresses:  append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, a.addresses...),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {

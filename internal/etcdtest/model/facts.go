@@ -13,19 +13,25 @@ import (
 
 const clusterName = "dcs"
 
+var replaceCluster = advice.Flag{Name: "--replace-healthy", Value: clusterName}
+
 // Facts returns what a repair gathers in the world.
 func (w *World) Facts(known repair.Known) diagnosis.Facts {
 	f := diagnosis.Facts{Cluster: clusterName, Hosts: diagnosis.Hosts{Access: diagnosis.HostsAsked}, Gone: known.Gone,
 		Started: known.Started, Stores: w.describeStores(), Unfinished: w.unfinished}
 	for _, m := range w.members {
-		f.Members = append(f.Members, w.describeMember(m))
+		found := w.describeMember(m)
+		found.Unlisted = found.Answer != diagnosis.Serves && w.isUnlisted(m)
+		f.Members = append(f.Members, found)
 		if !m.isGone && m.disk != nil && len(m.disk.base) > 0 { // the journal of its restore is beside it
 			f.Stores.Superseded = append(f.Stores.Superseded, w.history[:slices.Index(w.history, m.disk.cluster)]...)
 		}
 	}
-	if leader := w.leader(); leader != nil && w.isStoreKnown() && len(w.lacks(w.backup.writes())) > 0 {
+	if w.isSeenToGoBack() {
+		restore := advice.Run("restore", clusterName).With(advice.At("b1"), replaceCluster)
 		f.WentBack = &diagnosis.WentBack{What: "the cluster went back", Backup: "b1", Revision: w.backup.revision(),
-			Restore: advice.Run("restore", clusterName).With(advice.At("b1")), Accept: advice.Run("lines accept", clusterName)}
+			Restore: restore.Losing("what only the running cluster has"), Accept: advice.Run("lines accept", clusterName)}
+		f.WaysBack = w.findWaysBack()
 	}
 	if name, indexes := f.EntriesToRead(); len(indexes) > 0 {
 		entries := map[uint64]diagnosis.Entry{}
@@ -35,6 +41,47 @@ func (w *World) Facts(known repair.Known) diagnosis.Facts {
 		f.Members[slices.Index(w.members, w.member(name))].Disk.Entries = entries
 	}
 	return f
+}
+
+// isSeenToGoBack reports whether the newest cluster that answers lacks writes of the backup, or has not reached its
+// revision, like a cluster from before a restore.
+func (w *World) isSeenToGoBack() bool {
+	leader := w.answeringLeader()
+	return leader != nil && w.isStoreKnown() &&
+		(len(without(w.backup.writes(), leader.disk.writes())) > 0 || leader.disk.revision() < w.backup.revision())
+}
+
+// findWaysBack lets package decide compare the disks of members that do not serve with the backup. It needs all disks.
+func (w *World) findWaysBack() []advice.Choice {
+	idle := w.membersWith(func(m *member) bool { return !m.serves })
+	if len(idle) == 0 || slices.ContainsFunc(idle, func(m *member) bool { return m.isGone }) {
+		return nil
+	}
+	f := decide.Facts{Disks: w.rankDisks(idle), Cluster: decide.Cluster{Serving: []string{w.leader().name},
+		WentBack: &decide.WentBack{Backup: *w.latest()}}}
+	restore := decide.Request{Action: decide.Restore, Cluster: clusterName}
+	return decide.Assess(f, restore).Commands(restore).Choices
+}
+
+func (w *World) rankDisks(members []*member) (disks []lineage.Disk) {
+	for _, m := range members {
+		if m.disk != nil {
+			disks = append(disks, w.describeMember(m).Disk.Disk)
+		}
+	}
+	lineage.Rank(disks)
+	return disks
+}
+
+func (w *World) answeringLeader() *member {
+	return w.newestWith(func(m *member) bool { return m.serves && m.answers() })
+}
+
+// isUnlisted reports whether the member list lacks a member. The list is unknown while several clusters answer.
+func (w *World) isUnlisted(m *member) bool {
+	leader := w.answeringLeader()
+	isOfOther := func(o *member) bool { return o.answers() && o.disk.cluster != leader.disk.cluster }
+	return leader != nil && !slices.ContainsFunc(w.members, isOfOther) && !slices.Contains(leader.disk.voters, m.name)
 }
 
 func (w *World) describeStores() (s holdings.Summary) {
@@ -60,9 +107,6 @@ func (w *World) latest() *lineage.Backup {
 
 func (w *World) describeMember(m *member) diagnosis.Member {
 	found := diagnosis.Member{Name: m.name}
-	if leader := w.leader(); leader != nil && !m.serves {
-		found.Unlisted = !slices.Contains(leader.disk.voters, m.name)
-	}
 	if m.isGone {
 		found.Disk.Why = "no route"
 		return found
@@ -72,6 +116,10 @@ func (w *World) describeMember(m *member) diagnosis.Member {
 		found.Machine.Free = new(int64(0))
 	}
 	switch {
+	case m.isRefusing() && !m.admitsHost:
+		found.Answer = diagnosis.Unclear
+	case m.runs && !m.answers() && w.answeringLeader() != nil: // no one is asked on its own host then
+		found.Answer = diagnosis.Unclear
 	case m.serves:
 		found.Answer = diagnosis.Serves
 	case m.runs:
@@ -79,9 +127,9 @@ func (w *World) describeMember(m *member) diagnosis.Member {
 	default:
 		found.Answer = diagnosis.Closed
 	}
-	if m.refuses && m.runs {
+	if m.isRefusing() {
 		found.Failure = &diagnosis.Failure{What: "its certificate is not trusted", Advice: "set tls.ca", IsRefusal: true}
-	} else if m.serves {
+	} else if m.answers() {
 		found.ClusterID, found.Revision = m.disk.cluster, m.disk.revision()
 	}
 	if m.disk == nil {

@@ -123,11 +123,12 @@ func (p *Play) checkHiding(f diagnosis.Facts) {
 // checkEnd checks invariant 3 at the end of a repair, and reports whether it holds.
 func (p *Play) checkEnd(result repair.Result) bool {
 	isTask := func(c advice.Choice) bool { return c.First != "" || c.If != "" }
+	isUnseen := func(m *member) bool { return m.isGone || m.isRefusing() }
 	namesTask := false
 	for _, c := range result.Causes {
 		p.tell("left: %s: %s", c.Kind, c.What)
 		namesTask = namesTask || slices.ContainsFunc(c.Choices(), isTask)
-		if c.Kind == diagnosis.Unknown && !slices.ContainsFunc(p.World.members, func(m *member) bool { return m.isGone }) {
+		if c.Kind == diagnosis.Unknown && !slices.ContainsFunc(p.World.members, isUnseen) {
 			p.violate(3, "a cause is unknown, although all was read")
 			return false
 		}
@@ -142,7 +143,7 @@ func (p *Play) checkEnd(result repair.Result) bool {
 // checkEconomy checks invariant 4, and that a refusal leads to no change.
 func (p *Play) checkEconomy(d diagnosis.Diagnosis, known repair.Known) {
 	w := p.World
-	isRefused := slices.ContainsFunc(w.members, func(m *member) bool { return m.refuses && m.runs })
+	isRefused := slices.ContainsFunc(w.members, (*member).isRefusing)
 	for _, c := range d.Causes {
 		switch {
 		case c.Remedy == nil || w.unfinished != nil:
@@ -221,7 +222,7 @@ func (w *World) canStartWithoutLoss(known repair.Known) bool {
 func (w *World) canRejoinWithoutLoss(c diagnosis.Cause) bool {
 	leader := w.leader().disk
 	if len(c.Members) == 0 || w.isStoreKnown() && len(w.lacks(w.backup.writes())) > 0 {
-		return w.isStoreKnown() && len(w.lacks(w.readable())) == 0
+		return w.isStoreKnown() && w.backup.cluster == leader.cluster && len(w.lacks(w.readable())) == 0
 	}
 	m := w.member(c.Members[0])
 	isKnownCause := !m.dies || m.deathLine != nil

@@ -19,10 +19,20 @@ type Play struct {
 	// Distort changes the facts before the diagnosis gets them. It can be nil.
 	Distort func(*diagnosis.Facts)
 
+	Calls      []Call
 	Story      []string // what has happened, for a person
 	Violations []string // of the invariants
 	gone       []string
 	isAsked    bool // the person has confirmed the condition of the present remedy
+}
+
+// A Call is one call of requorum repair.
+type Call struct {
+	repair.Result
+	Answers  map[string]bool   // by the conditions that were asked about
+	Remedies []diagnosis.Cause // also one that has failed
+	Gone     []string          // the members that the person has given up so far
+	Err      error
 }
 
 var errFailed = errors.New("the remedy has failed")
@@ -46,6 +56,7 @@ func (p *Play) facts(known repair.Known) diagnosis.Facts {
 // Repair is one call of requorum repair.
 func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 	var shown diagnosis.Cause
+	call := Call{Answers: map[string]bool{}}
 	result, err := repair.Repair{
 		Gone: p.gone,
 		Gather: func(_ context.Context, known repair.Known) (diagnosis.Facts, error) {
@@ -59,18 +70,24 @@ func (p *Play) Repair(ctx context.Context) (repair.Result, error) {
 			shown, p.isAsked = c, false
 			p.tell("%s: %s: %s %s", c.Kind, c.What, c.Remedy.Intro(), c.Remedy.Command)
 		},
-		Ask: func(context.Context, string) (bool, error) {
+		Ask: func(_ context.Context, condition string) (bool, error) {
 			p.isAsked = p.World.isTrue(shown, p.gone)
+			call.Answers[condition] = p.isAsked
 			p.tell("the answer is %t", p.isAsked)
 			return p.isAsked, nil
 		},
 		CheckGone: func(context.Context, []string) error { return nil },
-		Apply:     p.apply,
-		Wait:      func(context.Context) error { return nil },
+		Apply: func(_ context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+			call.Remedies = append(call.Remedies, c)
+			return p.apply(c, known)
+		},
+		Wait: func(context.Context) error { return nil },
 	}.Run(ctx)
 	if err == nil {
 		p.checkVerdict(result)
 	}
+	call.Result, call.Gone, call.Err = result, p.gone, err
+	p.Calls = append(p.Calls, call)
 	return result, err
 }
 
@@ -82,14 +99,17 @@ func (w *World) isTrue(c diagnosis.Cause, gone []string) bool {
 		return true
 	}
 	after := w.clone()
-	if _, err := after.apply(c, gone); err != nil {
+	if _, err := after.apply(c, gone); !hasActed(err) {
 		return true // the command asks again
 	}
 	isBehindQueue := w.queued != nil && w.leader() == nil && len(after.lacks(w.queued.writes())) > 0
 	return len(w.givenUpIn(after)) == 0 && !isBehindQueue
 }
 
-func (p *Play) apply(_ context.Context, c diagnosis.Cause, known repair.Known) (map[string]string, error) {
+// hasActed reports whether a remedy that ends with this error has changed the members as planned.
+func hasActed(err error) bool { return err == nil || errors.Is(err, ErrUnproven) }
+
+func (p *Play) apply(c diagnosis.Cause, known repair.Known) (map[string]string, error) {
 	if p.FailsOnce {
 		p.FailsOnce = false
 		p.World.fail(c)
@@ -97,7 +117,7 @@ func (p *Play) apply(_ context.Context, c diagnosis.Cause, known repair.Known) (
 	}
 	before := p.World.clone()
 	started, err := p.World.apply(c, known.Gone)
-	if err == nil && c.Kind != diagnosis.Unfinished { // its run has asked before
+	if hasActed(err) && c.Kind != diagnosis.Unfinished { // its run has asked before
 		p.checkLoss(before, c)
 	}
 	return started, err
@@ -105,11 +125,11 @@ func (p *Play) apply(_ context.Context, c diagnosis.Cause, known repair.Known) (
 
 // Finish repeats the repair after a failure, and after the person has done the tasks that it names.
 func (p *Play) Finish(ctx context.Context) {
-	for range 2 + len(p.World.members) {
+	for range 3 + len(p.World.members) {
 		result, err := p.Repair(ctx)
 		switch {
-		case errors.Is(err, errFailed):
-			p.tell("it fails")
+		case errors.Is(err, errFailed), errors.Is(err, ErrUnproven):
+			p.tell("%v", err)
 		case errors.Is(err, ErrChoice), errors.Is(err, ErrNothing):
 			p.tell("%v", err)
 			return

@@ -16,6 +16,8 @@ var (
 	ErrChoice = errors.New("the restore offers several sources")
 	// ErrNothing means that a restore has found no data.
 	ErrNothing = errors.New("there is nothing to restore")
+	// ErrUnproven means that a restore has built a cluster that serves, and is unfinished because a member refuses it.
+	ErrUnproven = errors.New("the restored cluster cannot be proven")
 )
 
 // apply carries out a remedy while some members are given up. It returns the members that it has tried to start.
@@ -25,6 +27,8 @@ func (w *World) apply(c diagnosis.Cause, gone []string) (started map[string]stri
 		w.unfinished = nil
 	}
 	switch {
+	case c.Kind == diagnosis.Unfinished && w.isUnproven:
+		return nil, w.prove(command)
 	case c.Kind == diagnosis.Stopped:
 		return w.start(c.Members), nil
 	case command.Verb == string(decide.ReplaceMember):
@@ -48,7 +52,7 @@ func (w *World) start(names []string) map[string]string {
 
 // replace gives a member a copy of the leader's data.
 func (w *World) replace(m *member) error {
-	m.runs, m.serves = false, false
+	m.stop()
 	w.settle()
 	leader := w.leader()
 	if leader == nil || m.isGone || m.isBlocked {
@@ -58,7 +62,7 @@ func (w *World) replace(m *member) error {
 	for _, other := range w.runningIn(leader.disk.cluster) {
 		other.disk.voters = voters
 	}
-	*m = member{name: m.name, disk: leader.disk.clone(), runs: true, serves: true, refuses: m.refuses}
+	*m = member{name: m.name, disk: leader.disk.clone(), runs: true, serves: true, isReady: true, refuses: m.refuses}
 	m.disk.since = m.disk.term()
 	return nil
 }
@@ -69,8 +73,11 @@ func (w *World) restore(command advice.Command, gone []string) error {
 	if slices.ContainsFunc(members, func(m *member) bool { return m.isGone || m.isBlocked }) {
 		return errors.New("a host fails the checks of the restore")
 	}
-	source := w.backup
-	if !slices.Contains(command.Flags, advice.At("b1")) {
+	if w.answeringLeader() != nil && !slices.Contains(command.Flags, replaceCluster) {
+		return ErrChoice
+	}
+	source := w.namedSource(command)
+	if source == nil {
 		var err error
 		if source, err = w.chooseSource(members); err != nil {
 			return err
@@ -86,6 +93,28 @@ func (w *World) restore(command advice.Command, gone []string) error {
 		*m = member{name: m.name, disk: found(cluster, voters, append(source.writes(), 0)), runs: true, refuses: m.refuses}
 	}
 	w.settle()
+	return w.prove(command)
+}
+
+// namedSource returns the source that the command of a restore names, or nil.
+func (w *World) namedSource(command advice.Command) *disk {
+	for _, m := range w.members {
+		if slices.Contains(command.Flags, decide.SurvivorFlag(m.name)) {
+			return m.disk
+		}
+	}
+	if slices.Contains(command.Flags, advice.At("b1")) {
+		return w.backup
+	}
+	return nil
+}
+
+// prove ends a restore with a backup, if every member answers.
+func (w *World) prove(command advice.Command) error {
+	if w.isUnproven = slices.ContainsFunc(w.members, (*member).isRefusing); w.isUnproven {
+		w.unfinished = &decide.OpenRun{ID: "r1", Resume: command}
+		return ErrUnproven
+	}
 	if w.store != StoreAway && w.store != StoreQueued { // the backup also lands in a mount point
 		w.backup, w.store = w.leader().disk.clone(), StoreCurrent
 	}
@@ -140,7 +169,7 @@ func (w *World) fail(c diagnosis.Cause) {
 	w.unfinished = &decide.OpenRun{ID: "r1", Resume: c.Remedy.Command}
 	for _, m := range w.members {
 		if c.Remedy.Command.Verb == string(decide.Restore) || m.name == c.Remedy.Command.Args[1] {
-			m.runs, m.serves = false, false
+			m.stop()
 		}
 	}
 	w.settle()

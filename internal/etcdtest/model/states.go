@@ -1,10 +1,13 @@
 // Package model is a small world of members, stores and a person, without any server. It knows which writes were
 // acknowledged, derives the facts of a diagnosis, and applies each remedy.
 //
-// Every world has the same past. A first cluster takes writes, and a recorded restore replaces it. The second cluster
-// gets a backup (the old store), and takes four batches of writes: disks from an earlier time end after the first,
-// stale ones after the second, and a current store has all. Then all members stop, each gets the disk of its value, and
-// those that run are started, the empty ones first. Each cluster that has a quorum takes one more batch.
+// Every world has the same past. A cluster takes batch 1 of the writes. If a member is [Back] or [Replaced], a recorded
+// restore then replaces that cluster. The old store has a backup of this moment. Disks from an earlier time end after
+// batch 2, stale ones after batch 3, and a current store also has the batches 4 and 5. Then all members stop, each gets
+// the disk of its value, and those that run are started, the empty ones first. Each cluster that has a quorum takes one
+// more batch.
+//
+// TestStates in e2e/hosts builds such worlds on real members, and compares them with the model.
 package model
 
 import (
@@ -34,6 +37,7 @@ const (
 	Refusing Value = "refuses" // like Serving, but requorum does not trust its certificate
 
 	Deposed    Value = "deposed"       // it has stopped as a leader, with a last entry that a later term has overruled
+	Hidden     Value = "hidden"        // like Refusing, but it can be asked on its own host
 	Dying      Value = "dies"          // like Current, but its etcd ends at each start, and names the data
 	DyingMuted Value = "dies silently" // the same, without any output
 )
@@ -43,7 +47,7 @@ var Values = []Value{Serving, Current, Stale, Lagging, Earlier, Replaced, Wiped,
 	Refusing}
 
 // AllValues also have those that only the model plays.
-var AllValues = append(slices.Clone(Values), Deposed, Dying, DyingMuted)
+var AllValues = append(slices.Clone(Values), Deposed, Hidden, Dying, DyingMuted)
 
 // A Store is the state of the stores.
 type Store string
@@ -61,7 +65,7 @@ const (
 // Stores are all states of the stores.
 var Stores = []Store{StoreCurrent, StoreOld, StoreAway, StoreUnmounted, StoreNone, StoreQueued}
 
-// A State is a cluster in which a repair begins. Its members are named m1, m2 and so on.
+// A State is a cluster in which a repair begins. Its members are named h1, h2 and so on.
 type State struct {
 	Members []Value
 	Store   Store
@@ -73,6 +77,26 @@ func (s State) String() string {
 		values = append(values, string(v))
 	}
 	return fmt.Sprintf("%s; store %s", strings.Join(values, ", "), s.Store)
+}
+
+func (s State) names() (all []string) {
+	for i := range s.Members {
+		all = append(all, fmt.Sprint("h", i+1))
+	}
+	return all
+}
+
+// Restored returns the members on which the restore of the past has built its cluster, or nil if there was no restore.
+func (s State) Restored() (names []string) {
+	if s.count(Back, Replaced) == 0 {
+		return nil
+	}
+	for i, name := range s.names() {
+		if s.Members[i] != Back || s.count(Back) == len(s.Members) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (s State) count(values ...Value) (n int) {

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
@@ -15,11 +14,18 @@ type member struct {
 	disk *disk // nil without data
 
 	runs, serves       bool
+	isReady            bool // it has served since its start; until then, etcd talks to no client
 	isGone, isBlocked  bool
 	refuses            bool
+	admitsHost         bool       // although it refuses
 	dies               bool       // on its present data
 	lastEnd, deathLine *fatal.End // how its last run has ended, and how each start ends
 }
+
+func (m *member) stop() { m.runs, m.serves, m.isReady = false, false, false }
+
+func (m *member) answers() bool    { return m.isReady && !m.refuses }
+func (m *member) isRefusing() bool { return m.isReady && m.refuses }
 
 // A World has members, stores, and the truth about the writes.
 type World struct {
@@ -32,23 +38,23 @@ type World struct {
 	acknowledged []write
 	// hasLiar means that a member has forgotten writes and looks like one that has not, so that no fact can show a loss.
 	hasLiar bool
-	writes  write // the number of the last one
+	// hasOverwritten means that a leader has replaced committed writes of a member, which raft never expects.
+	hasOverwritten bool
+	writes         write // the number of the last one
 	// unfinished is a run that has failed, or nil.
 	unfinished *decide.OpenRun
+	isUnproven bool // that run lacks only its proof
 }
 
 // New returns the world of a state.
 func New(s State) *World {
-	w := &World{store: s.Store, history: []string{"first", "second"}, writes: 6, acknowledged: []write{1, 2, 3, 4, 5}}
-	var all, restored []string
-	for i, v := range s.Members {
-		name := fmt.Sprint("m", i+1)
-		if all = append(all, name); v != Back || s.count(Back) == len(s.Members) {
-			restored = append(restored, name)
-		}
-	}
+	w := &World{store: s.Store, history: []string{"first"}, writes: 6, acknowledged: []write{1, 2, 3, 4, 5}}
+	all := s.names()
 	first := found("first", all, nil).with(2, 0, 1)
-	begun := found("second", restored, first.writes()).with(2, 0)
+	begun := first
+	if restored := s.Restored(); len(restored) > 0 {
+		w.history, begun = append(w.history, "second"), found("second", restored, first.writes()).with(2, 0)
+	}
 	earlier := begun.with(2, 2)
 	stale := earlier.with(2, 3)
 	current := stale.with(3, 0, 4, 5)
@@ -62,8 +68,9 @@ func New(s State) *World {
 		if !isSpecial {
 			d = current
 		}
-		m := &member{name: all[i], disk: d.clone(), isGone: v == Gone, isBlocked: v == Blocked, refuses: v == Refusing,
-			runs: slices.Contains([]Value{Serving, Lagging, Empty, Back, Refusing}, v), dies: v == Dying || v == DyingMuted}
+		m := &member{name: all[i], disk: d.clone(), isGone: v == Gone, isBlocked: v == Blocked,
+			refuses: v == Refusing || v == Hidden, admitsHost: v == Hidden, dies: v == Dying || v == DyingMuted,
+			runs: slices.Contains([]Value{Serving, Lagging, Empty, Back, Refusing, Hidden}, v)}
 		if v == Damaged {
 			m.disk.isDamaged = true
 		}
@@ -72,33 +79,17 @@ func New(s State) *World {
 		}
 		w.members = append(w.members, m)
 	}
-	if s.count(Back, Replaced) == 0 { // then no restore is needed, and an empty member has the id of the others
-		w.skipRestore(begun, current)
-	}
 	w.backup = current
 	if s.Store == StoreOld {
 		w.backup = begun
 	} else if s.Store == StoreQueued {
 		w.queued = current
 	}
-	isMinority := len(restored)-s.count(Stale, Lagging, Deposed) >= lineage.Majority(len(restored))
+	isMinority := len(begun.voters)-s.count(Stale, Lagging, Deposed) >= lineage.Majority(len(begun.voters))
 	hasNoTraceOfRestore := s.count(Back, Replaced) > 0 && s.count(Back, Replaced, Wiped, Empty, Gone) == len(s.Members)
 	w.hasLiar = s.count(Earlier) > 0 || !isMinority || hasNoTraceOfRestore
 	w.settle()
 	return w
-}
-
-// skipRestore makes the second cluster the only one that there ever was.
-func (w *World) skipRestore(stored ...*disk) {
-	w.history, w.acknowledged = []string{"second"}, without(w.acknowledged, []write{1})
-	for _, m := range w.members {
-		if m.disk != nil {
-			stored = append(stored, m.disk)
-		}
-	}
-	for _, d := range stored {
-		d.cluster, d.base = "second", nil
-	}
 }
 
 func (w *World) clone() *World {
@@ -151,8 +142,10 @@ func (w *World) settle() {
 			led = w.elect(slices.MinFunc(winners, func(a, b *member) int { return a.disk.compare(b.disk) }), members)
 		}
 		for _, m := range members {
+			committed := m.disk.writesUpTo(m.disk.commit)
+			w.hasOverwritten = w.hasOverwritten || len(without(committed, led.writes())) > 0
 			since := m.disk.since
-			if m.disk, m.serves = led.clone(), true; since == 0 {
+			if m.disk, m.serves, m.isReady = led.clone(), true, true; since == 0 {
 				since = led.term()
 			}
 			m.disk.since = since
@@ -173,18 +166,34 @@ func (w *World) elect(leader *member, members []*member) *disk {
 }
 
 // leader returns a member that serves, of the newest cluster that does; or nil.
-func (w *World) leader() *member {
+func (w *World) leader() *member { return w.newestWith(func(m *member) bool { return m.serves }) }
+
+// newestWith returns a member with data that matches, of the newest cluster that has one; or nil.
+func (w *World) newestWith(matches func(*member) bool) *member {
 	for _, cluster := range slices.Backward(w.history) {
-		if serving := w.membersWith(func(m *member) bool { return m.serves && m.disk.cluster == cluster }); len(serving) > 0 {
-			return serving[0]
+		if found := w.membersWith(func(m *member) bool { return matches(m) && m.disk.cluster == cluster }); len(found) > 0 {
+			return found[0]
 		}
 	}
 	return nil
 }
 
-// Lost returns how many acknowledged batches of writes the cluster lacks. It lacks all unless it serves.
-func (w *World) Lost() int { return len(w.lacks(w.acknowledged)) }
+// IsDefined reports whether raft defines what real members do in this world. It does not once a member has met a leader
+// that lacks its committed writes: either of them can crash, or both continue with different data.
+func (w *World) IsDefined() bool { return !w.hasOverwritten }
 
+// Served returns the numbers of the batches that each member serves, in the order in which they were written.
+func (w *World) Served() map[string][]int {
+	served := map[string][]int{}
+	for _, m := range w.membersWith(func(m *member) bool { return m.serves }) {
+		for _, batch := range without(m.disk.writes(), []write{0}) {
+			served[m.name] = append(served[m.name], int(batch))
+		}
+	}
+	return served
+}
+
+// lacks returns those of some writes that the cluster lacks. It lacks all unless it serves.
 func (w *World) lacks(writes []write) []write {
 	if leader := w.leader(); leader != nil {
 		return without(writes, leader.disk.writes())

@@ -1,0 +1,43 @@
+package hosts
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+)
+
+// login returns the options with which root runs a command on the host.
+func (h *debian) login(t testing.TB, env ...string) command.Options {
+	return command.Options{Through: append([]string{"nsenter", "--all", "-t", h.init(t), "--",
+		"env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin"}, env...)}
+}
+
+var question = regexp.MustCompile(`Type (\w+) to continue: |(?:Is it true that )?(.*?)\? \[yes/no\] `)
+
+// converse runs a command on a terminal. It types the name of the cluster, and confirms the conditions that are true.
+func converse(t testing.TB, o command.Options, isTrue func(condition string) bool, args ...string) command.Result {
+	keyboard, terminal := command.OpenTerminal(t)
+	o.Through = append([]string{"sh", "-c", `exec "$@" <"$0"`, terminal}, o.Through...)
+	c := command.Start(t, o, args...)
+	for answered := 0; ; { // until the command ends, or its time is over
+		select {
+		case <-c.Ended():
+			return c.Wait(t)
+		case <-time.After(50 * time.Millisecond):
+		}
+		for _, asked := range question.FindAllStringSubmatch(c.Stderr.String(), -1)[answered:] {
+			switch name, condition := asked[1], asked[2]; {
+			case name != "":
+				fmt.Fprintln(keyboard, name)
+			case isTrue(condition):
+				fmt.Fprintln(keyboard, "yes")
+			default:
+				fmt.Fprintln(keyboard, "no")
+			}
+			answered++
+		}
+	}
+}
