@@ -29,8 +29,10 @@ type Certs struct {
 	Server  KeyPair // signed by CA
 	Client  KeyPair // signed by CA
 	Expired KeyPair // signed by CA, expired an hour ago
-	OtherCA string  // not trusted by anyone
-	Foreign KeyPair // signed by OtherCA
+	// OnlyServer is signed by CA, and no client may use it. Misnamed is for the host etcd.example only.
+	OnlyServer, Misnamed KeyPair
+	OtherCA              string  // not trusted by anyone
+	Foreign              KeyPair // signed by OtherCA
 
 	pool *x509.CertPool
 }
@@ -51,6 +53,12 @@ func NewCerts(t testing.TB, dir string, addresses ...net.IP) *Certs {
 		Server:  ca.issue(t, dir, "server", valid),
 		Client:  ca.issue(t, dir, "client", valid),
 		Expired: ca.issue(t, dir, "expired", time.Now().Add(-time.Hour)),
+		OnlyServer: ca.issue(t, dir, "only-server", valid, func(c *x509.Certificate) {
+			c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		}),
+		Misnamed: ca.issue(t, dir, "misnamed", valid, func(c *x509.Certificate) {
+			c.DNSNames, c.IPAddresses = []string{"etcd.example"}, nil
+		}),
 		OtherCA: other.file,
 		Foreign: other.issue(t, dir, "foreign", valid),
 		pool:    pool,
@@ -95,7 +103,8 @@ func newAuthority(t testing.TB, dir, name string, addresses []net.IP) *authority
 	return &authority{file: file, cert: cert, key: key, addresses: addresses}
 }
 
-func (a *authority) issue(t testing.TB, dir, name string, notAfter time.Time) KeyPair {
+func (a *authority) issue(t testing.TB, dir, name string, notAfter time.Time,
+	changes ...func(*x509.Certificate)) KeyPair {
 	t.Helper()
 	key := newKey(t)
 	template := &x509.Certificate{
@@ -107,6 +116,9 @@ func (a *authority) issue(t testing.TB, dir, name string, notAfter time.Time) Ke
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		DNSNames:     []string{"localhost"},
 		IPAddresses:  append([]net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}, a.addresses...),
+	}
+	for _, change := range changes {
+		change(template)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {

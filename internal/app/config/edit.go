@@ -76,6 +76,16 @@ func (e *Edit) AddAgent(written string) {
 	})
 }
 
+// SetWritten sets a key to its value in written, which is a mapping in YAML.
+func (e *Edit) SetWritten(key, written string) {
+	var doc yaml.Node
+	if err := yaml.Unmarshal([]byte(written), &doc); err != nil {
+		e.err = cmp.Or(e.err, err)
+		return
+	}
+	e.change(key, func(n *yaml.Node) { replace(n, entry(doc.Content[0], key)) })
+}
+
 // A KeyValue is a value of a member. Its key is written as in messages, such as service.systemd.
 type KeyValue struct{ Key, Value string }
 

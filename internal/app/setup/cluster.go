@@ -173,7 +173,11 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	near := here.around(containers)
 	found, cfg, err := connect(ctx, f, near, containers, o)
 	isHere := len(containers) == 0 || here.containers[containers[0]].Engine.Elsewhere == ""
-	if !named && isHere && (errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)) {
+	isDown := errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrNoLeader)
+	switch {
+	case isHere && isDown && named && o.InOutage:
+		return inspectDeadAt(ctx, f, o, err)
+	case isHere && isDown && !named && (o.InOutage || !errors.Is(err, cluster.ErrTLS)): // else a flag can help
 		return inspectDead(ctx, f, o)
 	}
 	if err != nil {

@@ -30,7 +30,9 @@ type Search struct {
 	// AssumesLayout gives the members whose hosts cannot be inspected the paths and the service of the one here. A
 	// restore compares them with each host that it reaches.
 	AssumesLayout bool
-	RepairDir     string // has what earlier repairs have found; "" to use nothing of it
+	// InOutage means that the data names the members also if endpoints are given, or if the TLS handshake fails.
+	InOutage  bool
+	RepairDir string // has what earlier repairs have found; "" to use nothing of it
 }
 
 // errNoServer means that this machine shows no etcd.
@@ -95,6 +97,25 @@ func inspectDead(ctx context.Context, f config.Flags, o Options) (*Cluster, erro
 		return nil, err
 	}
 	return c, c.inspectOthers(ctx, cfg, o)
+}
+
+// inspectDeadAt is inspectDead for the cluster at the endpoints of the flags, which have failed with silence.
+func inspectDeadAt(ctx context.Context, f config.Flags, o Options, silence error) (*Cluster, error) {
+	here, err := thisMachine(ctx, local.Installed)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range here.withClientURLs() {
+		isAt := func(endpoint string) bool { return findURL(clientURLs(s), endpoint) != "" }
+		if o.DataDir == "" && slices.ContainsFunc(f.Endpoints, isAt) && hasDatabase(s.Flags.DataDir) {
+			o.DataDir = s.Flags.DataDir
+		}
+	}
+	if o.DataDir == "" {
+		return nil, ChoiceError(fmt.Sprintf("the cluster does not answer (%s), and no etcd with data on this machine has "+
+			"one of its endpoints: run this on a member, as root; if this is one, give --data-dir", oneLine(silence)))
+	}
+	return inspectDead(ctx, f, o)
 }
 
 // chooseServer returns the only server, or the one with a data dir. Without a match, only the data dir is known.

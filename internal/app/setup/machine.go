@@ -122,9 +122,9 @@ func (h machine) unassigned(members []foundMember) []local.Server {
 	})
 }
 
-// assignStopped finds the members whose containers are stopped, beside some containers of their cluster.
+// assignStopped finds the members that are stopped on this machine. names are containers of their cluster, if any.
 func (c *Cluster) assignStopped(ctx context.Context, names []string) error {
-	if len(names) == 0 || !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.flags == nil }) {
+	if !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.flags == nil }) {
 		return nil
 	}
 	here, err := thisMachine(ctx, local.Installed)

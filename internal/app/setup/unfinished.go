@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,22 +14,27 @@ import (
 var commentedMembers = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(missingMembers) +
 	`.*\n    # members:\n(?:    #   .*\n)+`)
 
-// IsFromInit reports whether init or config recover has written a file, and whether the members in it are still a
-// comment.
-func IsFromInit(file string) (isFromInit, lacksMembers bool) {
+// IsFromInit reports whether init or config recover has written a file.
+func IsFromInit(file string) bool {
 	text, _ := disk.ReadFile(file) // a file that cannot be read is not changed
-	isFromInit = bytes.HasPrefix(text, []byte(initMark)) || bytes.HasPrefix(text, []byte(config.RecoveredMark))
-	return isFromInit, commentedMembers.Match(text)
+	return bytes.HasPrefix(text, []byte(initMark)) || bytes.HasPrefix(text, []byte(config.RecoveredMark))
 }
 
-// CompleteMembers replaces the members that an earlier init has left as a comment. All other lines stay.
-func (d Draft) CompleteMembers(file string) error {
+// MembersText returns the members as lines of the cluster's configuration. They are a comment unless the draft is
+// complete.
+func (d Draft) MembersText() string {
 	var b strings.Builder
 	d.writeMembers(func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) })
-	return editFile(file, func(text []byte) ([]byte, error) {
-		if len(commentedMembers.FindAll(text, 2)) != 1 {
-			return nil, errors.New("it does not have one comment with members")
-		}
-		return commentedMembers.ReplaceAllLiteral(text, []byte(b.String())), nil
-	})
+	return b.String()
+}
+
+// AddMembers returns a configuration with the members of a complete draft. They take the place of those that an earlier
+// init has left as a comment. All other lines stay.
+func (d Draft) AddMembers(file []byte) ([]byte, error) {
+	if len(commentedMembers.FindAll(file, 2)) == 1 {
+		file = commentedMembers.ReplaceAllLiteral(file, nil)
+	}
+	edit := config.NewEdit(file, d.Cluster)
+	edit.SetWritten("members", d.MembersText())
+	return edit.Text()
 }

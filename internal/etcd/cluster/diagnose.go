@@ -22,6 +22,9 @@ const diagnoseTimeout = 2 * time.Second
 // server responds with its own settings.
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
+// autoTLSIssuer is the issuer of the certificate that etcd signs for itself; see SelfCert in etcd's package transport.
+const autoTLSIssuer = "O=etcd"
+
 // diagnosis is the reason why an endpoint cannot be used.
 type diagnosis struct {
 	what, advice string
@@ -168,11 +171,16 @@ func (e *endpoint) diagnoseHandshake(ctx context.Context, err error) *diagnosis 
 
 func diagnoseAuthority(c *x509.Certificate) *diagnosis {
 	what := "certificate not trusted: the server's is signed by an authority that is unknown here"
-	if c != nil {
+	switch {
+	case c == nil:
+	case c.Issuer.String() == autoTLSIssuer:
+		return &diagnosis{what: "certificate not trusted: etcd has made its own, with --auto-tls",
+			advice: "set tls.ca or --ca to one file with fixtures/client/cert.pem from the data dir of each member"}
+	default:
 		what += fmt.Sprintf(" (issuer %q)", c.Issuer)
 	}
 	return &diagnosis{what: what,
-		advice: "set tls.ca to the certificate of the authority that signs etcd's server certificates"}
+		advice: "set tls.ca or --ca to the certificate of the authority that signs etcd's server certificates"}
 }
 
 func diagnoseExpired(c *x509.Certificate) *diagnosis {
@@ -189,8 +197,8 @@ func (e *endpoint) diagnoseHostname(c *x509.Certificate) *diagnosis {
 	if c != nil {
 		what += fmt.Sprintf(" but for %q", certificateNames(c))
 	}
-	return &diagnosis{what: what, advice: "use one of these names in the endpoint, or issue the certificate " +
-		"for this one"}
+	return &diagnosis{what: what, advice: "set tls.server_name or --server-name to one of these names, or issue " +
+		"the certificate for this one"}
 }
 
 // diagnoseAlert returns why the server ended the handshake. alert is the TLS alert that it sent.
@@ -198,13 +206,15 @@ func (e *endpoint) diagnoseAlert(alert error) *diagnosis {
 	switch {
 	case !slices.Contains(certificateAlerts, strings.TrimPrefix(alert.Error(), "tls: ")):
 		return &diagnosis{what: fmt.Sprintf("the server ended the handshake: %v", alert)}
+	case e.hasServerCertificate():
+		return &diagnosis{what: "the server does not accept the client certificate, which is only for servers",
+			advice: "set tls.cert and tls.key, or --cert and --key, to a certificate for client authentication"}
 	case e.hasCertificate():
 		return &diagnosis{what: fmt.Sprintf("the server does not accept the client certificate: %v", alert),
-			advice: "check that tls.cert is signed by etcd's --trusted-ca-file, not expired " +
-				"and allowed for client authentication"}
+			advice: "check that tls.cert or --cert is signed by etcd's --trusted-ca-file, and not expired"}
 	}
 	return &diagnosis{what: fmt.Sprintf("the server wants a client certificate: %v", alert),
-		advice: "set tls.cert and tls.key"}
+		advice: "set tls.cert and tls.key, or --cert and --key"}
 }
 
 // acceptsPlain reports whether the server responds without TLS.
@@ -229,6 +239,17 @@ var certificateAlerts = []string{
 
 func (e *endpoint) hasCertificate() bool {
 	return len(e.tls.Certificates) > 0 || e.tls.GetClientCertificate != nil
+}
+
+// hasServerCertificate reports whether the client certificate is limited to other uses than that of a client.
+func (e *endpoint) hasServerCertificate() bool {
+	chain, _ := clientChain(e.tls) // one that cannot be read was not sent
+	if len(chain) == 0 || len(chain[0].ExtKeyUsage) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(chain[0].ExtKeyUsage, func(use x509.ExtKeyUsage) bool {
+		return use == x509.ExtKeyUsageClientAuth || use == x509.ExtKeyUsageAny
+	})
 }
 
 // certificateNames returns the host names and addresses of the certificate, or else its common name.

@@ -139,11 +139,12 @@ func diagnoseRejection(cause error, op, user string) *diagnosis {
 	switch {
 	case errors.Is(cause, rpctypes.ErrAuthFailed):
 		return &diagnosis{what: fmt.Sprintf("etcd does not accept user %q with this password", user),
-			advice:    "check username and password_file, or try: etcdctl --user " + user + " endpoint status",
+			advice:    "correct username and password_file, or --username and --password-file",
 			sentinels: []error{ErrAuth}}
 	case errors.Is(cause, rpctypes.ErrUserEmpty) && user == "":
 		return &diagnosis{what: "etcd has authentication enabled and no user name is configured",
-			advice: "configure username and password_file of a user with the root role", sentinels: []error{ErrAuth}}
+			advice:    "set username and password_file, or --username and --password-file, for a user with the root role",
+			sentinels: []error{ErrAuth}}
 	case isTokenRejected(cause):
 		return &diagnosis{
 			what: fmt.Sprintf("etcd does not accept the token it gave user %q: %v", user,

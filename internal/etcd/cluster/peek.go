@@ -121,21 +121,20 @@ func firstExpiry(chain []*x509.Certificate) time.Time {
 
 // ClientCertificate returns the expiry date of the client certificate, or the zero time without a certificate.
 func (c *Client) ClientCertificate() (time.Time, error) {
-	chain, err := c.clientChain()
+	chain, err := clientChain(c.options.TLS)
 	return firstExpiry(chain), err
 }
 
 // certificateUser returns the name by which etcd knows the client certificate, or "".
 func (c *Client) certificateUser() string {
-	if chain, _ := c.clientChain(); len(chain) > 0 { // after an error, no request succeeds
+	if chain, _ := clientChain(c.options.TLS); len(chain) > 0 { // after an error, no request succeeds
 		return chain[0].Subject.CommonName
 	}
 	return ""
 }
 
 // clientChain returns the client certificate and its issuers, or nil without one.
-func (c *Client) clientChain() ([]*x509.Certificate, error) {
-	config := c.options.TLS
+func clientChain(config *tls.Config) ([]*x509.Certificate, error) {
 	if config == nil {
 		return nil, nil
 	}

@@ -39,7 +39,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 			return nil, err
 		}
 	}
-	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, RepairDir: setup.RepairDir(spool)}
+	search := setup.Search{DataDir: f.dataDir, AssumesLayout: true, InOutage: true, RepairDir: setup.RepairDir(spool)}
 	if file, isFile := strings.CutPrefix(f.from, "file:"); isFile {
 		db, err := openDatabase(ctx, file, spool)
 		if err != nil {

@@ -44,8 +44,8 @@ the next steps. Backups are signed with a new key, requorum-signing.key.
 With the package, it enables the service, which takes that backup. First it names the secrets that the service
 needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
 
-Repeat it to complete the members or to start the service: keys and settings stay. It changes nothing in etcd. The
-cluster is called etcd unless you give another name.`,
+Repeat it to start the service, or to add the members to any configuration without them: keys and settings stay. It
+changes nothing in etcd. The cluster is called etcd unless you give another name.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
   requorum init dcs --store 's3://backups?region=eu-central-1' --encrypt --share-secrets
@@ -87,7 +87,7 @@ type initialized struct {
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
 	env.ConfigFile = cmp.Or(env.ConfigFile, setup.DefaultFile())
 	keyFile := filepath.Join(filepath.Dir(env.ConfigFile), "requorum.key")
-	if canContinueInit(env.App, f) {
+	if canContinueInit(env, name, f) {
 		return initAgain(ctx, env, name, f)
 	}
 	if err := refuseExisting(env.ConfigFile, "-c FILE writes another one"); err != nil {
@@ -191,7 +191,7 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 		}
 		env.PrintNote("etcd does not serve here, so there is no backup yet. Next: %srepair %s", env.CommandPrefix(),
 			d.Cluster)
-		if canContinueInit(env.App, f) {
+		if canContinueInit(env, d.Cluster, f) {
 			env.PrintNote("Afterwards: %s", repeatInit(env.App, d.Cluster, f))
 		}
 		if env.JSON() {

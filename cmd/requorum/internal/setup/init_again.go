@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -12,11 +13,17 @@ import (
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
-// canContinueInit reports whether the configuration is from an earlier init that may have left something to do.
-func canContinueInit(a *cli.App, f initFlags) bool {
-	isFromInit, lacksMembers := setup.IsFromInit(a.ConfigFile)
-	return isFromInit && (lacksMembers || f.cron || setup.ServiceFor(a.ConfigFile) != nil)
+// canContinueInit reports whether the configuration has a cluster without members, or is from an earlier init that may
+// have left something else to do.
+func canContinueInit(env *wiring.Env, name string, f initFlags) bool {
+	if setup.IsFromInit(env.ConfigFile) && (f.cron || setup.ServiceFor(env.ConfigFile) != nil) {
+		return true
+	}
+	t, err := env.Target(name)
+	return err == nil && lacksMembers(t.Cluster)
 }
+
+func lacksMembers(cl *config.Cluster) bool { return len(cl.Members) == 0 && cl.StatefulSet == nil }
 
 // initAgain does what an earlier init has left: it completes the members, and starts the service. Keys and settings
 // stay.
@@ -38,26 +45,52 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 	if len(cl.Signers) > 0 {
 		result.Signer = string(cl.Signers[0])
 	}
-	if _, lacksMembers := setup.IsFromInit(env.ConfigFile); lacksMembers && !result.Restore {
-		reach := config.Flags{Cluster: cl.Name, Endpoints: setting.Texts(cl.Endpoints), Username: cl.Username,
-			Password: cl.Password.Reveal(), PasswordFile: string(cl.PasswordFile)}
-		if cl.TLS != nil {
-			reach.TLS = *cl.TLS
-		}
-		found, err := env.InspectCluster(ctx, reach, setup.Search{DataDir: f.dataDir})
-		if err != nil {
-			return err
-		}
-		env.PrintNote("%s", found)
-		if d := found.Draft(reach, wiring.Hostname()); d.Complete() {
-			if err := d.CompleteMembers(env.ConfigFile); err != nil {
-				return err
-			}
-			result.Restore = true
-			env.PrintNote("wrote the members to %s", env.ConfigFile)
-		}
+	if !lacksMembers(cl) {
+		return firstBackup(ctx, env, result, f)
 	}
-	return firstBackup(ctx, env, result, f)
+	d, err := addMembers(ctx, env, t, f)
+	if err != nil {
+		return err
+	}
+	switch result.Restore = d.Complete(); {
+	case setup.IsFromInit(env.ConfigFile) && !d.IsDead():
+		return firstBackup(ctx, env, result, f)
+	case !d.Complete():
+		fmt.Fprint(env.Err, d.MembersText())
+		return fmt.Errorf("%s is not changed: repair what the warnings name and repeat this, or complete these lines and "+
+			"add them to cluster %s", env.ConfigFile, cl.Name)
+	case env.JSON():
+		return env.PrintResult(result, nil)
+	}
+	fmt.Fprintf(env.Out, "%s has its members now. Next: %srepair %[1]s\n", cl.Name, env.CommandPrefix())
+	return nil
+}
+
+// addMembers inspects the configured cluster, also if it does not serve. It writes the members if it has seen them all.
+func addMembers(ctx context.Context, env *wiring.Env, t *wiring.Target, f initFlags) (d setup.Draft, err error) {
+	cl := t.Cluster
+	reach := config.Flags{Cluster: cl.Name, Endpoints: setting.Texts(cl.Endpoints), Username: cl.Username,
+		Password: cl.Password.Reveal(), PasswordFile: string(cl.PasswordFile)}
+	if cl.TLS != nil {
+		reach.TLS = *cl.TLS
+	}
+	found, err := env.InspectCluster(ctx, reach, setup.Search{DataDir: f.dataDir, InOutage: true})
+	if err != nil {
+		return d, err
+	}
+	env.PrintNote("%s", found)
+	if d = found.Draft(reach, wiring.Hostname()); !d.Complete() {
+		return d, nil
+	}
+	old, err := disk.ReadFile(t.Config.File)
+	if err != nil {
+		return d, err
+	}
+	text, err := d.AddMembers(old)
+	if err != nil {
+		return d, fmt.Errorf("edit %s: %w", t.Config.File, err)
+	}
+	return d, saveConfig(ctx, t, old, text)
 }
 
 // findContradiction returns a flag that asks for something else than the configuration has, or "".
@@ -88,6 +121,8 @@ func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) st
 		return "--unencrypted"
 	case slices.ContainsFunc(f.Recipients, isOtherRecipient):
 		return "--recipient"
+	case f.CA != "" && !disk.IsSameFile(f.CA, string(tls.CA)):
+		return "--ca"
 	case f.Cert != "" && !disk.IsSameFile(f.Cert, string(tls.Cert)):
 		return "--cert"
 	case f.Username != "" && f.Username != cl.Username:

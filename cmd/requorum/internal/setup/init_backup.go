@@ -21,7 +21,7 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 	}
 	if err := checkNewConfig(ctx, env); err != nil {
 		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", env.CommandPrefix(), result.Cluster)
-		if canContinueInit(env.App, f) {
+		if canContinueInit(env, result.Cluster, f) {
 			next = repeatInit(env.App, result.Cluster, f)
 		}
 		env.PrintNote("correct %s, then: %s", env.ConfigFile, next)
