@@ -28,6 +28,7 @@ type lonePrimary struct {
 	scope, url string
 	on         atomic.Bool
 	seen       atomic.Int64 // when etcd last answered it
+	promotions atomic.Int64 // each has begun a timeline
 }
 
 func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -37,9 +38,9 @@ func (p *lonePrimary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/config":
 		fmt.Fprint(w, `{"ttl":30,"loop_wait":1}`)
 	case r.URL.Path == "/patroni":
-		fmt.Fprintf(w, `{"state":"running","role":"primary","timeline":1,"xlog":{"location":%d},"dcs_last_seen":%d,`+
+		fmt.Fprintf(w, `{"state":"running","role":"primary","timeline":%d,"xlog":{"location":%d},"dcs_last_seen":%d,`+
 			`"database_system_identifier":%q,"patroni":{"version":"4.1.4","scope":%q,"name":"a"}}`,
-			time.Now().UnixMilli(), p.seen.Load(), scopeSystemID, p.scope)
+			1+p.promotions.Load(), time.Now().UnixMilli(), p.seen.Load(), scopeSystemID, p.scope)
 	case r.URL.Path != "/primary":
 		w.WriteHeader(http.StatusNotFound)
 	}

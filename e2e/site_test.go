@@ -53,7 +53,8 @@ var mainJobs = []string{
 	"TestInit", "TestTotalLoss", "TestTwoStores", "TestLockedBackup", "TestExportAndImport", "TestCapturedPast",
 	"TestCapturedRestore", "TestDrillPastRevision", "TestRollbackAfterWrites", "TestRestoreBeforeMistake",
 	"TestRestoreKeysIsUndone", "TestReadThePast", "TestRecoverConfiguration", "TestJSONContract", "TestDefaultOutput",
-	"TestRefusals", "TestServe",
+	"TestRefusals", "TestServe", "TestRepairWhileTheStoreIsAway", "TestRepairOfACriticalCluster",
+	"TestRepairAfterAWrongDataDir",
 }
 
 func newSite(t *testing.T, o siteOptions) *site {

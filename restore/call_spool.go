@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/store/progress"
@@ -185,7 +186,8 @@ func (sp *spool) killedPlanning() (at time.Time) {
 	return at
 }
 
-// openBriefly writes the database of a source to the spool and checks it. The caller calls remove.
+// openBriefly writes the database of a source to the spool and checks it. Its index has the keys of the agents. The
+// caller calls remove.
 func (sp *spool) openBriefly(ctx context.Context, src *state.Source) (db *state.Database, remove func(),
 	err error) {
 	name := catalog.NewID(catalog.KindRun)
@@ -200,7 +202,8 @@ func (sp *spool) openBriefly(ctx context.Context, src *state.Source) (db *state.
 		}
 	}
 	if err == nil {
-		db, err = state.Open(ctx, state.Point{Source: src}, f, state.OpenOptions{Progress: progress.Discard{}})
+		db, err = state.Open(ctx, state.Point{Source: src}, f,
+			state.OpenOptions{Progress: progress.Discard{}, Select: dbfile.Select(agents.Selection(sp.Agents))})
 	}
 	if err != nil {
 		remove()

@@ -334,6 +334,32 @@ func (fl *fleet) compareHistory(ctx context.Context, o *observation) identity.Co
 	return identity.CompareHistory(ctx, c, o.statuses, fl.Repository, fl.Now())
 }
 
+// findReplacedBy returns the ids of the clusters that the run of a journal has replaced, if its member is still of the
+// cluster that the run has built. A cluster that a person has accepted since does not count. The journal can be nil.
+func (h *storedHistory) findReplacedBy(j *Journal, clusterID string) (ids []string) {
+	if j == nil || j.Plan.Prepared == nil || j.Plan.Prepared.ClusterID != clusterID || !j.Plan.proven() {
+		return nil
+	}
+	current, _ := catalog.Current(h.lines)
+	for _, old := range j.Plan.Disks {
+		isAccepted := current.Accepted && current.ClusterID == old.ClusterID
+		if old.ClusterID != "" && old.ClusterID != clusterID && !isAccepted {
+			ids = append(ids, old.ClusterID)
+		}
+	}
+	return ids
+}
+
+// haveDiverged reports whether the members that serve are known to have different data.
+func (fl *fleet) haveDiverged(ctx context.Context, o *observation) bool {
+	c, err := fl.Connect(o.healthy)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = c.Close() }() // only reads
+	return c.CompareData(ctx, o.statuses).What != ""
+}
+
 // The rest of this file has what a restore must consider if changes were captured after its backup.
 
 // listCaptured lists the changes after the last backups of the lines that have recent ones.

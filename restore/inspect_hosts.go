@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -150,6 +151,14 @@ func checkFlags(m Member, s State) []Check {
 			Detail: "as configured, but not all of etcd's settings can be seen in " + f.From}}
 	}
 	return []Check{{Name: "flags", Member: m.Name, Status: CheckOK, Detail: "as configured, by " + f.From}}
+}
+
+// findForceNewCluster returns where the etcd of a member has force-new-cluster, or "".
+func findForceNewCluster(s State) string {
+	if s.Flags == nil || !s.Flags.ForceNewCluster {
+		return ""
+	}
+	return cmp.Or(s.Flags.File, s.Flags.From)
 }
 
 // spareBytes is the room that a staged member needs beside its database, for WAL, snapshot and journal.

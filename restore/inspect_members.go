@@ -33,6 +33,8 @@ type observation struct {
 	hidden map[string][]string
 	// unnamed are the members that serve and are not configured.
 	unnamed []string
+	// outside are the client URLs that [observation.keepCluster] has left out.
+	outside []string
 	// pids are the processes that each member was seen with: a member that crashes repeatedly has many.
 	pids map[string][]int
 	// last is the newest list of the cluster's members in backups and on disks, or nil.
@@ -334,6 +336,28 @@ func inspectMembers(ctx context.Context, members []Placed, req InspectRequest) (
 		}
 	}
 	return found, failed, nil
+}
+
+// clusterAt returns the cluster id that a member has reported, or "".
+func (o *observation) clusterAt(clientURL string) string {
+	for _, s := range o.statuses {
+		if s.Endpoint == clientURL && s.Err == nil {
+			return cluster.HexID(s.ClusterID)
+		}
+	}
+	return ""
+}
+
+// keepCluster leaves out the members that serve another cluster than the one with this id.
+func (o *observation) keepCluster(id string) {
+	for _, url := range o.healthy {
+		if own := o.clusterAt(url); own != "" && own != id {
+			o.outside = append(o.outside, url)
+		}
+	}
+	isOutside := func(url string) bool { return slices.Contains(o.outside, url) }
+	o.healthy = slices.DeleteFunc(o.healthy, isOutside)
+	o.statuses = slices.DeleteFunc(o.statuses, func(s cluster.MemberStatus) bool { return isOutside(s.Endpoint) })
 }
 
 // servesAs reports whether a member of the cluster with this id serves.

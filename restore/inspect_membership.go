@@ -152,9 +152,9 @@ func (o *observation) servingBeside(m Member) []string {
 	return others
 }
 
-// connectWithout connects to all configured members except one.
-func (r *call) connectWithout(name string) (*cluster.Client, error) {
-	c, err := r.Connect(clientURLs(except(r.Members, []string{name})))
+// connectWithout connects to the configured members that stay in the cluster of a replacement.
+func (r *call) connectWithout(rep *Replace) (*cluster.Client, error) {
+	c, err := r.Connect(clientURLs(except(r.Members, append([]string{rep.Member}, rep.Outsiders...))))
 	if err != nil {
 		return nil, fmt.Errorf("connect to the other members of cluster %s: %w", r.Cluster, err)
 	}

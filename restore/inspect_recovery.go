@@ -229,7 +229,7 @@ func (dr *diskReader) explainUnsalvaged(s lineage.Disk, damage, err error) ([]ad
 	err = fmt.Errorf("%w; it cannot be rebuilt from its raft log: %w", damage, err)
 	if errors.Is(err, salvage.ErrUnproven) {
 		return []advice.Choice{advice.Repeat(decide.SurvivorFlag(s.Name)).Keeping("the writes in its raft log").
-			OnlyIf("the cluster was never created again, or restored by hand")}, err
+			OnlyIf(decide.SalvageCondition)}, err
 	}
 	return nil, fmt.Errorf("%w; if you have a snapshot of etcdctl, store it with %q and repeat this, or restore it "+
 		"without the log from file:PATH", err, dr.commandLine("import", "PATH"))

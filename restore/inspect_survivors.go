@@ -57,7 +57,8 @@ func (dr *diskReader) chooseSurvivor(ctx context.Context, history *storedHistory
 		return s.Revision > served || s.Name == name &&
 			(s.Log.DBIndex < s.Log.Change && s.MaxRevision() > served || dr.fleet.compareHistory(ctx, o).WentBack != "")
 	}
-	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(dr.stopped(ctx, o), mayBeAhead)) {
+	if len(o.healthy) > 0 && (served == 0 || !slices.ContainsFunc(dr.stopped(ctx, o), mayBeAhead)) &&
+		!dr.fleet.haveDiverged(ctx, o) {
 		return nil, fmt.Errorf("--from survivor:%s: cluster %s serves with a quorum, and no stopped disk shows a later "+
 			"revision: take a backup with %q. If the cluster went back and has passed that disk since, stop etcd on all "+
 			"members, and repeat this", name, dr.Cluster, dr.commandLine("backup"))

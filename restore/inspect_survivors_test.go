@@ -462,7 +462,7 @@ func (h crashLoop) Inspect(ctx context.Context, req restore.InspectRequest) (res
 	return s, err
 }
 
-// A crash loop gives up a disk only if its database is damaged.
+// A crash loop gives up a disk only if its database is damaged, and its raft log gives no other one.
 func TestSourceInACrashLoop(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, etcdtest.Options{Members: 1})
@@ -480,14 +480,29 @@ func TestSourceInACrashLoop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{m.Name, taken.ID} {
+	mustChoose := func(want string) {
+		t.Helper()
 		if plan, err := r.Plan(t.Context()); err != nil || plan.Source.ID != want {
 			t.Fatalf("the source is %+v, want %s: %v", plan.Source, want, err)
 		}
-		if err := os.WriteFile(filepath.Join(m.DataDir, "member/snap/db"), make([]byte, 1<<16), 0o600); err != nil {
-			t.Fatal(err)
+	}
+	erase := func(pattern string) {
+		t.Helper()
+		files, _ := filepath.Glob(filepath.Join(m.DataDir, pattern))
+		for _, file := range files {
+			if err := os.WriteFile(file, make([]byte, 1<<16), 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
+	mustChoose(m.Name)
+	erase("member/snap/db")
+	_, err = r.Plan(t.Context())
+	if refused, _ := errors.AsType[agents.Refusal](err); refused.Flag != "--from survivor:"+m.Name+" or --at "+taken.ID {
+		t.Errorf("the raft log is not asked about: %v", err)
+	}
+	erase("member/wal/*.wal")
+	mustChoose(taken.ID)
 }
 
 // The latest backup is another cluster's, and the only disk is damaged. The refusal offers the source that works.

@@ -79,20 +79,20 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 	}
 	begun := pl.Now()
 	defer pl.spool.closeProbe()
-	g, err := pl.planSource(ctx, plan, choose)
+	g, err := pl.gatherer.gather(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p, db, err := pl.preparer.openInSpool(ctx, pl.spoolName(plan), g.src)
+	p, db, err := pl.openSource(ctx, plan, g, choose)
 	if err != nil {
-		return nil, errors.Join(pl.archive.adviseEarlier(ctx, g, err), pl.assess(plan.Kind.action(), g.facts).Err())
+		return nil, err
 	}
 	plan.Source = g.src.Source // fetching may have added to it
 	plan.Source.Revision = db.State.Revision
 	if g.src.isSalvaged {
 		plan.Format = max(plan.Format, salvagedFormat)
 	}
-	g.facts.Source.Revision, g.facts.Source.Gap = db.State.Revision, g.src.Gap
+	g.facts.Source.Gap = g.src.Gap
 	err = pl.compareWithKnown(ctx, plan, g, p.path, db)
 	pl.spool.closeProbe()
 	if err == nil {
@@ -110,19 +110,42 @@ func (pl *planner) planOn(ctx context.Context, plan *Plan, choose chooser) (*pre
 	return p, nil
 }
 
+// openSource chooses the source, and opens its database. Only that shows the revision of a disk with all of its log. If
+// it is behind the stores, the source is chosen again with this knowledge, at most once for each disk.
+func (pl *planner) openSource(ctx context.Context, plan *Plan, g *groundwork, choose chooser) (*preparedFile,
+	*state.Database, error) {
+	blank, gathered := *plan, g.facts
+	for {
+		if err := pl.planSource(ctx, plan, g, choose); err != nil {
+			return nil, nil, err
+		}
+		p, db, err := pl.preparer.openInSpool(ctx, pl.spoolName(plan), g.src)
+		if err != nil {
+			return nil, nil, errors.Join(pl.archive.adviseEarlier(ctx, g, err), pl.assess(plan.Kind.action(), g.facts).Err())
+		}
+		g.facts.Source.Revision = db.State.Revision
+		i := slices.IndexFunc(g.o.disks, func(d lineage.Disk) bool { return d.Name == g.src.ID && d.Replayed == 0 })
+		if i < 0 || !g.facts.IsChoiceBehind() {
+			return p, db, nil
+		}
+		g.o.disks[i].Replayed = max(1, db.State.Revision)
+		p.close()
+		if err := pl.spool.remove(pl.spoolName(plan)); err != nil {
+			return nil, nil, err
+		}
+		*plan, g.facts = blank, gathered
+	}
+}
+
 // planSource chooses the source. It makes all checks and refusals that need only the stores' manifests, the
 // configuration and the state of the hosts.
-func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (*groundwork, error) {
-	g, err := pl.gatherer.gather(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, choose chooser) (err error) {
 	history, o := g.history, g.o
 	if err := pl.fleet.refuseBusy(o, plan.Kind, plan.Run, plan.Ends); err != nil {
-		return nil, err
+		return err
 	}
 	if err := pl.fleet.checkFenced(o); err != nil {
-		return nil, err
+		return err
 	}
 	plan.Checks = slices.Concat(pl.fleet.checkUnconfigured(ctx, o), pl.fleet.checkHosts(o), pl.fleet.checkHooks(o),
 		pl.fleet.checkOldCluster(ctx), pl.fleet.checkDroppedLearners(ctx, o))
@@ -138,7 +161,7 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 	}
 	refusals, err := agents.SplitRefusals(err)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if pl.ReplaceHealthy != pl.Cluster && plan.Kind == PlanRestore { // only the refusal needs it
 		pl.gatherer.addWentBack(ctx, o, &g.facts)
@@ -160,7 +183,7 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 	plan.Checks = slices.Concat(plan.Checks, stores, pl.archive.checkDrill(ctx, history, g.src))
 	plan.addHistory(history, o, g.src, pl.Now())
 	if g.src == nil {
-		return nil, obstacles(plan.Checks, d, refusals...)
+		return obstacles(plan.Checks, d, refusals...)
 	}
 	plan.Checks = append(plan.Checks, pl.checkVersion(plan, o, g.src))
 	plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
@@ -168,9 +191,9 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, choose chooser) (
 		!d.Refuses(decide.ForeignData, decide.LostWrites)
 	// A file is on this machine, and only its database lists the members.
 	if pl.rehearsal != "" && isOnlyServing || g.src.Kind == state.KindFile {
-		return g, nil
+		return nil
 	}
-	return g, obstacles(plan.Checks, d)
+	return obstacles(plan.Checks, d)
 }
 
 // addHistory adds what the stores and the hosts know of the cluster's past. src may be nil.

@@ -35,25 +35,32 @@ func (pl *planner) planReplace(ctx context.Context, name string) (Plan, error) {
 			"restored: %s",
 			pl.Cluster, pl.commandLine("restore"))
 	}
+	others, unseen := pl.inspectOthers(ctx, o)
+	servesOld, err := pl.keepCurrentCluster(ctx, o, others)
+	if err != nil {
+		return plan, err
+	}
 	clusterID, members, err := pl.fleet.loadMembership(ctx, o)
 	if err != nil {
 		return plan, err
 	}
-	plan.Replace.ClusterID = cluster.HexID(clusterID)
+	plan.Replace.ClusterID, plan.Replace.Outsiders = cluster.HexID(clusterID), pl.findOutsiders(o, clusterID, members)
 	staying, vacant, err := pl.planSuccession(plan.Replace, o, members)
 	if err != nil {
 		return plan, err
 	}
 	target := pl.member(name).Member
 	checks := slices.Concat(pl.checkReplacement(&plan, o, staying), pl.fleet.checkRoomForLearner(ctx, target, o, members),
-		pl.checkNoSpace(o, target))
+		pl.checkNoSpace(o, target), unseen)
 	data, err := pl.checkData(ctx, o, members)
 	if err != nil {
 		return plan, err
 	}
 	checks = append(checks, data...)
+	isServingTarget := func(m cluster.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }
 	facts := decide.Facts{Cluster: decide.Cluster{Revision: o.servedRevision()}, Replacement: &decide.Replacement{
-		Serves:  slices.ContainsFunc(members, func(m cluster.Member) bool { return pl.member(name).is(m) && o.serves(m.ID) }),
+		Serves:  servesOld || slices.ContainsFunc(members, isServingTarget),
+		Forcing: pl.findForcing(o, others),
 		Foreign: pl.fleet.describeForeignDisk(ctx, o, identity.Live("at the other members", clusterID, members)),
 	}}
 	if facts.Replacement.Vacant = vacant; len(vacant) > 0 { // the checks are those of a larger cluster, which is refused

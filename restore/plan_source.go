@@ -215,12 +215,8 @@ func (s *databaseSource) addRival(stored *databaseSource, err error) {
 // rankSalvaged lets a disk that is known to be damaged compete with the others, if its log may have more than every
 // sound copy, and a trial proves that its database can be rebuilt. It returns why the trials have failed, or "".
 func (dr *diskReader) rankSalvaged(ctx context.Context, disks []lineage.Disk, latest *lineage.Backup) (note string) {
-	for _, d := range disks {
-		covers := func(o lineage.Disk) bool {
-			return !o.IsDamaged() && !o.IsBlank() && o.Log.Compare(d.Log) >= 0
-		}
-		hasMore := !slices.ContainsFunc(disks, covers) && (latest == nil || d.MayExceed(*latest))
-		if !d.IsDamaged() || !hasMore {
+	for i, d := range disks {
+		if !d.IsOnlyCopy(disks, latest) {
 			continue
 		}
 		_, remove, err := dr.spool.openBriefly(ctx, dr.recoveredSource(d, disks, "survivor").from)
@@ -228,6 +224,7 @@ func (dr *diskReader) rankSalvaged(ctx context.Context, disks []lineage.Disk, la
 		case err == nil:
 			remove()
 		case errors.Is(err, salvage.ErrUnproven):
+			disks[i].Unproven = true
 			note = state.JoinNotes(note, fmt.Sprintf("the raft log of %s may have more, which nothing confirms: %s takes it",
 				d.Name, decide.SurvivorFlag(d.Name)))
 		default:

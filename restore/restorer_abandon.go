@@ -44,7 +44,7 @@ func (r *restoration) rollbackReplacement(ctx context.Context, last *HostRun, be
 
 // listMembersOf returns the members of the cluster as those know them that are not replaced, and notes its id in rep.
 func (r *restoration) listMembersOf(ctx context.Context, rep *Replace) ([]cluster.Member, error) {
-	c, err := r.connectWithout(rep.Member)
+	c, err := r.connectWithout(rep)
 	if err != nil {
 		return nil, err
 	}

@@ -84,7 +84,7 @@ func (r *restoration) gatherFacts(ctx context.Context, g *groundwork) (diagnosis
 		member.Disk = disks[m.Name]
 		if s, isReached := o.states[m.Name]; isReached {
 			member.Machine = r.fleet.describeMachine(ctx, o, m.Member, s, member.Disk)
-			f.Stores.Superseded = append(f.Stores.Superseded, g.history.findReplacedBy(s.Journal, member.Disk)...)
+			f.Stores.Superseded = append(f.Stores.Superseded, g.history.findReplacedBy(s.Journal, member.Disk.Log.ClusterID)...)
 		}
 		f.Members = append(f.Members, member)
 	}

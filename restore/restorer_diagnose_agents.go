@@ -2,11 +2,14 @@ package restore
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/k8s/roles"
 )
 
 // askAgents adds the facts about the agents that elect a primary. It asks them only what the diagnosis needs. last is
@@ -31,12 +34,28 @@ func canPrimariesLead(ctx context.Context, configured []agents.Configured) bool 
 	})
 }
 
-// compareScopes compares the nodes of each scope with the keys on a disk.
-func (r *restoration) compareScopes(_ context.Context, _ lineage.Disk) (scopes []diagnosis.Scope) {
-	for _, c := range r.Agents {
-		if mustBeHeld(c) {
-			scopes = append(scopes, diagnosis.Scope{Name: c.Name, Unknown: "its keys were not read"})
+// A comparer is an agent whose programs can show that a state of etcd is not the last one.
+type comparer interface {
+	CompareWith(context.Context, agents.Reader) roles.Comparison
+}
+
+// compareScopes compares the nodes of each scope with the keys on a disk, which it recovers on a copy.
+func (r *restoration) compareScopes(ctx context.Context, d lineage.Disk) (scopes []diagnosis.Scope) {
+	db, remove, err := r.disks.open(ctx, d)
+	if err != nil {
+		return []diagnosis.Scope{{Name: "Patroni", Unknown: fmt.Sprintf("the keys on %s cannot be read: %v", d.Name, err)}}
+	}
+	defer remove()
+	scopes = make([]diagnosis.Scope, len(r.Agents))
+	var asking sync.WaitGroup
+	for i, c := range r.Agents {
+		if scope, compares := c.Agent.(comparer); compares {
+			asking.Go(func() {
+				found := scope.CompareWith(ctx, db.State.Index)
+				scopes[i] = diagnosis.Scope{Name: c.Name, Later: found.Later, Unknown: found.Unknown}
+			})
 		}
 	}
-	return scopes
+	asking.Wait()
+	return slices.DeleteFunc(scopes, func(s diagnosis.Scope) bool { return s.Name == "" })
 }

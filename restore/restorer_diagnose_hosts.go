@@ -17,7 +17,6 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
-	"github.com/requorum/requorum/storage/catalog"
 )
 
 // errSlowHost means that a diagnosis has not waited for a host any longer.
@@ -95,22 +94,6 @@ func (fl *fleet) nameVoters(ctx context.Context, listed []ListedMember) (names [
 	return names
 }
 
-// findReplacedBy returns the ids of the clusters that the run of a journal has replaced, if a disk still has the data
-// of that run. A cluster that a person has accepted since does not count. The journal can be nil.
-func (h *storedHistory) findReplacedBy(j *Journal, disk diagnosis.Disk) (ids []string) {
-	if j == nil || disk.Opened == 0 || !j.Plan.proven() {
-		return nil
-	}
-	current, _ := catalog.Current(h.lines)
-	for _, old := range j.Plan.Disks {
-		isAccepted := current.Accepted && current.ClusterID == old.ClusterID
-		if old.ClusterID != "" && old.ClusterID != disk.Log.ClusterID && !isAccepted {
-			ids = append(ids, old.ClusterID)
-		}
-	}
-	return ids
-}
-
 // addEnds inspects the members again that do not serve, and adds how their etcd has last ended. It may have done so
 // since the first inspection.
 func (fl *fleet) addEnds(ctx context.Context, o *observation) {
@@ -148,9 +131,7 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 	if member.WALDir != "" && s.WALFree > 0 && s.WALFree < s.FreeBytes {
 		m.DataDir, m.Free = member.WALDir, &s.WALFree
 	}
-	if s.Flags != nil && s.Flags.ForceNewCluster {
-		m.ForcesNewCluster = cmp.Or(s.Flags.File, s.Flags.From)
-	}
+	m.ForcesNewCluster = findForceNewCluster(s)
 	for _, p := range s.Problems {
 		switch {
 		case p.Check == decide.OwnerCheck && (!p.Warn || disk.State == diagnosis.Read):

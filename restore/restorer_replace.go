@@ -72,7 +72,7 @@ func (r *restoration) replaceMember(ctx context.Context, name string) (Report, e
 // checkResumable returns an error if the cluster has lost the quorum that an unfinished replacement needs.
 func (r *restoration) checkResumable(ctx context.Context, plan Plan) error {
 	// The others are asked first, because a member that has not joined yet accepts connections and does not respond.
-	if c, err := r.connectWithout(plan.Replace.Member); err == nil {
+	if c, err := r.connectWithout(plan.Replace); err == nil {
 		serving := servingEndpoints(c.Health(ctx))
 		if _ = c.Close(); len(serving) > 0 { // it has only read
 			return nil

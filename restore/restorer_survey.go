@@ -14,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/readiness"
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/text/advice"
@@ -70,7 +71,10 @@ func (s *survey) run(ctx context.Context) {
 			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {
-		_, err = s.planSource(ctx, s.plan, choose) // its obstacles are in the plan and in the facts
+		var g *groundwork
+		if g, err = s.gatherer.gather(ctx); err == nil {
+			err = s.planSource(ctx, s.plan, g, choose) // its obstacles are in the plan and in the facts
+		}
 	}
 	if s.g == nil { // such as during a restore
 		s.skip(err.Error(), advice.CheckConfig(), readiness.Subjects...)
@@ -380,6 +384,9 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 		f.State = readiness.Failed
 		return f.Offering(advice.Run("config update", s.Cluster).OnlyIf("init has written that command, and etcd runs"),
 			advice.CheckConfig().After("correct it by hand"))
+	case c.Status == CheckUnknown && c.Name == "flags" && !s.isInPod(c.Member):
+		f.State = readiness.NotTried
+		return f.Offering(advice.CheckConfig().After("let etcd run there, and let requorum read its files"))
 	case c.Status != CheckFailed:
 	case c.Name == "host" && err != nil: // the detail offers a flag of restore
 		f.What = err.Error()
@@ -391,6 +398,13 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 		return f.Offering(backup)
 	}
 	return f
+}
+
+// isInPod reports whether the settings of a member are those of a StatefulSet, so that there is nothing to compare.
+func (s *survey) isInPod(member string) bool {
+	return slices.ContainsFunc(s.Members, func(m Placed) bool {
+		return m.Name == member && strings.HasPrefix(m.Host, kube.PodScheme)
+	})
 }
 
 // isAboutSignatures reports whether a finding repeats a failed check of the signatures.

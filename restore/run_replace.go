@@ -25,7 +25,7 @@ type replacer struct{ *execution }
 // changeMembership calls f, which changes the membership, until it succeeds: a leader can refuse changes for a while.
 func (x replacer) changeMembership(ctx context.Context, f func(ctx context.Context, c *cluster.Client,
 	members []cluster.Member) error) error {
-	c, err := x.connectWithout(x.plan.Replace.Member)
+	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (x replacer) removeMember(ctx context.Context) (string, error) {
 // isRemoved reports whether the other members answer that the old member is not in the cluster. It does not ask the
 // member itself, whose etcd may accept connections and not respond until it has joined.
 func (x replacer) isRemoved(ctx context.Context) bool {
-	c, err := x.connectWithout(x.plan.Replace.Member)
+	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
 		return false
 	}
@@ -215,7 +215,7 @@ func (x replacer) checkAddition(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(o.healthy) == 0 {
+	if o.keepCluster(x.plan.Replace.ClusterID); len(o.healthy) == 0 {
 		return fmt.Errorf("cluster %s has lost its quorum since the plan was made", x.Cluster)
 	}
 	_, members, err := x.fleet.loadMembership(ctx, o)
@@ -240,7 +240,7 @@ func (x replacer) checkAddition(ctx context.Context) error {
 // promote waits until the learner has caught up, as long as it makes progress, and gives it its vote.
 func (x replacer) promote(ctx context.Context) (string, error) {
 	rep, target := x.plan.Replace, x.targets()[0]
-	c, err := x.connectWithout(x.plan.Replace.Member)
+	c, err := x.connectWithout(x.plan.Replace)
 	if err != nil {
 		return "", err
 	}

@@ -262,6 +262,8 @@ type Replace struct {
 	NewID     string   `json:"new_id,omitempty"`   // once it was added
 	Voters    []string `json:"voters"`             // that stay, by name
 	Serving   []string `json:"serving"`            // those of them that serve
+	// Outsiders are the other configured members that are no part of the cluster, and may serve another one.
+	Outsiders []string `json:"outsiders,omitempty"`
 }
 
 // liveState is what the plan of a live drill has beyond that of a restore.

@@ -1,9 +1,13 @@
 package patroni
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/k8s/roles"
 )
 
 // CanLastPrimaryLead reports whether a stopped etcd may be started without a hold. That is so if every node answers,
@@ -30,4 +34,55 @@ func (b baseline) canLastPrimaryLead() bool {
 	}
 	hasAllRows := last.isPrimary() || !last.Position.less(b.Furthest) // a primary writes while the others are asked
 	return hasAllRows && last.State == "running" && !last.NoFailover
+}
+
+// CompareWith compares what the nodes remember with the keys of a stopped etcd: the PostgreSQL cluster, its timeline,
+// its last primary and its settings. Positions show nothing, because a primary can outlast etcd. It changes nothing.
+//
+// CompareWith is for requorum's own commands.
+func (a *Scope) CompareWith(ctx context.Context, kv agents.Reader) roles.Comparison {
+	s := readScope(a.dir, kv.Keys(a.dir))
+	known, answers, leader := a.findNodes(ctx, s, nil)
+	missing := known.addAnswers(answers, leader, false)
+	if later := known.findLaterThan(s); later != "" {
+		return roles.Comparison{Later: later}
+	}
+	last, isProven := known.primary()
+	switch missing = append(missing, known.Unasked...); {
+	case isProven && last.Position.isKnown(): // it has all that its replicas have
+		return roles.Comparison{}
+	case len(missing) > 0:
+		return roles.Comparison{Unknown: "no answer from " + strings.Join(missing, ", ")}
+	case len(answers) == 0:
+		return roles.Comparison{Unknown: "the address of no node is known"}
+	case !known.Complete:
+		return roles.Comparison{Unknown: "not every node reports its timeline"}
+	}
+	return roles.Comparison{}
+}
+
+// findLaterThan returns what the nodes know, and the keys of a scope lack; or "".
+func (b baseline) findLaterThan(s *scope) string {
+	stored := s.lastPromotion()
+	timeline := max(1, stored.Timeline) // the first one has no history
+	for _, n := range b.Agents {
+		switch {
+		case n.SystemID != "" && n.SystemID != s.systemID():
+			return fmt.Sprintf("%s has the system identifier %s, and the disk has %s", n.label(), n.SystemID,
+				cmp.Or(s.systemID(), "none"))
+		case n.Position.Timeline > timeline:
+			return fmt.Sprintf("%s is on timeline %d, and the disk ends with timeline %d", n.label(), n.Position.Timeline,
+				timeline)
+		}
+	}
+	last, isProven := b.primary()
+	switch {
+	case b.Then.Timeline > timeline:
+		return fmt.Sprintf("their history has timeline %d, and the disk ends with timeline %d", b.Then.Timeline, timeline)
+	case isProven && last.Name != "" && stored.Leader != "" && last.Name != stored.Leader:
+		return fmt.Sprintf("%s was the last primary, and the disk names %s", last.Name, stored.Leader)
+	case b.Remembers && b.Settings != digestOf(s.value("config")):
+		return "they have other dynamic settings than the disk"
+	}
+	return ""
 }

@@ -98,7 +98,8 @@ func runFirstHour(t *testing.T, install func(*testing.T, *debian) (output string
 	h.typeIn(t, `init="requorum -c /srv/partly.yaml init dcs --unencrypted --store"
 $init /srv/other || echo code $?
 $init /srv/partly
-tail -n 1 /srv/partly.yaml`, "--store asks for something else", "code 2", "wrote /srv/partly.yaml", "a comment of the user")
+tail -n 1 /srv/partly.yaml`, "--store asks for something else", "code 2", "wrote /srv/partly.yaml",
+		"a comment of the user")
 	must(t, "cp", "-a", h.disk("root", "/srv")+"/.", hosts[1].disk("root", "/srv"))
 	must(t, "install", requorum, hosts[1].disk("root", "/usr/bin/requorum"))
 	s.letLogIn(t, hosts[1], hosts...)

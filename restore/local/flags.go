@@ -206,7 +206,8 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 			wrong = err
 		}
 		if err != nil {
-			return &restore.Flags{From: o.from + ", whose config file cannot be read", Program: o.program}, wrong
+			return &restore.Flags{From: o.from + ", whose config file cannot be read", File: configFile,
+				Program: o.program}, wrong
 		}
 		if set, err = etcdflags.ParseFile(data); err != nil {
 			wrong = fmt.Errorf("config file %s: %w", abs(name), err)
@@ -262,6 +263,18 @@ func tlsFiles(set map[string]string, path func(string) string) (pairs []restore.
 		}
 	}
 	return pairs, files
+}
+
+// checkConfigFile finds that the config file of a running etcd is gone, so that it could not be started again.
+func checkConfigFile(as account, runs *restore.Flags) []restore.Problem {
+	if !filepath.IsAbs(runs.File) {
+		return nil
+	}
+	if _, err := as.readFile(filepath.Join(as.root, runs.File)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return []restore.Problem{problem("flags", "the config file %s of the running etcd is gone, so it would not start "+
+		"again: put it back; if its start no longer needs that file, restart etcd", runs.File)}
 }
 
 // checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.

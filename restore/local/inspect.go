@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -153,6 +154,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 		s.Problems = append(s.Problems, compareFlags(runs, o.flags)...)
 	case runs != nil:
 		s.Flags, reader = runs, user
+		s.Problems = append(s.Problems, checkConfigFile(user, runs)...)
 	}
 	if s.Flags != nil && s.Flags.File == "" {
 		s.Flags.File = o.findFileWith("ETCD_INITIAL_CLUSTER_STATE", "--initial-cluster-state", "ETCD_NAME", "--name")
@@ -168,7 +170,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	if s.Version == "" {
 		s.Version = o.version
 	}
-	s.Problems = append(s.Problems, p.warnMisplaced(s)...)
+	s.Problems = slices.Concat(s.Problems, p.warnMisplaced(s), p.checkUnusedData(ctx, s))
 	if _, err := os.Lstat(p.wal); isMissing(err) && s.Exists && p.member.WALDir == "" &&
 		(s.Flags == nil || !s.Flags.Complete) && p.mayHaveJoined() {
 		s.Problems = append(s.Problems, problem("wal dir", "%s has a database but no raft log, so etcd may keep that "+

@@ -64,6 +64,7 @@ type watcher struct {
 	wentBack   *atomic.Bool // see clusterWork
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
+	members   memberWatch
 	deletions *deletionWatch // nil: none is searched for
 	losses    *lossWatch     // nil without Patroni
 
@@ -138,9 +139,10 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	}
 	w.detailsValid = detailsValidFor(found)
 	out := daemon.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
-		Down:     o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
-		Quorum:   quorums[o.Serving()],
-		Accepted: func() { w.accepted(o) },
+		Down:        o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
+		Quorum:      quorums[o.Serving()],
+		Accepted:    func() { w.accepted(o) },
+		NeedsBackup: w.history.WentBack == "" && w.members.needsBackup(ctx, w.repo, o),
 	}
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
 		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,

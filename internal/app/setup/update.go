@@ -196,12 +196,12 @@ func (o UpdateOptions) refuseOther(voters []foundMember) error {
 	}.Offering(advice.Repeat(advice.Switch("--other-cluster")).OnlyIf("all members were replaced"))
 }
 
-// refuseUnusedData returns a refusal if the update would drop a data dir whose writes a container has left behind. Only
-// the configuration still knows where that directory is.
+// refuseUnusedData returns a refusal if the update would drop a data dir whose writes etcd has left behind. Only the
+// configuration still knows where that directory is.
 func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMember) error {
 	for _, v := range voters {
 		at := v.configuredIn(o.members())
-		if at < 0 || !v.complete() || v.service.Docker == "" || v.flags.DataDir == string(o.members()[at].DataDir) {
+		if at < 0 || !v.complete() || v.flags.DataDir == string(o.members()[at].DataDir) {
 			continue
 		}
 		problems, err := o.checkOldDirs(ctx, v, o.members()[at].Restored())
@@ -218,7 +218,7 @@ func (o UpdateOptions) refuseUnusedData(ctx context.Context, voters []foundMembe
 	return nil
 }
 
-// checkOldDirs returns what the host of a voter finds if its present container is to run on the configured directories.
+// checkOldDirs returns what the host of a voter finds if its present service is to run on the configured directories.
 func (o UpdateOptions) checkOldDirs(ctx context.Context, v foundMember, m restore.Member) ([]restore.Problem, error) {
 	host, err := o.connectHost(config.Host(v.host))
 	if err != nil {

@@ -90,6 +90,9 @@ func (e *endpoint) peek(ctx context.Context) Peek {
 		p.Skew, p.SkewKnown = minSkew(before, after, date), true
 		return nil
 	}()
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](p.Err); ok && invalid.Reason == x509.Expired {
+		p.Certificate = invalid.Cert.NotAfter // the handshake has ended before VerifyConnection
+	}
 	if p.Err != nil {
 		p.Err = fmt.Errorf("clock of %s: %w", e.name, p.Err)
 	}

@@ -52,9 +52,18 @@ func (f Facts) ConfirmationEndsRivalry() bool {
 	return !slices.ContainsFunc(f.Stores.Others, f.IsRival)
 }
 
+// isSuperseded reports whether a recorded restore has replaced the history of a backup by that of another rival.
+func (f Facts) isSuperseded(b lineage.Backup) bool {
+	return slices.ContainsFunc(f.Stores.Others, func(later lineage.Backup) bool {
+		line := f.line(later.Line)
+		return later.Line != b.Line && line.Run != "" && !later.Foreign && !later.Unsigned && !b.Time.After(line.Time) &&
+			f.IsRival(later)
+	})
+}
+
 func findRivalLines(f Facts, _ Request) (all []Finding) {
 	for _, other := range f.Stores.Others {
-		if !f.IsRival(other) {
+		if !f.IsRival(other) || f.isSuperseded(other) {
 			continue
 		}
 		latest := *f.Stores.Latest

@@ -42,17 +42,10 @@ func findShrunkDisk(f Facts, _ Request) []Finding {
 	}}
 }
 
-func findDiskBehind(f Facts, _ Request) []Finding {
-	b := f.passedBackup()
-	if b == nil || f.Source.Revision >= b.Reach() {
-		return nil
-	}
-	return []Finding{{
-		What: fmt.Sprintf("the data of %s goes to revision %d, the newest backup, %s, to %d", f.Source.ID,
-			f.Source.Revision, b, b.Reach()),
-		Risk:   "what was written between is lost",
-		states: []candidate{f.ofBackup(*b), f.ofSource()},
-	}}
+// IsChoiceBehind reports whether a disk was chosen in the place of the newest backup, and has turned out to end before
+// it. The choice must be made again then.
+func (f Facts) IsChoiceBehind() bool {
+	return f.DisksCompete && f.sourceIs(FromDisk) && f.Stores.Latest != nil && f.Source.Revision < f.Stores.Latest.Reach()
 }
 
 // findForkedSource finds a chosen disk that has passed the revision of the newest backup with other writes.

@@ -12,6 +12,9 @@ import (
 
 const lostHistoryRisk = "the history that is not chosen is lost, apart from its backups and data dirs"
 
+// SalvageCondition is what a person must know before a raft log is applied to a backup that no row confirms.
+const SalvageCondition = "the cluster was never created again, or restored by hand"
+
 // Choose returns the disk that a restore takes if nothing is named, or nil for the newest backup.
 func Choose(f Facts) *lineage.Disk {
 	if ahead := f.disksAhead(); len(ahead) > 0 {
@@ -94,4 +97,32 @@ func findDisputedDisks(f Facts, _ Request) []Finding {
 		Risk:   "what only the others have is lost, apart from their data dirs, which are kept",
 		states: f.ofDisks(parties),
 	}}
+}
+
+// findPassedLogs finds raft logs that may be the only copy of the last writes, and are passed over because their
+// databases are damaged. A log does not count if it gives no database, and its own etcd ends on it, too.
+func findPassedLogs(f Facts, _ Request) (all []Finding) {
+	if !f.DisksCompete || f.Source == nil {
+		return nil
+	}
+	for _, d := range f.Disks {
+		isSource := f.sourceIs(FromDisk) && f.disk(f.Source.ID).IsDamaged() // its own check fails, and has the choices
+		isLost := d.Log.Problem != "" || d.IsUnusable() && !d.Unproven
+		if isSource || isLost || !d.IsOnlyCopy(f.Disks, f.Stores.Latest) {
+			continue
+		}
+		found := Finding{
+			What: fmt.Sprintf("the database of %s is damaged, and its raft log may have later writes than %s", d.Name,
+				f.Source.Text),
+			Risk:   "these writes are lost, apart from that data dir, which is kept",
+			states: []candidate{f.ofSource().as(doubtful)},
+		}
+		if d.Unproven {
+			log := f.ofDisk(d).as(ordinary)
+			log.isUnfit, log.condition = false, SalvageCondition
+			found.states = append(found.states, log)
+		}
+		all = append(all, found)
+	}
+	return all
 }

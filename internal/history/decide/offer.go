@@ -37,6 +37,7 @@ type candidate struct {
 	isUnfit  bool // it is empty or damaged, so it is offered only if nothing else is
 
 	isForeign, isUnsigned bool
+	condition             string // that only a person can confirm, or ""
 
 	// undo brings the deleted keys back after this state is restored. It is nil unless the state has later writes.
 	undo *advice.Command
@@ -208,7 +209,7 @@ const foreignCondition = "you want the data of the other cluster here"
 
 // choice returns the present command for this state.
 func (c candidate) choice() advice.Choice {
-	choice := advice.Repeat(c.flag)
+	choice := advice.Repeat(c.flag).OnlyIf(c.condition)
 	choice.Keeps, choice.Loses = "all that is on "+c.name, "writes that have not reached this disk"
 	if c.flag.Name == "--at" {
 		choice.Keeps = fmt.Sprintf("%s (revision %d)", c.name, c.revision)

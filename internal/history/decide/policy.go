@@ -63,10 +63,10 @@ var policy = []rule{
 	{"undone-restore", inRestore, WrongState, Refuse, by(atState, beforeKey), findUndoneRestore},
 	{"other-cluster-id", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findOtherClusterID},
 	{"disputed-disks", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findDisputedDisks},
+	{"passed-log", inRestore, WrongState, Refuse, by(atState, fromStores, fromCopy), findPassedLogs},
 
 	// The same question, once the database is open.
 	{"shrunk-disk", inRestore, WrongState, Refuse, by(atState, fromStores, fromCopy), findShrunkDisk},
-	{"disk-behind", inRestore, WrongState, Refuse, by(atState, fromStores, fromCopy), findDiskBehind},
 	{"forked-source", inRestore, OtherHistory, Refuse, by(atState, fromStores, fromCopy), findForkedSource},
 	{"forked-disk", inRestore, OtherHistory, Refuse, by(fromStores, fromCopy), findForkedDisk},
 	{"shrunk-changes", inRestore, WrongState, Refuse, by(atState, fromCopy), findShrunkChanges},
@@ -104,6 +104,7 @@ var policy = []rule{
 	{"foreign-host", inReplace, ForeignData, Refuse, by(otherCluster), findForeignHost},
 	{"lost-voter", inReplace, Interruption, Refuse, by(fencedEach), findVacancies},
 	{"member-ahead", inReplace, LostWrites, Refuse, by(replaceMember), findMemberAhead},
+	{"forced-cluster", inReplace, TwoClusters, Refuse, nil, findForcedCluster},
 	{"unproven-run", inPrune, LostWayBack, Refuse, by(unproven), findUnprovenRun},
 	{"unsaved-dirs", inPrune, LostWrites, Refuse, by(discardWrites), findUnsavedDirs},
 }

@@ -14,7 +14,12 @@ type Replacement struct {
 	Revision int64  // of its disk, if it does not serve; 0 if unknown
 	// Vacant are the voters that neither serve nor are configured, if the member is new to the cluster.
 	Vacant []string
+	// Forcing are the other members that serve, and have force-new-cluster in their settings.
+	Forcing []Setting
 }
+
+// A Setting is where a member has a flag of etcd.
+type Setting struct{ Name, Where string }
 
 func findHealthyMember(f Facts, r Request) []Finding {
 	if !f.Replacement.Serves {
@@ -74,4 +79,15 @@ func findMemberAhead(f Facts, r Request) []Finding {
 		}}
 	}
 	return []Finding{found}
+}
+
+func findForcedCluster(f Facts, _ Request) (all []Finding) {
+	for _, m := range f.Replacement.Forcing {
+		all = append(all, Finding{
+			What:    m.Name + " has force-new-cluster in its settings (" + m.Where + ")",
+			Risk:    "its next start removes all other members, and it then serves beside them",
+			answers: []advice.Choice{advice.After("remove force-new-cluster on " + m.Name + ", and restart that etcd")},
+		})
+	}
+	return all
 }

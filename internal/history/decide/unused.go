@@ -6,14 +6,14 @@ import (
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
-// UnusedDataCheck is the check of a host that fails if the configured data dir has writes which the member's container
-// has left behind.
+// UnusedDataCheck is the check of a host that fails if the configured data dir has writes which the member's etcd has
+// left behind.
 const UnusedDataCheck = "unused data"
 
 // UnusedDataRisk is why no command passes over such a data dir.
 const UnusedDataRisk = "the old directory can have writes that no backup has"
 
-// UnusedData is a cluster whose containers have left data dirs behind.
+// UnusedData is a cluster whose members have left data dirs behind.
 type UnusedData struct {
 	Cluster string
 	Serves  bool // so config update can ask the members for their new data dirs
@@ -28,9 +28,10 @@ func (u UnusedData) Advise() []advice.Choice {
 		giveUp.Then = &repair
 	}
 	return []advice.Choice{
-		repair.After("mount the old directory as before, and run docker compose up --no-start").
+		repair.After("stop etcd, and give it the old directory again (in Docker: mount the old directory, and run " +
+			"docker compose up --no-start)").
 			OnlyIf("its data was left behind by mistake").
-			Keeping("all that is in the old directory").Losing("what only the container's new data dir has"),
+			Keeping("all that is in the old directory").Losing("what only the new data dir has"),
 		giveUp.After("rename the old directory").OnlyIf("no one needs its writes").
 			Keeping("either the last backup or the new data dir, as you choose in the repair").Losing("all other writes"),
 	}

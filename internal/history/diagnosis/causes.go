@@ -146,7 +146,7 @@ type cluster struct {
 }
 
 func newCluster(f Facts) *cluster {
-	c := &cluster{Facts: f, history: f.findHistory(), size: len(f.Members) + f.Unasked}
+	c := &cluster{Facts: f, history: f.History(), size: len(f.Members) + f.Unasked}
 	if c.best = f.findBest(c.history); c.best != nil && len(c.best.Disk.Voters) > 0 {
 		c.size = len(c.best.Disk.Voters)
 	}

@@ -83,9 +83,9 @@ func (f Facts) isSuperseded(id string) bool {
 	return slices.Contains(f.Stores.Superseded, id) && !isBack
 }
 
-// findHistory returns the id of the cluster that counts, or "" if none does. Among the clusters that serve, or else
+// History returns the id of the cluster that counts, or "" if none does. Among the clusters that serve, or else
 // among those on the disks, recorded restores decide, then the backups, and only then the number of members.
-func (f Facts) findHistory() string {
+func (f Facts) History() string {
 	count := map[string]int{}
 	for _, m := range f.Members {
 		switch {
@@ -142,7 +142,7 @@ func (f Facts) findBest(history string) (best *Member) {
 // EntriesToRead returns a member, and the indexes of the entries that must be read in its raft log before the logs of
 // the others can be compared with it.
 func (f Facts) EntriesToRead() (member string, indexes []uint64) {
-	best := f.findBest(f.findHistory())
+	best := f.findBest(f.History())
 	if best == nil {
 		return "", nil
 	}

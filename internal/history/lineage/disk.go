@@ -4,6 +4,7 @@ package lineage
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -12,6 +13,7 @@ type Disk struct {
 	Name     string // of the member
 	Log      Log
 	Revision int64  // that its database has at least; 0 if that was not read
+	Replayed int64  // its revision with all of its raft log, once that was applied to a copy; else 0
 	Opened   int64  // the first revision of its cluster, if the journal of a run beside it shows that; else 0
 	KeptBy   string // the run that has kept this data dir; "" for the present one
 
@@ -21,6 +23,7 @@ type Disk struct {
 	Server   *Server // nil unless its etcd answers
 
 	Salvaged bool   // its damaged database is proven to come back from its raft log
+	Unproven bool   // a database can be built from its raft log, but nothing confirms the result
 	Passed   string // why [Rank] puts it after the others, or ""
 }
 
@@ -32,6 +35,9 @@ type Server struct {
 
 // MaxRevision returns the highest revision that the disk can have. Each log entry that its database lacks can add one.
 func (d Disk) MaxRevision() int64 {
+	if d.Replayed > 0 {
+		return d.Replayed
+	}
 	if d.Revision == 0 {
 		return math.MaxInt64
 	}
@@ -42,6 +48,8 @@ func (d Disk) MaxRevision() int64 {
 // a backup of the same cluster, which can be nil, or else is [Disk.Opened]. It is 0 if nothing is known.
 func (d Disk) LikelyRevision(b *Backup) int64 {
 	switch {
+	case d.Replayed > 0:
+		return d.Replayed
 	case d.Revision > 0:
 		return d.Revision + entriesAfter(d.Log.DBIndex, d.Log.Change)
 	case b == nil, b.ClusterID != d.Log.ClusterID, d.Log.Index < b.RaftIndex:
@@ -120,6 +128,16 @@ func (d Disk) MayExceed(b Backup) bool {
 		return false
 	}
 	return d.MaxRevision() > b.Revision || l.DBAuth != b.AuthHash
+}
+
+// IsOnlyCopy reports whether the database is damaged, and the raft log may have writes that no sound disk has, nor the
+// latest backup, which can be nil.
+func (d Disk) IsOnlyCopy(all []Disk, latest *Backup) bool {
+	covers := func(o Disk) bool {
+		hasLastChange := d.Log.Change > 0 && o.Log.Change == d.Log.Change && o.Log.ChangeSum == d.Log.ChangeSum
+		return !o.IsDamaged() && !o.IsBlank() && (o.Log.Compare(d.Log) >= 0 || hasLastChange)
+	}
+	return d.IsDamaged() && !slices.ContainsFunc(all, covers) && (latest == nil || d.MayExceed(*latest))
 }
 
 // Proof describes how much of the disk was read.

@@ -8,3 +8,9 @@ type Answer struct {
 	HasLeader bool     // the primary is known, so that a restore can release it
 	Hardening []string // settings that would make a loss of etcd less harmful, for a person
 }
+
+// A Comparison is what they show of a state of etcd. If both texts are empty, they know nothing that is later.
+type Comparison struct {
+	Later   string // what they know, and the state lacks
+	Unknown string // why they could not be compared with it
+}

@@ -33,6 +33,11 @@ func (t Target) askHosts(ctx context.Context) diagnosis.Facts {
 	if err != nil {
 		return diagnosis.Facts{Hosts: diagnosis.Hosts{Access: diagnosis.HostsFail, Why: err.Error()}}
 	}
+	if t.Agents != nil {
+		if _, err := t.Agents(); err != nil { // they were not asked; a restore reports why
+			d.Facts.Agents.Promote, d.Facts.Agents.PrimariesWait = true, false
+		}
+	}
 	return d.Facts
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/problem"
+	"github.com/requorum/requorum/internal/text/setting"
 )
 
 const (
@@ -30,10 +32,7 @@ const (
 func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	client, err := t.Connect(nil)
 	if err != nil {
-		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
-		failure := diagnosis.FailureOf(err)
-		failure.IsRefusal = true // a file of the login cannot be used
-		c.Facts.Members = []diagnosis.Member{{Name: "any member", Failure: failure}}
+		c.addUnusableLogin(err)
 		return false
 	}
 	defer client.Close()
@@ -65,6 +64,20 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	c.observed, c.Serving, c.Facts = o, o.Serving(), o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
 	return o.Healthy > 0
+}
+
+// addUnusableLogin adds that no member can be asked, because of a file of the login.
+func (c *Result) addUnusableLogin(err error) {
+	failure := diagnosis.FailureOf(err)
+	failure.IsRefusal = true
+	c.Facts.Members = []diagnosis.Member{{Name: "the members", Failure: failure}}
+	if !errors.Is(err, setting.ErrExpired) {
+		c.add(health.Failure(problem.Unknown, health.Access, "members", err))
+		return
+	}
+	failure.What, failure.Advice = strings.TrimSuffix(failure.What, ": renew it"), "renew it"
+	cause := diagnosis.Find(c.Facts).Causes[0]
+	c.add(health.NewFinding(problem.Critical, health.Certificate, cause.What, "").Offering(cause.Choices()...))
 }
 
 // hasRecovered reports whether the hosts have found a member that serves, and that was not healthy before.

@@ -325,6 +325,9 @@ type Observation struct {
 	// Down reports that one of Problems is that the cluster does not serve, or may not: no backup can be taken.
 	Down bool
 
+	// NeedsBackup reports that a restore would miss something about the cluster until the next backup.
+	NeedsBackup bool
+
 	// Undecided reports whether a problem that is not among Problems may still exist: the watcher has not looked for
 	// long enough. nil: no other problem exists.
 	Undecided func(name string) bool

@@ -45,6 +45,9 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 			failed = 0
 			u.duringTerm(term, func() { u.accept(o) })
 			revisions.add(o.Seen)
+			if takesBackups := !c.Jobs[Snapshot].Schedule.IsZero() || c.Capture != nil; o.NeedsBackup && takesBackups {
+				_ = u.s.Demand(c.Name) // the watcher asks again if another backup is in the way
+			}
 		}
 		revisions.writeIfDue(ctx)
 		select {

@@ -156,6 +156,9 @@ func (o Observation) Rename(names map[string]string) {
 	}
 }
 
+// Listed returns the member list of the cluster, or nil if that was not read.
+func (o Observation) Listed() []cluster.Member { return o.listed }
+
 // Answered reports whether any member returned its status.
 func (o Observation) Answered() bool {
 	return slices.ContainsFunc(o.Members, func(m Member) bool { return m.Answered })

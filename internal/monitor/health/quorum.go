@@ -54,6 +54,9 @@ func (j *judgement) memberDown(m Member) Finding {
 		case !slices.Contains(restated, c.Kind) && j.hasAskedHosts:
 			p.What += "; " + c.What
 		}
+		if c.Kind == diagnosis.Certificate && p.Severity == problem.Unknown { // it keeps all clients out
+			p.Severity = problem.Critical
+		}
 	}
 	if len(causes) > 0 && (j.hasAskedHosts || p.Advice == "") {
 		p.Advise(causes[0].Choices()...)

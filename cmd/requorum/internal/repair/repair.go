@@ -117,9 +117,7 @@ func (r *repairRun) gather(ctx context.Context, known repair.Known) (_ diagnosis
 		}
 	}
 	if r.Restorable() {
-		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) {
-			return r.Restorer(ctx, wiring.RestoreFlags{Without: known.Gone, Fenced: known.Gone})
-		}
+		target.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return r.Diagnoser(ctx, known.Gone) }
 	}
 	if r.checked, err = check.Run(ctx, target, 0); err == nil {
 		r.reportStarts()

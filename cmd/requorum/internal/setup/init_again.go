@@ -19,8 +19,12 @@ func canContinueInit(env *wiring.Env, name string, f initFlags) bool {
 	if setup.IsFromInit(env.ConfigFile) && (f.cron || setup.ServiceFor(env.ConfigFile) != nil) {
 		return true
 	}
-	t, err := env.Target(name)
-	return err == nil && lacksMembers(t.Cluster)
+	cfg, err := env.Load()
+	if err != nil {
+		return false
+	}
+	cl, err := cfg.Cluster(name)
+	return err == nil && lacksMembers(cl)
 }
 
 func lacksMembers(cl *config.Cluster) bool { return len(cl.Members) == 0 && cl.StatefulSet == nil }

@@ -100,7 +100,7 @@ func (t *Target) CheckTarget() check.Target {
 		Create: t.Spool().Create, Kubernetes: slices.ContainsFunc(t.Cluster.Agents, isKubernetes)}
 	c.Command, c.MembersDigest = t.AdviceProgram(), t.Cluster.MembersDigest()
 	if t.Restorable() {
-		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.Restorer(ctx, RestoreFlags{}) }
+		c.Restorer = func(ctx context.Context) (*restore.Restorer, error) { return t.Diagnoser(ctx, nil) }
 	}
 	if len(t.Cluster.Agents) > 0 {
 		c.Agents = t.AllAgents

@@ -39,6 +39,8 @@ type RestoreFlags struct {
 	As, Members string // the new cluster's name and the file with its members
 
 	elsewhere *restore.Elsewhere
+	// onlyDiagnoses means that nothing is restored, so that agents are left out if their files cannot be used.
+	onlyDiagnoses bool
 }
 
 // Add adds the flags that both commands have.

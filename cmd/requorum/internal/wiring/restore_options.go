@@ -33,6 +33,11 @@ func (t *Target) Restorer(ctx context.Context, f RestoreFlags) (*restore.Restore
 	return restore.New(o)
 }
 
+// Diagnoser returns a restore that only reads the disks. gone are the members whose machines stay off.
+func (t *Target) Diagnoser(ctx context.Context, gone []string) (*restore.Restorer, error) {
+	return t.Restorer(ctx, RestoreFlags{Without: gone, Fenced: gone, onlyDiagnoses: true})
+}
+
 // restoreOptions returns the options of a restore, also for a cluster without members.
 func (t *Target) restoreOptions(ctx context.Context, f RestoreFlags) (o restore.Options, _ error) {
 	agentOptions, err := t.RestoredAgents(&f)
@@ -44,7 +49,7 @@ func (t *Target) restoreOptions(ctx context.Context, f RestoreFlags) (o restore.
 		return o, err
 	}
 	configured, deadlines, err := t.Agents()
-	if err != nil {
+	if err != nil && !f.onlyDiagnoses {
 		return o, err
 	}
 	conn, err := t.Connection(t.Cluster.Connection)
