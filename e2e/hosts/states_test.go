@@ -75,6 +75,21 @@ func drawStates(t *testing.T) (states []model.State) {
 	return states
 }
 
+func TestDrawnStatesHaveEveryValue(t *testing.T) {
+	for _, voters := range []int{1, 3, 5} {
+		values, stores := slices.Clone(model.Values), slices.Clone(model.Stores)
+		for _, s := range drawStates(t) {
+			if len(s.Members) == voters {
+				values = slices.DeleteFunc(values, func(v model.Value) bool { return slices.Contains(s.Members, v) })
+				stores = slices.DeleteFunc(stores, func(store model.Store) bool { return store == s.Store })
+			}
+		}
+		if len(values)+len(stores) > 0 {
+			t.Errorf("no state of %d voters has %q or the stores %q", voters, values, stores)
+		}
+	}
+}
+
 // canBuild reports whether real members can be in a state. Without a configuration, a disk must name all members.
 func canBuild(s model.State) bool {
 	isNamed := findLogin(s) >= 0 && !slices.Contains(s.Members, model.Back)
