@@ -57,12 +57,19 @@ func (x restarter) decideStart(ctx context.Context) (serving []string, err error
 	if !x.needsHold() {
 		return nil, nil
 	}
-	o, err := x.askOldMembers(ctx)
-	if err != nil {
-		return nil, err
+	for begun := time.Now(); ; { // the run may have stopped the leader a moment ago
+		o, err := x.askOldMembers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(o.healthy) > 0 || !x.fleet.configuredVoters(o).MayElect() || time.Since(begun) > o.patience() {
+			x.staysDown = len(o.healthy) == 0
+			return o.healthy, nil
+		}
+		if err := clock.Sleep(ctx, electionPoll); err != nil {
+			return nil, err
+		}
 	}
-	x.staysDown = len(o.healthy) == 0
-	return o.healthy, nil
 }
 
 // ranBefore reports whether a member ran when the undone run began, and still has its data.

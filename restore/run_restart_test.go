@@ -265,3 +265,17 @@ func TestPutBackNamesThePoint(t *testing.T) {
 		t.Errorf("want the answer %q: %v", want, err)
 	}
 }
+
+// The leader is gone, and the others have not elected a new one yet. They still are a quorum.
+func TestRollbackWaitsForAnElection(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, etcdtest.Options{ExtraFlags: []string{"--election-timeout=3000"}})
+	b.fill(3)
+	b.backup()
+	b.interruptAt("done:stage", overHealthy)
+	leader := b.Leader(t)
+	leader.Kill(t)
+	if _, err := b.restorer(nil, b.withHold).Rollback(t.Context(), ""); err != nil || !leader.Running() {
+		t.Errorf("want a member that runs again: %v", err)
+	}
+}
