@@ -151,6 +151,14 @@ func TestReplacementIsAbandoned(t *testing.T) {
 		s.run("rollback", "dcs", "--yes").Exits(t, command.ExitNothing, "abandoned already")
 	}
 
+	s.killReplacement(m, "start")
+	point := halt.AfterStep(t, s.states()[2:], "abandon")
+	rollback := s.start("rollback", "dcs", "--yes")
+	point.Await(t, rollback.Ended(), rollback.Stderr.String)
+	rollback.Kill(t)
+	point.Release()
+	s.run("rollback", "dcs").Exits(t, command.ExitOK)
+
 	s.killReplacement(m, "promote")
 	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK, "has its vote, and stays")
 	s.hasMembers(3, 0)
@@ -184,5 +192,36 @@ func TestReplacementLosesItsMember(t *testing.T) {
 	}
 	s.run("repair", "--yes").Exits(t, command.ExitOK, "it is added again", "dcs is repaired")
 	s.hasMembers(3, 0)
+	s.settled()
+}
+
+func TestReplacementIsAbandonedWithoutItsHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	m := s.loseThird()
+	s.killReplacement(m, "add")
+	closed := etcdtest.NewProxy(t, s.Members[0].Addr())
+	closed.Set(etcdtest.Fault{Refuse: true})
+	s.replace("{name: "+m.Name+",", "{name: "+m.Name+", host: 'ssh://root@"+closed.Addr()+"',")
+	r := s.run("rollback", "dcs", "--yes").Exits(t, command.ExitError, "whose host does not answer")
+	offers := command.Offers(r.Stderr)
+	s.run(offers[len(offers)-1].Args...).Exits(t, command.ExitPartly, "the learner "+m.Name, "could not be reached")
+	s.hasMembers(2, 0)
+	s.run("expire", "dcs").Exits(t, command.ExitOK)
+
+	s.configure() // the host is back, with its journal
+	s.run("repair", "--yes").Exits(t, command.ExitOK, "dcs is repaired")
+	s.hasMembers(3, 0)
+}
+
+func TestRestoreIsUndoneAfterAMemberWasAdded(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.backup()
+	s.killed("stage", "restore", "dcs", "--yes", "--replace-healthy", "dcs")
+	s.endpoints = append(s.endpoints, s.AddMember(t).ClientURL)
+	s.configure()
+	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
 	s.settled()
 }

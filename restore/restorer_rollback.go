@@ -211,6 +211,9 @@ func (r *restoration) findRun(ctx context.Context, run string) (*HostRun, error)
 
 // revertDirs puts the old dirs back. It first marks the plan, so that the run cannot be resumed.
 func (r *restoration) revertDirs(ctx context.Context, plan Plan, begun time.Time, resumed bool) (Report, error) {
+	for _, added := range except(r.targets(), plan.memberNames()) { // it was configured after the run had begun
+		r.without = append(r.without, added.Name)
+	}
 	if err := r.adopt(plan); err != nil {
 		return Report{}, err
 	}

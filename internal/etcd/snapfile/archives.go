@@ -56,6 +56,9 @@ func openZip(f *os.File) (io.ReadCloser, error) {
 }
 
 func checkZipEntry(entry *zip.File) error {
+	if entry.Flags&1 != 0 {
+		return errors.New("it has a password: unpack it, and name the snapshot")
+	}
 	r, err := entry.Open()
 	if err != nil {
 		return err

@@ -41,14 +41,28 @@ func Open(f *os.File) (io.ReadCloser, error) {
 		db, err = dbfile.CheckStart(content)
 	}
 	if err != nil {
-		return nil, errors.Join(err, unpacked.Close())
+		return nil, errors.Join(explainCut(err), unpacked.Close())
 	}
-	return readCloser{db, unpacked}, nil
+	return unpackedFile{db, unpacked}, nil
 }
 
-type readCloser struct {
-	io.Reader
+// An unpackedFile is a database, with the decompressor that it comes from.
+type unpackedFile struct {
+	db io.Reader
 	io.Closer
+}
+
+func (u unpackedFile) Read(p []byte) (int, error) {
+	n, err := u.db.Read(p)
+	return n, explainCut(err)
+}
+
+// explainCut names the cause if a packed file ends too early.
+func explainCut(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the file is incomplete: %w", err)
+	}
+	return err
 }
 
 // hasAt reports whether r has a magic number at an offset. It consumes nothing.

@@ -105,6 +105,8 @@ func TestOpen(t *testing.T) {
 func TestOpenRefuses(t *testing.T) {
 	db := database(t)
 	two := []entry{{"monday", db}, {"tuesday", db}}
+	encrypted := zipped(entry{"db", db})
+	encrypted[bytes.LastIndex(encrypted, []byte("PK\x01\x02"))+8] |= 1 // the flags of the entry
 	for _, c := range []struct {
 		content []byte
 		want    string
@@ -112,7 +114,7 @@ func TestOpenRefuses(t *testing.T) {
 		{nil, "is empty"}, {gzipped(nil), "is empty"}, {[]byte("x"), "not a bbolt database"},
 		{zipped(two...), `"monday" and "tuesday"`}, {gzipped(tarred(two...)), `"monday" and "tuesday"`},
 		{zipped(entry{"a", []byte("x")}), "no file in the archive"}, {tarred(entry{"a", nil}), "no file in the archive"},
-		{[]byte("\xfd7zXZ\x00\x00\x04"), "xz -d"},
+		{[]byte("\xfd7zXZ\x00\x00\x04"), "xz -d"}, {encrypted, "has a password"}, {gzipped(db)[:20], "is incomplete"},
 	} {
 		if _, _, err := read(t, c.content); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
