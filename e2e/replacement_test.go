@@ -152,7 +152,7 @@ func TestReplacementIsAbandoned(t *testing.T) {
 	}
 
 	s.killReplacement(m, "start")
-	point := halt.AfterStep(t, s.states()[2:], "abandon")
+	point := halt.AfterStep(t, s.states()[2:], "revert")
 	rollback := s.start("rollback", "dcs", "--yes")
 	point.Await(t, rollback.Ended(), rollback.Stderr.String)
 	rollback.Kill(t)

@@ -26,7 +26,7 @@ func (r *restoration) rollbackReplacement(ctx context.Context, last *HostRun, be
 		return Report{}, fmt.Errorf("the last run, %s, replaced member %s, which cannot be rolled back: the cluster has "+
 			"forgotten the old one; for an earlier restore name its run: %s",
 			plan.Run, plan.Replace.Member, r.commandLine("runs"))
-	case !plan.isRemovalBegun() && !plan.abandons():
+	case !plan.isRemovalBegun():
 		return executeRevert(ctx, one.parts, plan, false, begun)
 	}
 	members, err := one.listMembersOf(ctx, plan.Replace)
@@ -76,6 +76,7 @@ func (r *restoration) abandon(ctx context.Context, plan Plan, members []cluster.
 		kind = &abandonInPlaceRun
 	}
 	plan.Abandoned, plan.Steps, plan.Checks, plan.Notes = true, r.planSteps(kind), nil, []string{note}
+	plan.step(StepRemove).Begun = begun.UTC()
 	return executeUndo(ctx, r.parts, plan, resumed, begun)
 }
 

@@ -294,7 +294,10 @@ func (x reporter) addTimes(r *Report) {
 
 // reverted reports whether the run has put the old dirs back, or has given a replacement up.
 func (x reporter) reverted() bool {
-	s := cmp.Or(x.plan.step(StepRevert), x.plan.step(stepAbandon))
+	s := x.plan.step(StepRevert)
+	if s == nil && x.plan.abandons() {
+		s = x.plan.step(StepRemove)
+	}
 	return s != nil && !s.Done.IsZero()
 }
 

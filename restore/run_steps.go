@@ -211,7 +211,7 @@ var (
 		run:  as(replacer.proveReplaced),
 	}
 	abandonStep = stepDefinition{
-		kind: stepAbandon,
+		kind: StepRemove, // so earlier programs refuse to roll the plan back, and it needs no format of its own
 		does: "remove the new member from the cluster, if it is a learner",
 		run:  as(replacer.removeLearner),
 	}

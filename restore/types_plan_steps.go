@@ -39,9 +39,6 @@ const (
 	stepCatchUp  StepKind = "catch-up"
 )
 
-// stepAbandon removes the learner of a replacement that is given up.
-const stepAbandon StepKind = "abandon"
-
 // A Step is the record of one step of a plan. Done is for the report: the state of the hosts decides whether a step is
 // repeated.
 type Step struct {
@@ -94,7 +91,7 @@ func (p *Plan) reverts() bool { return p.step(StepRevert) != nil }
 func (p *Plan) retires() bool { return p.reverts() && p.step(StepStart) == nil && !p.abandons() }
 
 // abandons reports whether the plan gives a replacement up that has removed the old member.
-func (p *Plan) abandons() bool { return p.step(stepAbandon) != nil }
+func (p *Plan) abandons() bool { return p.Abandoned && p.step(StepRemove) != nil }
 
 // opened reports whether clients may have used the run's new cluster. No member starts before all are exchanged: once
 // the journals record the exchange as done, a host without a journal has lost it, and its member may have run.

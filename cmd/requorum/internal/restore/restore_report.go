@@ -59,7 +59,7 @@ func (w reportWriter) line(format string, args ...any) {
 // data dirs do not.
 func (w reportWriter) opensData() bool {
 	return w.Kind != restore.PlanReplace && !slices.ContainsFunc(w.Stages, func(s restore.ReportStage) bool {
-		return s.Name == string(restore.StepRevert) || s.Name == "abandon"
+		return s.Name == string(restore.StepRevert) || s.Name == string(restore.StepRemove)
 	})
 }
 
