@@ -139,7 +139,7 @@ func (d *definitions) defineReplicas() {
 		"1 for the role of this replica, 0 for the others: leader, follower, orphan (the coordination etcd is "+
 			"gone).", "cluster", "role")
 	d.hold = d.gauge("requorum_restore_hold",
-		"Whether a restore is under way: nothing is expired and no scheduled backup is taken.", "cluster")
+		"Whether a run is unfinished: nothing is expired, and a restore also pauses the backups.", "cluster")
 }
 
 func (d *definitions) defineClusters() {
