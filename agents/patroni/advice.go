@@ -16,6 +16,9 @@ const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that pa
 // laggingRows is what a scope can lose that opens without a hold.
 const laggingRows = "committed rows, if a node that lags behind elects itself"
 
+// adviseCA is what to do about a REST API whose certificate is not trusted.
+const adviseCA = "set tls.ca of this agent to the authority of Patroni's REST API, usually restapi.cafile in patroni.yml"
+
 // offerUnverified returns the choice to restore scopes without the proof that this is safe.
 func offerUnverified(scopes ...string) advice.Choice {
 	return advice.Repeat(advice.Each("--accept-unverified", scopes...)...)
@@ -57,6 +60,11 @@ func (b baseline) warnings(answers []answer) (all []string) {
 	if b.Fork != nil {
 		all = append(all, b.Fork.String()+". Unless Patroni has rewound it already, FIRST stop Patroni and "+
 			"PostgreSQL on "+b.Fork.Mark.Node+", and copy the data directory")
+	}
+	trusted := slices.DeleteFunc(slices.Clone(answers), func(w answer) bool { return isUntrusted(w.err) })
+	if len(trusted) < len(answers) {
+		all = append(all, "The certificate of a node is not trusted, so the scope would stay paused. FIRST "+adviseCA)
+		answers = trusted // the others run, and may be well
 	}
 	if nodes := b.atRisk(answers, b.Furthest, b.Silence, b.Gone); len(nodes) > 0 {
 		all = append(all, adviseCopy(nodes))
@@ -106,6 +114,8 @@ func (r *release) adviseMissing(s *sample, h hold, c choice) string {
 	waits := fmt.Sprintf("%s. %s%s, --accept-unverified %s promotes the most advanced node that answers, and gives up "+
 		"the rows that only a lost one has", risk, r.adviseStandby(s, c.best), start, s.scope.word())
 	switch later := r.done.Later; {
+	case slices.ContainsFunc(c.missing, func(n contender) bool { return isUntrusted(n.err) }):
+		waits = risk // which has the advice
 	case slices.ContainsFunc(c.missing, func(n contender) bool { return n.evidence == proven && n.isChanging() }):
 		waits = risk + ". Wait for it: a primary stops only when its replicas have its WAL, or after " +
 			"wal_sender_timeout"

@@ -3,6 +3,7 @@ package patroni
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -250,6 +251,9 @@ func (c *client) get(ctx context.Context, e *endpoint, path string) (int, []byte
 	if outer := (*url.Error)(nil); errors.As(err, &outer) {
 		err = outer.Err // the caller adds the URL
 	}
+	if isUntrusted(err) {
+		err = fmt.Errorf("%w: %s", err, adviseCA)
+	}
 	if err != nil {
 		return 0, nil, err
 	}
@@ -260,3 +264,6 @@ func (c *client) get(ctx context.Context, e *endpoint, path string) (int, []byte
 	}
 	return resp.StatusCode, body, nil
 }
+
+// isUntrusted reports whether a server has answered with the certificate of an unknown authority.
+func isUntrusted(err error) bool { return errors.As(err, new(x509.UnknownAuthorityError)) }

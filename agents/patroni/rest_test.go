@@ -421,3 +421,19 @@ func TestPasswordGoesOnlyToKnownServers(t *testing.T) {
 		}
 	}
 }
+
+// A node whose certificate is not trusted may be well, so no one is asked to stop it.
+func TestUnknownAuthority(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	a, err := New(Options{Scope: "main", REST: []string{server.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	base, err := a.Gate(t.Context(), agents.Known{})
+	warnings := strings.Join(base.Warnings, "; ")
+	if err != nil || !strings.Contains(base.Detail, "set tls.ca") || !strings.Contains(warnings, "FIRST set tls.ca") ||
+		strings.Contains(warnings, "stop Patroni") {
+		t.Errorf("%s, with the warnings %q: %v", base.Detail, base.Warnings, err)
+	}
+}

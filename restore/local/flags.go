@@ -1,11 +1,8 @@
 package local
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -275,37 +272,4 @@ func checkConfigFile(as account, runs *restore.Flags) []restore.Problem {
 	}
 	return []restore.Problem{problem("flags", "the config file %s of the running etcd is gone, so it would not start "+
 		"again: put it back; if its start no longer needs that file, restart etcd", runs.File)}
-}
-
-// checkTLSFiles checks the TLS files of etcd: a server that cannot read them does not start.
-func checkTLSFiles(as account, files []string, now time.Time) []restore.Problem {
-	var found []restore.Problem
-	for _, file := range files {
-		data, err := as.readFile(file)
-		if errors.Is(err, errOtherUser) {
-			continue // etcd may be able to read it
-		}
-		if err != nil {
-			found = append(found, restore.Problem{Check: "tls files", Detail: err.Error()})
-			continue
-		}
-		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-			if block.Type != "CERTIFICATE" {
-				continue
-			}
-			cert, err := x509.ParseCertificate(block.Bytes)
-			switch {
-			case err != nil:
-				found = append(found, restore.Problem{Check: "tls files", Detail: fmt.Sprintf("%s: %v", file, err)})
-			case now.After(cert.NotAfter):
-				found = append(found, restore.Problem{Check: "tls files",
-					Detail: fmt.Sprintf("%s: the certificate of %s expired at %s",
-						file, cert.Subject, cert.NotAfter.Format(time.RFC3339))})
-			}
-		}
-		if !bytes.Contains(data, []byte("-----BEGIN")) {
-			found = append(found, restore.Problem{Check: "tls files", Detail: file + " holds no PEM data"})
-		}
-	}
-	return found
 }

@@ -170,7 +170,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	if s.Version == "" {
 		s.Version = o.version
 	}
-	s.Problems = slices.Concat(s.Problems, p.warnMisplaced(s), p.checkUnusedData(ctx, s))
+	s.Problems = slices.Concat(s.Problems, p.checkForeignFiles(s.Flags), p.warnMisplaced(s), p.checkUnusedData(ctx, s))
 	if _, err := os.Lstat(p.wal); isMissing(err) && s.Exists && p.member.WALDir == "" &&
 		(s.Flags == nil || !s.Flags.Complete) && p.mayHaveJoined() {
 		s.Problems = append(s.Problems, problem("wal dir", "%s has a database but no raft log, so etcd may keep that "+
@@ -178,7 +178,7 @@ func (h *Host) inspectDeep(ctx context.Context, p *memberDirs, s *restore.State)
 	}
 	if s.Flags != nil {
 		s.Problems = append(s.Problems, p.compareWithMember(s.Flags, s.Ports)...)
-		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags.TLSFiles, h.now())...)
+		s.Problems = append(s.Problems, checkTLSFiles(reader, s.Flags, h.now())...)
 	}
 }
 
@@ -248,27 +248,27 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 	if info, err := os.Stat(p.data); err == nil && !info.IsDir() {
 		add("data dir", "%s is not a directory", p.data)
 	}
-	if strange := p.otherPrograms(); len(strange) > 0 {
-		add("data dir", "%s holds %s and no directory member, so it may be another program's: correct "+
-			"data_dir; if etcd's own data was lost there: mkdir %[1]s/member",
-			p.data, strings.Join(strange, ", "))
-	}
 	return problems
 }
 
-// otherPrograms returns some of the files in a data dir that has no member directory: an etcd never leaves those alone.
-func (p *memberDirs) otherPrograms() (names []string) {
-	if _, err := os.Lstat(filepath.Join(p.data, "member")); !isMissing(err) {
+// checkForeignFiles finds a data dir that may be another program's. f are etcd's settings, or nil. If they name a data
+// dir, they decide: installers make it the home of etcd's user, or keep other files there.
+func (p *memberDirs) checkForeignFiles(f *restore.Flags) []restore.Problem {
+	if _, err := os.Lstat(filepath.Join(p.data, "member")); !isMissing(err) || f != nil && f.DataDir != "" {
 		return nil
 	}
-	others, err := p.otherFiles(p.data)
-	if err != nil {
-		return nil // what is wrong with it is reported apart
-	}
+	others, _ := p.otherFiles(p.data) // what is wrong with it is reported apart
+	var names []string
 	for _, e := range others {
-		if e.Name() != "lost+found" {
-			names = append(names, e.Name())
+		// A file system, the home of a user and etcd's --auto-tls leave these.
+		if name := e.Name(); name != "lost+found" && name[0] != '.' && name != "fixtures" {
+			names = append(names, name)
 		}
 	}
-	return names[:min(3, len(names))]
+	if len(names) == 0 {
+		return nil
+	}
+	return []restore.Problem{problem("data dir", "%s holds %s and no directory member, so it may be another program's: "+
+		"correct data_dir; if etcd's own data was lost there: mkdir %[1]s/member", p.data,
+		strings.Join(names[:min(3, len(names))], ", "))}
 }

@@ -23,6 +23,9 @@ func TestForeignDataDir(t *testing.T) {
 		{"nothing", nil, false},
 		{"a new file system", []string{"lost+found/"}, false},
 		{"another program's", []string{"PG_VERSION", "base/"}, true},
+		{"the home of etcd's user", []string{".bashrc", ".cache/"}, false},
+		{"the certificates of --auto-tls", []string{"fixtures/"}, false},
+		{"the home of another program's user", []string{".bashrc", "PG_VERSION"}, true},
 		{"a lost member next to its configuration", []string{"config", "member/"}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -53,6 +53,31 @@ var patroniFiles = []string{"/etc/patroni", "/etc/patroni.yml", "/etc/patroni.ya
 // real one waits for etcd. So a node has settings only if root has chosen its user, and if no other such user claims
 // the same scope and port. Otherwise it has a Problem.
 func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
+	claims, err := findPatroniClaims(ctx)
+	return judgeClaims(claims), err
+}
+
+// PatroniCA returns the file with the authority of the REST API of a scope, such as /service/main. It returns "" unless
+// the configuration of a node on this machine names a file that confirms the node's certificate.
+//
+// PatroniCA is for requorum's own commands.
+func PatroniCA(ctx context.Context, scope string) string {
+	claims, _ := findPatroniClaims(ctx) // without them, the authority is unknown
+	for _, c := range claims {
+		if !c.confirmed || c.user.root != "" || c.node().id()[0] != scope { // a container has paths of its own
+			continue
+		}
+		for _, file := range []string{c.Ctl.CA, c.REST.CA} {
+			if filepath.IsAbs(file) && c.user.confirms(file, c.REST.Cert) {
+				return file
+			}
+		}
+	}
+	return ""
+}
+
+// findPatroniClaims returns the processes and the files that claim to be nodes.
+func findPatroniClaims(ctx context.Context) ([]patroniClaim, error) {
 	found, err := findPrograms(func(argv []string) string {
 		if _, ok := patroniArguments(argv); ok {
 			return "is Patroni"
@@ -99,7 +124,7 @@ func PatroniNodes(ctx context.Context) ([]PatroniNode, error) {
 			add(patroniClaim{patroniSettings: s, confirmed: true})
 		}
 	}
-	return judgeClaims(claims), ctx.Err()
+	return claims, ctx.Err()
 }
 
 // A patroniClaim is a process or a file that claims to be a node.
@@ -182,15 +207,20 @@ func patroniArguments(argv []string) (arguments []string, ok bool) {
 	return nil, false
 }
 
-// patroniSettings are the settings of patroni.yml about where a node is. Optional ones are pointers, because a later
-// file removes a setting with null.
+// patroniSettings are the settings of patroni.yml about where a node is, and how it is reached. Optional ones are
+// pointers, because a later file removes a setting with null.
 type patroniSettings struct {
 	Scope     string  `yaml:"scope"`
 	Namespace *string `yaml:"namespace"`
 	REST      struct {
 		Listen  string  `yaml:"listen"`
 		Connect *string `yaml:"connect_address"`
+		Cert    string  `yaml:"certfile"`
+		CA      string  `yaml:"cafile"`
 	} `yaml:"restapi"`
+	Ctl struct {
+		CA string `yaml:"cacert"`
+	} `yaml:"ctl"`
 	PostgreSQL struct {
 		DataDir string `yaml:"data_dir"`
 	} `yaml:"postgresql"`
@@ -303,6 +333,9 @@ func patroniProcess(proc process) (s patroniSettings) {
 	}
 	s.Scope = cmp.Or(env["PATRONI_SCOPE"], s.Scope)
 	s.REST.Listen = cmp.Or(env["PATRONI_RESTAPI_LISTEN"], s.REST.Listen)
+	s.REST.Cert = cmp.Or(env["PATRONI_RESTAPI_CERTFILE"], s.REST.Cert)
+	s.REST.CA = cmp.Or(env["PATRONI_RESTAPI_CAFILE"], s.REST.CA)
+	s.Ctl.CA = cmp.Or(env["PATRONI_CTL_CACERT"], s.Ctl.CA)
 	s.Citus = cmp.Or(s.Citus, &citusSettings{})
 	override(&s.Namespace, "PATRONI_NAMESPACE")
 	override(&s.REST.Connect, "PATRONI_RESTAPI_CONNECT_ADDRESS")

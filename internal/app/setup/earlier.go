@@ -89,5 +89,8 @@ func (c *Cluster) recallAgents() {
 		s.rest = append(s.rest, setting.Texts(a.Patroni.REST)...)
 		slices.Sort(s.rest)
 		s.rest = slices.Compact(s.rest)
+		if s.ca == "" && a.Patroni.TLS != nil {
+			s.ca = string(a.Patroni.TLS.CA)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/locks"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/internal/text/setting"
+	"github.com/requorum/requorum/restore/local"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -24,6 +25,7 @@ import (
 type foundScope struct {
 	namespace, name string
 	rest            []string
+	ca              string // the file with the authority of its REST API, or ""
 }
 
 func (s foundScope) String() string {
@@ -37,7 +39,18 @@ func (s foundScope) entry() string {
 	if s.namespace != "" && s.namespace != defaultNamespace {
 		namespace = ", namespace: " + setting.Scalar(s.namespace)
 	}
-	return fmt.Sprintf("patroni: {scope: %s%s, rest: %s}", setting.Scalar(s.name), namespace, inlineList(s.rest))
+	tls := ""
+	if s.ca != "" {
+		tls = ", tls: " + inlineMap("ca", s.ca)
+	}
+	return fmt.Sprintf("patroni: {scope: %s%s, rest: %s%s}", setting.Scalar(s.name), namespace, inlineList(s.rest), tls)
+}
+
+// findCA looks for the authority of a REST API with https on this machine.
+func (s *foundScope) findCA(ctx context.Context) {
+	if slices.ContainsFunc(s.rest, func(u string) bool { return setting.URL(u).HTTPS() }) {
+		s.ca = local.PatroniCA(ctx, s.key())
+	}
 }
 
 // defaultNamespace is Patroni's default.
@@ -95,6 +108,7 @@ func findScopes(ctx context.Context, keys agents.Reader) (scopes []foundScope, e
 			}
 		}
 		if len(s.rest) > 0 {
+			s.findCA(ctx)
 			scopes = append(scopes, s)
 		}
 	}

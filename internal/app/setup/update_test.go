@@ -27,7 +27,8 @@ func fileWithMembers() string {
 // surveyOf returns a healthy cluster on these hosts, in which all nodes of the file are registered.
 func surveyOf(hosts ...string) survey {
 	s := survey{answers: map[string]uint64{},
-		scopes: []foundScope{{"/service", "pg", []string{"http://h1:8", "http://h3:8", "http://db:8"}}}}
+		scopes: []foundScope{{namespace: "/service", name: "pg",
+			rest: []string{"http://h1:8", "http://h3:8", "http://db:8"}}}}
 	for i, h := range hosts {
 		m := cluster.Member{ID: uint64(i + 1), Name: h, PeerURLs: []string{"http://" + h + ":2"},
 			ClientURLs: []string{"http://" + h + ":1"}}
@@ -64,7 +65,9 @@ func TestUpdate(t *testing.T) {
 		"swapped node": {third: "h4", change: func(s *survey) { s.scopes[0].rest[1] = "http://h4:8" },
 			want: append(slices.Clone(swapped), "- node of pg: http://h3:8", "+ node of pg: http://h4:8")},
 		"new scope": {third: "h3", want: []string{"+ Patroni scope /service/new: http://db:9"},
-			change: func(s *survey) { s.scopes = append(s.scopes, foundScope{"/service", "new", []string{"http://db:9"}}) }},
+			change: func(s *survey) {
+				s.scopes = append(s.scopes, foundScope{namespace: "/service", name: "new", rest: []string{"http://db:9"}})
+			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := surveyOf("h1", "h2", c.third)
