@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/sys/disk"
@@ -48,8 +49,18 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		defer db.Close()
 		search.Snapshot = fmt.Sprint("/dev/fd/", db.Fd())
 	}
+	// etcdctl's endpoints and TLS files may be those of another cluster, and the search finds those of this machine.
+	if flags.Username, flags.Password, err = wiring.ReadEtcdctlUser(env.App); err != nil {
+		return nil, err
+	}
+	if flags.Username != "" && flags.Password == "" {
+		return nil, cli.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
+	}
 	found, err := env.InspectCluster(ctx, flags, search)
-	if err != nil {
+	if errors.Is(err, cluster.ErrAuth) {
+		return nil, fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+
+			"ETCDCTL_USER=root:PASSWORD: %w", cluster.ErrAuth)
+	} else if err != nil {
 		return nil, fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err)
 	}
 	env.PrintNote("%s", found)
