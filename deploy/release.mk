@@ -67,7 +67,7 @@ $(STAGE)/share: FORCE
 $(DIST)_%.tar.gz: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share | dist
 	rm -rf $(STAGE)/$*/archive
 	install -D $< $(STAGE)/$*/archive/requorum
-	cp -r $(OTHERS) $(STAGE)/share LICENSE deploy/systemd/*.service $(STAGE)/$*/archive
+	cp -r $(OTHERS) $(STAGE)/share LICENSE deploy/systemd/* $(STAGE)/$*/archive
 	$(TAR) $(AS_ROOT) -c -C $(STAGE)/$* --transform 's/^archive/$(@F:.tar.gz=)/' archive | gzip -n >$@
 
 # What the packages install.
@@ -75,7 +75,7 @@ $(STAGE)/%/usr: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share
 	rm -rf $@
 	install -D $< $@/bin/requorum
 	install -D -t $@/lib/requorum $(OTHERS)
-	install -D -t $@/lib/systemd/system -m 0644 deploy/systemd/*.service
+	install -D -t $@/lib/systemd/system -m 0644 deploy/systemd/*
 	cp -r $(STAGE)/share $@
 	chmod -R u=rwX,go=rX,a-s $@
 	find $@ -exec touch -d $(CREATED) {} +

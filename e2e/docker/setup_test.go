@@ -168,3 +168,18 @@ func TestOverSSH(t *testing.T) {
 		s.has("later", "etcd1", "etcd2", "etcd3")
 	})
 }
+
+// A user without access to Docker, as that of the service, backs up a container whose port is not published.
+func TestBackupThroughResolver(t *testing.T) {
+	need.Programs(t, "systemd-socket-activate", "setpriv")
+	s := newSite(t).up("milvus.yaml", "etcd")
+	s.sh(initCommand + "; chown -R 65534 .")
+	const backup = "HOME=$PWD setpriv --reuid 65534 --regid 65534 --clear-groups requorum backup dcs"
+	s.try(backup).Exits(t, command.ExitError, "only Docker knows the address")
+
+	const socket = "/run/requorum-docker.sock"
+	resolver := s.start("exec systemd-socket-activate -l " + socket + " requorum resolve-containers")
+	defer resolver.Kill(t)
+	s.until("chown 65534 " + socket)
+	s.sh(backup, "1 key")
+}

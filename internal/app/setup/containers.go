@@ -145,17 +145,16 @@ func lookUp(ctx context.Context, host string) []string {
 	return found
 }
 
-// refuseDockerAddress returns an error if only Docker knows where an endpoint of a cluster is.
+// refuseDockerAddress returns an error if only the Docker engine of another machine knows where an endpoint is.
 func refuseDockerAddress(ctx context.Context, cl *config.Cluster) error {
-	for _, endpoint := range cl.Endpoints {
-		u, err := url.Parse(string(endpoint))
-		isContainer := func(m config.Member) bool { return m.ClientURL == endpoint && m.Service.Docker != "" }
-		if err != nil || docker.Named(u.Host) == "" && !slices.ContainsFunc(cl.Members, isContainer) {
+	for _, m := range cl.Members {
+		u, err := url.Parse(string(m.ClientURL))
+		if err != nil || m.Service.Docker == "" || m.Host.Local() || !slices.Contains(cl.Endpoints, m.ClientURL) {
 			continue
 		}
 		if len(lookUp(ctx, u.Hostname())) == 0 {
-			return fmt.Errorf("it gets no access to Docker, which alone knows where %s is: publish that port on "+
-				"127.0.0.1 and write it as client_url, or run serve in a container beside etcd", endpoint)
+			return fmt.Errorf("it gets no login on %s, whose Docker alone knows where %s is: publish that port and "+
+				"write it as client_url, or run init on that machine", m.Host, m.ClientURL)
 		}
 	}
 	return nil

@@ -33,18 +33,22 @@ func TestURLsOfContainer(t *testing.T) {
 	}
 }
 
-// The service has no access to Docker, so init does not start it for an address that only Docker knows.
-func TestServiceNeedsPublishedPort(t *testing.T) {
-	member := func(url config.URL) *config.Cluster {
-		return &config.Cluster{Connection: config.Connection{Endpoints: []config.URL{url}},
-			Members: []config.Member{{ClientURL: url, Service: config.Service{Docker: "etcd"}}}}
-	}
-	if err := refuseDockerAddress(t.Context(), member("http://127.0.0.1:2379")); err != nil {
-		t.Errorf("a published port is refused: %v", err)
-	}
-	// No name server is asked for a name with an empty label.
-	if err := refuseDockerAddress(t.Context(), member("http://etcd..:2379")); err == nil ||
-		!strings.Contains(err.Error(), "publish that port") {
-		t.Errorf("a name of Docker's network gives %v", err)
+// The service has no login, so init does not start it for an address that only Docker on another machine knows.
+func TestServiceNeedsPublishedPortElsewhere(t *testing.T) {
+	const unpublished = "http://etcd..:2379" // no name server is asked for a name with an empty label
+	for _, c := range []struct {
+		member    config.Member
+		isRefused bool
+	}{
+		{config.Member{Host: "ssh://root@192.0.2.1", ClientURL: "http://192.0.2.1:2379"}, false},
+		{config.Member{Host: "ssh://root@192.0.2.1", ClientURL: unpublished}, true},
+		{config.Member{Host: restore.HostLocal, ClientURL: unpublished}, false},
+	} {
+		c.member.Service.Docker = "etcd"
+		err := refuseDockerAddress(t.Context(), &config.Cluster{Members: []config.Member{c.member},
+			Connection: config.Connection{Endpoints: []config.URL{c.member.ClientURL}}})
+		if isRefused := err != nil && strings.Contains(err.Error(), "publish that port"); isRefused != c.isRefused {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }

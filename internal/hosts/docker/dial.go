@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/requorum/requorum/internal/sys/loopback"
 )
 
 // domain ends the host names that mean a container, such as etcd.docker.
@@ -47,8 +49,12 @@ const resolveTimeout = 3 * time.Second
 
 // Dial connects to a host:port of a container on this machine. If the engine does not tell where that is, Dial uses
 // the address as it is: a published port needs no right to Docker, and neither does a name inside Docker's network.
+// The packaged service first asks the resolver about a host name.
 func (e *Engine) Dial(ctx context.Context, name, addr string) (net.Conn, error) {
 	found, err := e.resolveHere(ctx, name, addr)
+	if err != nil && hasHostName(addr) && e.resolver.isOpen() {
+		found, err = e.resolver.ask(ctx, name, addr)
+	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, err
 	} else if err == nil {
@@ -59,6 +65,12 @@ func (e *Engine) Dial(ctx context.Context, name, addr string) (net.Conn, error) 
 		return nil, fmt.Errorf("only Docker knows the address of container %s: %w", name, err)
 	}
 	return conn, dialErr
+}
+
+// hasHostName reports whether a host:port has a name that only Docker may know.
+func hasHostName(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr) // it is that of a URL
+	return net.ParseIP(host) == nil && !loopback.Host(host)
 }
 
 func (e *Engine) resolveHere(ctx context.Context, name, addr string) (string, error) {

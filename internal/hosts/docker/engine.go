@@ -34,7 +34,8 @@ type Runner func(ctx context.Context, args ...string) ([]byte, error)
 
 // An Engine is the one that a docker program talks to. It is safe for concurrent use.
 type Engine struct {
-	run Runner
+	run      Runner
+	resolver resolver // or ""
 
 	host  atomic.Pointer[string] // once it is known
 	place atomic.Pointer[Place]  // once it is known
@@ -44,7 +45,13 @@ type Engine struct {
 func New(run Runner) *Engine { return &Engine{run: run} }
 
 // Local returns the engine of the docker program on this machine. It runs nothing yet.
-func Local() *Engine { return New(runHere) }
+func Local() *Engine {
+	e := New(runHere)
+	if os.Geteuid() != 0 { // root's own docker decides, with its contexts and variables
+		e.resolver = packagedResolver
+	}
+	return e
+}
 
 func runHere(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "docker", args...)
