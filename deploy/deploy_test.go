@@ -151,20 +151,23 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// systemd knows every key of the unit, and rates its exposure as low.
+// systemd knows every key of the units, and rates the exposure of the service as low.
 func TestUnit(t *testing.T) {
 	const tool = "systemd-analyze"
 	need.Programs(t, tool)
-	unit := filepath.Join(t.TempDir(), "requorum.service")
-	text := strings.Replace(string(read(t, "systemd/requorum.service")), "ExecStart=/usr/bin/requorum ",
-		"ExecStart=/bin/true ", 1)
-	if err := os.WriteFile(unit, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
+	dir := t.TempDir()
+	unit, units := filepath.Join(dir, "requorum.service"), []string{}
+	for _, name := range []string{"requorum.service", "requorum-readiness.service", "requorum-readiness.timer"} {
+		text := strings.Replace(string(read(t, "systemd/"+name)), "ExecStart=/usr/bin/requorum ", "ExecStart=/bin/true ", 1)
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		units = append(units, filepath.Join(dir, name))
 	}
 	// which fails for faults of the machine's own units, too
-	out, _ := exec.CommandContext(t.Context(), tool, "verify", "--man=no", unit).CombinedOutput()
+	out, _ := exec.CommandContext(t.Context(), tool, append([]string{"verify", "--man=no"}, units...)...).CombinedOutput()
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "requorum.service") {
+		if strings.Contains(line, "requorum") {
 			t.Errorf("systemd-analyze verify: %s", line)
 		}
 	}

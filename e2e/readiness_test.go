@@ -269,3 +269,46 @@ func (s *site) newKey() {
 	s.file("age.key", key.String()+"\n")
 	s.configure()
 }
+
+// Without a daily check, the first line of check has what was not tried. With one, an old answer is a problem.
+func TestReadinessAge(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.put(1, 3)
+	s.backup()
+	firstLine := func(code int, words ...string) string {
+		line, _, _ := strings.Cut(s.run("check", "dcs").Exits(t, code, words...).Stdout, "\n")
+		return line
+	}
+	if line := firstLine(command.ExitOK); !strings.HasSuffix(line, "0 problems; not tried: data, hosts, clients") {
+		t.Errorf("before any attempt, the first line is %q", line)
+	}
+	s.replace("    members:", "    objectives: {readiness_age: 36h}\n    members:")
+	firstLine(checkWarning, "the hosts were never tried", "init dcs --daily-check")
+	s.run("check-readiness").Exits(t, command.ExitOK, "a restore would work")
+	if line := firstLine(command.ExitOK); !strings.HasSuffix(line, "0 problems") {
+		t.Errorf("with a daily check, the first line is %q", line)
+	}
+	s.replace("readiness_age: 36h", "readiness_age: 1ms")
+	firstLine(checkWarning, "the hosts were not tried for a restore since")
+	s.configure()
+	if line := firstLine(command.ExitOK); !strings.Contains(line, "; hosts last tried ") {
+		t.Errorf("without a daily check, the first line is %q", line)
+	}
+}
+
+// The daily check runs no command of a configuration that another user can change.
+func TestDailyCheckRefusesOpenFiles(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}})
+	s.replace("\nstores:", "\nssh: {config: ssh_config}\nstores:")
+	s.file("ssh_config", "")
+	s.file("environment", "")
+	for _, name := range []string{"requorum.yaml", "ssh_config", "environment", "."} {
+		path := filepath.Join(s.dir, name)
+		tool(t, "chmod", "o+w", path)
+		s.run("check-readiness").Exits(t, command.ExitError, "another user can change it", "chmod go-w "+path)
+		tool(t, "chmod", "o-w", path)
+	}
+	s.run("check-readiness").Exits(t, command.ExitOK, "hosts     proven")
+}

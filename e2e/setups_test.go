@@ -121,8 +121,8 @@ func TestInitWithEditedFile(t *testing.T) {
 	t.Parallel()
 	inPrivate(t, `
 printf 'name: one\ndata-dir: %s/one\n' $PWD >etcd.yaml; up one 2379 --config-file $PWD/etcd.yaml
-cp -a one copy; sed -i 's|/one|/copy|' etcd.yaml; $init; grep data_dir requorum.yaml`).
-		Exits(t, command.ExitOK, "/one\n", "a restore would NOT work", "would start it with")
+cp -a one copy; sed -i 's|/one|/copy|' etcd.yaml; $init || echo code $?; grep data_dir requorum.yaml`).
+		Exits(t, command.ExitOK, "code 3", "/one\n", "a restore would NOT work", "would start it with")
 }
 
 // The etcd of another user on a member's port is neither the cluster nor a source of settings.
@@ -278,5 +278,35 @@ $init; kill $!; wait $! || true; chmod -R a+rX requorum.yaml b
 setpriv --reuid nobody --regid nogroup --clear-groups requorum check dcs`).Exits(t, 2, "etcd on m3 is stopped")
 	if strings.Contains(r.Stdout, "do not start") {
 		t.Errorf("the member is taken for lost:\n%s", r)
+	}
+}
+
+// A new name adds a cluster with the stores and keys of the first one. A mistyped name adds nothing.
+func TestInitAddsCluster(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `
+up one 2379; ${init/unencrypted/encrypt}; cp requorum.yaml first
+requorum init dsc || echo "code $?"; cmp first requorum.yaml
+up two 3379; requorum init events --endpoints http://127.0.0.1:3379
+up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b --store c --unencrypted
+diff first requorum.yaml | grep '^<' && exit 9
+grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
+		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
+			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
+}
+
+// If etcd advertises a URL of another network, init writes the one that works.
+func TestInitWithUnreachableURL(t *testing.T) {
+	t.Parallel()
+	r := inPrivate(t, `
+up one 2379 --advertise-client-urls http://127.0.0.9:2379 \
+	--listen-client-urls http://127.0.0.2:2379,http://127.0.0.1:2379 \
+	--initial-advertise-peer-urls http://127.0.0.3:12379 --listen-peer-urls http://127.0.0.3:12379 \
+	--initial-cluster one=http://127.0.0.3:12379
+$init --endpoints http://127.0.0.2:2379; cat requorum.yaml; requorum check dcs; kill $!; wait $! || true; rm -r one
+requorum restore dcs --yes`).Exits(t, command.ExitOK, "client_url: http://127.0.0.2:2379", "OK: dcs",
+		"a restore would work")
+	if strings.Contains(r.Stdout+r.Stderr, "warning") {
+		t.Errorf("there is a warning in %s", r)
 	}
 }

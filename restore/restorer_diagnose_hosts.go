@@ -136,6 +136,8 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 		switch {
 		case p.Check == decide.OwnerCheck && (!p.Warn || disk.State == diagnosis.Read):
 			m.Settings = append(m.Settings, p.Detail)
+		case p.Check == decide.BootCheck:
+			m.Enable = safetext.Command("systemctl", "enable", member.Service.Systemd)
 		case p.Warn, slices.Contains(m.Certificates, p.Detail): // several flags can name one file
 		case p.Check == decide.UnusedDataCheck:
 			m.UnusedData = p.Detail

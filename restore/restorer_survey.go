@@ -387,6 +387,8 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 	case c.Status == CheckUnknown && c.Name == "flags" && !s.isInPod(c.Member):
 		f.State = readiness.NotTried
 		return f.Offering(advice.CheckConfig().After("let etcd run there, and let requorum read its files"))
+	case c.Name == decide.BootCheck: // the restore works, and the next power failure undoes it
+		f.State = readiness.Failed
 	case c.Status != CheckFailed:
 	case c.Name == "host" && err != nil: // the detail offers a flag of restore
 		f.What = err.Error()

@@ -69,7 +69,7 @@ func addCommands(env *wiring.Env, root *cobra.Command) {
 		}
 	}
 	root.AddCommand(newMemberCommand(env.App), newHostAgentCommand(env.App), newManCommand(env.App),
-		newRenewCopiesCommand(env.App), newResolveContainersCommand(env.App)) // hidden
+		newRenewCopiesCommand(env.App), newResolveContainersCommand(env.App), setup.NewCheckReadinessCommand(env)) // hidden
 	root.SetHelpCommandGroupID("setup")
 	root.SetCompletionCommandGroupID("setup")
 }

@@ -148,6 +148,15 @@ groups:
           description: requorum config check shows why.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-would-not-work
 
+      - alert: RequorumReadinessNotChecked
+        expr: max by (cluster) (requorum_problem{name="readiness_age"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: the daily check has stopped"
+          description: Nobody knows whether a restore could still log in on the members.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-daily-check-has-stopped
+
       - alert: RequorumStoreUnreachable
         expr: max by (cluster, store) (requorum_store_reachable) == 0
         for: 15m

@@ -46,6 +46,7 @@ tests:
       - {eval_time: 230m, alertname: RequorumNoVerification, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumNoDrill, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumNotReady, exp_alerts: []}
+      - {eval_time: 230m, alertname: RequorumReadinessNotChecked, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumStoreUnreachable, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumRestoreUnderWay, exp_alerts: []}
       - {eval_time: 230m, alertname: RequorumRestoreUnproven, exp_alerts: []}
@@ -447,6 +448,21 @@ tests:
               summary: 'dcs: a restore would not work, because of its hosts'
               description: 'requorum config check shows why.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-would-not-work'
+
+  - name: the daily check has stopped
+    interval: 1m
+    input_series:
+      - {series: 'requorum_problem{cluster="dcs",name="readiness_age",severity="warning",instance="a"}', values: '1x90'}
+    alert_rule_test:
+      - {eval_time: 58m, alertname: RequorumReadinessNotChecked, exp_alerts: []}
+      - eval_time: 62m
+        alertname: RequorumReadinessNotChecked
+        exp_alerts:
+          - exp_labels: {cluster: dcs, severity: warning}
+            exp_annotations:
+              summary: 'dcs: the daily check has stopped'
+              description: 'Nobody knows whether a restore could still log in on the members.'
+              runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-daily-check-has-stopped'
 
   - name: there never was a drill
     interval: 1m

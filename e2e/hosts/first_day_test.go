@@ -62,7 +62,7 @@ func (h *debian) typeIn(t *testing.T, script string, want ...string) string {
 		t.Fatalf("exit code %sof\n%s\n%s", code, script, h.lastLog("requorum"))
 	}
 	for _, text := range want {
-		if !strings.Contains(shown, text) {
+		if !strings.Contains(shown, text) && !strings.Contains(strings.Join(strings.Fields(shown), " "), text) {
 			t.Errorf("the output lacks %q", text)
 		}
 	}
@@ -84,7 +84,7 @@ func (h *debian) follow(t *testing.T, page string, replace ...string) string {
 		}
 	}
 	h.file(t, "/root/page", strings.NewReplacer(replace...).Replace(script), 0o600)
-	return h.typeIn(t, "echo yes | script -qec 'bash -e page' /dev/null", want...)
+	return h.typeIn(t, `printf 'yes\nyes\n' | script -qec 'bash -e page' /dev/null`, want...)
 }
 
 // With a bucket and an etcd whose TLS files only etcd may read, init ends with a backup of the service. The service

@@ -15,6 +15,7 @@ import (
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -332,8 +333,8 @@ func (s systemd) forecast(ctx context.Context) (o startForecast) {
 	if p.get("UnitFileState") == "transient" {
 		o.problem("service", "unit %s is transient, so it is gone once it has stopped: give it a unit file", s.unit)
 	}
-	if p.get("UnitFileState") == "disabled" {
-		o.warn("service", "unit %s is disabled: nothing starts it after a reboot", s.unit)
+	if state := p.get("UnitFileState"); state == "disabled" || state == "enabled-runtime" {
+		o.warn(decide.BootCheck, "unit %s is %s, so nothing starts it after a reboot: systemctl enable %[1]s", s.unit, state)
 	}
 	if bound := p.get("BoundBy"); bound != "" {
 		o.warn("service", "%s are bound to %s: systemd stops them with it, and does not start them again",

@@ -8,6 +8,7 @@ type Config struct {
 	Config        setting.File   `yaml:"config" default:"(~/.ssh/config, /etc/ssh/ssh_config)"`
 	IdentityFiles []setting.File `yaml:"identity_files" default:"(as ssh has them)"`
 	KnownHosts    []setting.File `yaml:"known_hosts" default:"(as ssh has them)"`
+	LocalUser     string         `yaml:"local_user"`
 	Sudo          bool           `yaml:"sudo" default:"true"`
 	Binaries      []setting.File `yaml:"binaries"`
 	KeepProgram   bool           `yaml:"keep_program" default:"true"`
@@ -17,7 +18,7 @@ type Config struct {
 func (c Config) Options() Options {
 	return Options{
 		Config: string(c.Config), IdentityFiles: setting.Texts(c.IdentityFiles),
-		KnownHosts: setting.Texts(c.KnownHosts),
-		NoSudo:     !c.Sudo, Binaries: setting.Texts(c.Binaries), KeepProgram: c.KeepProgram,
+		KnownHosts: setting.Texts(c.KnownHosts), LocalUser: c.LocalUser,
+		NoSudo: !c.Sudo, Binaries: setting.Texts(c.Binaries), KeepProgram: c.KeepProgram,
 	}
 }

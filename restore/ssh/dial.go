@@ -122,7 +122,7 @@ func (c *chain) extend(ctx context.Context, s settings) error {
 // dial connects to the next machine: with its ProxyCommand, from this machine, or from the last one of the chain.
 func (c *chain) dial(ctx context.Context, s settings) (net.Conn, error) {
 	if s.proxyCommand != "" {
-		return runProxy(s.proxyCommand)
+		return runProxy(s.local, s.proxyCommand)
 	}
 	if len(c.clients) == 0 {
 		conn, err := (&net.Dialer{KeepAlive: keepAliveInterval}).DialContext(ctx, "tcp", s.addr)

@@ -40,7 +40,8 @@ type cacheEntry struct {
 
 // A hostQuery identifies a host as it is named on the command line of ssh(1).
 type hostQuery struct {
-	config string // an ssh_config(5) file instead of the user's and the system's
+	local  localUser // who runs ssh
+	config string    // an ssh_config(5) file instead of the user's and the system's
 	host   string
 	user   string // empty: not named
 	port   string // empty: not named
@@ -109,7 +110,7 @@ func (q hostQuery) evaluate(ctx context.Context) (*evaluated, error) {
 	limited, cancel := context.WithTimeout(ctx, evaluateWithin)
 	defer cancel()
 	cmd := exec.CommandContext(limited, program, append(args, "--", q.host)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a group, to end what "Match exec" started, too
+	q.local.prepare(cmd) // in a group, to end what "Match exec" started, too
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
 	var stderr bytes.Buffer
@@ -147,19 +148,19 @@ func complaint(stderr string) string {
 func (q hostQuery) configFile() (path string, remove func(), err error) {
 	remove = func() {}
 	u, err := user.Current()
-	if q.config != "" || err != nil || filepath.Clean(u.HomeDir) == filepath.Clean(homeDir()) {
+	if q.config != "" || q.local.name != "" || err != nil || filepath.Clean(u.HomeDir) == filepath.Clean(homeDir()) {
 		return q.config, remove, nil
 	}
 	f, err := os.CreateTemp("", "requorum-ssh-config-*")
 	if err != nil {
-		return "", remove, fmt.Errorf("write an SSH configuration that includes %s: %w", home("config"), err)
+		return "", remove, fmt.Errorf("write an SSH configuration that includes %s: %w", q.local.home("config"), err)
 	}
 	remove = func() { _ = os.Remove(f.Name()) }
 	_, err = fmt.Fprintf(f, "Include \"%s\"\nInclude %s\nHost *\nUserKnownHostsFile \"%s\" \"%s\"\n",
-		home("config"), systemConfig, home("known_hosts"), home("known_hosts2"))
+		q.local.home("config"), systemConfig, q.local.home("known_hosts"), q.local.home("known_hosts2"))
 	if err = errors.Join(err, f.Close()); err != nil {
 		remove()
-		return "", func() {}, fmt.Errorf("write an SSH configuration that includes %s: %w", home("config"), err)
+		return "", func() {}, fmt.Errorf("write an SSH configuration that includes %s: %w", q.local.home("config"), err)
 	}
 	return f.Name(), remove, nil
 }

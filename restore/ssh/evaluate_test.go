@@ -145,7 +145,7 @@ func TestNoSSH(t *testing.T) {
 				t.Errorf("%+v", s)
 			}
 			if s = resolve(t, Options{}, "ssh://db1"); s.addr != "db1:22" || s.user != currentUser() ||
-				s.knownHosts[0] != home("known_hosts") {
+				s.knownHosts[0] != s.local.home("known_hosts") {
 				t.Errorf("%+v", s)
 			}
 			file := c.file("config", "Host *\n  Port 77\nHost db1\n  HostName 10.0.0.1\n")

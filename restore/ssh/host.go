@@ -28,6 +28,7 @@ type Options struct {
 	Config        string   // an ssh_config(5) file instead of ~/.ssh/config and /etc/ssh/ssh_config
 	IdentityFiles []string // private keys, instead of those in the configuration
 	KnownHosts    []string // known_hosts files, instead of those in the configuration
+	LocalUser     string   // root uses this user's SSH configuration, keys and known hosts instead of its own
 	NoSudo        bool     // run the program as the login user; otherwise it runs as root
 	Binaries      []string // requorum executables for other platforms
 	KeepProgram   bool     // the copy of the program stays on a machine, for later connections

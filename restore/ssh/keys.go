@@ -16,6 +16,7 @@ import (
 	sshagent "golang.org/x/crypto/ssh/agent"
 
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/sys/shell"
 )
 
 // A keyring collects the keys to log in with.
@@ -42,7 +43,7 @@ func (k *keyring) close() {
 func (k *keyring) signers(ctx context.Context) ([]gossh.Signer, error) {
 	files := k.identityFiles
 	if len(files) == 0 && k.identitiesOnly {
-		files = defaultFiles()
+		files = k.defaultFiles()
 	}
 	named, public := k.readFiles(files)
 	public = append(public, publicKeys(named)...)
@@ -59,7 +60,7 @@ func (k *keyring) signers(ctx context.Context) ([]gossh.Signer, error) {
 	}
 	all = append(all, others...)
 	if len(files) == 0 {
-		defaults, _ := k.readFiles(defaultFiles())
+		defaults, _ := k.readFiles(k.defaultFiles())
 		all = append(all, defaults...)
 	}
 	seen := map[string]bool{}
@@ -79,7 +80,8 @@ func (k *keyring) signers(ctx context.Context) ([]gossh.Signer, error) {
 
 // defaultFiles returns the private keys that are used if no files are named. Those of hardware keys are only there to
 // be reported.
-func defaultFiles() []string {
+func (k *keyring) defaultFiles() []string {
+	home := k.local.home
 	files := []string{home("id_ed25519"), home("id_ecdsa"), home("id_rsa")}
 	for _, file := range []string{home("id_ed25519_sk"), home("id_ecdsa_sk")} {
 		if _, err := os.Stat(file); err == nil {
@@ -204,6 +206,14 @@ func readCertificate(path string) (*gossh.Certificate, error) {
 
 // agentKeys returns the keys of the SSH agent.
 func (k *keyring) agentKeys(ctx context.Context) []gossh.Signer {
+	sudoUser := shell.SudoUser()
+	if sudoUser != "" && k.local.name == "" {
+		k.note("with sudo, the keys of %s are used only if ssh.local_user names that user", sudoUser)
+	}
+	if k.agent == "" && sudoUser != "" {
+		k.note("sudo drops an SSH agent: sudo --preserve-env=SSH_AUTH_SOCK keeps it")
+		return nil
+	}
 	if k.agent == "" {
 		k.note("no SSH agent runs (SSH_AUTH_SOCK is not set)")
 		return nil

@@ -70,10 +70,10 @@ type proxyConn struct {
 var _ net.Conn = (*proxyConn)(nil)
 
 // runProxy starts the command with the user's shell, as ssh(1) does. Closing the connection ends the command.
-func runProxy(command string) (*proxyConn, error) {
+func runProxy(user localUser, command string) (*proxyConn, error) {
 	shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
 	cmd := exec.Command(shell, "-c", "exec "+command)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	user.prepare(cmd)
 	p := &proxyConn{command: command, ended: make(chan struct{}), logged: make(chan struct{})}
 	// Pipes, because some shells take a socket as a sign of a remote login, and read files that may print something.
 	var err error

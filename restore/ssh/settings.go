@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -20,6 +19,7 @@ type settings struct {
 	name             string        // as in the URL or in ProxyJump
 	addr             string        // host:port to connect to
 	user             string        // to log in as
+	local            localUser     // whose files are used
 	identityFiles    []string      // private keys; empty: the default files
 	certificateFiles []string      // beside those that belong to identityFiles by their names
 	identitiesOnly   bool          // an agent's keys are used only if they belong to identityFiles
@@ -42,7 +42,11 @@ func (o Options) settings(ctx context.Context, raw string) (settings, error) {
 	if err != nil || u.Scheme != "ssh" || u.Hostname() == "" {
 		return settings{}, fmt.Errorf("host %q is not of the form ssh://user@host:port", raw)
 	}
-	s, err := o.resolve(ctx, hostQuery{config: o.Config, host: u.Hostname(), user: u.User.Username(),
+	local, err := o.localUser()
+	if err != nil {
+		return settings{}, err
+	}
+	s, err := o.resolve(ctx, hostQuery{local: local, config: o.Config, host: u.Hostname(), user: u.User.Username(),
 		port: u.Port()}, 0)
 	if err != nil {
 		return settings{}, fmt.Errorf("host %s: %w", raw, err)
@@ -50,23 +54,9 @@ func (o Options) settings(ctx context.Context, raw string) (settings, error) {
 	return s, nil
 }
 
-// home returns the path of a file in the user's .ssh directory.
-func home(name string) string { return filepath.Join(homeDir(), ".ssh", name) }
-
-// homeDir returns the user's home directory. The environment of a service may not name it.
-func homeDir() string {
-	if dir, err := os.UserHomeDir(); err == nil {
-		return dir
-	}
-	if u, err := user.Current(); err == nil && u.HomeDir != "" {
-		return u.HomeDir
-	}
-	return "/nonexistent"
-}
-
 // resolve returns the settings for a host and for the jump hosts before it. depth counts the jump hosts after it.
 func (o Options) resolve(ctx context.Context, q hostQuery, depth int) (settings, error) {
-	s := settings{name: q.host}
+	s := settings{name: q.host, local: q.local}
 	if depth > maxJumps {
 		return s, fmt.Errorf("more than %d jump hosts: ProxyJump of %s leads in a circle", maxJumps, q.host)
 	}
@@ -81,7 +71,7 @@ func (o Options) resolve(ctx context.Context, q hostQuery, depth int) (settings,
 	}
 	host := cmp.Or(config.value("hostname"), q.host)
 	port := cmp.Or(q.port, config.value("port"), "22")
-	s.user = cmp.Or(q.user, config.value("user"), currentUser())
+	s.user = cmp.Or(q.user, config.value("user"), q.local.login())
 	s.addr = net.JoinHostPort(strings.Trim(host, "[]"), port)
 	s.knownAs = s.addr
 	alias := config.value("hostkeyalias")
@@ -103,7 +93,7 @@ func (o Options) resolve(ctx context.Context, q hostQuery, depth int) (settings,
 		if jumps, err = s.expandProxy(jumps, host, port); err != nil {
 			return s, fmt.Errorf("ProxyJump of %s: %w", q.host, err)
 		}
-		if s.jumps, err = o.jumps(ctx, jumps, depth); err != nil {
+		if s.jumps, err = o.jumps(ctx, q.local, jumps, depth); err != nil {
 			return s, err
 		}
 	}
@@ -127,7 +117,7 @@ func (o Options) files(s *settings, config *evaluated, expand func(string) strin
 	if socket := config.values["identityagent"]; len(socket) > 0 && socket[0] != "SSH_AUTH_SOCK" {
 		s.agent = os.ExpandEnv(expand(config.value("identityagent")))
 	}
-	userFiles := []string{home("known_hosts"), home("known_hosts2")}
+	userFiles := []string{s.local.home("known_hosts"), s.local.home("known_hosts2")}
 	if v := config.values["userknownhostsfile"]; len(v) > 0 {
 		userFiles = splitPaths(v[0])
 	}
@@ -158,10 +148,10 @@ func splitPaths(list string) (paths []string) {
 }
 
 // jumps returns the settings of the machines in the value of ProxyJump, and of those before the first one.
-func (o Options) jumps(ctx context.Context, list string, depth int) (jumps []settings, err error) {
+func (o Options) jumps(ctx context.Context, local localUser, list string, depth int) (jumps []settings, err error) {
 	for i, spec := range strings.Split(list, ",") {
 		spec = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(spec), "ssh://"), "/")
-		q := hostQuery{config: o.Config}
+		q := hostQuery{local: local, config: o.Config}
 		if at := strings.LastIndexByte(spec, '@'); at >= 0 {
 			q.user, spec = spec[:at], spec[at+1:]
 		}
@@ -197,11 +187,11 @@ func (s settings) indirect() bool { return len(s.jumps) > 0 || s.proxyCommand !=
 func (s settings) expander(host, port, keyName string) func(string) string {
 	here, _ := os.Hostname() // empty if unknown
 	short, _, _ := strings.Cut(here, ".")
-	r := strings.NewReplacer("%%", "%", "%d", homeDir(), "%h", host, "%n", s.name, "%p", port, "%r", s.user,
-		"%u", currentUser(), "%i", strconv.Itoa(os.Getuid()), "%k", keyName, "%l", here, "%L", short)
+	r := strings.NewReplacer("%%", "%", "%d", s.local.homeDir(), "%h", host, "%n", s.name, "%p", port, "%r", s.user,
+		"%u", s.local.login(), "%i", strconv.Itoa(s.local.id()), "%k", keyName, "%l", here, "%L", short)
 	return func(file string) string {
 		if rest, ok := strings.CutPrefix(file, "~/"); ok {
-			file = filepath.Join(homeDir(), rest)
+			file = filepath.Join(s.local.homeDir(), rest)
 		}
 		return variable.ReplaceAllStringFunc(r.Replace(file), func(v string) string {
 			return os.Getenv(v[2 : len(v)-1])
@@ -210,11 +200,3 @@ func (s settings) expander(host, port, keyName string) func(string) string {
 }
 
 var variable = regexp.MustCompile(`\$\{\w+\}`)
-
-// currentUser returns the name of the user who runs this process.
-func currentUser() string {
-	if u, err := user.Current(); err == nil {
-		return u.Username
-	}
-	return os.Getenv("USER")
-}

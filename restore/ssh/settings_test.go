@@ -166,7 +166,7 @@ func TestNoHome(t *testing.T) {
 		t.Skip("the current user has no home directory")
 	}
 	t.Setenv("HOME", "")
-	if got, want := home("config"), filepath.Join(u.HomeDir, ".ssh", "config"); got != want {
+	if got, want := (localUser{}).home("config"), filepath.Join(u.HomeDir, ".ssh", "config"); got != want {
 		t.Errorf("the configuration is expected at %s, not %s", got, want)
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (q hostQuery) withoutSSH(reason, remedy string) (*evaluated, error) {
 	files := []string{q.config}
 	if q.config == "" {
-		files = []string{home("config"), systemConfig}
+		files = []string{q.local.home("config"), systemConfig}
 	}
 	var unread []string
 	for _, file := range files {

@@ -20,6 +20,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/requorum/requorum/internal/store/objectlock"
+	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
 )
@@ -183,6 +184,10 @@ func advise(kind, err error) string {
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok ||
 		strings.Contains(err.Error(), "server gave HTTP response to HTTPS client") {
 		return "the server speaks plain HTTP there: write the endpoint with http://"
+	}
+	if errors.Is(kind, storage.ErrNoCredentials) && shell.SudoUser() != "" {
+		return "sudo drops the variables and profiles of its user: use sudo " +
+			"--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY, or give the machine a role"
 	}
 	return advice[kind]
 }

@@ -176,7 +176,8 @@ func (k *checker) connection(key string, c Connection) {
 
 func (k *checker) schedules(key string, cl *Cluster) {
 	s, o := cl.Schedules, cl.Objectives
-	for name, d := range map[string]Duration{"rpo": o.RPO, "rto": o.RTO, "drill_age": o.DrillAge} {
+	for name, d := range map[string]Duration{"rpo": o.RPO, "rto": o.RTO, "drill_age": o.DrillAge,
+		"readiness_age": o.ReadinessAge} {
 		k.Positive(key+".objectives."+name, d)
 	}
 	k.Positive(key+".schedules.deadline", s.Deadline)

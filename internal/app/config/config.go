@@ -121,6 +121,8 @@ type Objectives struct {
 	RPO      Duration `yaml:"rpo"`
 	RTO      Duration `yaml:"rto"`
 	DrillAge Duration `yaml:"drill_age"`
+
+	ReadinessAge Duration `yaml:"readiness_age"`
 }
 
 // Thresholds are the values from which on check and serve report a problem. A zero threshold is not applied.

@@ -31,6 +31,16 @@ func (e *Edit) SetText(key, value string) {
 	e.change(key, func(n *yaml.Node) { replace(n, text(value)) })
 }
 
+// SetInner sets a key in the mapping of another key to one text.
+func (e *Edit) SetInner(outer, key, value string) {
+	e.change(outer, func(n *yaml.Node) {
+		if n.Kind != yaml.MappingNode {
+			replace(n, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})
+		}
+		replace(entry(n, key), text(value))
+	})
+}
+
 // SetList changes a list of texts. was is its value in the loaded configuration.
 func (e *Edit) SetList(key string, was, now []string) {
 	if !slices.Equal(was, now) {

@@ -89,8 +89,11 @@ func unreadable(file string, err error) Problem {
 	if errors.As(err, &pe) {
 		err = pe.Err
 	}
-	return Problem{File: file, What: "cannot read the configuration: " + err.Error(),
-		Advice: "check the name and its permissions"}
+	advice := "check the name and its permissions"
+	if errors.Is(err, fs.ErrPermission) && file == SearchPath()[1] {
+		advice = "use sudo; if the service cannot read it, run sudo requorum init"
+	}
+	return Problem{File: file, What: "cannot read the configuration: " + err.Error(), Advice: advice}
 }
 
 // Parse reads a configuration from memory. file is what problems call it; relative paths in it start at its directory.

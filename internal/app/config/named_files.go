@@ -28,6 +28,14 @@ func (c *Config) ConnectionFiles(cl *Cluster) []NamedFile {
 	return all
 }
 
+// ServiceFiles returns the files that the packaged service may read for all clusters. It gets no access to hosts.
+func (c *Config) ServiceFiles() []NamedFile {
+	return slices.DeleteFunc(filesIn(reflect.ValueOf(c), ""), func(f NamedFile) bool {
+		return strings.HasPrefix(f.Key, ".ssh.") || strings.HasSuffix(f.Key, ".kubeconfig") ||
+			strings.HasSuffix(f.Key, ".etcd_binary")
+	})
+}
+
 // FilesHash returns a text that changes with those [Config.ConnectionFiles] that are read when a client is made. Client
 // certificates do not count, because each handshake reads them.
 func (c *Config) FilesHash(cl *Cluster) string {
@@ -49,6 +57,10 @@ func filesIn(v reflect.Value, key string) (all []NamedFile) {
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			all = append(all, filesIn(v.Index(i), setting.Item(key)(i))...)
+		}
+	case v.Kind() == reflect.Map:
+		for name, value := range v.Seq2() {
+			all = append(all, filesIn(value, key+"."+name.String())...)
 		}
 	case v.Kind() == reflect.Struct:
 		for _, f := range fields(v.Type()) {

@@ -54,7 +54,7 @@ func (c *Cluster) HealthThresholds() health.Thresholds {
 func (c *Cluster) HealthObjectives() health.Objectives {
 	o := health.Objectives{
 		RPO: time.Duration(c.Objectives.RPO), DrillAge: time.Duration(c.Objectives.DrillAge),
-		VerificationAge: time.Duration(c.Thresholds.VerificationAge),
+		VerificationAge: time.Duration(c.Thresholds.VerificationAge), ReadinessAge: time.Duration(c.Objectives.ReadinessAge),
 	}
 	if o.RPO == 0 {
 		o.BackupAge = 2 * c.Schedules.Snapshot.Gap()

@@ -20,6 +20,8 @@ type Problem struct {
 	Key    string `json:"key,omitempty"`    // such as clusters.dcs.endpoints[1]
 	What   string `json:"what"`
 	Advice string `json:"advice,omitempty"`
+	// IsOfOneMember means that a member or its host does not answer, while backups can be taken from another one.
+	IsOfOneMember bool `json:"-"`
 }
 
 // Error returns "file:line: key: what; advice".

@@ -39,6 +39,7 @@ func (c clusterProbe) probeEndpoints(ctx context.Context) []config.Problem {
 			continue
 		}
 		p := c.problem(fmt.Sprintf(".endpoints[%d]", i), s.Err.Error(), "")
+		p.IsOfOneMember = first >= 0 && i != first
 		var e *cluster.Error
 		if errors.As(s.Err, &e) {
 			p.What, p.Advice = fmt.Sprintf("%s: %s", e.Endpoint, e.What), e.Advice

@@ -43,7 +43,9 @@ func (c clusterProbe) probeHost(ctx context.Context, members []int) (problems []
 		err = remote.Check(ctx)
 	}
 	if err != nil {
-		return []config.Problem{c.problem(fmt.Sprintf(".members[%d].host", members[0]), err.Error(), "")}
+		p := c.problem(fmt.Sprintf(".members[%d].host", members[0]), err.Error(), "")
+		p.IsOfOneMember = true
+		return []config.Problem{p}
 	}
 	for _, i := range members {
 		m := c.settings.Members[i].Restored()

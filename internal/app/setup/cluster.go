@@ -39,6 +39,10 @@ type Cluster struct {
 	earlier *config.Cluster
 	// unreached are client URLs of members that belong to another network.
 	unreached []string
+	// localUser is the user of this machine whose SSH keys were needed, or "".
+	localUser string
+
+	fingerprint Fingerprint
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -120,6 +124,9 @@ func (c *Cluster) String() string {
 	} else if c.unread != nil {
 		text += "\nwarning: it is unknown whether Patroni or Kubernetes use this etcd: " + oneLine(c.unread)
 	}
+	if c.localUser != "" {
+		text += "\nlogged in with the SSH keys of " + c.localUser
+	}
 	if c.kubernetes != "" {
 		text += "\nfound Kubernetes below " + safetext.Line(c.kubernetes)
 	}
@@ -134,9 +141,12 @@ func (c *Cluster) String() string {
 
 // Options are what [Inspect] needs from the program.
 type Options struct {
-	Dial  func(*config.Config) (*cluster.Client, error) // to the only cluster of a configuration
+	Dial func(*config.Config) (*cluster.Client, error) // to the only cluster of a configuration
+	// Hosts returns the hosts with the SSH settings of a configuration. Earlier ones are no longer used.
 	Hosts func(*config.Config) (*ssh.Hosts, error)
 	User  string // tried before root on other machines
+	// SudoUser has started this process with sudo, or is "".
+	SudoUser string
 	// Announce, if set, gets the members on other machines with their addresses, before the first login.
 	Announce func(hosts []string)
 	Search
@@ -228,10 +238,6 @@ func connect(ctx context.Context, f config.Flags, here machine, containers []str
 
 // inspectOthers finds out how the members on other machines run.
 func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Options) error {
-	hosts, err := o.Hosts(cfg)
-	if err != nil {
-		return err
-	}
 	c.noteMissingContainers()
 	var others []string
 	for _, m := range c.members {
@@ -242,7 +248,7 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 	if len(others) > 0 && o.Announce != nil {
 		o.Announce(others)
 	}
-	err = inspectHosts(ctx, hosts, o.User, c.members)
+	err := c.logInOnOthers(ctx, cfg, o)
 	if o.AssumesLayout {
 		c.assumeLayout()
 	}
@@ -313,19 +319,6 @@ func connectionOptions(f config.Flags, servers []local.Server) (ways []config.Fl
 	return ways
 }
 
-// findUnreached finds the client URLs that do not answer, if the cluster was reached at another address.
-func (c *Cluster) findUnreached(ctx context.Context, client *cluster.Client, id uint64) {
-	var urls []string
-	for _, m := range c.members {
-		if slices.ContainsFunc(c.reached.Endpoints, m.isAt) {
-			return
-		}
-		urls = append(urls, m.ClientURLs...)
-	}
-	answers := client.MemberIDs(ctx, id, urls)
-	c.unreached = slices.DeleteFunc(urls, func(u string) bool { return answers[u] != 0 })
-}
-
 // ask asks for members, and for the keys of agents.
 func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.Server, o Options) error {
 	client, err := o.Dial(cfg)
@@ -343,8 +336,8 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 		}
 	}
 	slices.SortFunc(c.members, func(a, b foundMember) int { return strings.Compare(a.Name, b.Name) })
-	if c.reached.StatefulSet == nil {
-		c.findUnreached(ctx, client, id)
+	if c.fingerprint = fingerprintOf(id, members); c.reached.StatefulSet == nil {
+		c.findReachable(ctx, client, id, len(cfg.Sorted()[0].Members) > 0)
 	}
 	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
 		return err

@@ -33,6 +33,9 @@ type Search struct {
 	// InOutage means that the data names the members also if endpoints are given, or if the TLS handshake fails.
 	InOutage  bool
 	RepairDir string // has what earlier repairs have found; "" to use nothing of it
+
+	SSHUser    string         // the only user to log in as on other machines, or ""
+	Configured *config.Config // whose SSH settings are used, or nil
 }
 
 // errNoServer means that this machine shows no etcd.

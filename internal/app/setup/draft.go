@@ -32,7 +32,7 @@ type Draft struct {
 
 	IsForCron  bool   // cron takes the backups, and no service
 	SigningKey string // the file, or ""
-	Signer     config.Signer
+	Signers    []config.Signer
 }
 
 // Draft returns the configuration with the settings of flags, but with the endpoints and TLS files by which the cluster
@@ -54,7 +54,42 @@ func (d Draft) Text() string {
 	} else {
 		line(initMark+" on %s. docs/reference/configuration.md explains all keys.", d.Host)
 	}
-	line("clusters:\n  %s:", setting.Scalar(d.Cluster))
+	var names []string
+	for i := range d.Stores {
+		names = append(names, storeName(i))
+	}
+	line("clusters:\n%sstores:", d.clusterText(names))
+	for i, s := range d.Stores {
+		line("  %s: %s", storeName(i), storeText(s))
+	}
+	if d.found.localUser != "" {
+		line("ssh:\n%s", d.localUserText())
+	}
+	if d.SpoolDir != "" {
+		line("spool_dir: %s", setting.Scalar(absolute(d.SpoolDir)))
+	}
+	if d.AllowTmpfsSpool {
+		line("allow_tmpfs_spool: true")
+	}
+	return b.String()
+}
+
+func (d Draft) localUserText() string {
+	return "  local_user: " + setting.Scalar(d.found.localUser) + " # root logs in with this user's SSH keys"
+}
+
+// addLocalUser names the user whose SSH keys were needed, if there is one.
+func (d Draft) addLocalUser(edit *config.Edit) {
+	if d.found.localUser != "" {
+		edit.Append("ssh", d.localUserText()+"\n")
+	}
+}
+
+// clusterText returns the entry below clusters. stores are the names of its stores.
+func (d Draft) clusterText(stores []string) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line("  %s:", setting.Scalar(d.Cluster))
 	switch {
 	case !d.Complete():
 		line("    endpoints: %s", inlineList(d.allEndpoints()))
@@ -68,11 +103,7 @@ func (d Draft) Text() string {
 	if d.Username != "" {
 		line("    username: %s\n    password_file: %s", setting.Scalar(d.Username), setting.Scalar(absolute(d.PasswordFile)))
 	}
-	var names []string
-	for i := range d.Stores {
-		names = append(names, storeName(i))
-	}
-	line("    stores: %s", inlineList(names))
+	line("    stores: %s", inlineList(stores))
 	if d.Path != "" {
 		line("    path: %s", setting.Scalar(d.Path))
 	}
@@ -84,7 +115,8 @@ func (d Draft) Text() string {
 			setting.Scalar(d.IdentityFile))
 	}
 	if d.SigningKey != "" {
-		line("    signing_key_file: %s\n    signers: [%q]", d.SigningKey, d.Signer)
+		line("    signing_key_file: %s\n    signers: %s", setting.Scalar(d.SigningKey),
+			inlineList(setting.Texts(d.Signers)))
 	}
 	switch {
 	case d.IsForCron:
@@ -102,16 +134,6 @@ func (d Draft) Text() string {
 	d.writeMembers(line)
 	d.writeKubernetes(line)
 	d.writeAgents(line)
-	line("stores:")
-	for i, s := range d.Stores {
-		line("  %s: %s", storeName(i), storeText(s))
-	}
-	if d.SpoolDir != "" {
-		line("spool_dir: %s", setting.Scalar(absolute(d.SpoolDir)))
-	}
-	if d.AllowTmpfsSpool {
-		line("allow_tmpfs_spool: true")
-	}
 	return b.String()
 }
 

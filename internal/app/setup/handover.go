@@ -46,12 +46,14 @@ type handover struct {
 	configFile string
 	logins     map[string]setting.Login // by store
 	files      []config.NamedFile       // to copy for the service
+	service    *Service                 // nil for cron
+	lockedOut  []string                 // see [Service.findLockedOut]
 }
 
 // planHandover finds out what must be handed over for a cluster, and changes nothing. service is nil for cron, which
 // runs as the same user.
 func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service) (handover, error) {
-	h := handover{configFile: cfg.File, logins: map[string]setting.Login{}}
+	h := handover{configFile: cfg.File, service: service, logins: map[string]setting.Login{}}
 	files := cfg.ConnectionFiles(cl)
 	for _, name := range cl.Stores {
 		login, err := cfg.Stores[name].FindLogin(ctx)
@@ -78,7 +80,10 @@ func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, s
 			}
 		}
 	}
-	h.files = chooseCopies(files, func(path string) bool { return !service.canRead(ctx, path) })
+	h.lockedOut = service.findLockedOut(ctx, cfg)
+	h.files = chooseCopies(files, func(path string) bool {
+		return !slices.Contains(h.lockedOut, path) && !service.canRead(ctx, path)
+	})
 	h.files = slices.DeleteFunc(h.files, func(f config.NamedFile) bool { return h.copies().Has(f.Path) })
 	return h, nil
 }
@@ -122,11 +127,19 @@ func (h handover) secrets() (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s (%s): a copy in %s follows its renewal", safetext.Line(f.Path), f.Key,
 			h.copies()))
 	}
+	for _, path := range h.lockedOut {
+		lines = append(lines, safetext.Line(path)+": it gets the group "+serviceUser)
+	}
 	return lines
 }
 
 // apply saves the secrets, names them in the configuration, and copies the files. It can be repeated.
 func (h handover) apply() error {
+	for _, path := range h.lockedOut {
+		if err := h.service.letRead(path); err != nil {
+			return err
+		}
+	}
 	for _, f := range h.files {
 		if _, err := h.copies().Add(f.Path); err != nil {
 			return err

@@ -1,17 +1,20 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/local"
@@ -21,8 +24,68 @@ import (
 // HostTimeout limits the wait for a host that is asked what runs on it.
 const HostTimeout = 30 * time.Second
 
+// logInOnOthers inspects the members on other machines. If root gets in nowhere, it tries the SSH settings of the user
+// who has called sudo.
+func (c *Cluster) logInOnOthers(ctx context.Context, cfg *config.Config, o Options) error {
+	if o.Configured != nil {
+		cfg = o.Configured
+	}
+	try := func(cfg *config.Config, user string, members []foundMember) error {
+		hosts, err := o.Hosts(cfg)
+		if err != nil {
+			return err
+		}
+		users := usersAfter(user)
+		if o.SSHUser != "" {
+			users = []string{o.SSHUser}
+		}
+		return inspectHosts(ctx, hosts, users, members)
+	}
+	again := slices.Clone(c.members)
+	if err := try(cfg, cmp.Or(cfg.SSH.LocalUser, o.User), c.members); err != nil {
+		return err
+	}
+	if o.SudoUser == "" || usesSSH(o.Configured) || slices.ContainsFunc(c.members, foundMember.wasLoggedIn) ||
+		!slices.ContainsFunc(c.members, foundMember.wasKeptOut) {
+		return nil
+	}
+	borrowed := *cfg
+	borrowed.SSH.LocalUser = o.SudoUser
+	if err := try(&borrowed, o.SudoUser, again); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(again, foundMember.wasLoggedIn) {
+		c.members, c.localUser = again, o.SudoUser
+		return nil
+	}
+	for i, m := range again {
+		if c.members[i].wasKeptOut() {
+			c.members[i].problem = fmt.Errorf("%w; with the keys of %s: %w", c.members[i].problem, o.SudoUser, m.problem)
+		}
+	}
+	_, err := o.Hosts(cfg) // for the commands that follow
+	return err
+}
+
+// usersAfter returns a user and those that are tried after it. "" is the one that the SSH configuration has.
+func usersAfter(user string) []string { return slices.Compact([]string{user, "root", ""}) }
+
+// usesSSH reports whether a configuration, which can be nil, depends on its SSH settings.
+func usesSSH(cfg *config.Config) bool {
+	return cfg != nil && (cfg.SSH.LocalUser != "" || slices.ContainsFunc(cfg.Sorted(), func(cl *config.Cluster) bool {
+		return slices.ContainsFunc(cl.Members, func(m config.Member) bool { return !m.Host.Local() })
+	}))
+}
+
+func (m foundMember) wasLoggedIn() bool { return m.host != "" && m.flags != nil }
+
+// wasKeptOut reports whether the inspection of the member's host has failed for another reason than silence.
+func (m foundMember) wasKeptOut() bool {
+	return m.host != "" && m.problem != nil && !errors.As(m.problem, new(*ssh.LostError))
+}
+
 // inspectHosts finds out by SSH how the members on other machines run. It records for each member what prevented that.
-func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []foundMember) error {
+func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members []foundMember) error {
 	var wg sync.WaitGroup
 	for i := range members {
 		m := &members[i]
@@ -32,27 +95,32 @@ func inspectHosts(ctx context.Context, hosts *ssh.Hosts, user string, members []
 		wg.Go(func() {
 			ctx, cancel := patience.Limit(ctx, HostTimeout, fmt.Errorf("no answer for %s", HostTimeout))
 			defer cancel()
-			m.problem = inspectHost(ctx, hosts, user, m)
+			m.problem = inspectHost(ctx, hosts, users, m)
 		})
 	}
 	wg.Wait()
 	return ctx.Err()
 }
 
-// inspectHost logs in as user, as root, or as the SSH configuration has it, whichever works.
-func inspectHost(ctx context.Context, hosts *ssh.Hosts, user string, m *foundMember) error {
-	var failed error
-	for _, user := range slices.Compact([]string{user, "root", ""}) {
+// inspectHost logs in as the first of the users that works. A cause that several share is returned once.
+func inspectHost(ctx context.Context, hosts *ssh.Hosts, users []string, m *foundMember) error {
+	var failures []error
+	for _, user := range users {
 		m.host = SSHHost(user, m.PeerURLs)
 		there, err := askServers(ctx, hosts, m.host)
 		if err == nil {
 			return m.findOn(there)
 		}
-		failed = errors.Join(failed, err)
+		cause := func(err error) string { return hostURL.ReplaceAllString(err.Error(), "") }
+		if !slices.ContainsFunc(failures, func(e error) bool { return cause(e) == cause(err) }) {
+			failures = append(failures, err)
+		}
 	}
-	m.host = SSHHost("root", m.PeerURLs)
-	return failed
+	m.host = SSHHost(users[0], m.PeerURLs)
+	return errors.Join(failures...)
 }
+
+var hostURL = regexp.MustCompile(`ssh://\S+`)
 
 // askServers returns the etcd servers that run on a host.
 func askServers(ctx context.Context, hosts *ssh.Hosts, name string) (there machine, err error) {

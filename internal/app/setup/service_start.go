@@ -115,7 +115,11 @@ func askForFailure(ctx context.Context, serve config.Serve, cluster string) stri
 
 // systemctl runs a command for the unit of the service, and returns its output.
 func systemctl(ctx context.Context, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, "systemctl", append(args, serviceUnit)...).CombinedOutput()
+	return systemctlFor(ctx, serviceUnit, args...)
+}
+
+func systemctlFor(ctx context.Context, unit string, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, "systemctl", append(args, unit)...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("systemctl %s: %w: %s", args[0], err, strings.Join(strings.Fields(string(out)), " "))
 	}

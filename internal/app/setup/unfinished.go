@@ -36,5 +36,6 @@ func (d Draft) AddMembers(file []byte) ([]byte, error) {
 	}
 	edit := config.NewEdit(file, d.Cluster)
 	edit.SetWritten("members", d.MembersText())
+	d.addLocalUser(edit)
 	return edit.Text()
 }

@@ -276,7 +276,7 @@ func (o UpdateOptions) inspectHost(ctx context.Context, m *foundMember) error {
 	if at < 0 || !m.hasPeerURL(o.members()[at]) {
 		like := hostLike(o.members(), m.PeerURLs)
 		if like == "" {
-			return inspectHost(ctx, o.Hosts, o.User, m)
+			return inspectHost(ctx, o.Hosts, usersAfter(o.User), m)
 		}
 		hosts = append(hosts, like)
 	}

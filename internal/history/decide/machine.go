@@ -8,6 +8,9 @@ import (
 // OwnerCheck is the name of the check that etcd's user may write its files.
 const OwnerCheck = "owner"
 
+// BootCheck is the name of the check that etcd starts after a reboot.
+const BootCheck = "boot"
+
 // A Machine is what a login on the host of a member has shown, besides its data.
 type Machine struct {
 	Name    string // its own
@@ -23,6 +26,8 @@ type Machine struct {
 	ForcesNewCluster string
 	// TakenPort describes another program that listens on a port of the stopped etcd, or is "".
 	TakenPort string
+	// Enable is the command after which etcd starts at a boot, or "" if it does already.
+	Enable string
 
 	Running  bool       // or its service keeps starting it
 	Crashing bool       // its etcd ends each time that it is started

@@ -96,6 +96,14 @@ func (p Part) isAnswered() bool {
 	return p.State == Failed || len(p.Findings) > 0 && len(p.In(NotTried)) == 0
 }
 
+// LastAnswer returns when an attempt has last answered the part, also if that answer is outdated, or zero.
+func (p Part) LastAnswer() time.Time {
+	if p.isAnswered() || p.isOutdated {
+		return p.Time
+	}
+	return time.Time{}
+}
+
 // A Result is the readiness of one cluster. It is a part of the JSON output of several commands.
 type Result struct {
 	Cluster string `json:"cluster"`
@@ -104,6 +112,8 @@ type Result struct {
 	Parts []Part `json:"parts"` // one for each of Subjects
 	// Needs are what a new machine needs besides the store and the key of the backups.
 	Needs []string `json:"needs"`
+
+	Unread error `json:"-"` // why a store may have a newer result, or nil
 }
 
 // New returns the result of an attempt that has found nothing yet.

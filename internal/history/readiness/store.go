@@ -95,6 +95,7 @@ func Load(ctx context.Context, stores []changes.Store, cluster, members string, 
 		}
 	}
 	r.judge()
+	r.Unread = err
 	return r, err
 }
 

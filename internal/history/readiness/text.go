@@ -88,3 +88,20 @@ func (r *Result) Describe(now time.Time) string {
 	}
 	return strings.Join(parts, ", ") + try
 }
+
+// DescribeUntried returns the parts that were not tried, or "". Unless isRepeated, it adds the age of an answer about
+// the hosts, because no other check would notice a change there.
+func (r *Result) DescribeUntried(now time.Time, isRepeated bool) string {
+	var names, phrases []string
+	for _, p := range r.Parts {
+		if !p.isAnswered() {
+			names = append(names, string(p.Subject))
+		} else if p.Subject == Hosts && p.HasAge() && !isRepeated {
+			phrases = append(phrases, "hosts last tried "+catalog.Age(max(0, now.Sub(p.Time)))+" ago")
+		}
+	}
+	if len(names) > 0 {
+		phrases = append(phrases, "not tried: "+strings.Join(names, ", "))
+	}
+	return strings.Join(phrases, "; ")
+}

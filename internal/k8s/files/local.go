@@ -122,35 +122,9 @@ func checkPath(path string) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is a link, or no regular file: move it away", path)
 	}
-	return checkDirs(filepath.Dir(path))
-}
-
-// checkDirs checks a directory, all above it, and those to which links lead.
-func checkDirs(dir string) error {
-	if dir == filepath.Dir(dir) {
-		return nil
+	open, err := disk.FindChangeable(filepath.Dir(path))
+	if open != "" {
+		return fmt.Errorf("another user can change %s, and could redirect the file: let root own it, with mode 755", open)
 	}
-	if err := checkDirs(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	info, err := os.Lstat(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	uid, gid := ownerOf(info)
-	mode := info.Mode()
-	open := mode.IsDir() && mode&fs.ModeSticky == 0 && (mode&0o002 != 0 || mode&0o020 != 0 && gid != os.Getegid())
-	if open || uid != 0 && uid != os.Geteuid() {
-		return fmt.Errorf("another user can change %s, and could redirect the file: let root own it, with mode 755", dir)
-	}
-	if mode&fs.ModeSymlink == 0 {
-		return nil
-	}
-	target, err := filepath.EvalSymlinks(dir)
-	if err != nil {
-		return err
-	}
-	return checkDirs(target)
+	return err
 }

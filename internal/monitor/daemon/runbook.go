@@ -20,6 +20,7 @@ var runbookSections = map[string]string{
 	"unverified":        "no-recent-verification",
 	"drill_age":         "no-drill-within-the-objective",
 	"not_ready":         "a-restore-would-not-work",
+	"readiness_age":     "the-daily-check-has-stopped",
 	"stores":            "a-store-is-unreachable",
 	"held":              "a-restore-is-under-way",
 	"restore_verdict":   "a-restore-did-not-prove-everything",

@@ -49,6 +49,7 @@ const (
 	Tampered      = "tampered"        // others have hidden, replaced, planted or removed backups
 	Unverified    = "unverified"      // no backup was verified for too long
 	DrillAge      = "drill_age"       // no drill within the objective
+	ReadinessAge  = "readiness_age"   // the hosts were not tried within the objective
 	Stores        = "stores"          // backups could not be listed everywhere
 	Held          = "held"            // a restore is under way
 	Unproven      = "restore_verdict" // a restore did not prove everything, and no one has acknowledged that
@@ -59,7 +60,8 @@ const (
 var Names = []string{
 	Quorum, Access, MemberDown, Unasked, Mixed, NoSpace, Corrupt, Database, Fragmentation, Lag, Clock, Certificate,
 	Leaders, Rebuilt, Diverged, WentBack, Tampered, SlowDisk, DiskFull, Deletion,
-	RPO, BadBackup, Unverified, DrillAge, Stores, Held, Unproven, Agents, Capture, CaptureGap, Files, NotReady,
+	RPO, BadBackup, Unverified, DrillAge, ReadinessAge, Stores, Held, Unproven, Agents, Capture, CaptureGap,
+	Files, NotReady,
 }
 
 // A Finding is a problem with what it is about. Its Name is one of Names.

@@ -33,3 +33,26 @@ func (j *storedJudgement) readiness() {
 		}
 	}
 }
+
+// readinessAge finds out whether the daily check has stopped. It judges the hosts, because the service can try all
+// other parts itself.
+func (j *storedJudgement) readinessAge() {
+	limit := j.objectives.ReadinessAge
+	if limit <= 0 || j.Readiness == nil || len(j.Holds) > 0 || len(j.Snapshots) == 0 {
+		return
+	}
+	last := j.Readiness.Part(readiness.Hosts).LastAnswer()
+	switch {
+	case j.now.Sub(last) <= limit, j.SnapshotsErr != nil: // the store that does not answer is reported
+	case j.Readiness.Unread != nil:
+		j.fail(problem.Unknown, ReadinessAge, "whether the daily check runs is unknown", j.Readiness.Unread)
+	default:
+		what := "the hosts were never tried for a restore"
+		if !last.IsZero() {
+			what = "the hosts were not tried for a restore since " + moment(last)
+		}
+		j.offer(problem.Warning, ReadinessAge, "", what+", the objective is "+short(limit),
+			advice.Run("init", j.name).With(advice.Switch("--daily-check")).
+				Noting("enables the timer again; journalctl -u requorum-readiness shows why it has failed"))
+	}
+}

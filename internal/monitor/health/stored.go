@@ -53,6 +53,7 @@ type Objectives struct {
 	RPO             time.Duration
 	BackupAge       time.Duration // the highest age of the newest backup, whatever was captured since
 	DrillAge        time.Duration
+	ReadinessAge    time.Duration // the highest age of the last attempt that has tried the hosts
 	VerificationAge time.Duration // the longest time without any verification, once there are backups that old
 }
 
@@ -103,6 +104,7 @@ func (s Stored) Judge(name string, now time.Time, o Objectives) []Finding {
 	j.drills()
 	j.restores()
 	j.readiness()
+	j.readinessAge()
 	return j.problems
 }
 

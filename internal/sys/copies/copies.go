@@ -76,20 +76,36 @@ func (d Dir) Add(original string) (bool, error) {
 
 const stagedSuffix = ".requorum-staged"
 
+// Paths returns the paths of all copies that this process can see.
+func (d Dir) Paths() (paths []string) {
+	originals, _ := d.originals()
+	for _, original := range originals {
+		paths = append(paths, d.path(original))
+	}
+	return paths
+}
+
+func (d Dir) originals() (all []string, _ error) {
+	err := fs.WalkDir(os.DirFS(string(d)), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && filepath.Ext(path) != stagedSuffix {
+			all = append(all, "/"+path)
+		}
+		return err
+	})
+	return all, err
+}
+
 // Renew updates all copies, and returns the originals that have changed. A copy stays as it is while its original is
 // missing or empty.
 func (d Dir) Renew() (renewed []string, failed error) {
-	err := fs.WalkDir(os.DirFS(string(d)), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || filepath.Ext(path) == stagedSuffix {
-			return err
-		}
-		changed, err := d.Add("/" + path)
+	originals, failed := d.originals()
+	for _, original := range originals {
+		changed, err := d.Add(original)
 		if failed = errors.Join(failed, err); changed {
-			renewed = append(renewed, "/"+path)
+			renewed = append(renewed, original)
 		}
-		return nil
-	})
-	return renewed, errors.Join(failed, err)
+	}
+	return renewed, failed
 }
 
 // makeDir creates a directory and its parents, each with the group of its parent.

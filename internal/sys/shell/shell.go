@@ -1,4 +1,5 @@
-// Package shell runs the commands that an operator has written into the configuration.
+// Package shell runs the commands that an operator has written into the configuration, and reads the
+// environment of the shell that has started this process.
 package shell
 
 import (

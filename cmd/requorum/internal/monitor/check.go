@@ -66,7 +66,7 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 			return err
 		}
 	} else {
-		showCheck(env.App, c)
+		showCheck(env.App, c, t.Cluster.Objectives.ReadinessAge > 0)
 	}
 	if code := checkCodes[c.Worst()]; code != cli.CheckOK {
 		return cli.CodeError{Code: code}
@@ -74,7 +74,8 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 	return nil
 }
 
-func showCheck(a *cli.App, c *check.Result) {
+// showCheck prints a result. hasTimer means that a problem would report an old answer about readiness.
+func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	members := check.DescribeMembers(c.Members, c.Serving)
 	last := "no backup"
 	if c.Unread {
@@ -91,8 +92,13 @@ func showCheck(a *cli.App, c *check.Result) {
 		last += fmt.Sprintf(", %s %s ago", what, catalog.Age(clock.Seconds(c.Capture.AgeSeconds)))
 	}
 	word := strings.ToUpper(cmp.Or(string(c.Worst()), "ok"))
-	safetext.Linef(a.Out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last,
-		catalog.Count(len(c.Problems), "problem"))
+	problems := catalog.Count(len(c.Problems), "problem")
+	if c.Readiness == nil {
+		problems += "; readiness not known"
+	} else if untried := c.Readiness.DescribeUntried(cli.Now(), hasTimer); untried != "" {
+		problems += "; " + untried
+	}
+	safetext.Linef(a.Out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last, problems)
 	out := a.Prose(a.Out) // monitoring systems read the first line, which stays whole
 	for i, p := range c.Problems {
 		safetext.Linef(out, "%s: %s", p.Severity, p.What)

@@ -107,6 +107,9 @@ func (r *repairRun) finish(result repair.Result, failed error) error {
 		if r.say("%s %s.", r.Cluster.Name, outcome); code != cli.ExitOK {
 			failed = cli.CodeError{Code: code}
 		}
+		if report.OK {
+			r.showLastStep()
+		}
 	}
 	if r.JSON() {
 		return r.PrintResult(report, failed)
@@ -156,6 +159,16 @@ func (r *repairRun) showLeft(report repaired) {
 	}
 	if r.discovered != nil {
 		r.say("To set up backups: %s", safetext.Command("requorum", "init", r.Cluster.Name))
+	}
+}
+
+// showLastStep names the members that a reboot would stop. Enabling a unit is left to its owner, who may start it in
+// another way.
+func (r *repairRun) showLastStep() {
+	for _, m := range r.checked.Facts.Members {
+		if m.Machine != nil && m.Machine.Enable != "" {
+			r.say("So that etcd starts after a reboot, run on %s: %s", m.Name, m.Machine.Enable)
+		}
 	}
 }
 

@@ -57,6 +57,11 @@ const (
 	depthReadiness
 )
 
+// errMemberAway is the result at depthConnections if backups work in spite of the problems.
+var errMemberAway = errors.New("backups are taken, but not every member answers: see the warning above")
+
+func stopsBackups(p config.Problem) bool { return !p.IsOfOneMember }
+
 func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error {
 	offline := depth == depthFiles
 	path, err := config.Find(env.ConfigFile)
@@ -104,6 +109,9 @@ func checkConfigTo(ctx context.Context, env *wiring.Env, depth checkDepth) error
 		}
 	}
 	switch {
+	case len(problems) > 0 && depth == depthConnections && !slices.ContainsFunc(problems, stopsBackups):
+		env.PrintNote("warning: %v", problems)
+		return errMemberAway
 	case len(problems) > 0:
 		fmt.Fprintln(env.Prose(env.Err), problems.Error())
 		env.PrintNote("%s: %s", path, catalog.Count(len(problems), "problem"))

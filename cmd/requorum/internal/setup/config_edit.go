@@ -39,22 +39,30 @@ func editConfig(ctx context.Context, t *wiring.Target, change func(*config.Edit)
 	return saveConfig(ctx, t, old, text)
 }
 
-// saveConfig replaces the configuration if the new text is valid, and keeps the old text beside it. Then t and the
-// installed service use the new one.
-func saveConfig(ctx context.Context, t *wiring.Target, old, text []byte) error {
-	file := t.Config.File
+// replaceConfig replaces a configuration if the new text is valid, and keeps the old text beside it.
+func replaceConfig(a *cli.App, file string, old, text []byte) (*config.Config, error) {
 	cfg, err := config.ParseTolerant(file, text, os.LookupEnv)
 	if err != nil {
-		return errors.Join(fmt.Errorf("%s stays as it is, because it would be invalid", file), err)
+		return nil, errors.Join(fmt.Errorf("%s stays as it is, because it would be invalid", file), err)
 	}
 	before := setup.UnusedPath(file+".before", "")
 	if err := disk.WriteNew(before, old); err != nil {
-		return err
+		return nil, err
 	}
 	if err := os.WriteFile(file, text, 0o600); err != nil { // in place, which keeps its owner and links
-		return fmt.Errorf("%w; the old text is in %s", err, before)
+		return nil, fmt.Errorf("%w; the old text is in %s", err, before)
 	}
-	t.PrintNote("wrote %s; the old text is in %s", file, before)
+	a.PrintNote("wrote %s; the old text is in %s", file, before)
+	return cfg, nil
+}
+
+// saveConfig is replaceConfig, after which t and the installed service use the new configuration.
+func saveConfig(ctx context.Context, t *wiring.Target, old, text []byte) error {
+	file := t.Config.File
+	cfg, err := replaceConfig(t.App, file, old, text)
+	if err != nil {
+		return err
+	}
 	t.Config, t.Cluster = cfg, cfg.Clusters[t.Cluster.Name]
 	switch reloaded, err := setup.ReloadService(ctx, file); {
 	case err != nil:

@@ -25,9 +25,10 @@ type initFlags struct {
 	wiring.SourceFlags
 	encrypt, unencrypted bool
 	shareSecrets, cron   bool
+	dailyCheck           bool
 	pods                 *config.StatefulSet
 	hasServerCert        bool // the certificate was taken from the pods, and is etcd's own
-	dataDir              string
+	dataDir, sshUser     string
 }
 
 func NewInitCommand(env *wiring.Env) *cobra.Command {
@@ -43,12 +44,15 @@ the next steps. Backups are signed with a new key, requorum-signing.key.
 
 With the package, it enables the service, which takes that backup. First it names the secrets that the service
 needs, and asks; without a terminal, give --share-secrets. It shares no temporary credentials, and no access to SSH.
+It also asks whether a timer may check daily, as root, that a restore would work; without a terminal, give
+--daily-check. Exit code 3 means that the service, the daily check or a restore would fail.
 
 Repeat it to start the service, or to add the members to any configuration without them: keys and settings stay. It
-changes nothing in etcd. The cluster is called etcd unless you give another name.`,
+changes nothing in etcd. The cluster is called etcd unless you give another name. A new name adds a cluster to the
+configuration, by default with the stores and keys of the first one.`,
 		Example: `  requorum init
   requorum init dcs --store /mnt/backups --encrypt
-  requorum init dcs --store 's3://backups?region=eu-central-1' --encrypt --share-secrets
+  requorum init dcs --store s3://backups --encrypt --share-secrets --daily-check
   requorum init dcs --statefulset apisix/etcd --image registry.example/requorum:1
   requorum init dcs --endpoints https://10.0.0.1:2379 --ca ca.pem --cert me.pem --key me-key.pem`,
 		Args: cli.MaxArgs(1),
@@ -67,7 +71,10 @@ changes nothing in etcd. The cluster is called etcd unless you give another name
 	flags.BoolVar(&f.unencrypted, "unencrypted", false, "do not encrypt backups")
 	flags.BoolVar(&f.shareSecrets, "share-secrets", false,
 		"do not ask before the service or cron gets the store's credentials and etcd's TLS files")
+	flags.BoolVar(&f.dailyCheck, "daily-check", false,
+		"do not ask before a timer is enabled that checks daily, as root, whether a restore would work")
 	flags.BoolVar(&f.cron, "cron", false, "set up for cron: start no service, and print the lines for a crontab")
+	flags.StringVar(&f.sshUser, "ssh-user", "", "`USER` to log in as on the other members (default yours, then root)")
 	wiring.AddDataDir(flags, &f.dataDir)
 	f.addStatefulSet(cmd)
 	return cmd
@@ -82,36 +89,32 @@ type initialized struct {
 	Backup  string `json:"backup"`
 	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
 	Service bool   `json:"service"` // the service has taken the backup, and is enabled
+	Timer   bool   `json:"timer"`   // the daily check is enabled
 }
 
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
 	env.ConfigFile = cmp.Or(env.ConfigFile, setup.DefaultFile())
-	keyFile := filepath.Join(filepath.Dir(env.ConfigFile), "requorum.key")
+	if f.dailyCheck && setup.ServiceFor(env.ConfigFile) == nil {
+		return cli.Usage("--daily-check needs root, the package, and its configuration /etc/requorum/requorum.yaml")
+	}
+	if cfg := loadToExtend(env, name); cfg != nil {
+		return initAnother(ctx, env, cfg, name, f)
+	}
 	if canContinueInit(env, name, f) {
 		return initAgain(ctx, env, name, f)
 	}
-	if err := refuseExisting(env.ConfigFile, "-c FILE writes another one"); err != nil {
+	if err := refuseExisting(env.ConfigFile, "a new name adds a cluster, and -c FILE writes another file"); err != nil {
 		return err
 	}
 	name = cmp.Or(name, "etcd")
 	if err := f.validate(cli.IsTerminal(env.In)); err != nil {
 		return err
 	}
-	if err := errors.Join(env.ReadEtcdctl(&f.SourceFlags, name), f.CompleteURLs()); err != nil {
-		return err
-	}
-	undo, err := readStatefulSet(ctx, env.App, &f)
+	found, undo, err := inspectForInit(ctx, env, nil, name, &f)
 	defer undo()
 	if err != nil {
 		return err
 	}
-	asked := f.ConfigFlags(name)
-	asked.StatefulSet = f.pods
-	found, err := env.InspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir})
-	if err != nil {
-		return f.askForClientCert(err)
-	}
-	env.PrintNote("%s", found)
 	if err := askForInit(ctx, env.App, &f); err != nil {
 		return err
 	}
@@ -127,34 +130,68 @@ func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) err
 	if os.Geteuid() != 0 { // the default is for root
 		d.SpoolDir = string(cfg.SpoolDir)
 	}
-	if f.Password != "" {
-		d.PasswordFile = filepath.Join(filepath.Dir(env.ConfigFile), "requorum.password")
-		if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
-			return err
-		}
-		if err := disk.WriteNew(d.PasswordFile, []byte(f.Password)); err != nil {
-			return err
-		}
-		env.PrintNote("wrote the password to %s", d.PasswordFile)
+	if err := savePassword(env.App, &d, "requorum.password"); err != nil {
+		return err
 	}
-	if err := createKeys(env.App, &d, f, keyFile); err != nil {
+	if err := createKeys(env.App, &d, f); err != nil {
 		return err
 	}
 	if err := disk.WriteNew(env.ConfigFile, []byte(d.Text())); err != nil {
 		return err
 	}
 	env.PrintNote("wrote %s", env.ConfigFile)
-	return finishInit(ctx, env, d, f, keyFile)
+	return finishInit(ctx, env, d, f)
 }
 
+// inspectForInit completes the flags, and finds their cluster. cfg is the configuration that gets the cluster, or nil.
+// The caller calls undo when it ends, also after an error.
+func inspectForInit(ctx context.Context, env *wiring.Env, cfg *config.Config, name string,
+	f *initFlags) (found *setup.Cluster, undo func(), err error) {
+	if err := errors.Join(env.ReadEtcdctl(&f.SourceFlags, name), f.CompleteURLs()); err != nil {
+		return nil, func() {}, err
+	}
+	if undo, err = readStatefulSet(ctx, env.App, f); err != nil {
+		return nil, undo, err
+	}
+	asked := f.ConfigFlags(name)
+	asked.StatefulSet = f.pods
+	found, err = env.InspectCluster(ctx, asked, setup.Search{DataDir: f.dataDir, SSHUser: f.sshUser, Configured: cfg})
+	if err != nil {
+		return nil, undo, f.askForClientCert(err)
+	}
+	env.PrintNote("%s", found)
+	return found, undo, nil
+}
+
+// savePassword writes the password of a draft, if it has one, to a file with this name beside the configuration.
+func savePassword(a *cli.App, d *setup.Draft, name string) error {
+	if d.Password == "" {
+		return nil
+	}
+	d.PasswordFile = filepath.Join(filepath.Dir(a.ConfigFile), name)
+	if err := refuseExisting(d.PasswordFile, "to use it again, give --username and --password-file"); err != nil {
+		return err
+	}
+	if err := disk.WriteNew(d.PasswordFile, []byte(d.Password)); err != nil {
+		return err
+	}
+	a.PrintNote("wrote the password to %s", d.PasswordFile)
+	return nil
+}
+
+// keyName is the name of a new identity, beside the configuration.
+const keyName = "requorum.key"
+
+func keyPath(a *cli.App) string { return filepath.Join(filepath.Dir(a.ConfigFile), keyName) }
+
 // createKeys writes the signing key and, to encrypt, an identity that names the signer.
-func createKeys(a *cli.App, d *setup.Draft, f initFlags, keyFile string) error {
+func createKeys(a *cli.App, d *setup.Draft, f initFlags) error {
 	private, signer, err := setup.NewSigningKey()
 	if err != nil {
 		return err
 	}
 	if f.encrypt {
-		if err := refuseExisting(keyFile, "to use it again, give --recipient with the recipient in its "+
+		if err := refuseExisting(keyPath(a), "to use it again, give --recipient with the recipient in its "+
 			"second line"); err != nil {
 			return err
 		}
@@ -162,25 +199,28 @@ func createKeys(a *cli.App, d *setup.Draft, f initFlags, keyFile string) error {
 		if err != nil {
 			return err
 		}
-		if err := disk.WriteNew(keyFile, append(identityFile(key), signer.Comment()...)); err != nil {
+		if err := disk.WriteNew(keyPath(a), append(identityFile(key), signer.Comment()...)); err != nil {
 			return err
 		}
-		d.Recipients, d.IdentityFile = []string{key.Recipient}, "requorum.key"
+		d.Recipients, d.IdentityFile = []string{key.Recipient}, keyName
 	} else {
 		printSigner(a, signer)
 	}
 	path := setup.SigningKeyPath(a.ConfigFile)
-	d.SigningKey, d.Signer = filepath.Base(path), signer
+	d.SigningKey, d.Signers = filepath.Base(path), []config.Signer{signer}
 	return disk.WriteNew(path, private)
 }
 
 // finishInit continues after the files of a draft are written.
-func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags, keyFile string) error {
-	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Signer: string(d.Signer)}
-	if d.IdentityFile == "requorum.key" {
-		result.KeyFile = keyFile
+func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags) error {
+	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete()}
+	if len(d.Signers) > 0 {
+		result.Signer = string(d.Signers[0])
+	}
+	if d.IdentityFile == keyName {
+		result.KeyFile = keyPath(env.App)
 		env.PrintNote("IMPORTANT: Copy %s to a safe place, away from this machine and the backups: without it, nobody "+
-			"can read them.", keyFile)
+			"can read them.", result.KeyFile)
 	}
 	if warning := d.Warning(); warning != "" {
 		env.PrintNote("warning: %s", warning)
@@ -216,15 +256,20 @@ func refuseExisting(path, advice string) error {
 // validate returns an error if flags contradict each other, or if a flag is missing and there is no terminal for the
 // question.
 func (f *initFlags) validate(terminal bool) error {
-	switch {
-	case f.encrypt && f.unencrypted || f.encrypt && len(f.Recipients) > 0 || f.unencrypted && len(f.Recipients) > 0:
-		return cli.Usage("give one of --encrypt, --unencrypted and --recipient")
-	case terminal:
-		return nil
+	switch err := f.refuseTwoEncryptions(); {
+	case err != nil, terminal:
+		return err
 	case len(f.Stores) == 0:
 		return cli.Usage("where to store backups? There is no terminal to ask on, so give --store")
 	case !f.choosesEncryption():
 		return cli.Usage("encrypt backups? There is no terminal to ask on, so give --encrypt or --unencrypted")
+	}
+	return nil
+}
+
+func (f *initFlags) refuseTwoEncryptions() error {
+	if f.encrypt && f.unencrypted || len(f.Recipients) > 0 && (f.encrypt || f.unencrypted) {
+		return cli.Usage("give one of --encrypt, --unencrypted and --recipient")
 	}
 	return nil
 }

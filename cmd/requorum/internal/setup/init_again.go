@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
@@ -13,10 +14,11 @@ import (
 	"github.com/requorum/requorum/internal/text/setting"
 )
 
-// canContinueInit reports whether the configuration has a cluster without members, or is from an earlier init that may
-// have left something else to do.
+// canContinueInit reports whether the configuration has a cluster without members, is that of the installed
+// service, or is from an earlier init that may have left something to do for cron.
 func canContinueInit(env *wiring.Env, name string, f initFlags) bool {
-	if setup.IsFromInit(env.ConfigFile) && (f.cron || setup.ServiceFor(env.ConfigFile) != nil) {
+	_, err := os.Stat(env.ConfigFile)
+	if err == nil && setup.ServiceFor(env.ConfigFile) != nil || f.cron && setup.IsFromInit(env.ConfigFile) {
 		return true
 	}
 	cfg, err := env.Load()
@@ -43,6 +45,13 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 	if flag := f.findContradiction(t.Config, cl); flag != "" {
 		return cli.Usage("%s exists and is not overwritten, and %s asks for something else: edit the file, or leave the "+
 			"flag out", env.ConfigFile, flag)
+	}
+	if len(f.Endpoints) > 0 {
+		given, configured := askFingerprint(ctx, t, f.Endpoints), askFingerprint(ctx, t, nil)
+		if given != "" && configured != "" && given != configured {
+			return cli.Usage("--endpoints lead to another cluster than %s: to add it, give it a name, as in init NAME",
+				cl.Name)
+		}
 	}
 	env.PrintNote("continuing with %s", env.ConfigFile)
 	result := initialized{File: env.ConfigFile, Cluster: cl.Name, Restore: t.Restorable()}
@@ -78,7 +87,8 @@ func addMembers(ctx context.Context, env *wiring.Env, t *wiring.Target, f initFl
 	if cl.TLS != nil {
 		reach.TLS = *cl.TLS
 	}
-	found, err := env.InspectCluster(ctx, reach, setup.Search{DataDir: f.dataDir, InOutage: true})
+	found, err := env.InspectCluster(ctx, reach,
+		setup.Search{DataDir: f.dataDir, InOutage: true, SSHUser: f.sshUser, Configured: t.Config})
 	if err != nil {
 		return d, err
 	}
@@ -99,16 +109,7 @@ func addMembers(ctx context.Context, env *wiring.Env, t *wiring.Target, f initFl
 
 // findContradiction returns a flag that asks for something else than the configuration has, or "".
 func (f *initFlags) findContradiction(cfg *config.Config, cl *config.Cluster) string {
-	isOtherStore := func(url string) bool {
-		given, err := config.ParseStoreURL(url)
-		return err != nil || !slices.ContainsFunc(cl.Stores, func(name string) bool {
-			configured := *cfg.Stores[name]
-			if configured.S3 != nil && given.S3 != nil && given.S3.Endpoint == "" { // init has taken it from the shell
-				given.S3.Endpoint = configured.S3.Endpoint
-			}
-			return configured.Same(given)
-		})
-	}
+	isOtherStore := func(url string) bool { return setup.FindStore(cfg, cl.Stores, url) == "" }
 	isOtherRecipient := func(r string) bool { return !slices.Contains(cl.Recipients, config.Recipient(r)) }
 	tls := config.TLS{}
 	if cl.TLS != nil {

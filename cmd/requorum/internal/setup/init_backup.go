@@ -1,7 +1,9 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -19,13 +21,14 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 	if err := createServiceDirs(env, result.Cluster); err != nil {
 		return err
 	}
-	if err := checkNewConfig(ctx, env); err != nil {
+	checked := checkNewConfig(ctx, env)
+	if checked != nil && !errors.Is(checked, errMemberAway) {
 		next := fmt.Sprintf("%sconfig check && %[1]sbackup %s", env.CommandPrefix(), result.Cluster)
 		if canContinueInit(env, result.Cluster, f) {
 			next = repeatInit(env.App, result.Cluster, f)
 		}
 		env.PrintNote("correct %s, then: %s", env.ConfigFile, next)
-		return err
+		return checked
 	}
 	var taken backup.Result
 	var err, obstacle, failure error
@@ -60,16 +63,22 @@ func firstBackup(ctx context.Context, env *wiring.Env, result initialized, f ini
 	case obstacle != nil:
 		env.PrintNote("warning: no further backups are set up: %v", obstacle)
 	}
-	if cfg, err := env.Load(); err == nil && result.Restore {
-		checkReadiness(ctx, env, cfg, nil) // which prints its result; backups work without it
+	left := cmp.Or(setUpReadiness(ctx, env, &result, f), checked)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	if err == nil && failure != nil {
+	if err == nil && (failure != nil || left != nil) {
 		err = cli.CodeError{Code: cli.ExitPartly}
+	}
+	if !env.JSON() {
+		printNextSteps(env.App, result, f, obstacle != nil || failure != nil)
+	}
+	if left != nil {
+		fmt.Fprintf(env.Prose(env.Err), "warning: %v\n", left) // also with --quiet
 	}
 	if env.JSON() {
 		return env.PrintResult(result, err)
 	}
-	printNextSteps(env.App, result, f, obstacle != nil || failure != nil)
 	return err
 }
 
@@ -129,14 +138,17 @@ func askToShare(ctx context.Context, a *cli.App, receiver string) error {
 	if !cli.IsTerminal(a.In) {
 		return fmt.Errorf("%s needs secrets, and there is no terminal to ask on: give --share-secrets", receiver)
 	}
-	answer, err := a.Ask(ctx, "Share them? [yes/no] ")
-	if err != nil {
-		return err
+	agrees, err := askYes(ctx, a, "Share them?")
+	if err == nil && !agrees {
+		err = fmt.Errorf("%s needs secrets that you have not shared", receiver)
 	}
-	if !strings.EqualFold(answer, "yes") && !strings.EqualFold(answer, "y") {
-		return fmt.Errorf("%s needs secrets that you have not shared", receiver)
-	}
-	return nil
+	return err
+}
+
+// askYes reports whether a person answers a question with yes.
+func askYes(ctx context.Context, a *cli.App, question string) (bool, error) {
+	answer, err := a.Ask(ctx, question+" [yes/no] ")
+	return strings.EqualFold(answer, "yes") || strings.EqualFold(answer, "y"), err
 }
 
 // checkNewConfig runs config check. With -o json, its output goes to stderr, because stdout has the result of init.
@@ -154,6 +166,9 @@ func repeatInit(a *cli.App, name string, f initFlags) string {
 	command := a.CommandPrefix() + "init " + name
 	if f.cron {
 		command += " --cron"
+	}
+	if f.dailyCheck {
+		command += " --daily-check"
 	}
 	if f.shareSecrets || !cli.IsTerminal(a.In) && (f.cron || setup.ServiceFor(a.ConfigFile) != nil) {
 		command += " --share-secrets"
@@ -181,6 +196,9 @@ func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bo
 		next = append(next, [2]string{"crontab -e", "add these lines:"})
 	case !result.Service:
 		next = append(next, [2]string{command + "serve", "take a backup every hour: run it as a service"})
+	case result.Restore && !result.Timer:
+		next = append(next, [2]string{command + "init " + result.Cluster + " --daily-check",
+			"check daily whether a restore would work"})
 	}
 	for _, n := range next {
 		a.PrintNote("  %-*s  # %s", max(len(next[0][0]), len(next[len(next)-1][0])), n[0], n[1])

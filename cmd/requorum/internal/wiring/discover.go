@@ -11,6 +11,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/shell"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore/ssh"
 )
@@ -23,7 +24,7 @@ func AddDataDir(flags *pflag.FlagSet, dir *string) {
 // InspectCluster finds out how the cluster of the flags runs, or the one on this machine.
 func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup.Search) (*setup.Cluster, error) {
 	found, err := setup.Inspect(ctx, f, setup.Options{
-		User: Username(), Search: search,
+		User: Username(), SudoUser: shell.SudoUser(), Search: search,
 		Announce: func(hosts []string) {
 			env.PrintNote("logging in by SSH on: %s", safetext.Line(strings.Join(hosts, ", ")))
 		},
@@ -35,6 +36,7 @@ func (env *Env) InspectCluster(ctx context.Context, f config.Flags, search setup
 			return t.Dial()
 		},
 		Hosts: func(cfg *config.Config) (*ssh.Hosts, error) {
+			env.closeSSH()
 			err := env.PrepareHosts(cfg, env.Reporter)
 			return env.SSH, err
 		},

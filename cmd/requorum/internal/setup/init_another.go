@@ -1,0 +1,81 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/sys/disk"
+)
+
+// loadToExtend returns the configuration if it exists, and lacks the named cluster. Otherwise it returns nil.
+func loadToExtend(env *wiring.Env, name string) *config.Config {
+	cfg, err := config.LoadTolerant(env.ConfigFile, os.LookupEnv)
+	if name == "" || err != nil || cfg.Clusters[name] != nil {
+		return nil
+	}
+	return cfg
+}
+
+// initAnother adds a cluster to a configuration. Unless flags say otherwise, it gets the stores and keys of the first.
+func initAnother(ctx context.Context, env *wiring.Env, cfg *config.Config, name string, f initFlags) error {
+	first := cfg.Sorted()[0]
+	sharesKeys := len(f.Recipients) == 0 && !f.unencrypted && len(first.Recipients) > 0
+	if !f.choosesEncryption() {
+		f.encrypt, f.unencrypted = sharesKeys, !sharesKeys
+	}
+	if err := f.refuseTwoEncryptions(); err != nil {
+		return err
+	}
+	found, undo, err := inspectForInit(ctx, env, cfg, name, &f)
+	defer undo()
+	if err != nil {
+		return err
+	}
+	if found.Fingerprint() == "" {
+		return cli.Usage("%s has no cluster %s, and the etcd on this machine does not serve: to add it, start it first",
+			cfg.File, name)
+	}
+	for _, cl := range cfg.Sorted() {
+		if askFingerprint(ctx, &wiring.Target{Env: env, Config: cfg, Cluster: cl}, nil) == found.Fingerprint() {
+			return cli.Usage("%s has this etcd already, as %s: use that name, or give --endpoints of another cluster",
+				cfg.File, cl.Name)
+		}
+	}
+	d := found.Draft(f.ConfigFlags(name), wiring.Hostname())
+	d.IsForCron = f.cron
+	if sharesKeys {
+		d.ShareKeys(first)
+	} else if err := createKeys(env.App, &d, f); err != nil {
+		return err
+	}
+	if err := savePassword(env.App, &d, "requorum-"+name+".password"); err != nil {
+		return err
+	}
+	old, err := disk.ReadFile(cfg.File)
+	if err != nil {
+		return err
+	}
+	text, err := d.AddTo(old, cfg)
+	if err != nil {
+		return fmt.Errorf("edit %s: %w", cfg.File, err)
+	}
+	if _, err := replaceConfig(env.App, cfg.File, old, text); err != nil {
+		return err
+	}
+	return finishInit(ctx, env, d, f)
+}
+
+// askFingerprint asks the cluster at some endpoints or, if they are nil, at the configured ones.
+func askFingerprint(ctx context.Context, t *wiring.Target, endpoints []string) setup.Fingerprint {
+	client, err := t.DialTo(endpoints)
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	return setup.AskFingerprint(ctx, client)
+}
