@@ -2,7 +2,6 @@ package statefulset
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -29,7 +28,7 @@ func TestFindLastEnd(t *testing.T) {
 				fmt.Fprintf(w, `{"status": {"containerStatuses": [{"name": "main", "lastState": {"terminated": {%s}}}]}}`,
 					c.ended)
 			case c.mayRead && r.FormValue("previous") == "true" && r.FormValue("container") == "main":
-				io.WriteString(w, "panic: wal: torn\n")
+				fmt.Fprintln(w, "panic: wal: torn")
 			default:
 				w.WriteHeader(http.StatusForbidden)
 			}
