@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -87,6 +88,22 @@ func TestDrillTriesStoredKeys(t *testing.T) {
 	s.put(2, 2)
 	s.backup()
 	s.mustBeReady(command.ExitOK, "data proven, hosts proven, clients not tried", "no Secret can be read")
+}
+
+// A cluster without members is only backed up. Its data is not proven if its files lack the key of the Secrets.
+func TestMissingKeyWithoutMembers(t *testing.T) {
+	t.Parallel()
+	ca := filepath.Join(t.TempDir(), "ca.key")
+	write(t, ca, []byte("private"))
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1}, cluster: "    files: [" + ca + "]"})
+	text := read(t, filepath.Join(s.dir, "requorum.yaml"))
+	s.file("requorum.yaml", regexp.MustCompile(`    members:\n(      .*\n)+`).ReplaceAllString(string(text), ""))
+	etcdtest.Put(t, s.Client(t), "/registry/namespaces/kube-system", "k8s\x00")
+	etcdtest.Put(t, s.Client(t), "/registry/secrets/a/b", "k8s:enc:secretbox:v1:key:"+strings.Repeat("x", 64))
+	s.backup()
+	s.run("config", "check").Exits(t, command.ExitPartly, `it needs secretbox key "key"`,
+		"add the encryption configuration to files")
+	s.run("check", "dcs").Exits(t, checkWarning, "data failed")
 }
 
 // A pod of the chart knows only where the manifest of the API server is. Encryption may be switched on later.

@@ -161,3 +161,27 @@ func TestKubernetes(t *testing.T) {
 	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK, "agent    kubernetes /registry/: UNKNOWN",
 		"2 of 2 written since", "1 of 2: worker1")
 }
+
+// API servers register without their etcd for events, but are not ready.
+func TestEtcdForEventsIsLostToo(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1},
+		cluster: "    agents: [{kubernetes: {deadline: 10s}}]"})
+	events := etcdtest.StartCluster(t, etcdtest.Options{Members: 1})
+	url := events.Endpoints()[0]
+	etcdtest.Put(t, s.Client(t), "/registry/pods/kube-system/kube-apiserver-cp1", `{"metadata": {"annotations": `+
+		`{"kubernetes.io/config.mirror": "1"}}, "spec": {"containers": [{"command": ["kube-apiserver", `+
+		`"--etcd-servers-overrides=/events#`+url+`"]}]}}`)
+	s.controlPlane().server("192.0.2.1")
+	until(t, "the API server to register", func() bool { return len(etcdtest.Rows(t, s.Client(t))) == 2 })
+	s.backup()
+	s.run("check", "dcs", "--wait", "60s").Exits(t, command.ExitOK, "RECONNECTED", "the etcd for events at "+url)
+
+	events.Members[0].Kill(t)
+	s.lose()
+	r := s.run("repair", "dcs", "--yes").Exits(t, command.ExitAgents, "NOT BACK",
+		"the API servers are not ready without the etcd for events at "+url)
+	if strings.Contains(r.Stdout+r.Stderr, "is repaired") {
+		t.Errorf("Kubernetes does not work: %s", r)
+	}
+}

@@ -6,11 +6,14 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/internal/sys/patience"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -66,23 +69,66 @@ func (pl *planner) filesCommand(snap catalog.Snapshot) string {
 	return pl.Command + " " + safetext.Command("restore-files", pl.Cluster, "--at", snap.ID)
 }
 
-// inspectControlPlanes returns the control planes on the hosts that have answered before.
+// inspectControlPlanes returns the control planes of the cluster, by machine. It adds a check for each machine that
+// should have one, and cannot be compared. It does not ask members again that are left out or have not answered.
 func (fl *fleet) inspectControlPlanes(ctx context.Context, plan *Plan, o *observation) map[string]kubeadm.Host {
-	members := except(fl.targets(), slices.Collect(maps.Keys(o.errs)))
-	states, _, _ := inspectMembers(ctx, members, InspectRequest{ControlPlane: true}) // an error means unknown
+	machines, areListed := fl.APIServers, len(fl.APIServers) > 0
+	if !areListed {
+		machines = fl.Members
+	}
+	machines = except(machines, slices.AppendSeq(slices.Clone(fl.without), maps.Keys(o.errs)))
+	states, errs := inspectControlPlaneOn(ctx, machines)
 	hosts := map[string]kubeadm.Host{}
-	for _, m := range members {
+	for _, m := range machines {
 		h := states[m.Name].ControlPlane
+		usesCluster := h != nil && h.Server.Uses(clientURLs(fl.Members), []string{m.ClientURL})
+		if !areListed && m.Service.StaticPod == "" && !usesCluster {
+			continue
+		}
 		if h != nil {
 			hosts[m.Name] = *h
 		}
-		if m.Service.StaticPod != "" && (h == nil || h.CA == nil || h.ServiceAccount == nil || h.Encryption == nil) {
-			plan.Checks = append(plan.Checks, Check{Name: "files", Member: m.Name, Status: CheckUnknown,
-				Detail: "not all certificates and keys of an API server can be read there, so they are not compared; " +
-					"restore-files writes those that are missing"})
+		c := Check{Name: controlPlaneCheck, Member: m.Name, Status: CheckUnknown}
+		switch {
+		case errs[m.Name] != nil:
+			c.Detail = "its certificates and keys of Kubernetes are not compared: " + errs[m.Name].Error()
+		case h == nil && areListed:
+			c.Detail = "no API server is installed there, so no certificates and keys are compared"
+		case h == nil || h.CA == nil || h.ServiceAccount == nil || h.Encryption == nil:
+			c.Detail = "not all certificates and keys of an API server can be read there, so they are not compared; " +
+				"restore-files writes those that are missing"
+		default:
+			continue
 		}
+		plan.Checks = append(plan.Checks, c)
 	}
 	return hosts
+}
+
+const (
+	controlPlaneCheck = "files"
+	// controlPlaneTimeout limits the wait for the machines of a control plane. A restore works without them.
+	controlPlaneTimeout = time.Minute
+)
+
+// inspectControlPlaneOn returns the states of the machines that answer, and the errors of the others, by name.
+func inspectControlPlaneOn(ctx context.Context, machines []Placed) (map[string]State, map[string]error) {
+	ctx, cancel := patience.Limit(ctx, controlPlaneTimeout, fmt.Errorf("no answer for %s", controlPlaneTimeout))
+	defer cancel()
+	states, errs := map[string]State{}, map[string]error{}
+	var mu sync.Mutex
+	_ = each(ctx, machines, func(ctx context.Context, _ int, m Placed) error {
+		s, err := m.On.Inspect(ctx, InspectRequest{Member: m.Member, ControlPlane: true})
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			errs[m.Name] = err
+		} else {
+			states[m.Name] = s
+		}
+		return nil
+	})
+	return states, errs
 }
 
 // loadFiles returns the files of a backup. The repository of another program may have none.
@@ -99,9 +145,10 @@ func (ar *archive) loadFiles(ctx context.Context, snap catalog.Snapshot) (files.
 
 // storedKeys is whether the files of a backup decrypt a state of Kubernetes. It is zero for other states.
 type storedKeys struct {
-	trial    kubeadm.Trial
-	hasFiles bool
-	checks   []Check
+	trial        kubeadm.Trial
+	isKubernetes bool
+	hasFiles     bool
+	checks       []Check
 }
 
 // tryStoredKeys decrypts a state with the files of the nearest backup. path is the file that report describes.
@@ -126,7 +173,8 @@ func (pl *planner) tryStoredKeys(ctx context.Context, g *groundwork, path string
 		return k, err
 	}
 	trial := s.Try(stored.Keys())
-	return storedKeys{trial, len(stored) > 0, checkStoredKeys(trial, stored, nearest.ID)}, nil
+	return storedKeys{trial: trial, isKubernetes: true, hasFiles: len(stored) > 0,
+		checks: checkStoredKeys(trial, stored, nearest.ID)}, nil
 }
 
 // checkStoredKeys describes the trial of the keys that are stored with a backup.

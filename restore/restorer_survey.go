@@ -32,6 +32,7 @@ import (
 func Survey(ctx context.Context, o Options, lacksLogin bool, r *readiness.Result) {
 	o.setDefaults()
 	o.Members, o.ReplaceHealthy, o.Sandbox = limitHosts(o.Members), o.Cluster, len(o.Members) == 0
+	o.APIServers = limitHosts(o.APIServers)
 	run := (&Restorer{o}).begin()
 	run.rehearsal = catalog.NewID(catalog.KindRun)
 	s := &survey{planner: run.planner, result: r, lacksLogin: lacksLogin}
@@ -215,6 +216,9 @@ func (s *survey) tryDatabase(ctx context.Context) (err error) {
 // is kept elsewhere on purpose.
 func (s *survey) addStoredKeys(k storedKeys) {
 	const key = "the encryption configuration of Kubernetes, without which no Secret can be read"
+	if k.isKubernetes && !k.hasFiles {
+		s.result.Need("the CA and the service-account key of Kubernetes, because the backups have no files")
+	}
 	for _, c := range k.checks {
 		switch {
 		case k.trial.Failure != "" && k.hasFiles:
@@ -389,6 +393,10 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 		return f.Offering(advice.CheckConfig().After("let etcd run there, and let requorum read its files"))
 	case c.Name == decide.BootCheck: // the restore works, and the next power failure undoes it
 		f.State = readiness.Failed
+	case c.Status == CheckUnknown && c.Name == controlPlaneCheck && c.Member != "" && len(s.APIServers) > 0:
+		f.State = readiness.NotTried
+		return f.Offering(advice.CheckConfig().After("repair that"),
+			advice.Run("config update", s.Cluster).OnlyIf("the machines of the control plane have changed"))
 	case c.Status != CheckFailed:
 	case c.Name == "host" && err != nil: // the detail offers a flag of restore
 		f.What = err.Error()

@@ -98,11 +98,13 @@ func (x *execution) askAgents(ctx context.Context) error {
 	}
 	done.Change = changeWith(c)
 	done.Tell = x.reportWaiting()
+	awaited, skipped := x.skipUninstalled(ctx)
 	limited, cancel := context.WithDeadline(ctx, x.healthyAt.Add(x.AgentDeadline).Add(x.plan.lockWait()))
 	defer cancel()
-	if x.verdicts, err = agents.Verify(limited, x.roster.agentsOf(x.plan), x.plan.Gate, done); err != nil {
+	if x.verdicts, err = agents.Verify(limited, awaited, x.plan.Gate, done); err != nil {
 		return err
 	}
+	x.verdicts = append(x.verdicts, skipped...)
 	unfinished := ""
 	for _, v := range x.verdicts {
 		if v.Unfinished != "" {

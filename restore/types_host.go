@@ -80,8 +80,8 @@ type InspectRequest struct {
 	Ask bool `json:"ask,omitempty"`
 	// End also reads in the log of the service how etcd has last ended.
 	End bool `json:"end,omitempty"`
-	// File and ControlPlane each ask for nothing but the field of [State] with their name. For ControlPlane, a
-	// Member with only Service.StaticPod is enough.
+	// File and ControlPlane each ask for nothing but the field of [State] with their name. They also work
+	// on a machine without etcd, whose Member has no data dir.
 	File         string `json:"file,omitempty"`
 	ControlPlane bool   `json:"control_plane,omitempty"`
 }

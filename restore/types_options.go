@@ -84,6 +84,9 @@ type Options struct {
 	// Confirm shows the plan and asks whether to execute it. nil means yes.
 	Confirm func(ctx context.Context, plan Plan) (bool, error)
 
+	// APIServers are the machines of the control plane, if these are not just the hosts of the members. A machine
+	// without a member has only a name and a host.
+	APIServers []Placed
 	// ControlPlane allows hosts whose certificates and keys do not fit a state of Kubernetes.
 	ControlPlane kubeadm.Answers
 

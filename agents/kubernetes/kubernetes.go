@@ -35,6 +35,7 @@ type Options struct {
 // Agent is one control plane.
 type Agent struct {
 	servers, leases string // where registrations and Lease objects are
+	pods            string // begins the keys of the API servers' pods
 	nodes           float64
 	poll            time.Duration
 }
@@ -65,7 +66,8 @@ func New(opt Options) (*Agent, error) {
 		return nil, fmt.Errorf("kubernetes %s: nodes is %g: give a share above 0 %% and up to 100 %%",
 			opt.Prefix, opt.Nodes)
 	}
-	return &Agent{servers: prefix + "masterleases/", leases: prefix + "leases/", nodes: opt.Nodes, poll: opt.Poll}, nil
+	return &Agent{servers: prefix + kube.Registrations, leases: prefix + "leases/", pods: prefix + kube.APIServerPods,
+		nodes: opt.Nodes, poll: opt.Poll}, nil
 }
 
 // Select implements [agents.Selector]: Lease objects have no lease of etcd.

@@ -19,8 +19,8 @@ import (
 const (
 	// readTimeout limits one read of the cluster, so that a member that hangs does not use up the whole deadline.
 	readTimeout = 15 * time.Second
-	// patience limits how long Verify waits for unreadable objects when everything else is proven. It is unknown
-	// whether these objects have holders.
+	// patience limits how long Verify waits for unreadable objects, or for a further etcd, when everything else is
+	// proven. It is unknown whether these objects have holders, and that etcd may need a repair of its own.
 	patience = time.Minute
 )
 
@@ -28,8 +28,8 @@ const (
 //
 //   - RECONNECTED: every API server of the backup has registered anew and renewed its registration. Every lease that
 //     was being renewed in the backup has been renewed again, of the nodes at least the configured share. Deleted
-//     leases do not count. A released lease is not renewed.
-//   - UNKNOWN: some Lease objects cannot be read, and everything else is proven.
+//     leases do not count. A released lease is not renewed. Every further etcd of the API servers serves.
+//   - UNKNOWN: some Lease objects cannot be read, or a further etcd cannot be asked, and everything else is proven.
 //   - NOT BACK: something is missing at the deadline of ctx. The checks name it.
 //
 // Without a restore (a Revision of 0), the first read of the cluster gives the expected API servers and holders, and at
@@ -80,6 +80,8 @@ type proof struct {
 	now     *state             // from the last successful read, or nil
 	first   map[string]float64 // when a check became true, for as long as it stays so
 	trouble error              // the error of the last read
+
+	overrides []overrideState
 }
 
 // readState reads the cluster. If this fails, p.now stays. After a successful read, an error at the deadline is
@@ -96,6 +98,9 @@ func (p *proof) readState(deadline context.Context) {
 			l := p.lease(k)
 			s.leases[l.name] = l
 		}
+	}
+	if err == nil {
+		err = p.askOverrides(ctx)
 	}
 	if err != nil {
 		if p.now == nil || deadline.Err() == nil {
@@ -156,7 +161,9 @@ func (p *proof) verdict(last bool) (v agents.Verdict, settled bool) {
 			Detail: fmt.Sprintf("nobody was registered under %s or renewed a lease under %s, so nobody was waited for",
 				p.servers, p.leases)}}
 	}
-	settled = v.OK && (unread.written == unread.count || time.Since(p.began) >= patience)
+	mayImprove := unread.written < unread.count || slices.ContainsFunc(p.overrides, overrideState.isDown)
+	settled = v.OK && (!mayImprove || time.Since(p.began) >= patience)
+	p.addOverrides(&v)
 	if unread.count > 0 {
 		v.Checks = append(v.Checks, unread.check())
 	}

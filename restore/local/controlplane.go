@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
+	"github.com/requorum/requorum/restore"
 )
 
 const encryptionFlag = "encryption-provider-config"
@@ -32,19 +33,11 @@ func findComponent(program string, dirs ...string) *pod {
 }
 
 // flagValues returns the values of a flag of the first container. p can be nil.
-func (p *pod) flagValues(flag string) (values []string) {
+func (p *pod) flagValues(flag string) []string {
 	if p == nil {
 		return nil
 	}
-	argv := p.Spec.Containers[0].argv()
-	for i, arg := range argv {
-		if value, ok := strings.CutPrefix(arg, "--"+flag+"="); ok {
-			values = append(values, value)
-		} else if arg == "--"+flag && i+1 < len(argv) {
-			values = append(values, argv[i+1])
-		}
-	}
-	return values
+	return kube.FlagValues(p.Spec.Containers[0].argv(), flag)
 }
 
 // readFiles returns the files of this machine that a flag names, or nil if one cannot be read.
@@ -61,13 +54,18 @@ func (p *pod) readFiles(flag string) files.Set {
 	return set
 }
 
-// inspectControlPlane returns what the static pods beside the member's are configured with, also while a run holds
+// manifestDir returns the directory of the static pods on the machine of a service, however that runs etcd.
+func manifestDir(s restore.Service) string {
+	if s.StaticPod == "" {
+		return kubeadm.Manifests
+	}
+	return filepath.Dir(s.StaticPod)
+}
+
+// inspectControlPlane returns what the static pods on the member's machine are configured with, also while a run holds
 // their manifests. It returns nil if there is no API server.
 func (p *memberDirs) inspectControlPlane() *kubeadm.Host {
-	if p.member.Service.StaticPod == "" {
-		return nil
-	}
-	return readControlPlane(filepath.Dir(p.member.Service.StaticPod), p.state)
+	return readControlPlane(manifestDir(p.member.Service), p.state)
 }
 
 // readControlPlane returns what the static pods in dirs are configured with, or nil if there is no API server.
@@ -78,8 +76,9 @@ func readControlPlane(dirs ...string) *kubeadm.Host {
 	}
 	h := &kubeadm.Host{CA: findComponent("kube-controller-manager", dirs...).readFiles("root-ca-file"),
 		ServiceAccount: server.readFiles("service-account-key-file"), Shared: server.sharedFiles(),
-		EncryptionFiles: server.hostPaths(encryptionFlag)}
-	if server.flagValues("etcd-servers") != nil { // otherwise a script has the flags
+		EncryptionFiles: server.hostPaths(encryptionFlag), Server: server.describeAPIServer(),
+		IsStacked: findComponent("etcd", dirs...) != nil}
+	if h.Server.Etcd.Servers != nil { // otherwise a script has the flags
 		h.Encryption = server.readFiles(encryptionFlag)
 	}
 	for _, data := range h.Encryption {
@@ -95,9 +94,26 @@ func (s *Server) addControlPlane() {
 	if s.Service.StaticPod == "" {
 		return
 	}
-	server := findComponent("kube-apiserver", filepath.Dir(s.Service.StaticPod))
-	s.APIServer = &kubeadm.APIServer{Prefixes: server.flagValues("etcd-prefix"),
-		Files: slices.DeleteFunc(server.sharedFiles(), isAbsent)}
+	if server := findComponent("kube-apiserver", manifestDir(s.Service)); server != nil {
+		s.APIServer = new(server.describeAPIServer())
+	}
+}
+
+func (p *pod) describeAPIServer() kubeadm.APIServer {
+	last := func(values []string) string {
+		if len(values) == 0 {
+			return ""
+		}
+		return values[len(values)-1]
+	}
+	a := kubeadm.APIServer{Files: slices.DeleteFunc(p.sharedFiles(), isAbsent), Prefixes: p.flagValues("etcd-prefix"),
+		Address: last(p.flagValues("advertise-address")),
+		Etcd: kubeadm.EtcdAccess{CA: last(p.hostPaths("etcd-cafile")), Cert: last(p.hostPaths("etcd-certfile")),
+			Key: last(p.hostPaths("etcd-keyfile"))}}
+	for _, list := range p.flagValues("etcd-servers") {
+		a.Etcd.Servers = append(a.Etcd.Servers, strings.Split(list, ",")...)
+	}
+	return a
 }
 
 // hostPaths returns the paths on this machine of the files that a flag names. p can be nil.
@@ -111,7 +127,8 @@ func (p *pod) hostPaths(flag string) (paths []string) {
 }
 
 // sharedFiles returns the files of an API server that all machines of its control plane share. It includes a named
-// file that this process cannot see, but the key of a CA only if it exists. p can be nil.
+// file that this process cannot see, but the key of a CA only if it exists. It includes the CA of etcd only with its
+// key, because new machines could not get certificates from it otherwise. p can be nil.
 func (p *pod) sharedFiles() (all []string) {
 	add := func(path string) {
 		if !slices.Contains(all, path) {
@@ -124,9 +141,11 @@ func (p *pod) sharedFiles() (all []string) {
 		"admission-control-config-file", "audit-policy-file", "audit-webhook-config-file", "authentication-config",
 		"authorization-config", "oidc-ca-file", "token-auth-file"} {
 		for _, path := range p.hostPaths(flag) {
-			add(path)
 			if key := strings.TrimSuffix(path, ".crt") + ".key"; !isAbsent(key) {
+				add(path)
 				add(key)
+			} else if flag != "etcd-cafile" {
+				add(path)
 			}
 		}
 	}

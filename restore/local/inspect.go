@@ -26,8 +26,8 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 		f, err := files.Inspect(req.File)
 		return restore.State{File: &f}, err
 	}
-	if req.ControlPlane && req.Member.Name == "" {
-		return restore.State{ControlPlane: readControlPlane(filepath.Dir(req.Member.Service.StaticPod))}, nil
+	if req.ControlPlane && req.Member.DataDir == "" {
+		return restore.State{ControlPlane: readControlPlane(manifestDir(req.Member.Service))}, nil
 	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err == nil {

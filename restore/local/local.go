@@ -89,12 +89,12 @@ func (h *Host) openDirs(m restore.Member, run string) (*memberDirs, error) {
 
 // Apply implements [restore.Host].
 func (h *Host) Apply(ctx context.Context, req restore.ApplyRequest) error {
+	if req.File != nil {
+		return files.Write(req.File.Path, req.File.Data, req.Run)
+	}
 	p, err := h.openDirs(req.Member, req.Run)
 	if err != nil {
 		return err
-	}
-	if req.File != nil {
-		return files.Write(req.File.Path, req.File.Data, req.Run)
 	}
 	return h.apply(ctx, p, req)
 }

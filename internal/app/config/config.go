@@ -61,6 +61,7 @@ type Cluster struct {
 	IdentityFile  File         `yaml:"identity_file"`
 	Files         []HostPath   `yaml:"files"`
 	FilesFrom     HostPath     `yaml:"files_from"`
+	ControlPlane  []Host       `yaml:"control_plane"`
 	SigningKey    File         `yaml:"signing_key_file"`
 	Signers       []Signer     `yaml:"signers"`
 	Schedules     Schedules    `yaml:"schedules"`

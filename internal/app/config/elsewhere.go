@@ -45,7 +45,7 @@ func (c *Config) Elsewhere(of *Cluster, name, file string, lookup func(string) (
 	}
 	to := *of
 	to.Name, to.Path, to.Members, to.Agents, to.Endpoints, to.Files = name, name, members, nil, nil, nil
-	to.FilesFrom = ""
+	to.FilesFrom, to.ControlPlane = "", nil
 	to.StatefulSet, to.AfterRestore = nil, nil
 	for _, m := range members {
 		to.Endpoints = append(to.Endpoints, m.ClientURL)

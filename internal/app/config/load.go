@@ -218,6 +218,7 @@ func (c *Config) derive() {
 		if cl.Path == "" {
 			cl.Path = name
 		}
+		cl.localizeControlPlane()
 		for i, m := range cl.Members {
 			if m.isLocalHere() {
 				cl.Members[i].Host = "local"

@@ -59,7 +59,7 @@ func (k *checker) statefulSet(key string, cl *Cluster) {
 		k.Add(key+".statefulset.name", quote(set.Name)+" has no namespace or no name", "write NAMESPACE/NAME")
 	}
 	for other, count := range map[string]int{"members": len(cl.Members), "files": len(cl.Files),
-		"files_from": len(cl.FilesFrom)} {
+		"files_from": len(cl.FilesFrom), "control_plane": len(cl.ControlPlane)} {
 		if count > 0 {
 			k.Add(key+"."+other, "a StatefulSet has no other hosts than its pods", "remove this key, or statefulset")
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -30,7 +31,10 @@ type Cluster struct {
 	scopes  []foundScope
 	locks   []foundLock
 	// kubernetes is the prefix of the API servers, or "".
-	kubernetes string
+	kubernetes   string
+	registered   []string // their addresses
+	controlPlane controlPlane
+	overrides    []kube.Override // their further clusters
 	// unusable is why a configuration cannot have the members as they run.
 	unusable error
 	isDead   bool
@@ -55,16 +59,12 @@ type foundMember struct {
 	problem error
 	// fleeting is [local.Server.Fleeting].
 	fleeting  string
-	files     []string // of its control plane
 	container Container
 }
 
 // runBy records the server of the member.
 func (m *foundMember) runBy(s local.Server) {
 	m.flags, m.service, m.fleeting = s.Flags, s.Service, s.Fleeting
-	if s.APIServer != nil {
-		m.files = s.APIServer.Files
-	}
 }
 
 // complete reports whether a restore could rebuild the member.
@@ -128,7 +128,7 @@ func (c *Cluster) String() string {
 		text += "\nlogged in with the SSH keys of " + c.localUser
 	}
 	if c.kubernetes != "" {
-		text += "\nfound Kubernetes below " + safetext.Line(c.kubernetes)
+		text += "\nfound Kubernetes below " + safetext.Line(c.kubernetes) + c.controlPlane.describe()
 	}
 	for _, s := range c.scopes {
 		text += "\nfound " + s.String()
@@ -163,6 +163,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	here, err := thisMachine(ctx, local.Servers)
 	if err != nil {
 		return nil, err
+	}
+	if len(f.Endpoints) == 0 && o.DataDir == "" {
+		f = chooseByKubernetes(ctx, f, here, o)
 	}
 	named := len(f.Endpoints) > 0
 	var containers []string // that the endpoints lead to
@@ -339,7 +342,7 @@ func (c *Cluster) ask(ctx context.Context, cfg *config.Config, servers []local.S
 	if c.fingerprint = fingerprintOf(id, members); c.reached.StatefulSet == nil {
 		c.findReachable(ctx, client, id, len(cfg.Sorted()[0].Members) > 0)
 	}
-	if c.kubernetes, err = findKubernetes(ctx, client, servers); err != nil {
+	if err := c.askKubernetes(ctx, client, servers); err != nil {
 		return err
 	}
 	keys, err := readAgentKeys(ctx, client, c.kubernetes)

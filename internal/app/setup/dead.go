@@ -17,6 +17,7 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/restore"
@@ -199,10 +200,13 @@ func (c *Cluster) readAgents(ctx context.Context, files []string, wal string, se
 
 // findAgents finds Patroni and Kubernetes in keys.
 func (c *Cluster) findAgents(ctx context.Context, keys agents.Reader, servers []local.Server) (err error) {
-	for _, prefix := range kubernetesPrefixes(servers) {
+	for _, prefix := range kubernetesPrefixes(ctx, servers) {
 		for range keys.Keys(prefix + kubeadm.Marker) {
 			c.kubernetes = cmp.Or(c.kubernetes, prefix)
 		}
+	}
+	if c.kubernetes != "" {
+		c.registered = readRegistered(c.kubernetes, keys.Keys(c.kubernetes+kube.Registrations))
 	}
 	c.scopes, err = findScopes(ctx, keys)
 	return err

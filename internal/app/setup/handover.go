@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -18,8 +19,10 @@ import (
 )
 
 // HandOver gives the service, or cron if service is nil, what it lacks for a cluster. If that includes secrets, it
-// first calls confirm with a line for each. After an error of confirm, nothing is changed.
+// first calls confirm with a line for each. After an error of confirm, nothing is changed. stored reads the
+// files of the cluster.
 func HandOver(ctx context.Context, cfg *config.Config, cl *config.Cluster, service *Service,
+	stored restorefiles.Collector,
 	confirm func(receiver string, secrets []string) error) error {
 	receiver := "cron"
 	if service != nil {
@@ -31,6 +34,9 @@ func HandOver(ctx context.Context, cfg *config.Config, cl *config.Cluster, servi
 	h, err := planHandover(ctx, cfg, cl, service)
 	if err != nil {
 		return err
+	}
+	if service != nil && cl.HasRemoteFiles() {
+		h.fetched, h.fetchedTo = fetchFiles(ctx, stored), stored.Copies
 	}
 	if secrets := h.secrets(); len(secrets) > 0 {
 		if err := confirm(receiver, secrets); err != nil {
@@ -48,6 +54,9 @@ type handover struct {
 	files      []config.NamedFile       // to copy for the service
 	service    *Service                 // nil for cron
 	lockedOut  []string                 // see [Service.findLockedOut]
+
+	fetched   map[string][]byte // the files of other machines, on which the service cannot log in
+	fetchedTo copies.Dir
 }
 
 // planHandover finds out what must be handed over for a cluster, and changes nothing. service is nil for cron, which
@@ -73,7 +82,7 @@ func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, s
 	if service == nil {
 		return h, nil
 	}
-	if slices.ContainsFunc(cl.Members, func(m config.Member) bool { return m.Host.Local() }) && len(cl.Recipients) > 0 {
+	if !cl.HasRemoteFiles() && len(cl.Recipients) > 0 {
 		for _, path := range cl.Files {
 			if _, err := os.Stat(string(path)); err == nil { // else each backup warns of it
 				files = append(files, config.NamedFile{Key: "clusters." + cl.Name + ".files", Path: string(path)})
@@ -86,6 +95,13 @@ func planHandover(ctx context.Context, cfg *config.Config, cl *config.Cluster, s
 	})
 	h.files = slices.DeleteFunc(h.files, func(f config.NamedFile) bool { return h.copies().Has(f.Path) })
 	return h, nil
+}
+
+// fetchFiles returns the files that can be read. Each backup warns of the others.
+func fetchFiles(ctx context.Context, stored restorefiles.Collector) map[string][]byte {
+	stored.APIServer = "" // its files are on this machine
+	found, _ := stored.Collect(ctx)
+	return found
 }
 
 // chooseCopies returns the files that are unreadable. The files of one tls count together, because a renewal can
@@ -130,6 +146,12 @@ func (h handover) secrets() (lines []string) {
 	for _, path := range h.lockedOut {
 		lines = append(lines, safetext.Line(path)+": it gets the group "+serviceUser)
 	}
+	for _, path := range slices.Sorted(maps.Keys(h.fetched)) {
+		if !h.fetchedTo.Has(path) {
+			lines = append(lines, fmt.Sprintf("%s of another machine: a copy in %s, which init and the daily check renew",
+				safetext.Line(path), h.fetchedTo))
+		}
+	}
 	return lines
 }
 
@@ -142,6 +164,11 @@ func (h handover) apply() error {
 	}
 	for _, f := range h.files {
 		if _, err := h.copies().Add(f.Path); err != nil {
+			return err
+		}
+	}
+	for path, data := range h.fetched {
+		if _, err := h.fetchedTo.Put(path, data); err != nil {
 			return err
 		}
 	}

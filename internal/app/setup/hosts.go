@@ -24,13 +24,13 @@ import (
 // HostTimeout limits the wait for a host that is asked what runs on it.
 const HostTimeout = 30 * time.Second
 
-// logInOnOthers inspects the members on other machines. If root gets in nowhere, it tries the SSH settings of the user
-// who has called sudo.
+// logInOnOthers inspects the members and the API servers on other machines. If root gets in nowhere, it tries the SSH
+// settings of the user who has called sudo.
 func (c *Cluster) logInOnOthers(ctx context.Context, cfg *config.Config, o Options) error {
 	if o.Configured != nil {
 		cfg = o.Configured
 	}
-	try := func(cfg *config.Config, user string, members []foundMember) error {
+	try := func(cfg *config.Config, user string, found *Cluster) error {
 		hosts, err := o.Hosts(cfg)
 		if err != nil {
 			return err
@@ -39,26 +39,31 @@ func (c *Cluster) logInOnOthers(ctx context.Context, cfg *config.Config, o Optio
 		if o.SSHUser != "" {
 			users = []string{o.SSHUser}
 		}
-		return inspectHosts(ctx, hosts, users, members)
+		if err := inspectHosts(ctx, hosts, users, found.members); err != nil {
+			return err
+		}
+		found.findControlPlane(ctx, hosts, users, o)
+		return ctx.Err()
 	}
-	again := slices.Clone(c.members)
-	if err := try(cfg, cmp.Or(cfg.SSH.LocalUser, o.User), c.members); err != nil {
+	again := *c
+	again.members = slices.Clone(c.members)
+	if err := try(cfg, cmp.Or(cfg.SSH.LocalUser, o.User), c); err != nil {
 		return err
 	}
-	if o.SudoUser == "" || usesSSH(o.Configured) || slices.ContainsFunc(c.members, foundMember.wasLoggedIn) ||
-		!slices.ContainsFunc(c.members, foundMember.wasKeptOut) {
+	if o.SudoUser == "" || usesSSH(o.Configured) || c.hasLoggedIn() || !c.wasKeptOut() {
 		return nil
 	}
 	borrowed := *cfg
-	borrowed.SSH.LocalUser = o.SudoUser
-	if err := try(&borrowed, o.SudoUser, again); err != nil {
+	borrowed.SSH.LocalUser, o.Announce = o.SudoUser, nil
+	if err := try(&borrowed, o.SudoUser, &again); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(again, foundMember.wasLoggedIn) {
-		c.members, c.localUser = again, o.SudoUser
+	if again.hasLoggedIn() {
+		*c = again
+		c.localUser = o.SudoUser
 		return nil
 	}
-	for i, m := range again {
+	for i, m := range again.members {
 		if c.members[i].wasKeptOut() {
 			c.members[i].problem = fmt.Errorf("%w; with the keys of %s: %w", c.members[i].problem, o.SudoUser, m.problem)
 		}
@@ -77,12 +82,26 @@ func usesSSH(cfg *config.Config) bool {
 	}))
 }
 
+// hasLoggedIn reports whether another machine was inspected.
+func (c *Cluster) hasLoggedIn() bool {
+	return slices.ContainsFunc(c.members, foundMember.wasLoggedIn) ||
+		slices.ContainsFunc(c.controlPlane, func(m foundMachine) bool { return m.host != "" && m.manifests != nil })
+}
+
+// wasKeptOut reports whether another machine has answered, but could not be inspected.
+func (c *Cluster) wasKeptOut() bool {
+	return slices.ContainsFunc(c.members, foundMember.wasKeptOut) ||
+		slices.ContainsFunc(c.controlPlane, func(m foundMachine) bool { return isKeptOut(m.problem) })
+}
+
 func (m foundMember) wasLoggedIn() bool { return m.host != "" && m.flags != nil }
 
 // wasKeptOut reports whether the inspection of the member's host has failed for another reason than silence.
 func (m foundMember) wasKeptOut() bool {
-	return m.host != "" && m.problem != nil && !errors.As(m.problem, new(*ssh.LostError))
+	return m.host != "" && isKeptOut(m.problem)
 }
+
+func isKeptOut(problem error) bool { return problem != nil && !errors.As(problem, new(*ssh.LostError)) }
 
 // inspectHosts finds out by SSH how the members on other machines run. It records for each member what prevented that.
 func inspectHosts(ctx context.Context, hosts *ssh.Hosts, users []string, members []foundMember) error {

@@ -20,6 +20,9 @@ import (
 func (s *Service) findLockedOut(ctx context.Context, cfg *config.Config) []string {
 	dir := filepath.Dir(packagedConfig)
 	paths := append([]string{packagedConfig}, copies.In(dir).Paths()...)
+	for name := range cfg.Clusters {
+		paths = append(paths, copies.Fetched(dir, name).Paths()...)
+	}
 	for _, f := range cfg.ServiceFiles() {
 		// Without the group's right, the key of the backups is kept from the service on purpose.
 		if info, err := os.Stat(f.Path); err == nil &&

@@ -91,6 +91,8 @@ type survey struct {
 	kept     []keptMember
 	answers  map[string]uint64 // the ids of the members that answered, by their URLs
 	scopes   []foundScope
+
+	controlPlane controlPlane
 }
 
 // FindUpdate compares the configuration in file with its cluster, which needs a quorum. It changes nothing.
@@ -128,6 +130,7 @@ func (o UpdateOptions) compare(file []byte, s survey, isSame func(a, b string) b
 		u.addList("endpoint", was, now)
 		u.edit.SetList("endpoints", was, now)
 	}
+	u.updateControlPlane(o.Cluster, s.controlPlane, o.loginAt)
 	return u, u.updateScopes(o, s.scopes, gone, isSame)
 }
 
@@ -176,6 +179,9 @@ func (o UpdateOptions) survey(ctx context.Context) (s survey, err error) {
 		err = o.inspect(ctx, s.voters)
 	}
 	asking.Wait()
+	if len(o.members()) > 0 && err == nil {
+		s.controlPlane, err = o.findControlPlane(ctx, client, s.voters)
+	}
 	return s, cmp.Or(context.Cause(ctx), err)
 }
 

@@ -52,13 +52,27 @@ func TestUnsafePaths(t *testing.T) {
 		os.WriteFile(d+"/large", make([]byte, MaxSize+1), 0o600), os.Symlink(".", d+"/own"), Write(d+"/own/a", nil, "r"))
 	names := []string{"link", "open/a", "to-open/below/a", "pipe", "large"}
 	if os.Chown(d+"/foreign", 12345, 12345) == nil {
-		names = append(names, "foreign/a")
+		must(t, os.Symlink(d, d+"/foreign/out"), os.Mkdir(d+"/tmp", 0o700), os.Chmod(d+"/tmp", os.ModeSticky|0o777),
+			os.Mkdir(d+"/tmp/taken", 0o700), os.Chown(d+"/tmp/taken", 12345, 12345))
+		names = append(names, "foreign/out/a", "foreign/out/below/a", "tmp/taken/a")
 	}
 	for _, name := range names {
 		if f, err := Inspect(d + "/" + name); err == nil && f.Unwritable == "" || Write(f.Path, []byte("x"), "r") == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}
+}
+
+// Kubespray gives /etc/kubernetes to the user kube, and /etc/ssl/etcd/ssl to etcd.
+func TestDirectoryOfAnInstaller(t *testing.T) {
+	dir := t.TempDir() + "/kubernetes"
+	must(t, os.Mkdir(dir, 0o755), os.Symlink(dir+"/ssl", dir+"/pki"))
+	if err := os.Chown(dir, 12345, 0); err != nil {
+		t.Skip("only root can give a directory away")
+	}
+	must(t, Write(dir+"/ssl/ca.key", []byte("old"), "r1"), Write(dir+"/pki/ca.key", []byte("new"), "r2"))
+	expect(t, dir+"/ssl/ca.key", "new", 0o600)
+	expect(t, CopyPath(dir+"/ssl/ca.key", "r2"), "old", 0o600)
 }
 
 func TestNearest(t *testing.T) {

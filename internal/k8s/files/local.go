@@ -35,19 +35,26 @@ func Inspect(path string) (f File, err error) {
 
 // Read returns the contents of a regular file of at most [MaxSize] bytes.
 func Read(path string) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe must not block
+	data, _, err := read(path, 0)
+	return data, err
+}
+
+// read is Read with further flags of open(2). It also describes the file that it has read.
+func read(path string, flags int) ([]byte, fs.FileInfo, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|flags, 0) // a pipe must not block
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(err, fmt.Errorf("%s is no regular file", path))
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil, nil, errors.Join(err, fmt.Errorf("%s is no regular file", path))
 	}
 	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
 	if len(data) > MaxSize {
-		return nil, fmt.Errorf("%s is larger than %d KiB", path, MaxSize>>10)
+		return nil, nil, fmt.Errorf("%s is larger than %d KiB", path, MaxSize>>10)
 	}
-	return data, err
+	return data, info, err
 }
 
 // CopyPath returns where a run keeps a file that it replaces. The dot hides it from a kubelet.
@@ -58,29 +65,28 @@ func CopyPath(path, run string) string {
 // Write gives a file of this machine new contents, durably and in one step. An existing file with other contents stays
 // at its [CopyPath], and passes on its owner and mode. Write can be repeated after a kill.
 func Write(path string, data []byte, run string) error {
-	dir := filepath.Dir(path)
-	err := checkPath(path)
-	if err == nil {
-		err = errors.Join(os.MkdirAll(dir, 0o755), checkPath(path)) // again, for a directory below /tmp
-	}
-	if err != nil {
+	if err := checkPath(path); err != nil {
 		return err
 	}
-	old, err := Read(path)
+	return enter(filepath.Dir(path), func(dir string) error {
+		return replace(filepath.Join(dir, filepath.Base(path)), data, run)
+	})
+}
+
+// replace is Write in a directory that cannot be redirected.
+func replace(path string, data []byte, run string) error {
+	dir := filepath.Dir(path)
+	old, like, err := read(path, syscall.O_NOFOLLOW)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return create(path, data, nil)
 	case err != nil || bytes.Equal(old, data):
 		return err
 	}
-	like, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
 	kept := CopyPath(path, run)
 	if earlier, err := Read(kept); err != nil || !bytes.Equal(earlier, old) {
 		if err := create(kept, old, like); err != nil {
-			return fmt.Errorf("keep a copy of %s: %w", path, err)
+			return fmt.Errorf("keep a copy of %s: %w", filepath.Base(path), err)
 		}
 	}
 	staged := filepath.Join(dir, "."+filepath.Base(path)+".requorum")
@@ -117,14 +123,11 @@ func ownerOf(info fs.FileInfo) (uid, gid int) {
 	return int(st.Uid), int(st.Gid)
 }
 
-// checkPath returns an error if the file is a link, or if another user than root and the caller could redirect it.
+// checkPath returns an error if the file is a link, or if its directory is no [place].
 func checkPath(path string) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is a link, or no regular file: move it away", path)
 	}
-	open, err := disk.FindChangeable(filepath.Dir(path))
-	if open != "" {
-		return fmt.Errorf("another user can change %s, and could redirect the file: let root own it, with mode 755", open)
-	}
+	_, err := findPlace(filepath.Dir(path))
 	return err
 }

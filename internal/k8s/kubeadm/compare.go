@@ -5,12 +5,14 @@ import (
 	"encoding/pem"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // A Host is what the static pods of a control plane are configured with. Empty fields are unknown. It contains secrets,
@@ -23,12 +25,9 @@ type Host struct {
 	// Shared are the paths of the files that all machines share. EncryptionFiles are those with the keys of Secrets.
 	Shared          []string `json:"shared,omitempty"`
 	EncryptionFiles []string `json:"encryption_files,omitempty"`
-}
 
-// An APIServer is what init needs of the manifest of an API server.
-type APIServer struct {
-	Files    []string // that all machines of its control plane share
-	Prefixes []string // --etcd-prefix
+	Server    APIServer `json:"server"`
+	IsStacked bool      `json:"stacked,omitempty"` // etcd is one of the static pods
 }
 
 // Answers are the flags that allow hosts which do not fit.
@@ -45,7 +44,7 @@ func (a Answers) Flags() []string {
 // A Comparison compares a state with the hosts on which it will run.
 type Comparison struct {
 	Answers
-	Hosts   map[string]Host // by member
+	Hosts   map[string]Host // by machine
 	Stored  files.Set       // of the nearest backup
 	Command string          // that writes these files
 	// Fitting returns the command that writes the files of another backup, whose keys decrypt the state, or "".
@@ -85,7 +84,8 @@ func (c Comparison) Refuse(s *State) (refusals []agents.Refusal) {
 	switch {
 	case len(c.Stored) == 0:
 	case len(otherCA) > 0 && !c.OtherCA:
-		repair = advice.After(StartOver(c.Command)).Losing("the data of the new control plane")
+		steps := c.Hosts[otherCA[0]].StartOver(c.Command, "repeat this command")
+		repair = advice.After(steps).Losing("the data of the new control plane")
 	case len(keyless) > 0 && s.Try(c.Stored.Keys()).Failure != "":
 		repair = advice.After("add the key to the encryption configuration from your own copy; the backup lacks it, too")
 		if command := c.Fitting(); command != "" {
@@ -109,10 +109,19 @@ func (c Comparison) Refuse(s *State) (refusals []agents.Refusal) {
 	return refusals
 }
 
-// StartOver returns the steps from a control plane with a new CA to one with the stored files, which command writes.
-func StartOver(command string) string {
-	return "delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
-		"kubeadm reset -f; 2. " + command + "; 3. on each machine: " + InitCommand
+// StartOver returns the steps from this control plane with a new CA to one with the stored files. writeFiles is the
+// command that writes them, and restore is how to restore etcd.
+func (h Host) StartOver(writeFiles, restore string) string {
+	if h.IsStacked {
+		return "delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
+			"kubeadm reset -f; 2. " + writeFiles + "; 3. on each machine: " + InitCommand
+	}
+	reset := []string{"kubeadm", "reset", "-f"}
+	if paths := slices.Sorted(maps.Keys(h.CA)); len(paths) > 0 {
+		reset = append(reset, "--cert-dir", path.Dir(paths[0]))
+	}
+	return "remove the new control plane, and install it last: 1. on each of its machines: " +
+		safetext.Command(reset...) + "; 2. " + writeFiles + "; 3. " + restore + "; 4. run its installer again"
 }
 
 // HaveOtherKeys reports whether the files of a host share no public key with the stored files at the same paths. It is

@@ -83,3 +83,22 @@ func TestEmptyEtcdCannotStart(t *testing.T) {
 		}
 	}
 }
+
+func TestAPIServerUsesACluster(t *testing.T) {
+	cluster := []string{"https://192.0.2.1:2379", "https://192.0.2.2:2379"}
+	for _, c := range []struct {
+		server string
+		own    []string
+		want   bool
+	}{
+		{"https://192.0.2.2:2379", nil, true},
+		{"https://192.0.2.2:2383", cluster[1:], false}, // the etcd for events
+		{"https://192.0.2.9:2379", cluster[1:], false},
+		{"https://127.0.0.1:2379", cluster[1:], true},
+		{"https://127.0.0.1:2379", nil, false}, // a stacked etcd of another cluster
+	} {
+		if got := (APIServer{Etcd: EtcdAccess{Servers: []string{c.server}}}).Uses(cluster, c.own); got != c.want {
+			t.Errorf("%s beside %v: got %v", c.server, c.own, got)
+		}
+	}
+}

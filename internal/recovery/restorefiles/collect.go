@@ -28,9 +28,9 @@ type Collector struct {
 	APIServer   string   // the manifest of an API server on this machine, which names more files; can be empty
 	IsEncrypted bool     // the backup is; otherwise no file is read
 
-	Copies  copies.Dir // preferred to the hosts
-	Members []restore.Member
-	Here    restore.Host // this machine
+	Copies  copies.Dir       // preferred to the hosts
+	Members []restore.Member // the machines that have the files
+	Here    restore.Host     // this machine
 	// Connect is called at most once by each Collect, which then calls disconnect.
 	Connect func() (open OpenHost, disconnect func() error, err error)
 }
@@ -48,6 +48,22 @@ func (c Collector) Collect(ctx context.Context) (found map[string][]byte, failed
 		failed[c.APIServer] = err
 	}
 	return found, failed
+}
+
+// Renew brings the copies of files up to date from the hosts. It returns the errors of those that stay as they are.
+func (c Collector) Renew(ctx context.Context) error {
+	found, failed := c.read(ctx, slices.DeleteFunc(slices.Clone(c.Paths), func(p string) bool { return !c.Copies.Has(p) }))
+	var errs []error
+	for _, path := range c.Paths {
+		err := failed[path]
+		if len(found[path]) > 0 {
+			_, err = c.Copies.Put(path, found[path])
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("renew the copy of %s: %w", path, err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // read reads files from their copies, and the others on the hosts. It changes paths.
@@ -77,8 +93,8 @@ func failAll(paths []string, err error) map[string]error {
 }
 
 // readOnHosts reads each path on the first host that has it, and returns the first error of each other path. This
-// machine comes first. It counts only if it has a member or there are no members, because it can belong to another
-// cluster.
+// machine comes first. It counts only if it is one of the machines or there are none, because it can belong to
+// another cluster.
 func readOnHosts(ctx context.Context, members []restore.Member, paths []string,
 	open OpenHost) (files.Set, map[string]error) {
 	hosts := slices.DeleteFunc(slices.Clone(members), func(m restore.Member) bool { return m.Host == restore.HostLocal })

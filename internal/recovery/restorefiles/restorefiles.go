@@ -1,4 +1,4 @@
-// Package restorefiles moves the files of a backup from and to the hosts of the members.
+// Package restorefiles moves the files of a backup from and to the machines of a cluster.
 package restorefiles
 
 import (
@@ -23,14 +23,19 @@ import (
 
 // A Request is what restore-files is asked to do.
 type Request struct {
-	Members []restore.Placed
-	Paths   []string // of the configuration; the backup decides about no path
-	Backup  string
-	Stored  files.Set
+	Members []restore.Placed // the machines; one without a member has only a name and a host
+	// AreControlPlane means that the configuration names the machines as those of the API servers.
+	AreControlPlane bool
+
+	Paths  []string // of the configuration; the backup decides about no path
+	Backup string
+	Stored files.Set
 	// Kubeadm returns kubeadm's configuration, or nil. It is called for each machine that needs it.
 	Kubeadm func() (*kubeadm.Config, error)
 	OtherCA bool
+	EtcdCA  string // the path of the CA of etcd, or ""
 	Command string // repeats the request
+	Restore string // restores etcd to the state of the files
 }
 
 // A Plan is the files to write. Its JSON form is the output of restore-files.
@@ -42,6 +47,11 @@ type Plan struct {
 	NewMachines []string `json:"new_machines,omitempty"` // members that wait for kubeadm init
 	LostKeys    []string `json:"lost_keys,omitempty"`    // encryption keys that only the copies will have
 	Written     int      `json:"written"`
+
+	// Uninstalled are the machines of a control plane on an external etcd, if none of them has an API server yet.
+	Uninstalled []string `json:"uninstalled,omitempty"`
+	// Kept are the files of etcd's CA that stay on a machine, because etcd's certificates there need them.
+	Kept []string `json:"kept,omitempty"`
 
 	run string
 }
@@ -72,33 +82,99 @@ func (r Request) Plan(ctx context.Context) (*Plan, error) {
 			catalog.ErrNothingToRestore, r.Backup)
 	}
 	p.Missing = slices.DeleteFunc(slices.Clone(r.Paths), func(path string) bool { _, ok := listed[path]; return ok })
-	var otherCA []string
+	machines, err := r.inspectMachines(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.refuseOtherCA(machines, listed); err != nil {
+		return nil, err
+	}
+	for _, m := range machines {
+		if err := p.addMachine(ctx, r, m, r.chooseFor(m, machines, listed)); err != nil {
+			return nil, err
+		}
+	}
+	if r.AreControlPlane && !slices.ContainsFunc(machines, func(m machine) bool { return m.controlPlane != nil }) {
+		for _, m := range machines {
+			p.Uninstalled = append(p.Uninstalled, m.Name)
+		}
+	}
+	return p, nil
+}
+
+// A machine is one that gets files.
+type machine struct {
+	restore.Placed
+	controlPlane *kubeadm.Host // nil without an API server
+}
+
+func (r Request) inspectMachines(ctx context.Context) (machines []machine, _ error) {
 	for _, m := range r.Members {
 		s, err := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, ControlPlane: true})
 		if err != nil {
 			return nil, fmt.Errorf("%w; %s leaves it out", err, safetext.Command("--without", m.Name))
 		}
-		if s.ControlPlane != nil && kubeadm.HaveOtherKeys(s.ControlPlane.CA, listed) {
-			otherCA = append(otherCA, m.Name)
-		}
-		for _, path := range slices.Sorted(maps.Keys(listed)) {
-			if err := p.add(ctx, m, path, listed[path]); err != nil {
-				return nil, err
-			}
-		}
-		if s.ControlPlane == nil && m.Service.StaticPod != "" {
-			if err := p.addKubeadm(ctx, m, r); err != nil {
-				return nil, err
-			}
+		machines = append(machines, machine{m, s.ControlPlane})
+	}
+	return machines, nil
+}
+
+// refuseOtherCA returns a refusal if the files would replace the CA of a control plane that is set up.
+func (r Request) refuseOtherCA(machines []machine, listed files.Set) error {
+	var names []string
+	var instead string
+	for _, m := range machines {
+		if m.controlPlane != nil && kubeadm.HaveOtherKeys(m.controlPlane.CA, listed) {
+			names, instead = append(names, m.Name), m.controlPlane.StartOver(r.Command, r.Restore)
 		}
 	}
-	if len(otherCA) > 0 && !r.OtherCA {
-		return nil, agents.Refusal{
-			What: "Kubernetes on " + strings.Join(otherCA, ", ") + " was set up with another CA than backup " + r.Backup,
-			Risk: "its certificates and kubeconfigs stop working. Instead, " + kubeadm.StartOver(r.Command),
-		}.Offering(advice.Repeat(advice.Switch("--other-ca")).Losing("the use of the present certificates"))
+	if len(names) == 0 || r.OtherCA {
+		return nil
 	}
-	return p, nil
+	return agents.Refusal{
+		What: "Kubernetes on " + strings.Join(names, ", ") + " was set up with another CA than backup " + r.Backup,
+		Risk: "its certificates and kubeconfigs stop working. Instead, " + instead,
+	}.Offering(advice.Repeat(advice.Switch("--other-ca")).Losing("the use of the present certificates"))
+}
+
+// chooseFor returns the files for a machine. A host that only runs etcd gets none that the API servers on the other
+// hosts name.
+func (r Request) chooseFor(m machine, all []machine, listed files.Set) files.Set {
+	chosen := maps.Clone(listed)
+	if r.AreControlPlane || m.controlPlane != nil || m.Service.StaticPod != "" {
+		return chosen
+	}
+	for _, other := range all {
+		if other.controlPlane != nil {
+			maps.DeleteFunc(chosen, func(path string, _ []byte) bool {
+				return slices.Contains(other.controlPlane.Shared, path)
+			})
+		}
+	}
+	return chosen
+}
+
+// addMachine adds the changes of one machine.
+func (p *Plan) addMachine(ctx context.Context, r Request, m machine, chosen files.Set) error {
+	kept, err := findKeptCA(ctx, m.Placed, r.EtcdCA, chosen)
+	if err != nil {
+		return err
+	}
+	for _, path := range slices.Sorted(maps.Keys(chosen)) {
+		switch {
+		case !slices.Contains(kept, path):
+			err = p.add(ctx, m.Placed, path, chosen[path])
+		case !slices.Contains(p.Kept, path):
+			p.Kept = append(p.Kept, path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if m.controlPlane == nil && m.Service.StaticPod != "" {
+		return p.addKubeadm(ctx, m.Placed, r)
+	}
+	return nil
 }
 
 // addKubeadm adds kubeadm's configuration for a machine without a control plane.
@@ -153,6 +229,9 @@ func (p *Plan) Text() string {
 	}
 	for _, name := range p.LostKeys {
 		safetext.Linef(&b, "warning: only the copy keeps %s, which the running cluster and a rollback may need", name)
+	}
+	for _, path := range p.Kept {
+		safetext.Linef(&b, "warning: %s is not written where etcd has a new CA, because its certificates need that", path)
 	}
 	for _, path := range p.Unlisted {
 		safetext.Linef(&b, "warning: %s is not written, because the configuration does not list it", path)

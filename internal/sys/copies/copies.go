@@ -21,6 +21,10 @@ type Dir string
 // In returns the copies in the directory of a configuration.
 func In(configDir string) Dir { return Dir(filepath.Join(configDir, "copies")) }
 
+// Fetched returns the copies of a cluster's files that are on other machines. This machine may have other files at the
+// same paths, so [Dir.Renew] is not for them.
+func Fetched(configDir, cluster string) Dir { return Dir(filepath.Join(configDir, "fetched", cluster)) }
+
 func (d Dir) path(original string) string {
 	return filepath.Join(string(d), filepath.Join("/", original))
 }
@@ -59,6 +63,11 @@ func (d Dir) Add(original string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("copy %s: %w", original, err)
 	}
+	return d.Put(original, data)
+}
+
+// Put is Add for a file whose contents are known.
+func (d Dir) Put(original string, data []byte) (bool, error) {
 	path := d.path(original)
 	if old, err := disk.ReadFile(path); err == nil && bytes.Equal(old, data) {
 		return false, nil

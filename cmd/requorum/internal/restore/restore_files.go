@@ -12,6 +12,7 @@ import (
 
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
+	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
@@ -27,10 +28,11 @@ func NewRestoreFilesCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.RestoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore-files CLUSTER",
-		Short: "Write the certificates and keys of a backup on the members' hosts",
-		Long: `Writes the files that are stored with a backup on the host of each member, but only those that the
-configuration lists under files. It shows the paths and asks, keeps a copy of each file that it replaces, and
-restarts nothing. A new machine of a kubeadm control plane also gets a configuration for kubeadm init.`,
+		Short: "Write the certificates and keys of a backup on the cluster's machines",
+		Long: `Writes the files that are stored with a backup on each machine under control_plane, or else on the host of
+each member, but only those that the configuration lists under files. It shows the paths and asks, keeps a copy of
+each file that it replaces, and restarts nothing. A new machine of a kubeadm control plane with its own etcd also
+gets a configuration for kubeadm init.`,
 		Example: "  requorum restore-files dcs\n  requorum restore-files dcs --at \"2d ago\" --dry-run",
 		Args:    env.ExactArgs("CLUSTER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,7 +47,7 @@ restarts nothing. A new machine of a kubeadm control plane also gets a configura
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "show the paths, and write nothing")
-	flags.StringArrayVar(&f.Without, "without", nil, "leave the member `NAME` out; may be repeated")
+	flags.StringArrayVar(&f.Without, "without", nil, "leave the member or the machine `NAME` out; may be repeated")
 	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")
 	return cmd
 }
@@ -69,7 +71,7 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}
-		printKubeadmSteps(t, plan.NewMachines, f)
+		printNextSteps(t, plan, f)
 	}
 	if len(plan.Missing) > 0 && !f.DryRun {
 		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))
@@ -90,16 +92,9 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 		return nil, cli.Usage("cluster %s has no files in the configuration, and only those are written; requorum show "+
 			"lists the files of a backup", t.Cluster.Name)
 	}
-	if err := t.ValidateRestore(f); err != nil {
-		return nil, err
-	}
-	members, err := t.MemberHosts()
+	members, err := placeFileMachines(t, f)
 	if err != nil {
 		return nil, err
-	}
-	members = slices.DeleteFunc(members, func(m restore.Placed) bool { return slices.Contains(f.Without, m.Name) })
-	if len(members) == 0 {
-		return nil, cli.Usage("every member is left out with --without")
 	}
 	repo, err := t.Repository(ctx)
 	if err != nil {
@@ -118,20 +113,42 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 	if err != nil {
 		return nil, err
 	}
+	var etcdCA string
+	if t.Cluster.TLS != nil {
+		etcdCA = string(t.Cluster.TLS.CA)
+	}
 	return restorefiles.Request{Members: members, Paths: setting.Texts(t.Cluster.Files), Backup: snap.ID, Stored: stored,
-		OtherCA: f.ControlPlane.OtherCA,
+		OtherCA: f.ControlPlane.OtherCA, EtcdCA: etcdCA, AreControlPlane: len(t.Cluster.ControlPlane) > 0,
+		Restore: spellRestore(t, f, "--replace-healthy", t.Cluster.Name),
 		Command: t.Command() + " " + safetext.Command("restore-files", t.Cluster.Name, "--at", snap.ID),
 		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
 			return restorefiles.ReadKubeadm(ctx, finder, point, stored)
 		})}.Plan(ctx)
 }
 
-// printKubeadmSteps prints how new machines become a control plane.
-func printKubeadmSteps(t *wiring.Target, machines []string, f wiring.RestoreFlags) {
-	if len(machines) == 0 {
-		return
+// placeFileMachines returns the machines that get the files.
+func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]restore.Placed, error) {
+	machines, err := t.Place(t.Cluster.FileMachines())
+	if err != nil {
+		return nil, err
 	}
-	words, on := []string{"restore", t.Cluster.Name}, strings.Join(machines, ", ")
+	isMachine := func(name string) bool {
+		return slices.ContainsFunc(machines, func(m restore.Placed) bool { return m.Name == name })
+	}
+	members := slices.DeleteFunc(slices.Clone(f.Without), isMachine)
+	if err := t.ValidateRestore(wiring.RestoreFlags{Without: members}); err != nil {
+		return nil, err
+	}
+	machines = slices.DeleteFunc(machines, func(m restore.Placed) bool { return slices.Contains(f.Without, m.Name) })
+	if len(machines) == 0 {
+		return nil, cli.Usage("every machine is left out with --without")
+	}
+	return machines, nil
+}
+
+// spellRestore returns the restore that belongs to the files, with further words.
+func spellRestore(t *wiring.Target, f wiring.RestoreFlags, more ...string) string {
+	words := []string{"restore", t.Cluster.Name}
 	if f.At != "" {
 		words = append(words, "--at", f.At)
 	}
@@ -139,9 +156,24 @@ func printKubeadmSteps(t *wiring.Target, machines []string, f wiring.RestoreFlag
 		words = append(words, trust.Flag)
 	}
 	for _, name := range f.Without {
-		words = append(words, "--without", name)
+		if slices.ContainsFunc(t.Cluster.Members, func(m config.Member) bool { return m.Name == name }) {
+			words = append(words, "--without", name)
+		}
 	}
-	t.PrintNote("warning: run no other kubeadm init: workers would trust its empty cluster, and end all their pods")
-	t.PrintNote("Next, on %s:\n  %s\nthen here:\n  %s %s\nthen on %[1]s:\n  %[5]s", on, kubeadm.InitCommand, t.Command(),
-		safetext.Command(words...), kubeadm.FinalizeCommand)
+	return t.Command() + " " + safetext.Command(append(words, more...)...)
+}
+
+// printNextSteps prints how new machines become a control plane.
+func printNextSteps(t *wiring.Target, plan *restorefiles.Plan, f wiring.RestoreFlags) {
+	const harm = "workers would trust its empty cluster, and end all their pods"
+	switch {
+	case len(plan.NewMachines) > 0:
+		t.PrintNote("warning: run no other kubeadm init: " + harm)
+		t.PrintNote("Next, on %s:\n  %s\nthen here:\n  %s\nthen on %[1]s:\n  %[4]s", strings.Join(plan.NewMachines, ", "),
+			kubeadm.InitCommand, spellRestore(t, f), kubeadm.FinalizeCommand)
+	case len(plan.Uninstalled) > 0:
+		t.PrintNote("warning: install no control plane before etcd has its data: " + harm)
+		t.PrintNote("Next, if etcd is new and empty:\n  %s\nthen install the control plane on %s with its installer",
+			spellRestore(t, f, "--replace-healthy", t.Cluster.Name), strings.Join(plan.Uninstalled, ", "))
+	}
 }

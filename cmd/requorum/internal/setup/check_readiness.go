@@ -44,8 +44,23 @@ func runCheckReadiness(ctx context.Context, env *wiring.Env) error {
 	defer os.Remove(spool) // if it is not empty, the next check sweeps it
 	env.Sweep(ctx, spool)
 	cfg.SpoolDir = config.Path(spool)
+	renewFetchedFiles(ctx, env, cfg)
 	if slices.ContainsFunc(checkReadiness(ctx, env, cfg, nil), (*readiness.Result).HasFailed) {
 		return cli.CodeError{Code: cli.ExitPartly}
 	}
 	return context.Cause(ctx)
+}
+
+// renewFetchedFiles renews the service's copies of files on other machines, on which it cannot log in. A failure is
+// only a warning, because readiness reports those machines, and stored keys that do not fit.
+func renewFetchedFiles(ctx context.Context, env *wiring.Env, cfg *config.Config) {
+	for _, cl := range cfg.Sorted() {
+		if !cl.HasRemoteFiles() {
+			continue
+		}
+		t := &wiring.Target{Env: env, Config: cfg, Cluster: cl}
+		if err := t.StoredFiles().Renew(ctx); err != nil {
+			env.PrintNote("warning: %v", err)
+		}
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/app/setup"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // initFlags are the flags of init. They replace questions, and what init would find out.
@@ -224,6 +225,10 @@ func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags
 	}
 	if warning := d.Warning(); warning != "" {
 		env.PrintNote("warning: %s", warning)
+	}
+	for _, further := range d.FurtherClusters() {
+		env.PrintNote("Kubernetes also needs %s. To add that cluster afterwards:\n  %sinit %s", further.Description,
+			env.CommandPrefix(), safetext.Command(further.Init...))
 	}
 	if d.IsDead() {
 		if err := createServiceDirs(env, d.Cluster); err != nil {

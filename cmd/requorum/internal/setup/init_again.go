@@ -101,6 +101,9 @@ func addMembers(ctx context.Context, env *wiring.Env, t *wiring.Target, f initFl
 		return d, err
 	}
 	text, err := d.AddMembers(old)
+	if err == nil {
+		text, err = d.AddControlPlane(text, cl)
+	}
 	if err != nil {
 		return d, fmt.Errorf("edit %s: %w", t.Config.File, err)
 	}

@@ -124,13 +124,14 @@ func handOver(ctx context.Context, env *wiring.Env, name string, service *setup.
 	if err != nil {
 		return err
 	}
-	return setup.HandOver(ctx, t.Config, t.Cluster, service, func(receiver string, secrets []string) error {
+	confirm := func(receiver string, secrets []string) error {
 		fmt.Fprintf(env.Prose(env.Err), "%s needs:\n  %s\n", receiver, strings.Join(secrets, "\n  ")) // also with --quiet
 		if f.shareSecrets {
 			return nil
 		}
 		return askToShare(ctx, env.App, receiver)
-	})
+	}
+	return setup.HandOver(ctx, t.Config, t.Cluster, service, t.StoredFiles(), confirm)
 }
 
 // askToShare returns an error unless a person agrees that the receiver gets the secrets.

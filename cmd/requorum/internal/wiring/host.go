@@ -1,6 +1,7 @@
 package wiring
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -68,25 +69,24 @@ func (p *pods) close() (err error) {
 	return err
 }
 
-// hosts returns the hosts of all members. ssh(1) evaluates their settings at the same time. It opens no connection.
-func (t *Target) hosts(reporter *progress.Reporter) ([]restore.Host, error) {
-	if slices.ContainsFunc(t.Cluster.Members, func(m config.Member) bool { return !m.Host.Local() }) {
-		if err := t.PrepareHosts(t.Config, reporter); err != nil { // once, before the concurrent calls
+// Place returns machines with their hosts. ssh(1) evaluates their settings at the same time. It opens no connection.
+func (t *Target) Place(machines []config.Member) ([]restore.Placed, error) {
+	if slices.ContainsFunc(machines, func(m config.Member) bool { return !m.Host.Local() }) {
+		if err := t.PrepareHosts(t.Config, t.Reporter); err != nil { // once, before the concurrent calls
 			return nil, err
 		}
 	}
-	hosts, errs := make([]restore.Host, len(t.Cluster.Members)), make([]error, len(t.Cluster.Members))
+	placed, errs := make([]restore.Placed, len(machines)), make([]error, len(machines))
 	var wg sync.WaitGroup
-	for i, m := range t.Cluster.Members {
-		wg.Go(func() { hosts[i], errs[i] = t.Host(m, reporter) })
+	for i, m := range machines {
+		placed[i].Member = m.Restored()
+		wg.Go(func() { placed[i].On, errs[i] = t.Host(m, t.Reporter) })
 	}
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
 	}
-	return hosts, nil
+	return placed, nil
 }
 
 // connectApart returns the hosts with connections of their own, because serve takes several backups at once.
@@ -182,14 +182,4 @@ func (env *Env) closeSSH() {
 }
 
 // MemberHosts returns the members of the cluster with their hosts. It opens no connection.
-func (t *Target) MemberHosts() ([]restore.Placed, error) {
-	hosts, err := t.hosts(t.Reporter)
-	if err != nil {
-		return nil, err
-	}
-	var all []restore.Placed
-	for i, m := range t.Cluster.Members {
-		all = append(all, restore.Placed{On: hosts[i], Member: m.Restored()})
-	}
-	return all, nil
-}
+func (t *Target) MemberHosts() ([]restore.Placed, error) { return t.Place(t.Cluster.Members) }

@@ -29,13 +29,13 @@ func TestHostSettings(t *testing.T) {
 	env := NewEnv(&cli.App{Streams: cli.Streams{Out: io.Discard, Err: io.Discard}}, Build{})
 	target := &Target{Env: env, Config: &config.Config{SpoolDir: config.Path(dir)}, Cluster: cluster}
 	defer env.DisconnectHosts()
-	hosts, err := target.hosts(nil)
+	hosts, err := target.MemberHosts()
 	if err != nil || len(hosts) != 3 {
 		t.Fatalf("%d hosts: %v", len(hosts), err)
 	}
 	for i, h := range hosts {
-		if want := string(cluster.Members[i].Host); fmt.Sprint(h) != want {
-			t.Errorf("member %d is on %s, not on %s", i, h, want)
+		if want := string(cluster.Members[i].Host); fmt.Sprint(h.On) != want {
+			t.Errorf("member %d is on %s, not on %s", i, h.On, want)
 		}
 	}
 	cluster.AgentDialer(target.sshTunnel()) // which uses the same settings

@@ -60,10 +60,14 @@ func (t *Target) restoreOptions(ctx context.Context, f RestoreFlags) (o restore.
 	if err != nil {
 		return o, err
 	}
+	apiServers, err := t.Place(t.Cluster.ControlPlaneMachines())
+	if err != nil {
+		return o, err
+	}
 	o = restore.Options{
 		Cluster: t.Cluster.Name, Members: members, Repository: repo, Owner: RunOwner(), Elsewhere: f.elsewhere,
 
-		At: f.At, From: f.From, Without: f.Without, Fenced: f.Fenced, ControlPlane: f.ControlPlane,
+		At: f.At, From: f.From, Without: f.Without, Fenced: f.Fenced, ControlPlane: f.ControlPlane, APIServers: apiServers,
 		ReplaceHealthy: f.ReplaceHealthy, OtherCluster: f.OtherCluster, DiscardWrites: f.DiscardWrites,
 		WithoutHold: f.WithoutHold, SetPassword: f.SetPassword,
 		DiscardBackups: f.discardBackups, Resume: f.Resume, TakeOver: f.TakeOver,

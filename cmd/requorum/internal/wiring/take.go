@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/requorum/requorum/agents"
@@ -12,7 +11,6 @@ import (
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
-	"github.com/requorum/requorum/internal/sys/copies"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/restore/local"
@@ -57,7 +55,7 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	}
 	return backup.Take(ctx, backup.TakeOptions{
 		Cluster: t.Cluster.Name, Client: client, Configured: t.Configured(), Repository: repo, Spool: t.Spool(),
-		Agents: facts, Files: t.storedFiles().Collect,
+		Agents: facts, Files: t.StoredFiles().Collect,
 		Prove: f.Prove, Idle: time.Duration(t.Cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
 		Moments: f.Moments,
 		Run:     f.run, ID: f.ID, Command: t.Command(),
@@ -114,12 +112,12 @@ func (t *Target) DescribeMissedRotation() string {
 		"that, run `%sconfig rotate-key %s`", file, t.CommandPrefix(), t.Cluster.Name)
 }
 
-// storedFiles returns the files that are stored with a backup.
-func (t *Target) storedFiles() restorefiles.Collector {
+// StoredFiles returns the files that are stored with a backup.
+func (t *Target) StoredFiles() restorefiles.Collector {
 	return restorefiles.Collector{
 		Paths: setting.Texts(t.Cluster.Files), APIServer: string(t.Cluster.FilesFrom),
-		IsEncrypted: len(t.Cluster.Recipients) > 0, Copies: copies.In(filepath.Dir(t.Config.File)),
-		Members: config.Restored(t.Cluster.Members), Here: local.New(local.Options{}), Connect: t.connectApart,
+		IsEncrypted: len(t.Cluster.Recipients) > 0, Copies: t.Config.FileCopies(t.Cluster),
+		Members: config.Restored(t.Cluster.FileMachines()), Here: local.New(local.Options{}), Connect: t.connectApart,
 	}
 }
 

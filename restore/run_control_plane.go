@@ -1,0 +1,45 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/text/safetext"
+)
+
+// skipUninstalled returns the agents to wait for, and the verdicts on the others. On new machines, the installer of a
+// control plane runs after the restore of its external etcd, so no API server can return before.
+func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Configured, skipped []agents.Verdict) {
+	all := x.roster.agentsOf(x.plan)
+	isKubernetes := func(c agents.Configured) bool { return c.Kind == "kubernetes" }
+	if len(x.APIServers) == 0 || !slices.ContainsFunc(all, isKubernetes) {
+		return all, nil
+	}
+	states, _ := inspectControlPlaneOn(ctx, except(x.APIServers, x.without))
+	var machines []string
+	for _, m := range x.APIServers {
+		if s, hasAnswered := states[m.Name]; !hasAnswered || s.ControlPlane != nil {
+			return all, nil
+		}
+		machines = append(machines, m.Name)
+	}
+	writeFiles := []string{"restore-files", x.Cluster}
+	if x.plan.Source.Kind == "store" {
+		writeFiles = append(writeFiles, "--at", x.plan.Source.ID)
+	}
+	for _, c := range all {
+		if !isKubernetes(c) {
+			awaited = append(awaited, c)
+			continue
+		}
+		skipped = append(skipped, agents.Verdict{Name: c.Name, Verdict: agents.Unknown, OK: true,
+			Checks: []agents.Check{{Name: "API servers are installed",
+				Detail: "no API server is installed on " + strings.Join(machines, ", ") + ", so none was waited for"}},
+			Next: "1. unless it has run: " + x.Command + " " + safetext.Command(writeFiles...) +
+				"; 2. install the control plane with its installer; 3. " + x.Command + " " +
+				safetext.Command("check", x.Cluster)})
+	}
+	return awaited, skipped
+}
