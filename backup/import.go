@@ -39,7 +39,7 @@ func Import(ctx context.Context, path string, o TakeOptions) (Result, error) {
 // Examine checks a file as Import does, without storing it.
 func Examine(ctx context.Context, path string, o TakeOptions) (dbfile.Report, error) {
 	r := newBackupRun(o, "import")
-	in, err := r.spoolImport(ctx, path)
+	in, err := r.spoolImport(ctx, path, dbfile.CheckOptions{})
 	if err != nil {
 		return dbfile.Report{}, fmt.Errorf("check %s: %w", path, err)
 	}
@@ -55,7 +55,8 @@ type importedFile struct {
 
 // spoolImport copies the file into the spool and checks the copy: the file itself must not be changed, and may change
 // at any time. The caller closes the copy.
-func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFile, err error) {
+func (r *backupRun) spoolImport(ctx context.Context, path string,
+	o dbfile.CheckOptions) (_ *importedFile, err error) {
 	source := r.Saved.File
 	if source != nil {
 		_, err = source.Seek(0, io.SeekStart)
@@ -94,14 +95,14 @@ func (r *backupRun) spoolImport(ctx context.Context, path string) (_ *importedFi
 	if err := r.read(ctx, content, &spoolWriter{file: file}, info.Size()); err != nil {
 		return nil, err
 	}
-	if in.report, err = r.check(ctx, file, dbfile.CheckOptions{}); err != nil {
+	if in.report, err = r.check(ctx, file, o); err != nil {
 		return nil, err
 	}
 	return in, nil
 }
 
 func (r *backupRun) importFile(ctx context.Context, path string) (Result, error) {
-	in, err := r.spoolImport(ctx, path)
+	in, err := r.spoolImport(ctx, path, dbfile.CheckOptions{})
 	if err != nil {
 		return Result{}, err
 	}
@@ -116,15 +117,11 @@ func (r *backupRun) importFile(ctx context.Context, path string) (Result, error)
 		r.warn("%s has no sha256 trailer, so it is a member's own file: changes that were only in its WAL are missing",
 			filepath.Base(path))
 	}
-	info, err := file.Stat()
-	if err != nil {
-		return Result{}, err
-	}
-	return r.storeImport(ctx, path, in, info.Size())
+	return r.storeImport(ctx, path, in)
 }
 
 // storeImport stores a checked file in a new line.
-func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFile, size int64) (Result, error) {
+func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFile) (Result, error) {
 	line := catalog.Line{
 		Format: catalog.Format, Line: catalog.NewID(catalog.KindLine), Cluster: r.Cluster,
 		Time:          r.started.UTC().Truncate(time.Second),
@@ -143,16 +140,25 @@ func (r *backupRun) storeImport(ctx context.Context, path string, in *importedFi
 	if !in.report.Trailer {
 		manifest.Proofs[0].Detail = "added by the import: the file had none"
 	}
-	facts := r.readFacts(ctx, in.report)
-	upload, err := r.Repository.Begin(ctx, catalog.NewSnapshot(line.Line, in.modified, in.report.Revision, false))
+	return r.storeFile(ctx, &clusterState{line: line, newLine: true}, in, manifest, r.readFacts(ctx, in.report))
+}
+
+// storeFile stores a checked file with its trailer in the line of source.
+func (r *backupRun) storeFile(ctx context.Context, source *clusterState, in *importedFile, manifest catalog.Manifest,
+	facts catalog.Facts) (Result, error) {
+	info, err := in.file.Stat()
+	if err != nil {
+		return Result{}, err
+	}
+	upload, err := r.Repository.Begin(ctx, catalog.NewSnapshot(source.line.Line, in.modified, in.report.Revision, false))
 	if err != nil {
 		return Result{}, err
 	}
 	defer upload.Abort(ctx) // it does nothing after the commit
-	if err := r.upload(ctx, upload, completeSpoolFile(in.file, size), size); err != nil {
+	if err := r.upload(ctx, upload, completeSpoolFile(in.file, info.Size()), info.Size()); err != nil {
 		return Result{}, err
 	}
-	manifest, err = r.commit(ctx, &clusterState{line: line, newLine: true}, upload, manifest, facts)
+	manifest, err = r.commit(ctx, source, upload, manifest, facts)
 	if err != nil {
 		return Result{}, err
 	}

@@ -50,6 +50,10 @@ type TakeOptions struct {
 	// Moments returns what was observed since the last backup of the cluster with this id. It can be nil.
 	Moments func(clusterID string) catalog.Moments
 
+	// File makes Take store this snapshot, which another program has taken, with the time of the file. Take returns an
+	// agents.Refusal if it is of another cluster, or not newer than the newest backup. Client can then be nil.
+	File string
+
 	// RefuseHeld makes Take return ErrHeld during a restore of the cluster, instead of a warning. Scheduled runs set
 	// it.
 	RefuseHeld bool
@@ -97,6 +101,9 @@ func Take(ctx context.Context, o TakeOptions) (Result, error) {
 	return r.finish(ctx, func() (Result, error) {
 		if err := r.checkHolds(ctx); err != nil {
 			return Result{}, err
+		}
+		if r.File != "" {
+			return r.backUpFile(ctx)
 		}
 		source, err := r.chooseMembers(ctx)
 		if err != nil {

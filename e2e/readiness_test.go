@@ -291,6 +291,7 @@ func TestReadinessAge(t *testing.T) {
 	}
 	s.replace("readiness_age: 36h", "readiness_age: 1ms")
 	firstLine(checkWarning, "the hosts were not tried for a restore since")
+	s.serve()("readiness_age", true)
 	s.configure()
 	if line := firstLine(command.ExitOK); !strings.Contains(line, "; hosts last tried ") {
 		t.Errorf("without a daily check, the first line is %q", line)

@@ -288,10 +288,12 @@ func TestInitAddsCluster(t *testing.T) {
 up one 2379; ${init/unencrypted/encrypt}; cp requorum.yaml first
 requorum init dsc || echo "code $?"; cmp first requorum.yaml
 up two 3379; requorum init events --endpoints http://127.0.0.1:3379
+sed /capture:/d first >cron.yaml; requorum -c cron.yaml init --cron --endpoints http://127.0.0.1:3379 && exit 9
 up three 4379; requorum init third --endpoints http://127.0.0.1:4379 --store b --store c --unencrypted
 diff first requorum.yaml | grep '^<' && exit 9
 grep -c identity_file requorum.yaml; grep 'stores: ' requorum.yaml; requorum verify events; requorum config check`).
 		Exits(t, command.ExitOK, "has this etcd already, as dcs", "code 2", "events: backup b", "third: backup b",
+			"lead to another cluster than dcs",
 			"2\n    stores: [main]\n    stores: [main]\n    stores: [main, store2]\n", "ok, 3 clusters, 2 stores")
 }
 

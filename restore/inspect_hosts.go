@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/history/decide"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
@@ -43,6 +44,11 @@ func (fl *fleet) checkHosts(o *observation) (checks []Check) {
 					"is on the machine where requorum runs", s.DataDir, s.Host, other)})
 		}
 		owners[s.DirID] = m.Name
+		if d := distribution.Of(m.DataDir); d != "" {
+			checks = append(checks, Check{Name: "data dir", Member: m.Name, Status: CheckFailed, Detail: fmt.Sprintf(
+				"%s manages %s, and must restore it itself: replace members by endpoints and `distribution: %[1]s`; then "+
+					"restore names its steps", d, m.DataDir)})
+		}
 		checks = append(checks, checkPorts(m.Member, s)...)
 		for _, p := range s.Problems {
 			status := CheckFailed

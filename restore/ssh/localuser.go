@@ -50,7 +50,7 @@ func (u localUser) prepare(cmd *exec.Cmd) {
 	}
 	cmd.SysProcAttr.Credential = &syscall.Credential{Uid: u.uid, Gid: u.gid}
 	cmd.Dir = "/"
-	cmd.Env = []string{"HOME=" + u.dir, "USER=" + u.name, "PATH=" + os.Getenv("PATH"),
+	cmd.Env = []string{"HOME=" + u.dir, "USER=" + u.name, "SHELL=/bin/sh", "PATH=" + os.Getenv("PATH"),
 		"SSH_AUTH_SOCK=" + os.Getenv("SSH_AUTH_SOCK")}
 }
 

@@ -93,7 +93,8 @@ func (k *checker) hasFaultyKeys(key string) bool {
 
 func (k *checker) cluster(key string, cl *Cluster) {
 	k.connection(key, cl.Connection)
-	if len(cl.Endpoints) == 0 && len(cl.Members) == 0 && k.source.Line > 0 && !k.Written(key+".endpoints") {
+	if len(cl.Endpoints) == 0 && len(cl.Members) == 0 && k.source.Line > 0 && !k.Written(key+".endpoints") &&
+		!k.Written(key+".distribution") {
 		k.Add(key+".endpoints", "the key is missing", "list the members' client URLs")
 	}
 	k.reportEmpty(key+".endpoints", len(cl.Endpoints))
@@ -127,6 +128,10 @@ func (k *checker) cluster(key string, cl *Cluster) {
 	}
 	k.members(key+".members", cl.Members)
 	k.statefulSet(key, cl)
+	if cl.Distribution != "" && (len(cl.Members) > 0 || cl.StatefulSet != nil) {
+		k.Add(key+".distribution", string(cl.Distribution)+" restores etcd itself, so requorum rebuilds no members",
+			"remove members and statefulset, and list the client URLs under endpoints")
+	}
 	k.agents(key, cl)
 	if cl.AfterRestore != nil {
 		cl.AfterRestore.Check(k.In(key + ".after_restore"))

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/requorum/requorum/internal/k8s/application"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/restore/ssh"
 )
 
@@ -80,6 +81,8 @@ type Cluster struct {
 	Members       []Member     `yaml:"members"`
 	StatefulSet   *StatefulSet `yaml:"statefulset"`
 	Agents        []Agent      `yaml:"agents"`
+
+	Distribution distribution.Name `yaml:"distribution"`
 
 	AfterRestore *application.HookConfig `yaml:"after_restore"`
 }

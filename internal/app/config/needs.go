@@ -8,7 +8,10 @@ import (
 // Needs returns, for a person, what a restore of the cluster needs on a new machine besides the store and the key of
 // the backups. Files that the backups contain are left out.
 func (c *Cluster) Needs() []string {
-	needs := c.needsOf("etcd", c.Access)
+	var needs []string
+	if c.Distribution == "" { // else it makes new TLS files
+		needs = c.needsOf("etcd", c.Access)
+	}
 	for _, a := range c.Agents {
 		if a.Patroni != nil {
 			needs = append(needs, c.needsOf("Patroni "+a.Name(), a.Patroni.Access)...)

@@ -62,6 +62,9 @@ func (c *Cluster) HealthObjectives() health.Objectives {
 	return o
 }
 
+// IsOutOfReach reports whether the cluster is backed up only from the snapshots of its distribution.
+func (c *Cluster) IsOutOfReach() bool { return c.Distribution != "" && len(c.Endpoints) == 0 }
+
 // MemberNames returns the names of the configured members by their client URLs.
 func (c *Cluster) MemberNames() map[string]string {
 	names := map[string]string{}

@@ -93,6 +93,10 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]daemon.Clu
 // serviceCluster returns the cluster for the service, with the functions that do its work.
 func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) {
 	cl, repo := c.Config, c.Repository
+	if cl.IsOutOfReach() {
+		return daemon.Cluster{}, errors.New("serve needs endpoints: add them, or run backup --from-file, expire and check " +
+			"from cron, with a configuration of their own")
+	}
 	jobs, err := c.jobs()
 	if err != nil {
 		return daemon.Cluster{}, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
@@ -46,7 +47,8 @@ type Cluster struct {
 	// localUser is the user of this machine whose SSH keys were needed, or "".
 	localUser string
 
-	fingerprint Fingerprint
+	fingerprint  Fingerprint
+	distribution *distribution.Server // that restores the cluster, or nil
 }
 
 // A foundMember is an entry of the member list. Its flags are nil if init could not find out how it runs; problem is
@@ -73,6 +75,9 @@ func (m foundMember) complete() bool {
 }
 
 func (c *Cluster) complete() bool {
+	if c.distribution != nil {
+		return false
+	}
 	return c.reached.StatefulSet != nil ||
 		c.unusable == nil && !slices.ContainsFunc(c.members, func(m foundMember) bool { return !m.complete() })
 }
@@ -124,6 +129,9 @@ func (c *Cluster) String() string {
 	} else if c.unread != nil {
 		text += "\nwarning: it is unknown whether Patroni or Kubernetes use this etcd: " + oneLine(c.unread)
 	}
+	if d := c.Distribution(); d != "" {
+		text += "\nfound " + string(d) + ": requorum takes the backups, and " + string(d) + " restores them"
+	}
 	if c.localUser != "" {
 		text += "\nlogged in with the SSH keys of " + c.localUser
 	}
@@ -163,6 +171,9 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	here, err := thisMachine(ctx, local.Servers)
 	if err != nil {
 		return nil, err
+	}
+	if d := here.findDistribution(f, o.DataDir); d != nil {
+		return inspectDistribution(ctx, f, d, o)
 	}
 	if len(f.Endpoints) == 0 && o.DataDir == "" {
 		f = chooseByKubernetes(ctx, f, here, o)
@@ -255,6 +266,7 @@ func (c *Cluster) inspectOthers(ctx context.Context, cfg *config.Config, o Optio
 	if o.AssumesLayout {
 		c.assumeLayout()
 	}
+	c.noteRemoteDistribution()
 	c.checkMembers()
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/app/config"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/sys/loopback"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -44,6 +45,9 @@ func (c *Cluster) Draft(f config.Flags, host string) Draft {
 
 // Complete reports whether the configuration has all that a restore needs to know about the members.
 func (d Draft) Complete() bool { return d.found.complete() }
+
+// Distribution is [Cluster.Distribution].
+func (d Draft) Distribution() distribution.Name { return d.found.Distribution() }
 
 // Text returns the configuration file. It has only keys whose defaults do not fit.
 func (d Draft) Text() string {
@@ -131,7 +135,11 @@ func (d Draft) clusterText(stores []string) string {
 	if !d.isForRepair {
 		line("    retention: {hourly: 48, daily: 14, weekly: 8}")
 	}
-	d.writeMembers(line)
+	if name := d.Distribution(); name != "" {
+		line("    distribution: %s # it restores etcd itself: requorum restore names the steps", name)
+	} else {
+		d.writeMembers(line)
+	}
 	d.writeKubernetes(line)
 	d.writeAgents(line)
 	return b.String()

@@ -181,12 +181,22 @@ func kubernetesPrefixes(ctx context.Context, servers []local.Server) (all []stri
 	return all
 }
 
+// files returns the files that a new machine of the control plane needs.
+func (c *Cluster) files() []string {
+	if c.distribution != nil {
+		return c.distribution.Files
+	}
+	return c.controlPlane.files()
+}
+
 // Warning returns why the backups of a Kubernetes cluster will lack its certificates and keys, or "".
 func (d Draft) Warning() string {
 	const lack = "the backups lack the certificates and keys of Kubernetes, which new machines need: "
 	switch {
-	case d.found.kubernetes == "":
-	case len(d.found.controlPlane.files()) == 0:
+	case d.found.distribution != nil && len(d.found.files()) == 0:
+		return lack + "run init on one of its servers"
+	case d.found.kubernetes == "" && d.found.distribution == nil:
+	case len(d.found.files()) == 0:
 		return lack + "no API server's manifest was found; list them under files"
 	case len(d.Recipients) == 0:
 		return lack + "they are only stored encrypted; add recipients, and remove the # before files"
@@ -199,7 +209,7 @@ func (d Draft) writeKubernetes(line func(string, ...any)) {
 	if prefix := d.found.kubernetes; prefix != "" && prefix != kube.DefaultPrefix {
 		line("    keep_leased: %s", inlineList([]string{prefix + "events/"}))
 	}
-	if d.found.controlPlane.isExternal() {
+	if d.found.controlPlane.isExternal() && d.found.distribution == nil {
 		line("    control_plane: %s # the machines of the API servers",
 			inlineList(d.found.controlPlane.hosts(d.found.loginAt)))
 	}
@@ -207,7 +217,7 @@ func (d Draft) writeKubernetes(line func(string, ...any)) {
 	if len(d.Recipients) == 0 {
 		comment = "# "
 	}
-	for i, file := range d.found.controlPlane.files() {
+	for i, file := range d.found.files() {
 		if i == 0 {
 			line("    %sfiles: # stored with each backup; they need recipients", comment)
 		}

@@ -72,7 +72,7 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 		keyErr = r.recoverSigners(keys, files)
 		config.DropListedEndpoints(keys)
 		listStoredFiles(keys, m)
-		if keys["members"] == nil {
+		if keys["members"] == nil && keys["distribution"] == nil {
 			if err := r.recoverMembers(ctx, m, top, keys); err != nil {
 				r.Note("warning: it has no members, and the backup cannot supply them: %v", err)
 			}

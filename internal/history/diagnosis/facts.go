@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/internal/history/decide"
 	"github.com/requorum/requorum/internal/history/holdings"
 	"github.com/requorum/requorum/internal/history/lineage"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/text/advice"
 )
 
@@ -132,6 +133,8 @@ const (
 type Hosts struct {
 	Access HostAccess
 	Why    string // with HostsFail
+
+	Distribution distribution.Name // with NoMembers, the one that restores the cluster, or ""
 }
 
 // Agents are the facts about programs that elect a primary as soon as etcd serves, unless a restore holds them.

@@ -245,6 +245,10 @@ func (c *cluster) findUnstartable() map[string]string {
 func (f Facts) readDisks() []advice.Choice {
 	switch f.Hosts.Access {
 	case NoMembers:
+		if d := f.Hosts.Distribution; d != "" {
+			return []advice.Choice{f.run("check").After("start " + string(d) + " on the servers that are down"),
+				d.Steps(f.Cluster).OnlyIf("most servers have lost their data, or stay off")}
+		}
 		add := f.run("init").After("start no member yet; log in as root on the machine of a member").
 			Noting("adds the members to the configuration")
 		add.Then = new(f.run("repair"))

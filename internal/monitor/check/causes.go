@@ -17,7 +17,7 @@ import (
 // askHosts asks the hosts of the members whether the cluster serves, and reads their disks, in a limited time.
 func (t Target) askHosts(ctx context.Context) diagnosis.Facts {
 	if t.Restorer == nil {
-		return diagnosis.Facts{Hosts: diagnosis.Hosts{Access: diagnosis.NoMembers}}
+		return diagnosis.Facts{Hosts: diagnosis.Hosts{Access: diagnosis.NoMembers, Distribution: t.Distribution}}
 	}
 	limit := HostPatience
 	if t.Repair != nil {

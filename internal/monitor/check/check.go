@@ -9,6 +9,7 @@ import (
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
@@ -38,6 +39,9 @@ type Target struct {
 	// Create returns an empty file without a name, for captured changes. If it is nil, no deletion is searched for.
 	Create func(size int64) (*os.File, error)
 
+	Distribution   distribution.Name // that restores the cluster, or ""
+	HasNoEndpoints bool              // so only the backups are checked
+
 	Kubernetes bool // the keys belong to an API server
 	// Repair adds what only a repair knows to the facts. With it, the hosts are also read while no member is stopped.
 	Repair func(*diagnosis.Facts)
@@ -49,12 +53,14 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	c := &Result{Cluster: t.Name, Serving: health.ServingUnknown, Members: []Member{}, Agents: []agents.Verdict{},
 		Problems: []Entry{}}
 	c.Facts.Cluster = t.Name
-	serving := t.checkMembers(ctx, c)
+	serving := !t.HasNoEndpoints && t.checkMembers(ctx, c)
 	t.checkBackups(ctx, c)
 	if len(c.observed.Members) > 0 {
 		t.diagnose(ctx, c)
 	}
 	switch {
+	case t.HasNoEndpoints:
+		c.addUnseen("etcd itself, because the configuration has no endpoints")
 	case wait <= 0 || t.Agents == nil:
 	case serving:
 		t.checkAgents(ctx, c, wait)

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -63,6 +64,9 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	}
 	c.observed, c.Serving, c.Facts = o, o.Serving(), o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
+	if n := o.Unaskable(); n > 0 {
+		c.addUnseen(fmt.Sprintf("%d of %d voting members, which listen only on their own machines", n, o.Voters))
+	}
 	return o.Healthy > 0
 }
 

@@ -55,6 +55,12 @@ func (t Target) Readiness(ctx context.Context, a Attempt) (*readiness.Result, er
 	backups, unlisted := repo.Marked(ctx) // the planner reports stores that do not answer
 	t.Glance(ctx, repo, backups).AddTo(ctx, r)
 	restore.Survey(ctx, options, a.LacksLogin, r)
+	if t.Distribution != "" {
+		for _, s := range []readiness.Subject{readiness.Hosts, readiness.Clients} {
+			r.Part(s).Findings = []readiness.Finding{{Check: "plan", State: readiness.NotTried,
+				What: string(t.Distribution) + " restores etcd itself"}}
+		}
+	}
 	known := holdings.Of(repo.Stores(), backups, unlisted).Names(holdings.Known)
 	if ctx.Err() != nil || len(known) == 0 { // the place of a store that is not mounted stays empty
 		return r, context.Cause(ctx)

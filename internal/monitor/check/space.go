@@ -42,7 +42,9 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 		return
 	}
 	next := "it needs members in the configuration"
-	if t.Restorer != nil {
+	if t.Distribution != "" {
+		next = string(t.Distribution) + " manages the machines"
+	} else if t.Restorer != nil {
 		plan := advice.Of(advice.Run("repair", t.Name).With(advice.Switch("--plan"))).Through(t.Command)
 		next = plan.Choices[0].Command.String() + " reads it"
 	}

@@ -83,7 +83,7 @@ func (j *judgement) members() {
 	if j.proxied {
 		j.add(problem.Unknown, Unasked, "", "the endpoint is a gRPC proxy, so it is unknown whether all members run",
 			"name the client URL of every member in endpoints")
-	} else if j.Unasked > 0 && j.Answered() {
+	} else if j.Unasked > j.Unaskable() && j.Answered() {
 		j.add(problem.Warning, Unasked, "", fmt.Sprintf("%d of %d voting members are not among the endpoints, so it is "+
 			"unknown whether they run", j.Unasked, j.Voters),
 			"add the client URL of every member to endpoints")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/sys/loopback"
 )
 
 // A Member is the state of the member behind one endpoint.
@@ -344,6 +345,27 @@ func (o *Observation) count(list []cluster.Member) {
 		o.Unasked = withoutEndpoint - len(o.joining)
 	}
 	o.Healthy = min(o.Healthy, o.Voters)
+}
+
+// Unaskable returns how many voters no endpoint can reach, because they advertise only loopback URLs that a member
+// which has answered advertises, too. So they are on other machines.
+func (o Observation) Unaskable() (n int) {
+	hasAnswered := func(l cluster.Member) bool {
+		return slices.ContainsFunc(o.Members, func(m Member) bool { return m.Answered && m.ID == cluster.HexID(l.ID) })
+	}
+	var taken []string
+	for _, l := range o.listed {
+		if hasAnswered(l) {
+			taken = append(taken, l.ClientURLs...)
+		}
+	}
+	isOwn := func(u string) bool { return !loopback.URL(u) || !slices.Contains(taken, u) }
+	for _, l := range o.listed {
+		if !l.IsLearner && !hasAnswered(l) && len(l.ClientURLs) > 0 && !slices.ContainsFunc(l.ClientURLs, isOwn) {
+			n++
+		}
+	}
+	return min(n, o.Unasked)
 }
 
 // isJoining reports whether a voter was added and has never started. It has no client URL that could be asked.

@@ -26,15 +26,25 @@ func NewBackupCommand(env *wiring.Env) *cobra.Command {
 		SuggestFor: []string{"snapshot", "save"},
 		Short:      "Take one backup now",
 		Long: `Takes a snapshot from a healthy member, checks all of it, and stores it compressed and, if configured,
-encrypted. The backup is listed only after the store has confirmed that it is complete.`,
+encrypted. The backup is listed only after the store has confirmed that it is complete.
+
+--from-file stores a snapshot that another program has just taken, such as talosctl. The backup has the time of the
+snapshot. It is refused if it is of another cluster, or not newer than the newest backup.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch isFile := cmd.Flags().Changed("from-file"); {
+			case isFile && f.File == "":
+				return cli.Usage("--from-file is empty: name the snapshot")
+			case isFile && (f.Prove || dryRun):
+				return cli.Usage("--from-file takes neither --prove nor --dry-run; import --dry-run checks a file")
+			}
 			return runBackup(cmd.Context(), env, from, strings.Join(args, ""), f, dryRun)
 		},
 	}
 	from.AddEndpoints(cmd)
 	from.AddSpool(cmd)
 	flags := cmd.Flags()
+	flags.StringVar(&f.File, "from-file", "", "store the snapshot in `FILE` instead of taking one")
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
 	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")

@@ -21,7 +21,8 @@ func NewImportCommand(env *wiring.Env) *cobra.Command {
 		Short: "Store a snapshot of etcdctl, or a member/snap/db, as a backup",
 		Long: `Checks the file as a backup is checked, unpacks it if it is a .gz, .bz2, .zst, .tar or .zip, and stores it.
 A restore uses it only with --at ID. A raw member/snap/db must be a copy, or of a member that is stopped. No
-retention deletes the backup until "requorum keep --release" releases it.`,
+retention deletes the backup until "requorum keep --release" releases it. For regular snapshots of
+another program, use backup --from-file.`,
 		Args: env.ExactArgs("CLUSTER", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runImport(cmd.Context(), env, args[0], args[1], dryRun)

@@ -87,6 +87,9 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 	if r.Target, err = env.Target(env.Named); err != nil {
 		return err
 	}
+	if r.Cluster.IsOutOfReach() {
+		return r.Cluster.Distribution.Refusal(r.Cluster.Name)
+	}
 	r.OutliveHangup(r.Spool().Dir, r.Cluster.Name)
 	if r.from != "" {
 		if err := r.ValidateRestore(wiring.RestoreFlags{From: r.from}); err != nil {

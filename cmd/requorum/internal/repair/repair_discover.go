@@ -15,6 +15,7 @@ import (
 	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/etcd/dbfile"
 	"github.com/requorum/requorum/internal/history/state"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/sys/disk"
 )
 
@@ -29,6 +30,9 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 		return nil, nil
 	}
 	flags := config.Flags{Cluster: cmp.Or(env.Named, "etcd"), Stores: []string{"file:///"}}
+	if d := distribution.Find(f.dataDir); d != nil && !d.UsesSQLite {
+		return nil, refuseDistribution(d.Name, flags.Cluster)
+	}
 	defaults, err := config.FromFlags(flags)
 	if err != nil {
 		return nil, err
@@ -63,6 +67,9 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	} else if err != nil {
 		return nil, fmt.Errorf("there is no configuration, and the search for etcd has failed: %w", err)
 	}
+	if d := found.Distribution(); d != "" {
+		return nil, refuseDistribution(d, flags.Cluster)
+	}
 	env.PrintNote("%s", found)
 	if name := found.EarlierName(); name != "" {
 		env.PrintNote("an earlier repair has called this cluster %s; its backups are used", name)
@@ -77,6 +84,12 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	}
 	env.PrintNote("wrote this to %s; backups of the repair stay beside it, unencrypted", env.ConfigFile)
 	return found, nil
+}
+
+// refuseDistribution returns the refusal for the etcd of a distribution, on a machine without a configuration.
+func refuseDistribution(d distribution.Name, cluster string) error {
+	return d.Refusal(cluster).Offering(d.Steps(cluster).OnlyIf("most servers have lost their data, or stay off").
+		After("get the configuration back with requorum config recover"))
 }
 
 // useEditedFile makes the configuration of an earlier repair that of the call, if a person has edited it.

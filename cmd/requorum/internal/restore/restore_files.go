@@ -128,6 +128,9 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 
 // placeFileMachines returns the machines that get the files.
 func placeFileMachines(t *wiring.Target, f wiring.RestoreFlags) ([]restore.Placed, error) {
+	if t.Cluster.Distribution != "" { // it has no members, and needs its files on the server that restores
+		return t.Place([]config.Member{{Name: wiring.Hostname(), Host: restore.HostLocal}})
+	}
 	machines, err := t.Place(t.Cluster.FileMachines())
 	if err != nil {
 		return nil, err

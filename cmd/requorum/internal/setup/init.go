@@ -16,6 +16,7 @@ import (
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/setup"
+	"github.com/requorum/requorum/internal/k8s/distribution"
 	"github.com/requorum/requorum/internal/store/seal"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/internal/text/safetext"
@@ -91,6 +92,8 @@ type initialized struct {
 	Restore bool   `json:"restore"` // the file names all members, so that a restore can be planned
 	Service bool   `json:"service"` // the service has taken the backup, and is enabled
 	Timer   bool   `json:"timer"`   // the daily check is enabled
+
+	Distribution distribution.Name `json:"distribution,omitempty"` // that restores the cluster
 }
 
 func runInit(ctx context.Context, env *wiring.Env, name string, f initFlags) error {
@@ -214,7 +217,7 @@ func createKeys(a *cli.App, d *setup.Draft, f initFlags) error {
 
 // finishInit continues after the files of a draft are written.
 func finishInit(ctx context.Context, env *wiring.Env, d setup.Draft, f initFlags) error {
-	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete()}
+	result := initialized{File: env.ConfigFile, Cluster: d.Cluster, Restore: d.Complete(), Distribution: d.Distribution()}
 	if len(d.Signers) > 0 {
 		result.Signer = string(d.Signers[0])
 	}

@@ -29,7 +29,9 @@ func canContinueInit(env *wiring.Env, name string, f initFlags) bool {
 	return err == nil && lacksMembers(cl)
 }
 
-func lacksMembers(cl *config.Cluster) bool { return len(cl.Members) == 0 && cl.StatefulSet == nil }
+func lacksMembers(cl *config.Cluster) bool {
+	return len(cl.Members) == 0 && cl.StatefulSet == nil && cl.Distribution == ""
+}
 
 // initAgain does what an earlier init has left: it completes the members, and starts the service. Keys and settings
 // stay.
@@ -54,7 +56,8 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 		}
 	}
 	env.PrintNote("continuing with %s", env.ConfigFile)
-	result := initialized{File: env.ConfigFile, Cluster: cl.Name, Restore: t.Restorable()}
+	result := initialized{File: env.ConfigFile, Cluster: cl.Name, Restore: t.Restorable(),
+		Distribution: cl.Distribution}
 	if len(cl.Signers) > 0 {
 		result.Signer = string(cl.Signers[0])
 	}
@@ -66,6 +69,9 @@ func initAgain(ctx context.Context, env *wiring.Env, name string, f initFlags) e
 		return err
 	}
 	switch result.Restore = d.Complete(); {
+	case d.Distribution() != "":
+		return cli.Usage("%s restores this etcd itself, so it gets no members: add `distribution: %[1]s` to cluster %s in %s",
+			d.Distribution(), cl.Name, env.ConfigFile)
 	case setup.IsFromInit(env.ConfigFile) && !d.IsDead():
 		return firstBackup(ctx, env, result, f)
 	case !d.Complete():

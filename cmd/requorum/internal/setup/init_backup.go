@@ -181,7 +181,7 @@ func repeatInit(a *cli.App, name string, f initFlags) string {
 // still lacks something.
 func printNextSteps(a *cli.App, result initialized, f initFlags, isUnfinished bool) {
 	a.PrintNote("\nNext:")
-	if !result.Restore {
+	if !result.Restore && result.Distribution == "" {
 		a.PrintNote("  complete members in %s, or repair what the warnings name and repeat init: a restore needs them",
 			a.ConfigFile)
 	}

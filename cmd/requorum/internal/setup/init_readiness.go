@@ -18,7 +18,7 @@ var errNotReady = errors.New("backups are taken, but a restore would not work as
 // result.Timer, and returns what has failed.
 func setUpReadiness(ctx context.Context, env *wiring.Env, result *initialized, f initFlags) error {
 	if !result.Restore && f.dailyCheck {
-		return errors.New("the daily check is not enabled, because the configuration has no members")
+		return errors.New("the daily check is not enabled, because it tries the members, and the configuration has none")
 	} else if !result.Restore {
 		return nil
 	}

@@ -105,6 +105,9 @@ func (t *Target) ValidateRestore(f RestoreFlags) error {
 
 // refuseWithoutMembers returns an error if the configuration does not have the members of the cluster.
 func (t *Target) refuseWithoutMembers() error {
+	if d := t.Cluster.Distribution; d != "" {
+		return d.Refusal(t.Cluster.Name)
+	}
 	if t.Restorable() || t.NoPods != nil {
 		return t.NoPods
 	}

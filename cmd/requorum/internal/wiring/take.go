@@ -10,6 +10,7 @@ import (
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/app/rotation"
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/recovery/restorefiles"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/setting"
@@ -25,7 +26,8 @@ type TakeFlags struct {
 	run   string // the restore that this backup belongs to
 	ID    string // of this run; "" makes one
 
-	Unencrypted bool // although earlier backups are encrypted
+	File        string // a snapshot to store, instead of a new one
+	Unencrypted bool   // although earlier backups are encrypted
 
 	Moments func(clusterID string) catalog.Moments // as [backup.TakeOptions.Moments]
 }
@@ -39,12 +41,15 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 	if missed := t.DescribeMissedRotation(); missed != "" {
 		t.Log().Warn(missed)
 	}
-	client, err := t.Dial()
-	if err != nil {
-		return backup.Result{}, err
+	var client *cluster.Client
+	if f.File == "" || len(t.Cluster.Endpoints) > 0 {
+		var err error
+		if client, err = t.Dial(); err != nil {
+			return backup.Result{}, err
+		}
+		defer client.Close()
+		client.Follow(ctx)
 	}
-	defer client.Close()
-	client.Follow(ctx)
 	sanitized, err := t.ManifestConfig()
 	if err != nil {
 		return backup.Result{}, err
@@ -57,8 +62,8 @@ func (t *Target) Take(ctx context.Context, repo *repository.Repository, f TakeFl
 		Cluster: t.Cluster.Name, Client: client, Configured: t.Configured(), Repository: repo, Spool: t.Spool(),
 		Agents: facts, Files: t.StoredFiles().Collect,
 		Prove: f.Prove, Idle: time.Duration(t.Cluster.Snapshot.StallTimeout), Config: sanitized, RefuseHeld: f.Held,
-		Moments: f.Moments,
-		Run:     f.run, ID: f.ID, Command: t.Command(),
+		Moments: f.Moments, File: f.File,
+		Run: f.run, ID: f.ID, Command: t.Command(),
 		Version: t.Build.Version, Host: Hostname(), User: Username(), Progress: reporter, Log: t.Log(),
 	})
 }

@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/deletion"
+	"github.com/requorum/requorum/internal/history/identity"
+	"github.com/requorum/requorum/internal/k8s/kube"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// This file makes an ordinary backup of a snapshot that another program has taken: see [TakeOptions.File].
+
+const (
+	// raisedBy is a distance between revisions that only a restore explains.
+	raisedBy = 500_000_000
+	// renewedWithin is how old the last heartbeat in a snapshot of Kubernetes can be, with clocks that differ.
+	renewedWithin = 5 * time.Minute
+)
+
+// A snapshotFile is a checked snapshot, with what is known about its cluster.
+type snapshotFile struct {
+	*importedFile
+	cluster  identity.Cluster  // a snapshot has members, but no cluster id
+	newest   catalog.Snapshot  // of the current line
+	previous *catalog.Manifest // that it must continue, usually the newest; nil before the first backup
+}
+
+func (r *backupRun) backUpFile(ctx context.Context) (Result, error) {
+	lines, err := r.Repository.Lines(ctx)
+	if err != nil && len(lines) == 0 {
+		return Result{}, fmt.Errorf("compare %s with the backups: %w", r.File, err)
+	}
+	info, err := os.Stat(r.File)
+	if err != nil {
+		return Result{}, err
+	}
+	source := &clusterState{asked: info.ModTime()}
+	source.line, _ = catalog.Current(lines)
+	f := snapshotFile{previous: r.previousBackup(ctx, source)}
+	if f.newest, _ = lastOfLine(source.earlier, source.line.Line); f.previous == nil && f.newest.ID != "" {
+		return Result{}, fmt.Errorf("%s cannot be compared with the newest backup: let these credentials read its "+
+			"manifest", r.File)
+	}
+	r.Agents.Select.Prefixes = slices.Concat(r.Agents.Select.Prefixes, kube.HeartbeatPrefixes())
+	if f.importedFile, err = r.spoolImport(ctx, r.File, dbfile.CheckOptions{Follows: f.previous}); err != nil {
+		return Result{}, fmt.Errorf("read %s: %w", r.File, err)
+	}
+	defer f.file.Close()
+	r.correctTime(f.importedFile)
+	manifest := r.describeSnapshot(f.report)
+	f.cluster = identity.Stored(manifest)
+	running := r.askRunning(ctx)
+	if err := r.refuseFile(f, running); err != nil {
+		return Result{}, err
+	}
+	if f.beginsLine(source.line, running) {
+		source.line, source.newLine = r.lineOfFile(f, lines, source.line, running), true
+	}
+	source.asked, source.revision = f.modified, f.report.Revision
+	manifest.ClusterID = source.line.ClusterID
+	manifest.Gaps, manifest.BlindGaps = endBy(source.gaps.Last, f.modified), endBy(source.gaps.Blind, f.modified)
+	manifest.Moments = r.joinMoments(source, f.previous, manifest)
+	facts := r.readFacts(ctx, f.report)
+	facts.Files = r.readFiles(ctx, &manifest)
+	r.compareKeys(f.previous, manifest.Keys)
+	if !source.newLine {
+		r.noteDeletions(ctx, source, deletion.Database{File: f.file, Report: f.report}, &manifest, &facts)
+	}
+	return r.storeFile(ctx, source, f.importedFile, manifest, facts)
+}
+
+// correctTime dates a file back to the last heartbeat of Kubernetes in it, because a copy can have a new time.
+func (r *backupRun) correctTime(in *importedFile) {
+	var last time.Time
+	for _, prefix := range kube.HeartbeatPrefixes() {
+		for kv := range in.report.Index.Keys(prefix) {
+			if renewed := kube.RenewTime(kv.Value); renewed.After(last) {
+				last = renewed
+			}
+		}
+	}
+	if !last.IsZero() && in.modified.Sub(last) > renewedWithin {
+		r.warn("the file has the time %s, but the last heartbeat of Kubernetes in it is of %s: the backup gets that time",
+			in.modified.UTC().Format(time.RFC3339), last.UTC().Format(time.RFC3339))
+		in.modified = last
+	}
+}
+
+// endBy returns gaps that end no later than the backup, whose time is known only after its check.
+func endBy(gaps [][2]time.Time, end time.Time) [][2]time.Time {
+	gaps, end = slices.Clone(gaps), end.UTC().Truncate(time.Second)
+	for i, gap := range gaps {
+		if gap[1].After(end) {
+			gaps[i][1] = end
+		}
+	}
+	return gaps
+}
+
+func (r *backupRun) describeSnapshot(report dbfile.Report) catalog.Manifest {
+	m := catalog.Manifest{
+		Revision: report.Revision, Source: catalog.SourceLive, Version: r.Version, Host: r.Host, Config: r.Config,
+		RaftTerm: report.RaftTerm,
+		Member:   &catalog.Origin{Name: "file " + filepath.Base(r.File), StorageVersion: report.StorageVersion},
+	}
+	for _, l := range report.Members {
+		m.Members = append(m.Members, catalog.Member{ID: cluster.HexID(l.ID), Name: l.Name, PeerURLs: l.PeerURLs,
+			ClientURLs: l.ClientURLs, Learner: l.Learner})
+	}
+	describeFile(&m, report)
+	return m
+}
+
+// askRunning returns the cluster at the endpoints. It is unknown without endpoints, and without an answer.
+func (r *backupRun) askRunning(ctx context.Context) identity.Cluster {
+	if r.Client == nil {
+		return identity.Cluster{}
+	}
+	id, members, err := r.Client.CurrentMembers(ctx)
+	if err != nil {
+		r.warn("the file was not compared with the running cluster: %v", err)
+		return identity.Cluster{}
+	}
+	return identity.Live("at the endpoints", id, members)
+}
+
+// refuseFile returns a refusal unless a file is a snapshot of this cluster, and newer than its newest backup.
+func (r *backupRun) refuseFile(f snapshotFile, running identity.Cluster) error {
+	const other, stale = "a restore would install another cluster's data", "an old state would look like the newest"
+	keep := advice.Run("import", r.Cluster, r.File).Noting("stores the file apart from the backups")
+	refuse := func(risk, format string, args ...any) error {
+		return agents.Refusal{What: r.File + " " + fmt.Sprintf(format, args...), Risk: risk}.Offering(keep,
+			advice.After("give the cluster a new path in the configuration").OnlyIf("it has begun a new history"))
+	}
+	var byText identity.Resolver
+	switch last := f.previous; {
+	case !f.report.Trailer || len(f.report.Members) == 0:
+		return agents.Refusal{What: r.File + " is no snapshot of a member, such as etcdctl snapshot save writes",
+			Risk: "it may lack writes, and its time is unknown"}.Offering(keep)
+	case running.Known() && byText.Relate(f.cluster, running) != identity.Same:
+		return refuse(other, "is of %s, and %s runs at the endpoints", f.cluster, running)
+	case last == nil:
+		return nil
+	case byText.Relate(f.cluster, identity.Stored(*last)) == identity.Other:
+		return refuse(other, "is of %s, and backup %s is of %s", f.cluster, last.ID, identity.Stored(*last))
+	case f.report.Revision <= f.newest.Revision:
+		return refuse(stale, "has revision %d, and backup %s has %d already", f.report.Revision, f.newest.ID,
+			f.newest.Revision)
+	case f.modified.Before(f.newest.Time):
+		return refuse(stale, "is of %s, and so older than backup %s of %s", f.modified.UTC().Format(time.RFC3339),
+			f.newest.ID, f.newest.Time.Format(time.RFC3339))
+	case !f.isRaised() && f.report.CompareHistory(*last) == dbfile.Contradicts:
+		return refuse(other, "does not continue the data of backup %s", last.ID)
+	}
+	return nil
+}
+
+func (f snapshotFile) isRaised() bool {
+	return f.previous != nil && f.report.Revision-f.previous.Revision >= raisedBy
+}
+
+// beginsLine reports whether the cluster has no line yet, or was rebuilt since the newest backup.
+func (f snapshotFile) beginsLine(current catalog.Line, running identity.Cluster) bool {
+	var byText identity.Resolver
+	return f.previous == nil || f.isRaised() || running.Known() && running.ID != current.ClusterID ||
+		byText.Relate(f.cluster, identity.Stored(*f.previous)) != identity.Same
+}
+
+// lineOfFile returns a new line. If no member reports the cluster id, it makes one of the ids of the members.
+func (r *backupRun) lineOfFile(f snapshotFile, lines []catalog.Line, parent catalog.Line,
+	running identity.Cluster) catalog.Line {
+	sum := sha256.Sum256(fmt.Append(nil, f.cluster.Members))
+	line := catalog.Line{
+		Format: catalog.Format, Line: catalog.NewID(catalog.KindLine), Cluster: r.Repository.Cluster(),
+		ClusterID: cmp.Or(running.ID, fmt.Sprintf("%x", sum[:8])), Time: catalog.OpenTime(lines, f.modified),
+		FirstRevision: f.report.Revision, RaftTerm: f.report.RaftTerm, Source: catalog.LineLive,
+		Parent: parent.Line, ParentKnown: parent.Line == "", Reason: "first backup",
+	}
+	if f.previous != nil {
+		line.Reason = "the cluster in " + filepath.Base(r.File) + " was rebuilt since backup " + f.previous.ID
+		r.alert("a new history has begun: " + line.Reason)
+	}
+	return line
+}
