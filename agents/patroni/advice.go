@@ -17,7 +17,8 @@ const noReinit = "Do NOT run `patronictl reinit` meanwhile: the huge lag that pa
 const laggingRows = "committed rows, if a node that lags behind elects itself"
 
 // adviseCA is what to do about a REST API whose certificate is not trusted.
-const adviseCA = "set tls.ca of this agent to the authority of Patroni's REST API, usually restapi.cafile in patroni.yml"
+const adviseCA = "set tls.ca of this agent to the authority of Patroni's REST API, " +
+	"usually restapi.cafile in patroni.yml"
 
 // offerUnverified returns the choice to restore scopes without the proof that this is safe.
 func offerUnverified(scopes ...string) advice.Choice {
