@@ -23,9 +23,28 @@ import (
 // its name are the host's, its disk is an overlay of its own over one system that all share.
 type debian struct {
 	*host
-	etcd   string // the program
-	booted bool   // once at least
+	system    string // the lower layers of its disk
+	equipment equipment
+	booted    bool // once at least
 }
+
+// equipment is what a host gets from this machine at each boot.
+type equipment struct {
+	binds      map[string]string // read-only files and directories of this machine, by their paths on the host
+	containers bool              // whether it can run containerd or Docker
+}
+
+// withEtcd returns equipment that has a version of etcd, and etcdctl, in /usr/local/bin.
+func withEtcd(t testing.TB, version string) equipment {
+	t.Helper()
+	return equipment{binds: map[string]string{
+		"/usr/local/bin/etcd":    etcdtest.Binary(t, "etcd", version),
+		"/usr/local/bin/etcdctl": etcdtest.Binary(t, "etcdctl", etcdtest.Latest),
+	}}
+}
+
+// containerDirs are plain directories beside the disk of a host, because an overlay cannot lie on an overlay.
+var containerDirs = []string{"/var/lib/containerd", "/var/lib/docker"}
 
 const (
 	// debianData is where etcd has its data there.
@@ -112,13 +131,7 @@ func newDebians(t testing.TB, hosts int) (*site, []*debian) {
 func newDebiansOf(t testing.TB, system func(testing.TB) string, hosts int) (*site, []*debian) {
 	t.Helper()
 	s := newSite(t, 0)
-	root := system(t)
-	sweepDisks(t)
-	var all []*debian
-	for n := range hosts {
-		all = append(all, s.debian(t, root, n+1))
-	}
-	boot(t, all...)
+	all := s.bootDebians(t, system(t), withEtcd(t, etcdtest.Latest), hosts)
 	s.installProgram(t)
 	for _, h := range all {
 		h.exec(t, "useradd", "--system", "--home-dir", debianData, "etcd")
@@ -126,28 +139,76 @@ func newDebiansOf(t testing.TB, system func(testing.TB) string, hosts int) (*sit
 	return s, all
 }
 
-// debian puts one more host into the site, with its disk, switched off.
-func (s *site) debian(t testing.TB, root string, n int) *debian {
+// bootDebians adds the hosts h1, h2, … to an empty site, and boots them. They have only the system and the equipment.
+func (s *site) bootDebians(t testing.TB, system string, e equipment, hosts int) []*debian {
 	t.Helper()
-	h := &debian{host: s.place(t, fmt.Sprintf("h%d", n), network+strconv.Itoa(n+10)),
-		etcd: etcdtest.Binary(t, "etcd", etcdtest.Latest)}
-	for _, d := range []string{"upper", "work", "root"} {
+	sweepDisks(t)
+	var all []*debian
+	for n := range hosts {
+		all = append(all, s.equippedDebian(t, system, e, n+1))
+	}
+	boot(t, all...)
+	return all
+}
+
+// debian puts one more host with the latest etcd into the site, switched off.
+func (s *site) debian(t testing.TB, system string, n int) *debian {
+	t.Helper()
+	return s.equippedDebian(t, system, withEtcd(t, etcdtest.Latest), n)
+}
+
+func (s *site) equippedDebian(t testing.TB, system string, e equipment, n int) *debian {
+	t.Helper()
+	h := &debian{host: s.place(t, fmt.Sprintf("h%d", n), network+strconv.Itoa(n+10)), system: system, equipment: e}
+	h.state, h.tmp = h.disk("root", debianData+".requorum"), h.disk("root", "/var/tmp")
+	h.bin = h.disk("root", "/usr/local/bin")
+	h.createDisk(t)
+	t.Cleanup(func() { h.unmountDisk(t) })
+	h.program = etcdtest.NewProgram(t, filepath.Join(h.dir, "console.log"))
+	return h
+}
+
+// reinstall replaces running hosts by blank ones with the same names, addresses, SSH host keys and equipment.
+func reinstall(t testing.TB, hosts ...*debian) {
+	t.Helper()
+	for _, h := range hosts {
+		h.cut(t)
+	}
+	for _, h := range hosts {
+		h.unmountDisk(t)
+		must(t, "rm", "-r", h.disk("upper"), h.disk("work"), h.disk("containers"))
+		h.createDisk(t)
+		// The network namespace outlives the host, with the bridges of its containers.
+		for bridge := range strings.Lines(must(t, "ip", "-n", h.ns, "-brief", "link", "show", "type", "bridge")) {
+			ip(t, "-n", h.ns, "link", "delete", strings.Fields(bridge)[0])
+		}
+	}
+	boot(t, hosts...)
+}
+
+func (h *debian) unmountDisk(t testing.TB) {
+	t.Helper()
+	if err := syscall.Unmount(h.disk("root"), syscall.MNT_DETACH); err != nil {
+		t.Fatalf("unmount the disk of %s: %v", h.name, err)
+	}
+}
+
+// createDisk mounts a disk that has the system, the host's name and its SSH server's settings.
+func (h *debian) createDisk(t testing.TB) {
+	t.Helper()
+	dirs := []string{"upper", "work", "root"}
+	for _, d := range containerDirs {
+		dirs = append(dirs, "containers"+d)
+	}
+	for _, d := range dirs {
 		if err := os.MkdirAll(h.disk(d), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	h.state, h.tmp = h.disk("root", debianData+".requorum"), h.disk("root", "/var/tmp")
-	h.bin = h.disk("root", "/usr/local/bin")
-	disk := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", root, h.disk("upper"), h.disk("work"))
+	disk := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", h.system, h.disk("upper"), h.disk("work"))
 	if err := syscall.Mount(h.ns, h.disk("root"), "overlay", 0, disk); err != nil {
 		need.Missing(t, "a disk for a host with systemd cannot be mounted here: overlay: %v", err)
 	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(h.disk("root"), syscall.MNT_DETACH); err != nil {
-			t.Errorf("unmount the disk of %s: %v", h.name, err)
-		}
-	})
-	h.program = etcdtest.NewProgram(t, filepath.Join(h.dir, "console.log"))
 	secret, err := os.ReadFile(h.disk("etc", "hostkey"))
 	if err != nil {
 		t.Fatal(err)
@@ -155,11 +216,10 @@ func (s *site) debian(t testing.TB, root string, n int) *debian {
 	h.file(t, "/etc/hostname", h.name+"\n", 0o644)
 	h.file(t, "/etc/hosts", "127.0.0.1 localhost "+h.name+"\n", 0o644)
 	h.file(t, "/etc/ssh/hostkey", string(secret), 0o600)
-	h.file(t, "/etc/ssh/authorized_keys", string(gossh.MarshalAuthorizedKey(s.key.PublicKey())), 0o644)
+	h.file(t, "/etc/ssh/authorized_keys", string(gossh.MarshalAuthorizedKey(h.site.key.PublicKey())), 0o644)
 	h.file(t, "/etc/ssh/sshd_config", "HostKey /etc/ssh/hostkey\nAuthorizedKeysFile /etc/ssh/authorized_keys\nUsePAM "+
 		"no\nUseDNS no\nMaxStartups 100\n", 0o644)
 	h.file(t, "/var/log/journal/README", "the journal outlives a reboot\n", 0o644)
-	return h
 }
 
 // sweepDisks unmounts the disks that tests left that were killed.
@@ -207,17 +267,28 @@ func (h *debian) read(t testing.TB, path string) string {
 	return string(b)
 }
 
+func (h *debian) bootCommand() []string {
+	args := []string{"systemd-nspawn", "--quiet", "--boot", "--directory=" + h.disk("root"),
+		"--machine=" + filepath.Base(h.ns), "--hostname=" + h.name, "--network-namespace-path=/run/netns/" + h.ns,
+		"--register=no", "--keep-unit", "--console=pipe", "--link-journal=no"}
+	for path, source := range h.equipment.binds { // nspawn sorts them
+		args = append(args, "--bind-ro="+source+":"+path)
+	}
+	if h.equipment.containers {
+		args = append(args, "--capability=CAP_NET_ADMIN", "--system-call-filter=@keyring")
+		for _, d := range containerDirs {
+			args = append(args, "--bind="+h.disk("containers", d)+":"+d)
+		}
+	}
+	return args
+}
+
 // boot switches hosts on and waits until each can be logged in to. What else they start may take longer.
 func boot(t testing.TB, hosts ...*debian) {
 	t.Helper()
 	for _, h := range hosts {
 		h.mend(t)
-		h.program.Start(t, "systemd-nspawn", "--quiet", "--boot", "--directory="+h.disk("root"),
-			"--machine="+filepath.Base(h.ns),
-			"--hostname="+h.name, "--network-namespace-path=/run/netns/"+h.ns, "--register=no", "--keep-unit",
-			"--console=pipe",
-			"--link-journal=no", "--bind-ro="+h.etcd+":/usr/local/bin/etcd", "--bind-ro="+etcdtest.Binary(t, "etcdctl",
-				etcdtest.Latest)+":/usr/local/bin/etcdctl")
+		h.program.Start(t, h.bootCommand()...)
 	}
 	begun := time.Now()
 	for _, h := range hosts {
