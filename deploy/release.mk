@@ -74,7 +74,8 @@ $(DIST)_%.tar.gz: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share | dist
 $(STAGE)/%/usr: $(STAGE)/requorum-linux-% $(PROGRAMS) $(STAGE)/share
 	rm -rf $@
 	install -D $< $@/bin/requorum
-	install -D -t $@/lib/requorum $(OTHERS)
+	mkdir -p $@/lib/requorum
+	$(if $(OTHERS),install -t $@/lib/requorum $(OTHERS))
 	install -D -t $@/lib/systemd/system -m 0644 deploy/systemd/*
 	cp -r $(STAGE)/share $@
 	chmod -R u=rwX,go=rX,a-s $@

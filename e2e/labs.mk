@@ -17,6 +17,7 @@ NODE_PACKAGES := containerd runc containernetworking-plugins busybox-static tini
 NODE          := $(CACHE)/node-1
 HELM_VERSION  := 4.2.0
 HELM          := $(CACHE)/helm-$(HELM_VERSION)/bin/helm
+IN_KUBERNETES := REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE)
 RUN           := .
 
 # What lab-docker runs: Debian's engine, which is only unpacked, and Compose from conda-forge.
@@ -46,7 +47,7 @@ TIER      := nightly
 ONLY      :=
 
 LAB_TARGETS := test-thorough bench-requests soak chaos incidents lab lab-danger lab-docker lab-hosts lab-live-drills \
-               lab-kubernetes lab-stores lab-release states
+               lab-kubernetes lab-stores lab-release states installations
 $(LAB_TARGETS): export REQUORUM_TIER := $(TIER)
 
 .PHONY: $(LAB_TARGETS) nightly bench bench-fast bench-disk fuzz stories docker kubernetes manifests
@@ -60,7 +61,7 @@ test-thorough: packages servers $(GOTESTSUM) ## the tests outside of the labs, w
 	  -- $(TESTFLAGS) -timeout 55m -skip '^Test(Soak|LabStores.*|RequestsOfADay)$$'
 
 lab-hosts: packages servers ## restores over SSH and under systemd, with the longest cases (root, Debian; RUN=regexp)
-	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
+	$(GO) test -v $(TESTFLAGS) -timeout 55m -run '$(value RUN)' -skip '^Test(Incidents|Installations|Year|LiveDrills|States|Release.*)$$' ./e2e/hosts
 
 bench: bench-fast ## bench-fast and bench-disk, then random histories against real etcd (HISTORIES=40)
 	@e2e/bench/on-disk.sh $(MBPS) '$(BENCH)' || [ $$? = 3 ] # 3: this machine cannot slow a disk down
@@ -84,8 +85,7 @@ lab-danger: packages servers ## rows that Patroni loses if etcd is restored by h
 	  -run '^Test(Danger)?(StaleLeaderLags|ColdStart|EmptyRunning|EmptyAfterPowerFailure)$$' ./e2e/patroni
 
 lab-kubernetes: packages kubernetes ## disasters of real kubeadm control planes and StatefulSets (root, Debian, micromamba; RUN=regexp)
-	REQUORUM_LAB_HELM=$(HELM) REQUORUM_LAB_KUBE=$(KUBE) REQUORUM_LAB_NODE=$(NODE) \
-	  $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
+	$(IN_KUBERNETES) $(GO) test -v $(TESTFLAGS) -timeout 3h -run '$(value RUN)' ./e2e/kubernetes
 
 lab-docker: packages docker ## etcd in a real Docker engine with Compose (root, Debian, micromamba; RUN=regexp)
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 60m -run '$(value RUN)' ./e2e/docker
@@ -148,6 +148,11 @@ incidents: packages servers deb docker ## the 16 ordinary outages on systemd hos
 	REQUORUM_LAB_RELEASE='$(VERSION)' \
 	  $(GO) test -v $(TESTFLAGS) -timeout 90m -run '^Test(Incidents|Year)$$/($(value RUN))' ./e2e/hosts
 	$(IN_DOCKER) $(GO) test -v $(TESTFLAGS) -timeout 30m -run '^TestIncidents$$/($(value RUN))' ./e2e/docker
+
+installations: packages servers docker kubernetes ## set-up, lost data dirs and lost machines on the layouts of installers (root, Debian, micromamba; RUN=regexp)
+	$(MAKE) --no-print-directory -s deb ARCHS=$(ARCH)
+	REQUORUM_LAB_RELEASE='$(VERSION)' $(IN_DOCKER) $(IN_KUBERNETES) \
+	  $(GO) test -v $(TESTFLAGS) -timeout 55m -run '^TestInstallations$$/($(value RUN))' ./e2e/hosts
 
 states: SEED := 1
 states: packages servers ## `requorum repair` in 110 states of the model, built on systemd hosts (root; SEED=1; RUN=regexp)

@@ -1,0 +1,4 @@
+package hosts
+
+// kubernetesInstallations are the installations whose client is Kubernetes.
+var kubernetesInstallations []installation

@@ -1,0 +1,263 @@
+package hosts
+
+import (
+	"fmt"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/need"
+)
+
+// An installation is etcd and its client, as an installer lays them out by default.
+type installation struct {
+	name, client string // for the table
+	isInCI       bool   // the others are in the tier nightly
+
+	hosts       int
+	system      func(testing.TB) string // such as [debianRoot]
+	equipment   func(testing.TB) equipment
+	hasOnlySudo bool // root cannot log in, see [site.addSudoLogin]
+	// install lays out the first machines, and returns when the client works.
+	install func(*life) layout
+
+	setUp  instructions
+	repair instructions // after the loss of all data dirs
+}
+
+// A layout is a running installation. Its methods fail the test of its life.
+type layout interface {
+	// prove checks that the client works with its first credentials, and finds all that it wrote in earlier calls.
+	prove()
+	// loseData destroys the data dirs of all members.
+	loseData()
+	// comeBack lays out the new machines, and follows the manual until the service runs. The first machine has the
+	// package and requorum.key in root's home.
+	comeBack()
+}
+
+// instructions are commands of a page below docs, as the page spells them.
+type instructions struct {
+	page     string
+	commands []string
+}
+
+// Commands that several pages have.
+const (
+	installPackage = "apt-get install ./requorum_*.deb"
+	exportLogin    = "export AWS_ACCESS_KEY_ID=ACCESS_KEY AWS_SECRET_ACCESS_KEY=SECRET_KEY"
+	amazonStore    = "'s3://backups/etcd?region=eu-central-1'"
+	minioStore     = "'s3://backups/etcd?endpoint=https://minio.example:9000&path_style=true'"
+)
+
+var plainRepair = instructions{"emergency/repair.md", []string{"requorum repair dcs"}}
+
+// TestInstallations plays one life on each installation, with the commands of the manual: the set-up, the loss of all
+// data dirs, and the loss of all machines.
+func TestInstallations(t *testing.T) {
+	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
+	table := "| installation | client | set-up | all data dirs lost | all machines lost |\n" +
+		strings.Repeat("| --- ", 5) + "|\n"
+	for _, i := range slices.Concat(kubernetesInstallations) {
+		t.Run(i.name, func(t *testing.T) {
+			if !i.isInCI {
+				need.Tier(t, need.Nightly)
+			}
+			l := &life{scene: &scene{t: t, site: newSite(t, 0)}, installation: i, built: built}
+			if cells := l.play(); !t.Failed() {
+				table += fmt.Sprintf("| %s | %s | %s |\n", i.name, i.client, strings.Join(cells, " | "))
+			}
+		})
+	}
+	t.Log("\n" + table)
+}
+
+// A life is the scene of one installation.
+type life struct {
+	*scene
+	installation installation
+	built        release
+
+	placeholders []string // pairs of a text in the manual and its value here, beside those of the bucket
+	exports      string   // the lines with export that were typed in the present shell
+	effort       effort   // in the present shell
+}
+
+// An effort is what a person has spent. Lines with export are not counted.
+type effort struct {
+	commands, edits int
+	took            time.Duration // while the commands ran
+}
+
+func (e effort) String() string {
+	return fmt.Sprintf("%d / %d / %.0f s", e.commands, e.edits, e.took.Seconds())
+}
+
+// play returns the cells of the installation in the table.
+func (l *life) play() (cells []string) {
+	i := l.installation
+	l.all = l.bootDebians(l.t, i.system(l.t), i.equipment(l.t), i.hosts)
+	l.t.Cleanup(l.logAfterFailure)
+	l.startS3(l.t, "incidents-secret")
+	l.prepareMachines()
+	running := i.install(l)
+	running.prove()
+
+	l.follow(i.setUp)
+	if l.effort.commands > 2 || l.effort.edits > 0 {
+		l.t.Errorf("the set-up must take two commands and no edit: %s", l.effort)
+	}
+	cells = append(cells, l.logOut())
+	key := l.all[0].read(l.t, packagedKey)
+	l.awaitDrill()
+	l.proveAll(running)
+
+	running.loseData()
+	l.follow(i.repair)
+	cells = append(cells, l.logOut())
+	l.awaitBackup()
+	l.proveAll(running)
+
+	reinstall(l.t, l.all...)
+	l.prepareMachines()
+	l.all[0].file(l.t, "/root/requorum.key", key, 0o600)
+	running.comeBack()
+	cells = append(cells, l.logOut())
+	l.proveAll(running)
+	return cells
+}
+
+// prepareMachines gives blank machines their logins, and the first one the file of the package.
+func (l *life) prepareMachines() {
+	first := l.all[0]
+	if l.installation.hasOnlySudo {
+		l.addSudoLogin(l.t, l.all)
+	} else {
+		l.letLogIn(l.t, first, l.all...)
+	}
+	l.shell("systemctl set-environment AWS_EC2_METADATA_DISABLED=true", first)
+	first.file(l.t, "/etc/apt/apt.conf.d/no-internet", "APT::Install-Recommends false;\n", 0o644)
+	must(l.t, "cp", l.built.file(runtime.GOARCH, "deb"), first.disk("root", "/root"))
+}
+
+func (l *life) logAfterFailure() {
+	if first := l.all[0]; l.t.Failed() {
+		l.t.Logf("%s\n%s", first.read(l.t, packagedConfig), first.lastLog("requorum"))
+	}
+}
+
+// follow enters instructions on the first machine.
+func (l *life) follow(i instructions) {
+	l.t.Helper()
+	for _, line := range i.commands {
+		l.enter(l.all[0], i.page, line)
+	}
+}
+
+// enter types a command of a page below docs as root, and agrees to all its questions. The command must succeed.
+func (l *life) enter(h *debian, page, line string) command.Result {
+	l.t.Helper()
+	return l.attempt(h, page, line).Exits(l.t, command.ExitOK)
+}
+
+// attempt is enter for a command that may fail.
+func (l *life) attempt(h *debian, page, line string) command.Result {
+	l.t.Helper()
+	whole := regexp.MustCompile(fmt.Sprintf("(?m)^ *%s( +#.*)?$|`%[1]s`", regexp.QuoteMeta(line)))
+	if !whole.MatchString(must(l.t, "cat", "../../docs/"+page)) {
+		l.t.Fatalf("docs/%s lacks the command %s", page, line)
+	}
+	const store = "'" + s3Store + "'"
+	line = strings.NewReplacer(slices.Concat(l.placeholders, []string{amazonStore, store, minioStore, store,
+		"--store URL", "--store " + store, "=ACCESS_KEY", "=incidents", "=SECRET_KEY", "=incidents-secret"})...).
+		Replace(line)
+	if strings.HasPrefix(line, "export ") {
+		l.exports += line + "\n"
+		return command.Result{}
+	}
+	h.file(l.t, "/root/typed", "cd\n"+l.exports+line+"\n", 0o600)
+	shell := []string{"bash", "-el", "/root/typed"}
+	if l.installation.hasOnlySudo {
+		shell = append([]string{"runuser", "-u", "ann", "--", "sudo", "-i"}, shell...)
+	}
+	configured, begun := h.read(l.t, packagedConfig), time.Now()
+	r := converse(l.t, h.login(l.t, "AWS_EC2_METADATA_DISABLED=true"), func(string) bool { return true }, shell...)
+	l.effort.took += time.Since(begun)
+	if strings.HasPrefix(line, "requorum ") || h.read(l.t, packagedConfig) == configured {
+		l.effort.commands++
+	} else {
+		l.effort.edits++
+	}
+	r.Args = []string{h.name + "#", line}
+	l.t.Log(r)
+	return r
+}
+
+// logOut ends the present shell, and returns its cell in the table.
+func (l *life) logOut() string {
+	cell := l.effort.String()
+	l.exports, l.effort = "", effort{}
+	return cell
+}
+
+// await repeats a command every other second until it succeeds, and isDone accepts its result.
+func (l *life) await(isDone func(command.Result) bool, args ...string) {
+	l.t.Helper()
+	deadline := time.Now().Add(2 * time.Minute)
+	for tick := time.Tick(2 * time.Second); ; <-tick {
+		r := l.requorum(args...)
+		if r.Code == command.ExitOK && isDone(r) {
+			return
+		}
+		if time.Now().After(deadline) {
+			l.t.Fatalf("after two minutes: %s", r)
+		}
+	}
+}
+
+// awaitDrill waits until the service has proven a restore.
+func (l *life) awaitDrill() {
+	l.await(func(r command.Result) bool {
+		var drill struct {
+			OK bool
+			By struct{ User string }
+		}
+		if r.Decode(l.t, &drill); !drill.OK || drill.By.User != "requorum" {
+			l.t.Fatalf("want a passed drill of the service: %s", r)
+		}
+		return true
+	}, "drills", "show", "latest", "-o", "json")
+}
+
+// awaitBackup asks the service for a backup, so that the newest one is not that of root's repair.
+func (l *life) awaitBackup() {
+	var before, newest struct{ ID string }
+	show := []string{"show", "dcs", "-o", "json"}
+	l.requorum(show...).Exits(l.t, command.ExitOK).Decode(l.t, &before)
+	l.shell("systemctl kill --kill-who=main --signal=USR1 requorum", l.all[0])
+	l.await(func(r command.Result) bool {
+		r.Decode(l.t, &newest)
+		return newest.ID != before.ID
+	}, show...)
+}
+
+// proveAll checks that the client works, that the service has stored its writes, and that check is OK.
+func (l *life) proveAll(running layout) {
+	running.prove()
+	written := time.Now()
+	l.shell("for u in requorum requorum-readiness.timer; do systemctl is-enabled $u; systemctl is-active $u; done",
+		l.all[0])
+	l.await(func(r command.Result) bool {
+		var checked struct {
+			Capture struct {
+				Until time.Time `json:"stored_until"`
+			}
+		}
+		r.Decode(l.t, &checked)
+		return checked.Capture.Until.After(written)
+	}, "check", "dcs", "-o", "json")
+}
