@@ -128,8 +128,10 @@ func (d Draft) clusterText(stores []string) string {
 		line("    objectives: {rpo: 90m} # requorum check reports an older backup")
 	case !d.isForRepair:
 		line("    schedules: # in UTC, for requorum serve")
-		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"\n      # drill: \"@weekly\" # rehearses a restore on " +
-			"this machine")
+		line("      snapshot: \"@hourly\"\n      verify: \"@daily\"")
+		if len(d.Recipients) == 0 || d.IdentityFile != "" { // a drill decrypts a backup
+			line("      drill: \"@weekly\" # rehearses a restore on this machine")
+		}
 		line("    capture: 5s # requorum serve stores every change within this time")
 	}
 	if !d.isForRepair {

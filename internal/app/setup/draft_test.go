@@ -81,3 +81,21 @@ func TestDraftOfCitus(t *testing.T) {
 		t.Errorf("no three agents, %v, in\n%s", err, text)
 	}
 }
+
+// The service runs drills without an edit, unless it cannot read the backups.
+func TestDraftSchedulesDrill(t *testing.T) {
+	recipients := []string{"age1example"}
+	for _, c := range []struct {
+		flags config.Flags
+		want  bool
+	}{
+		{config.Flags{}, true},
+		{config.Flags{Recipients: recipients, IdentityFile: "requorum.key"}, true},
+		{config.Flags{Recipients: recipients}, false},
+	} {
+		text := Draft{Flags: c.flags, found: &Cluster{members: []foundMember{{}}}}.Text()
+		if strings.Contains(text, "\n      drill: ") != c.want {
+			t.Errorf("want a drill: %t, in\n%s", c.want, text)
+		}
+	}
+}
