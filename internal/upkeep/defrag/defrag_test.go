@@ -37,6 +37,19 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestWarningOfSnapshots(t *testing.T) {
+	for versions, want := range map[string]int{"3.4.37 3.4.38": 1, "3.5.23 3.5.22": 1, "3.6.4 3.6.4": 1, "3.6.4": 0,
+		"3.4.38 3.5.23 3.6.5 3.7.0": 0} {
+		var r Report
+		for version := range strings.FieldsSeq(versions) {
+			r.Members = append(r.Members, Member{Version: version})
+		}
+		if r.warnOfSnapshots(); len(r.Warnings) != want {
+			t.Errorf("%s: the warnings are %q", versions, r.Warnings)
+		}
+	}
+}
+
 func TestPause(t *testing.T) {
 	for _, c := range []struct {
 		serving, voters int

@@ -57,6 +57,19 @@ func describeDefect(m Member) string {
 	return ""
 }
 
+// warnOfSnapshots warns of etcd-io/etcd#20650. It is no refusal, because a member is defragmented only after it has
+// caught up, and then gets a snapshot only if it is also cut off.
+func (r *Report) warnOfSnapshots() {
+	fixedIn := map[int64]int64{4: 38, 5: 23, 6: 5} // the patch of each minor version
+	for _, m := range r.Members {
+		if v, err := semver.NewVersion(m.Version); err == nil && len(r.Members) > 1 && v.Patch < fixedIn[v.Minor] {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("etcd %s can corrupt a member that gets a snapshot from the leader "+
+				"during its defragmentation, as after a network fault: update to 3.%d.%d", v, v.Minor, fixedIn[v.Minor]))
+			return
+		}
+	}
+}
+
 // refuseTooLarge returns why the database of a member cannot become smaller than its quota.
 func (r Report) refuseTooLarge(m Member) agents.Refusal {
 	what := fmt.Sprintf("the database of %s does not fit its quota of %s", m.Name, catalog.Size(m.Quota))

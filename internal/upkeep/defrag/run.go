@@ -63,6 +63,7 @@ func (r *run) planAndAct(ctx context.Context) error {
 	if err := r.refuse(r.report); err != nil {
 		return err
 	}
+	r.report.warnOfSnapshots()
 	if confirmed, err := r.Confirm(ctx, r.report); err != nil || !confirmed {
 		return err
 	}
