@@ -36,7 +36,8 @@ func (c *Config) FindLogin(ctx context.Context) (setting.Login, error) {
 		login.Source, keys = "AWS_SECRET_ACCESS_KEY", env.Credentials
 	case c.Profile == "" && env.WebIdentityTokenFilePath != "":
 		login.Source, login.Temporary = "AWS_WEB_IDENTITY_TOKEN_FILE", true
-	case profile.RoleARN != "" || !keys.HasKeys() && profile.SSOAccountID+profile.CredentialProcess != "":
+	case profile.RoleARN != "",
+		!keys.HasKeys() && profile.SSOAccountID+profile.CredentialProcess+profile.LoginSession != "":
 		login.Source, login.Temporary = "the AWS profile "+name, true
 	case keys.HasKeys():
 		login.Source = "the AWS profile " + name

@@ -15,6 +15,7 @@ func TestHandover(t *testing.T) {
 	const tail = "# the end\nspool_dir:   /var/spool/requorum\n"
 	const profiles = "[profile long]\naws_access_key_id=id\naws_secret_access_key=hush\nregion=eu-west-3\n" +
 		"[profile short]\naws_access_key_id=id\naws_secret_access_key=hush\naws_session_token=token\n" +
+		"[profile console]\nlogin_session=arn:aws:iam::1:user/u\n" +
 		"[profile role]\nrole_arn=arn:aws:iam::1:role/r\nsource_profile=long\n"
 	const keys, bucket = "AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=hush", "{s3: {bucket: b}}"
 	for name, c := range map[string]struct{ store, shell, want, refusal string }{
@@ -26,6 +27,7 @@ func TestHandover(t *testing.T) {
 		"machine role": {store: bucket, shell: "AWS_REGION=eu-west-3", want: "{bucket: b, region: eu-west-3}"},
 		"session":      {store: bucket, shell: keys + " AWS_SESSION_TOKEN=token", refusal: "temporary"},
 		"saved token":  {store: bucket, shell: "AWS_PROFILE=short", refusal: "temporary"},
+		"aws login":    {store: bucket, shell: "AWS_PROFILE=console", refusal: "temporary"},
 		"assumed role": {store: bucket, shell: "AWS_PROFILE=role", refusal: "temporary"},
 	} {
 		t.Run(name, func(t *testing.T) {
