@@ -114,10 +114,14 @@ func (fl *fleet) noteLeaderless(ctx context.Context) {
 
 // patience is how long members that run without a leader may be electing one.
 func (o *observation) patience() time.Duration {
-	longest := electionPatience
+	return max(electionPatience, 2*o.electionTimeout())
+}
+
+// electionTimeout returns the longest election timeout of the members, or 0 if that of no member is known.
+func (o *observation) electionTimeout() (longest time.Duration) {
 	for _, s := range o.states {
-		if s.Flags != nil {
-			longest = max(longest, 2*s.Flags.ElectionTimeout)
+		if f := s.Flags; f != nil && (f.Complete || f.ElectionTimeout > 0) {
+			longest = max(longest, f.ElectionTimeout, time.Second)
 		}
 	}
 	return longest

@@ -40,7 +40,7 @@ func (o *observation) provenDowntime(voters int) int64 {
 			stopped = append(stopped, s.StoppedSeconds)
 		}
 	}
-	return locks.Downtime(voters, stopped)
+	return locks.Downtime(voters, stopped, o.electionTimeout())
 }
 
 // decideLeased is [agents.Ghosts], except that locks stay if the plan keeps them. It completes Plan.Locks.

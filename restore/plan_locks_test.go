@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -57,8 +58,11 @@ func TestALiveDrillKeepsLocksThatItsPlanDidNotSee(t *testing.T) {
 
 func TestAServingMemberProvesNoDowntime(t *testing.T) {
 	o := observation{states: map[string]State{"a": {StoppedSeconds: 600}, "b": {StoppedSeconds: 300}, "c": {}}}
-	if got := o.provenDowntime(3); got != 300 {
-		t.Errorf("without a quorum: %d s", got)
+	for want, flags := range map[int64]*Flags{300: {Complete: true}, 282: {ElectionTimeout: 10 * time.Second}, 292: nil} {
+		o.states["c"] = State{Flags: flags}
+		if got := o.provenDowntime(3); got != want {
+			t.Errorf("beside a member without a quorum that has the settings %+v: %d s, want %d", flags, got, want)
+		}
 	}
 	o.healthy = []string{"c"}
 	if got := o.provenDowntime(3); got != 0 {

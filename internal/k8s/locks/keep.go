@@ -3,8 +3,10 @@ package locks
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -19,6 +21,8 @@ const (
 	endedTTL = 1
 	// assumedTTL replaces endedTTL, because the lock may have a successor. It is the default of etcd's sessions.
 	assumedTTL = 60
+	// assumedElection replaces an unknown election timeout. It is the longest that common installers set.
+	assumedElection = 5 * time.Second
 )
 
 // A Key is the key of a lock that stays.
@@ -112,11 +116,16 @@ func (kept Kept) Wait(downtime int64) *Wait {
 		Names: names[:min(len(names), maxNames)]}
 }
 
-// Downtime returns for how many seconds a cluster with so many voters is proven to have had no quorum. stopped has an
-// entry for each member whose stop is proven: the seconds since then.
-func Downtime(voters int, stopped []int64) int64 {
+// Downtime returns for how many seconds a cluster with so many voters is proven to have been down. stopped has an entry
+// for each member whose stop is proven: the seconds since then. election is the election timeout, or 0 if unknown.
+func Downtime(voters int, stopped []int64, election time.Duration) int64 {
 	if quorum := voters/2 + 1; len(stopped) == 0 || voters-len(stopped) >= quorum {
 		return 0
 	}
-	return slices.Min(stopped)
+	if len(stopped) >= voters {
+		return slices.Min(stopped)
+	}
+	// The leader may have outlived its quorum by two election timeouts. The margin covers those of etcd's default.
+	outlived := 2 * max(0, cmp.Or(election, assumedElection)-time.Second)
+	return max(0, slices.Min(stopped)-int64(math.Ceil(outlived.Seconds())))
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -73,7 +74,7 @@ func TestDowntime(t *testing.T) {
 		stopped []int64
 		want    int64
 	}{{1, nil, 0}, {1, []int64{9}, 9}, {3, []int64{600}, 0}, {3, []int64{600, 20}, 20}, {5, []int64{600, 600}, 0}} {
-		if got := Downtime(c.voters, c.stopped); got != c.want {
+		if got := Downtime(c.voters, c.stopped, time.Second); got != c.want {
 			t.Errorf("%d voters, stopped for %v: %d s, want %d", c.voters, c.stopped, got, c.want)
 		}
 	}
