@@ -76,3 +76,27 @@ func TestInitWithPatronisOwnAuthority(t *testing.T) {
 	}
 	initialize().Exits(t, command.ExitOK, "a restore would work", "a was the primary")
 }
+
+// Without a configuration, repair does not take the etcd that runs for the one with the outage.
+func TestRepairBesideAStoppedUnit(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `mkdir lib; mount --bind lib /var/lib; up events 2383
+cat >systemctl <<END
+#!/bin/sh
+case "\$*" in
+*list-unit-files*) echo etcd.service enabled enabled;;
+*) printf '%s\n' LoadState=loaded 'ExecStart={ path=$PWD/etcd ; argv[]=etcd --data-dir /main ; ignore_errors=no }';;
+esac
+END
+chmod +x systemctl; requorum repair --data-dir events; requorum repair`).
+		Exits(t, command.ExitUsage, "etcd serves", "/events or --data-dir /main (etcd, stopped)")
+}
+
+// Readiness names an etcd that is too old for a restore, and a process whose service is unknown.
+func TestSetUpThatCannotRestore(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `up one 2379; $init; LC_ALL=C sed -i 's/3\.7\./3.3./g' etcd # the version that it prints
+requorum config check`).Exits(t, command.ExitPartly, "would NOT work", "needs etcd 3.4 or later")
+	inPrivate(t, `ETCD_LOG_LEVEL=info up one 2379; $init; cat requorum.yaml`).
+		Exits(t, command.ExitOK, "it is unknown what starts one", "service: {start: ?, stop: ?, status: ?}")
+}

@@ -226,13 +226,20 @@ func (p *Plan) addHistory(history *storedHistory, o *observation, src *databaseS
 	}
 }
 
+// oldestVersion is the oldest etcd that a restore can start.
+const oldestVersion = "3.4.0"
+
 // checkVersion finds the version of the servers and writes it into the plan.
 func (pl *planner) checkVersion(plan *Plan, o *observation, src *databaseSource) Check {
 	version, check, err := pl.fleet.findVersion(o, src)
 	if err != nil {
 		return Check{Name: versionCheck, Status: CheckFailed, Detail: err.Error()}
 	}
-	plan.TargetVersion = version
+	if plan.TargetVersion = version; lessVersion(version, oldestVersion) {
+		check.Status = CheckFailed
+		check.Detail += ", and a restore needs etcd " + minor(oldestVersion) + " or later: install that on the members, " +
+			"where these backups then work; or restore by hand, with requorum export and etcdctl snapshot restore"
+	}
 	return check
 }
 

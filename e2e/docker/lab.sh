@@ -98,7 +98,7 @@ import_images() {
 		ln -s busybox "$root/bin/$program"
 	done
 	chown 1001 "$root/bitnami/etcd"
-	printf '#!/bin/sh\nexport ETCD_DATA_DIR="${ETCD_DATA_DIR:-/bitnami/etcd/data}"\nexec etcd\n' >"$root/opt/run.sh"
+	cp "${0%/*}/testdata/bitnami-run.sh" "$root/opt/run.sh"
 	chmod -R a+rX "$root"
 	chmod +x "$root/opt/run.sh"
 	tar -C "$root" -c . | docker import -c "$path" -c 'CMD ["etcd"]' - "quay.io/coreos/etcd:v$version"

@@ -113,46 +113,6 @@ func ownsNamedDirs(proc process) bool {
 	return f.DataDir != "" && proc.owns(proc.path(f.DataDir)) && (f.WALDir == "" || proc.owns(proc.path(f.WALDir)))
 }
 
-// splitWords splits a command like a shell. plain is false if a shell would expand something.
-func splitWords(text string) (words []string, plain bool) {
-	plain = !strings.ContainsAny(text, "$`*?\n")
-	var word strings.Builder
-	started := false
-	end := func() {
-		if started {
-			words = append(words, word.String())
-			word.Reset()
-			started = false
-		}
-	}
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == ' ' || c == '\t' || c == '\n':
-			end()
-		case c == ';' || c == '&' || c == '|':
-			end()
-			words = append(words, string(c))
-		case c == '\\' && i+1 < len(text):
-			i++
-			word.WriteByte(text[i])
-			started = true
-		case c == '\'' || c == '"':
-			started = true
-			for i++; i < len(text) && text[i] != c; i++ {
-				if c == '"' && text[i] == '\\' && i+1 < len(text) {
-					i++
-				}
-				word.WriteByte(text[i])
-			}
-		default:
-			word.WriteByte(c)
-			started = true
-		}
-	}
-	end()
-	return words, plain
-}
-
 // settingsOrigin is where settings were found.
 type settingsOrigin struct {
 	from     string // for a person

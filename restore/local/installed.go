@@ -25,7 +25,7 @@ func Installed(ctx context.Context) ([]Server, error) {
 			continue
 		}
 		// A unit can have several names, and a process that is crashing may not show its unit.
-		switch i := slices.IndexFunc(servers, func(o Server) bool { return o.Flags.DataDir == s.Flags.DataDir }); {
+		switch i := slices.IndexFunc(servers, s.isSameAs); {
 		case i < 0:
 			s.addControlPlane()
 			servers = append(servers, s)
@@ -33,7 +33,13 @@ func Installed(ctx context.Context) ([]Server, error) {
 			servers[i].Service = service
 		}
 	}
-	return append(servers, stopped...), ctx.Err()
+	isListed := func(s Server) bool { return s.Service.Docker == "" && slices.ContainsFunc(servers, s.isSameAs) }
+	return append(servers, slices.DeleteFunc(stopped, isListed)...), ctx.Err()
+}
+
+// isSameAs reports whether a server with a known service is another description of the same etcd.
+func (s Server) isSameAs(other Server) bool {
+	return s.Flags.DataDir == other.Flags.DataDir || s.Service == other.Service
 }
 
 // findServices returns the units and manifests that may start etcd.

@@ -47,7 +47,7 @@ var etcdVersion = regexp.MustCompile(`(?i)etcd version: v?(\d+\.\d+\.\d+)`)
 // askVersion asks a program for its version. It returns "" without running the program if that is not known to be
 // etcd, because a script can ignore its arguments and start a server.
 func askVersion(ctx context.Context, as account, program string) string {
-	if !strings.HasPrefix(filepath.Base(program), "etcd") || !as.isEtcdBinary(program) {
+	if !filepath.IsAbs(program) || !strings.HasPrefix(filepath.Base(program), "etcd") || !as.isEtcdBinary(program) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -64,6 +64,7 @@ type serviceStatus struct {
 type startForecast struct {
 	flags    *restore.Flags // nil if they are unknown
 	args     []string       // of etcd, if all are known
+	words    []string       // of the commands of a unit
 	wrapped  bool           // another program runs first, which may start another etcd
 	version  string         // of etcd, where the service itself names it
 	files    []string       // that may have the arguments; a later one overrides an earlier one

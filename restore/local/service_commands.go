@@ -115,13 +115,7 @@ func (c commands) readStart(words []string, plain bool) (o startForecast) {
 		if !from.prepared { // another program, such as sudo, may not pass it on
 			env = append(slices.DeleteFunc(os.Environ(), func(e string) bool { return !strings.HasPrefix(e, "ETCD_") }), env...)
 		}
-		args := words[i+1:]
-		for k, a := range args {
-			if a == ";" || a == "&" || a == "|" || strings.HasPrefix(a, ">") || strings.HasPrefix(a, "2>") {
-				args = args[:k]
-				break
-			}
-		}
+		args := untilEndOfCommand(words[i+1:])
 		if len(args) == 0 && len(env) == 0 {
 			return startForecast{}
 		}

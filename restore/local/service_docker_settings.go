@@ -16,7 +16,7 @@ import (
 	"github.com/requorum/requorum/restore"
 )
 
-// The script of Bitnami's image sets bitnamiDataDir, unless the container has that variable.
+// The script of Bitnami's image sets bitnamiDataDir, also if the container has another value.
 const (
 	bitnamiMark    = "BITNAMI_APP_NAME=etcd"
 	bitnamiDataDir = "ETCD_DATA_DIR=/bitnami/etcd/data"
@@ -84,7 +84,7 @@ func wordsOfContainer(c docker.Container) []string {
 // no other program runs before, which could change them.
 func commandOfContainer(c docker.Container) (args, env []string, complete bool) {
 	if env = c.Config.Env; slices.Contains(env, bitnamiMark) {
-		env = append([]string{bitnamiDataDir}, env...)
+		env = append(slices.Clone(env), bitnamiDataDir)
 	}
 	if isEtcd(c.Path) {
 		return c.Args, c.Config.Env, true
@@ -96,11 +96,7 @@ func commandOfContainer(c docker.Container) (args, env []string, complete bool) 
 			break
 		}
 	}
-	isEnd := func(w string) bool { return w == ";" || w == "&" || w == "|" || strings.Contains(w, ">") }
-	if end := slices.IndexFunc(args, isEnd); end >= 0 {
-		args = args[:end]
-	}
-	return args, env, false
+	return untilEndOfCommand(args), env, false
 }
 
 // mayStartEtcd reports whether the command of a container looks like that of an etcd server.
@@ -168,8 +164,10 @@ func findContainers(ctx context.Context) (running, stopped []Server) {
 		}
 		o, _ := (&memberDirs{}).readContainer(c, volumes, pid)
 		s := Server{PID: pid, Flags: o.flags, Service: restore.Service{Docker: c.Name()}}
+		if s.Flags.DataDir != "" {
+			s.Service = cmp.Or(findUnitOf(ctx, c, s.Flags.DataDir), s.Service)
+		}
 		switch {
-		case s.Flags.DataDir != "" && isStartedByUnit(ctx, s.Flags.DataDir):
 		case runs:
 			running = append(running, s)
 		case isHere:
@@ -179,11 +177,18 @@ func findContainers(ctx context.Context) (running, stopped []Server) {
 	return running, stopped
 }
 
-// isStartedByUnit reports whether a systemd unit runs etcd on a data dir. Then the unit is its service, even if it
-// uses Docker.
-func isStartedByUnit(ctx context.Context, dataDir string) bool {
-	return slices.ContainsFunc(findServices(ctx), func(s restore.Service) bool {
-		f := (&memberDirs{member: restore.Member{Name: "etcd", Service: s}}).service().forecast(ctx).flags
-		return s.Systemd != "" && f != nil && f.DataDir == dataDir
-	})
+// findUnitOf returns the systemd unit that starts a container, or the zero value. That unit is the service, because it
+// would start the container again after a stop. A container with its own network stays with Docker, which alone knows
+// its addresses, unless the unit runs etcd on the same data dir.
+func findUnitOf(ctx context.Context, c docker.Container, dataDir string) restore.Service {
+	for _, s := range findServices(ctx) {
+		o := (&memberDirs{member: restore.Member{Name: "etcd", Service: s}}).service().forecast(ctx)
+		isNamed := c.HostConfig.NetworkMode == "host" && startsContainer(o.words, c.Name())
+		// A unit whose settings are all known runs etcd itself, and was left over from the time before the container.
+		isWrapper := o.flags != nil && !o.flags.Complete && isEtcd(o.flags.Program) && o.flags.DataDir == dataDir
+		if s.Systemd != "" && (isNamed || isWrapper) {
+			return s
+		}
+	}
+	return restore.Service{}
 }

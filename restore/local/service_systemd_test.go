@@ -85,9 +85,9 @@ func TestUnitSettings(t *testing.T) {
 				QuotaBytes: 8 << 30, Complete: true}},
 		{"a shell, as Red Hat has it", "EnvironmentFiles=" + dir + "/default (ignore_errors=no)\nExecStart={ " +
 			"path=/bin/bash ; argv[]=/bin/bash -c GOMAXPROCS=$(nproc) " + program +
-			" --name=\"${ETCD_NAME}\" --data-dir=\"${ETCD_DATA_DIR}\"" + rest,
+			rest,
 			restore.Flags{Name: "file", DataDir: "/var/lib/file", ListenPeer: []string{"https://10.0.0.1:2380"},
-				QuotaBytes: 8 << 30}},
+				QuotaBytes: 8 << 30, Complete: true}},
 		{"a dollar sign and an unset variable", "ExecStart={ path=" + program + " ; argv[]=" + program +
 			" --name ${NOTHING}a$$b --data-dir /d" + rest,
 			restore.Flags{DataDir: "/d"}},
@@ -113,8 +113,7 @@ func TestUnitSettings(t *testing.T) {
 				t.Errorf("a unit without User= runs as %+v", o.owner)
 			}
 			for _, p := range o.problems {
-				// This machine need not have systemd. From 3.4 on, etcd refuses the flags that Red Hat had beside variables.
-				if p.Check != "permissions" && !(p.Warn && strings.Contains(p.Detail, "both set")) {
+				if p.Check != "permissions" { // this machine need not have systemd
 					t.Errorf("%+v", p)
 				}
 			}

@@ -1,8 +1,8 @@
 package local
 
 import (
+	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,10 +14,6 @@ import (
 
 // command is one as systemctl show writes it.
 var command = regexp.MustCompile(`path=(\S+) ; argv\[\]=(.*?) ; ignore_errors=`)
-
-// runtimes start etcd in a file system of its own, whose paths a unit's text does not explain.
-var runtimes = map[string]bool{"docker": true, "podman": true, "nerdctl": true, "ctr": true, "rkt": true,
-	"systemd-nspawn": true, "machinectl": true}
 
 // execStart reads etcd's settings in the unit and its environment files.
 func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) {
@@ -61,39 +57,39 @@ func (s systemd) execStart(ctx context.Context, p properties, o *startForecast) 
 	}
 	for _, line := range p["ExecStart"] {
 		m := command.FindStringSubmatch(line)
-		if m == nil || runtimes[filepath.Base(m[1])] {
+		if m == nil {
 			continue
 		}
-		words, plain := splitWords(env.expand(m[2]))
-		for i, w := range words {
-			if !isEtcd(w) && (i > 0 || !strings.HasPrefix(filepath.Base(w), "etcd")) {
-				continue
-			}
-			program := w
-			if i == 0 {
-				program = m[1]
-			}
-			if info, err := os.Stat(program); err != nil || info.IsDir() {
-				o.problem("service", "unit %s starts %s, which is not there", s.unit, program)
-			} else if !(account{}).isEtcdBinary(program) { // a script can set anything
-				complete = false
-			}
-			from := settingsOrigin{from: "unit " + s.unit, program: program, complete: complete && plain,
-				defaults: complete && plain, shell: !plain, cwd: "/", host: boundPaths(p)}
-			switch dir := p.get("WorkingDirectory"); {
-			case filepath.IsAbs(strings.TrimPrefix(dir, "!")):
-				from.cwd = strings.TrimPrefix(dir, "!")
-			case dir != "": // a user's home
-				from.cwd = ""
-			}
-			for _, before := range words[:i] { // as with /usr/bin/env
-				env.add(before)
-			}
-			from.prepared = i > 0 || len(p["ExecStartPre"]) > 0 || len(p["ExecStart"]) > 1
-			o.addCommand(s.memberDirs, words[i+1:], env.list(), from)
+		words, _ := splitWords(env.expand(m[2]))
+		words = append([]string{m[1]}, words[min(1, len(words)):]...)
+		o.words = append(o.words, words...)
+		if call, found := findEtcdCall(words); found {
+			call.isHidden = call.isHidden || !complete
+			s.addCall(call, p, env, o)
 			return
 		}
 	}
+}
+
+// addCall adds the settings that a unit's command gives to etcd.
+func (s systemd) addCall(call etcdCall, p properties, env environment, o *startForecast) {
+	for _, assignment := range call.env {
+		env.add(assignment)
+	}
+	cwd := cmp.Or(call.dir, strings.TrimPrefix(p.get("WorkingDirectory"), "!"), "/")
+	if !filepath.IsAbs(cwd) { // such as a user's home
+		cwd = ""
+	}
+	program := env.findProgram(call.program, cwd)
+	if program == "" && (!call.isWrapped || !call.isHidden && filepath.IsAbs(call.program)) {
+		o.problem("service", "unit %s starts %s, which is not there", s.unit, call.program)
+	}
+	complete := !call.isHidden && call.isPlain() && account{}.isEtcdBinary(program) // a script can set anything
+	o.addCommand(s.memberDirs, call.args, env.list(), settingsOrigin{
+		from: "unit " + s.unit, program: cmp.Or(program, call.program), cwd: cwd, host: boundPaths(p),
+		complete: complete, defaults: complete, shell: !call.isPlain(),
+		prepared: call.isWrapped || len(p["ExecStartPre"]) > 0 || len(p["ExecStart"]) > 1,
+	})
 }
 
 // describeFileOf returns in which file of its service a flag is written, as the end of a sentence, or "".

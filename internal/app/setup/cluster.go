@@ -112,6 +112,10 @@ func (c *Cluster) String() string {
 			text += fmt.Sprintf("\nwarning: cannot see how %s runs: %s", cmp.Or(m.Name, first(m.PeerURLs)),
 				oneLine(m.problem))
 		}
+		if m.flags != nil && m.service == (restore.Service{}) && c.distribution == nil {
+			text += fmt.Sprintf("\nwarning: it is unknown what starts %s: for a restore, write its start, stop and status "+
+				"commands into the configuration, such as podman start NAME, or its systemd unit", m.Name)
+		}
 		if m.container.Obstacle != "" {
 			text += fmt.Sprintf("\nwarning: backups work, but a restore cannot rebuild %s: %s", m.Name,
 				safetext.Line(m.container.Obstacle))
@@ -225,6 +229,11 @@ func Inspect(ctx context.Context, f config.Flags, o Options) (*Cluster, error) {
 	}
 	if err := found.assignStopped(ctx, containers); err != nil {
 		return nil, err
+	}
+	if o.InOutage && !named && o.DataDir == "" {
+		if err := found.refuseBesideStopped(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return found, found.inspectOthers(ctx, cfg, o)
 }

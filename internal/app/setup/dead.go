@@ -20,6 +20,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/sys/disk"
+	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 	"github.com/requorum/requorum/restore/local"
 )
@@ -124,24 +125,54 @@ func inspectDeadAt(ctx context.Context, f config.Flags, o Options, silence error
 
 // chooseServer returns the only server, or the one with a data dir. Without a match, only the data dir is known.
 func chooseServer(servers []local.Server, dataDir string) (local.Server, error) {
-	var dirs []string
 	for _, s := range servers {
-		if dirs = append(dirs, s.Flags.DataDir); dataDir != "" && disk.IsSameFile(s.Flags.DataDir, dataDir) {
+		if dataDir != "" && disk.IsSameFile(s.Flags.DataDir, dataDir) {
 			return s, nil
 		}
 	}
 	switch {
-	case dataDir != "" && len(servers) == 1 && dirs[0] == "": // a script or a variable hides it
+	case dataDir != "" && len(servers) == 1 && servers[0].Flags.DataDir == "": // a script or a variable hides it
 		servers[0].Flags.DataDir = dataDir
 	case dataDir != "":
 		return local.Server{Flags: &restore.Flags{DataDir: dataDir}}, nil
 	case len(servers) > 1:
-		return local.Server{}, ChoiceError("several etcd servers are installed on this machine: name one with " +
-			"--data-dir " + strings.Join(dirs, " or --data-dir "))
-	case len(servers) == 0 || dirs[0] == "":
+		return local.Server{}, askForDataDir(servers)
+	case len(servers) == 0 || servers[0].Flags.DataDir == "":
 		return local.Server{}, errNoServer
 	}
 	return servers[0], nil
+}
+
+// askForDataDir returns the error that lets a person choose among servers.
+func askForDataDir(servers []local.Server) error {
+	var choices []string
+	for _, s := range servers {
+		choice := safetext.Command("--data-dir", cmp.Or(s.Flags.DataDir, "DIR"))
+		if name := cmp.Or(s.Service.Systemd, s.Service.Docker, s.Service.StaticPod); name != "" && s.PID == 0 {
+			choice += " (" + safetext.Line(name) + ", stopped)"
+		} else if name != "" {
+			choice += " (" + safetext.Line(name) + ")"
+		}
+		choices = append(choices, choice)
+	}
+	return ChoiceError("several etcd servers are installed on this machine: name one with " +
+		strings.Join(choices, " or "))
+}
+
+// refuseBesideStopped returns an error if this machine has a stopped etcd of another cluster, which may be the one
+// with the outage.
+func (c *Cluster) refuseBesideStopped(ctx context.Context) error {
+	all, err := thisMachine(ctx, local.Installed)
+	if err != nil {
+		return err
+	}
+	isOfOther := func(s local.Server) bool {
+		return s.PID == 0 && !slices.ContainsFunc(c.members, func(m foundMember) bool { return m.service == s.Service })
+	}
+	if servers := all.choosable(); slices.ContainsFunc(servers, isOfOther) {
+		return askForDataDir(servers)
+	}
+	return nil
 }
 
 // readMembers reads the voting members from the first database that lists any, or else from the raft log in wal, or

@@ -256,12 +256,12 @@ func (d Draft) writeMembers(line func(string, ...any)) {
 			line("    %s    wal_dir: %s", comment, setting.Scalar(flags.WALDir))
 		}
 		switch s := m.service; {
-		case s == restore.Service{}:
-			if m.flags != nil {
-				line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
-				line("    %s    # --data-dir or --config-file and no ETCD_ variables. Write start, stop and status.", comment)
-			}
+		case s == restore.Service{} && m.flags == nil:
 			line("    %s    service: {systemd: ?}", comment)
+		case s == restore.Service{}:
+			line("    %s    # init found no unit for it, and repeats only your own commands with an absolute", comment)
+			line("    %s    # --data-dir or --config-file and no ETCD_ variables. A unit is {systemd: NAME}.", comment)
+			line("    %s    service: {start: ?, stop: ?, status: ?}", comment)
 		case s.Start == "":
 			line("    %s    service: %s", comment,
 				inlineMap("systemd", s.Systemd, "static_pod", s.StaticPod, "docker", s.Docker))

@@ -166,3 +166,10 @@ func TestLastRun(t *testing.T) {
 		}
 	}
 }
+
+func TestPodmanIsNamed(t *testing.T) {
+	shim := answering(map[string]string{"context inspect": "", "--version": "podman version 4.3.1\n"})
+	if _, err := shim.Locate(t.Context()); !strings.Contains(fmt.Sprint(err), "podman start NAME") {
+		t.Errorf("the error does not name the commands: %v", err)
+	}
+}

@@ -28,6 +28,10 @@ import (
 // ErrMissing means that the engine has no container with the name.
 var ErrMissing = errors.New("Docker has no such container") //nolint:staticcheck // a name
 
+// errPodman means that the docker program only passes its arguments to Podman, whose answers differ.
+var errPodman = errors.New("the docker program is Podman's: as the member's service, name the systemd unit of the " +
+	"container, or write {start: podman start NAME, stop: podman stop NAME, status: podman top NAME}")
+
 // A Runner runs docker with arguments, and returns its standard output. An error contains its standard error. For
 // docker logs, it returns both.
 type Runner func(ctx context.Context, args ...string) ([]byte, error)
@@ -129,6 +133,9 @@ func (e *Engine) findHost(ctx context.Context) (host string, err error) {
 	}
 	var endpoint string
 	if err := e.decode(ctx, &endpoint, "context", "inspect", "--format", "{{json .Endpoints.docker.Host}}"); err != nil {
+		if version, _ := e.run(ctx, "--version"); bytes.HasPrefix(version, []byte("podman")) { // else err is the cause
+			return "", errPodman
+		}
 		return "", err
 	}
 	if u, err := url.Parse(endpoint); err == nil && !loopback.Host(u.Hostname()) && !loopback.IsOwnAddress(u.Hostname()) {
