@@ -41,6 +41,8 @@ func TestPatroniLosesEtcdWhileTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	s, _ := siteWithScopes(t, 1, 1, 0)
 	s.configureVersion()
+	s.Kill(t)
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK) // it keeps the old data dir
 	s.lose()
 	bringBack := s.takeAway(s.storeDir())
 	s.run("restore", "dcs", "--empty", "--yes").Exits(t, command.ExitRefused, "bring the store back", "--discard-backups")
@@ -54,8 +56,8 @@ func TestPatroniLosesEtcdWhileTheStoreIsAway(t *testing.T) {
 		t.Error("Patroni is still held")
 	}
 	bringBack()
-	if s.backup(); len(s.list()) != 2 {
-		t.Error("the backup of the old cluster must stay")
+	if s.backup(); len(s.list()) != 3 {
+		t.Error("the backups of the old cluster must stay")
 	}
 }
 

@@ -151,7 +151,12 @@ func (sf *sourceFinder) suggestEmpty(ctx context.Context, history *storedHistory
 	if failure != nil {
 		return err
 	}
-	left.StoreError = "" // the choices below answer it
+	if history.err != nil { // the choices below answer these
+		left.StoreError = ""
+		for i := range left.Members {
+			left.Members[i].KeptBy = nil
+		}
+	}
 	if sf.assess(decide.Restore, decide.Facts{Remains: left}).Err() != nil {
 		return err
 	}

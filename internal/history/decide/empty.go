@@ -70,11 +70,12 @@ func (m MemberRemains) find(r Request) []Finding {
 				{Command: r.Command("restore").With(SurvivorFlag(m.Name)), Keeps: "all that is on the disk of " + m.Name},
 			},
 		}}
-	case len(m.KeptBy) > 0:
+	case len(m.KeptBy) > 0 && !r.gives(discardBackups):
 		return []Finding{{
-			What:    fmt.Sprintf("%s has the old data dir that run %s kept", m.Name, strings.Join(m.KeptBy, ", ")),
-			Risk:    risk + "; move it away if it is of no use",
-			answers: []advice.Choice{{Command: r.Command("rollback").With(discardWrites.flag()), Keeps: "that data dir"}},
+			What:      fmt.Sprintf("%s has the old data dir that run %s kept", m.Name, strings.Join(m.KeptBy, ", ")),
+			Risk:      risk,
+			answers:   []advice.Choice{{Command: r.Command("rollback").With(discardWrites.flag()), Keeps: "that data dir"}},
+			otherwise: allowIf("that older state is of no use", notPatronis, discardBackups.flag()),
 		}}
 	}
 	return nil
@@ -88,7 +89,7 @@ const notPatronis = "every key that Patroni does not write again"
 func EmptyWithoutStore(flags ...advice.Flag) []advice.Choice {
 	return []advice.Choice{advice.After("bring the store back"),
 		advice.Repeat(append(flags, discardBackups.flag())...).OnlyIf("Patroni cannot wait for the store").
-			Losing(notPatronis + ", and all users and roles; the backups stay in the store")}
+			Losing(notPatronis + ", and all users and roles; backups and old data dirs stay where they are")}
 }
 
 func findUnreadableBackups(f Facts, _ Request) (all []Finding) {
