@@ -180,6 +180,18 @@ func TestCopyNamesTheQueue(t *testing.T) {
 	s.run("copy", "dcs", "--to", "offsite").Exits(t, command.ExitOK, "captured changes wait in")
 }
 
+// While the store is away, the queue shows that etcd has started empty.
+func TestCheckComparesWithTheQueue(t *testing.T) {
+	t.Parallel()
+	s, _, serve := newCapturedSite(t, 1)
+	s.takeAway(s.storeDir())
+	s.putQueued()
+	serve.Kill(t)
+	mustLack(t, s.run("check"), "gone back")
+	s.restartEmpty()
+	s.run("check").Exits(t, 2, "may have gone back", "bring the store back")
+}
+
 // A store that is away has unknown backups, and the ranges include what waits for it.
 func TestReportsWhileTheStoreIsAway(t *testing.T) {
 	t.Parallel()

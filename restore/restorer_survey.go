@@ -239,8 +239,12 @@ func (s *survey) addRefusals(subject readiness.Subject, check string, refusals [
 		if isAboutLeases(r) {
 			state = readiness.NotTried
 		}
-		s.add(subject, readiness.Finding{Check: check, State: state,
-			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)})
+		found := readiness.Finding{Check: check, State: state,
+			What: fmt.Sprintf("a restore would stop and ask: %s; %s (%s)", r.What, r.Risk, r.Flag)}
+		if r.Configurable && !isAboutLeases(r) {
+			found = found.Offering(advice.Run("config update", s.Cluster).Noting("adds the agents that it finds"))
+		}
+		s.add(subject, found)
 	}
 }
 

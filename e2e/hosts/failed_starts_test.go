@@ -133,6 +133,21 @@ func TestCheckAfterFailedStart(t *testing.T) {
 	}
 }
 
+// A start that fails for its machine has repaired nothing, although the others serve. check then shows etcd's words.
+func TestFailedStartBesideAQuorum(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	const fatal = "cannot assign requested address"
+	s := newScene(t, incident{})
+	s.shell(stopEtcd, s.all[2])
+	s.changeUnit(s.all[2], "wrong", never+"\nEnvironment=ETCD_LISTEN_METRICS_URLS=http://192.0.2.1:2381")
+	for _, r := range []command.Result{s.requorum("repair", "--yes").Exits(t, command.ExitError), s.requorum("check")} {
+		if !says(r, fatal) {
+			t.Errorf("etcd's last words are missing: %s", r)
+		}
+	}
+}
+
 // changeUnit writes a drop-in for etcd.
 func (s *scene) changeUnit(h *debian, name, lines string) {
 	h.file(s.t, "/etc/systemd/system/etcd.service.d/"+name+".conf", "[Service]\n"+lines+"\n", 0o644)

@@ -74,6 +74,8 @@ type Diagnosis struct {
 	Unseen     []string // those of these reasons that are stores which have not answered, or are empty
 	// MustNotStart is why a person must not start a member that does not serve, by its name.
 	MustNotStart map[string]string
+	// LastEnds has the last words of each etcd that has ended by itself, by its member.
+	LastEnds map[string]string
 }
 
 // OfQuorum returns the cause for which no member serves. The cluster must have no known quorum.
@@ -122,7 +124,7 @@ var rules = []rule{
 func Find(f Facts) Diagnosis {
 	c := newCluster(f)
 	d := Diagnosis{Quorum: f.quorum(), Uncompared: c.findUncompared(), Unseen: f.Stores.Unseen,
-		MustNotStart: c.findUnstartable()}
+		MustNotStart: c.findUnstartable(), LastEnds: f.lastEnds()}
 	for _, r := range rules {
 		found := r.find(c)
 		for _, cause := range found {

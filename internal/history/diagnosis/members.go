@@ -37,13 +37,25 @@ func (c *cluster) findStopped() []Cause {
 // start returns the cause whose remedy starts members. loses is the object of this verb.
 func (c *cluster) start(members []string, loses string) Cause {
 	what := "etcd is stopped on " + list(members) + ", and the data is whole"
-	for _, m := range c.Members {
-		if slices.Contains(members, m.Name) && m.Machine.LastEnd != nil {
-			what += "; the last run of " + m.Name + " has ended with: " + m.Machine.LastEnd.Line
+	ends := c.lastEnds()
+	for _, name := range members {
+		if ends[name] != "" {
+			what += "; the last run of " + name + " has ended with: " + ends[name]
 		}
 	}
 	return Cause{Kind: Stopped, Members: members, What: what,
 		Remedy: new(c.run("repair").Noting("starts etcd there").Losing(loses))}
+}
+
+// lastEnds returns [Diagnosis].LastEnds.
+func (f Facts) lastEnds() map[string]string {
+	ends := map[string]string{}
+	for _, m := range f.Members {
+		if m.Machine != nil && m.Machine.LastEnd != nil {
+			ends[m.Name] = m.Machine.LastEnd.Line
+		}
+	}
+	return ends
 }
 
 func (c *cluster) findJoining() (causes []Cause) {

@@ -230,6 +230,9 @@ func (c *cluster) describeUnread(unread []string) Cause {
 			After("put new machines into the configuration").OnlyIf("all machines are destroyed, or stay powered off"))
 	default:
 		found.Remedy, found.Otherwise = new(c.giveUp(unread)), c.byHand("bring back "+list(unread))
+		if c.Agents.Promote && !c.Agents.PrimariesWait {
+			found.What += "; do not start etcd by hand, because Patroni could promote a replica that lacks rows"
+		}
 	}
 	return found
 }
@@ -240,8 +243,12 @@ func (c *cluster) giveUp(names []string) advice.Choice {
 	if len(names) > 1 {
 		condition = "the machines of " + list(names) + " are powered off and stay off"
 	}
+	loss := "what only " + list(names) + " had"
+	if c.Agents.Promote {
+		loss += ", also committed rows if PostgreSQL's primary was there"
+	}
 	return c.run("repair").With(advice.Each("--gone", slices.Concat(c.Gone, names)...)...).
-		OnlyIf(condition).Losing("what only " + list(names) + " had")
+		OnlyIf(condition).Losing(loss)
 }
 
 // describeUnconfigured returns the cause for voters whose hosts are unknown. Their disks may have the newest data,

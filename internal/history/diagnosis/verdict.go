@@ -35,15 +35,25 @@ func (c *cluster) findUncompared() []string {
 	if latest := c.Stores.Latest; latest != nil && c.history != "" && latest.ClusterID != c.history && !c.serves() {
 		reasons = append(reasons, "the newest backup has another cluster id than the disks")
 	}
-	served := int64(0)
-	for _, m := range c.Members {
-		if m.Answer == Serves && m.ClusterID == c.history {
+	if behind := c.CompareWithQueue(); behind != "" {
+		reasons = append(reasons, behind)
+	}
+	return reasons
+}
+
+// CompareWithQueue describes a cluster that serves, and lacks changes which wait for an unseen store; or it returns "".
+// The revisions of the members must have been read after the queue.
+func (f Facts) CompareWithQueue() string {
+	history, served := f.History(), int64(0)
+	for _, m := range f.Members {
+		if m.Answer == Serves && m.ClusterID == history {
 			served = max(served, m.Revision)
 		}
 	}
-	if queued := c.Stores.Queued[c.history]; len(c.Stores.Unseen) > 0 && served > 0 && queued > served {
-		reasons = append(reasons, fmt.Sprintf("the cluster is at revision %d, and the queue on this machine has %d, so it "+
-			"may have gone back", served, queued))
+	queued := f.Stores.Queued[history]
+	if len(f.Stores.Unseen) == 0 || served == 0 || queued <= served {
+		return ""
 	}
-	return reasons
+	return fmt.Sprintf("the cluster is at revision %d, and the queue on this machine has %d, so it may have gone back",
+		served, queued)
 }

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/requorum/requorum/internal/etcd/cluster"
 	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/sys/patience"
+	"github.com/requorum/requorum/internal/text/advice"
+	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -80,6 +83,7 @@ func (t Target) diagnose(ctx context.Context, c *Result) {
 	}
 	addHosts(&c.Facts, c.hosts, c.observed)
 	t.addFreeSpace(ctx, c)
+	t.compareWithQueue(ctx, c)
 	if t.Repair != nil {
 		t.Repair(&c.Facts)
 	}
@@ -87,6 +91,28 @@ func (t Target) diagnose(ctx context.Context, c *Result) {
 	ofEtcd := slices.Concat(health.JudgeHistory(c.Facts), health.Judge(c.Facts, c.observed, t.Thresholds))
 	slices.SortStableFunc(ofEtcd, func(a, b health.Finding) int { return cmp.Compare(rank(a), rank(b)) })
 	c.found = slices.Concat(ofEtcd, c.found)
+}
+
+// compareWithQueue reports a cluster that lacks queued changes. It asks the members again first, because clients have
+// written while the store was waited for. A repair prints the result among all that was not compared.
+func (t Target) compareWithQueue(ctx context.Context, c *Result) {
+	if c.Facts.CompareWithQueue() == "" {
+		return
+	}
+	if client, err := t.Connect(nil); err == nil { // else the earlier answers stay
+		defer client.Close()
+		statuses, _ := client.Status(ctx) // the error is that of ctx
+		for _, s := range statuses {
+			isIt := func(m diagnosis.Member) bool { return m.Name == s.Label() && m.ClusterID == cluster.HexID(s.ClusterID) }
+			if i := slices.IndexFunc(c.Facts.Members, isIt); i >= 0 && s.Err == nil {
+				c.Facts.Members[i].Revision = s.Revision
+			}
+		}
+	}
+	if behind := c.Facts.CompareWithQueue(); behind != "" && t.Repair == nil {
+		c.add(health.NewFinding(problem.Critical, health.WentBack, behind, "").
+			Offering(advice.Run("repair", t.Name).After("bring the store back")))
+	}
 }
 
 // rank puts what is wrong with the cluster as a whole before the members.

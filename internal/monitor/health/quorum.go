@@ -51,6 +51,8 @@ func (j *judgement) memberDown(m Member) Finding {
 		switch {
 		case c.Kind == diagnosis.Refused && m.Proves == cluster.AnswerNothingListens: // its host knows better
 			p.Severity, p.What = problem.Unknown, c.What
+		case c.Kind == diagnosis.Stopped && j.d.LastEnds[m.Name] != "":
+			p.What += "; its last run has ended with: " + j.d.LastEnds[m.Name]
 		case !slices.Contains(restated, c.Kind) && j.hasAskedHosts:
 			p.What += "; " + c.What
 		}

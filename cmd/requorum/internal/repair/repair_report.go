@@ -185,6 +185,13 @@ func (r *repairRun) isUncompared(report repaired) bool {
 	return r.discovered != nil && report.OK && len(r.steps) == 0
 }
 
+// hasHelped reports whether a step is more than a start after which every started member has ended.
+func (r *repairRun) hasHelped(s repairStep) bool {
+	facts := r.checked.Facts
+	isUp := func(m diagnosis.Member) bool { return slices.Contains(s.Cause.Members, m.Name) && !facts.HasDied(m) }
+	return s.Cause.Kind != diagnosis.Stopped || slices.ContainsFunc(facts.Members, isUp)
+}
+
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
 	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
@@ -204,7 +211,7 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 		return "was not changed", cli.ExitOK
 	case result.Unanswered:
 		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
-	case len(r.steps) > 0 && result.Quorum == decide.QuorumYes:
+	case slices.ContainsFunc(r.steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
 		return "serves, but is only partly repaired", cli.ExitPartly
 	case len(r.steps) > 0:
 		return "is not repaired", cli.ExitError
