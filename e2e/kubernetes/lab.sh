@@ -17,7 +17,7 @@ dir=$(dirname "$self")
 isolated=(unshare --net --mount --pid --uts --ipc --kill-child --mount-proc)
 environment=(env -i -C /root HOME=/root KUBECONFIG=/etc/kubernetes/admin.conf AWS_EC2_METADATA_DISABLED=true
 	PATH=/usr/local/bin:/mnt/bin:/mnt/kube/bin:/mnt/node/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin)
-pause=registry.k8s.io/pause:3.10.1
+. "$dir/node.sh"
 
 fail() { echo "$*" >&2; exit 1; }
 
@@ -59,7 +59,7 @@ possible() {
 
 up() {
 	mkdir -p "$1"/{bin,kube,node,shared}
-	cp "$self" "$1"; cp "${@:4}" "$1/bin"
+	cp "$self" "$dir/node.sh" "$1"; cp "${@:4}" "$1/bin"
 	echo $$ >"$1/pid"
 	exec "${isolated[@]}" "$3/usr/bin/tini-static" -- "$1/lab.sh" run_lab "$2" "$3"
 }
@@ -70,47 +70,9 @@ run_lab() {
 	for m in $(awk '$3 ~ /^cgroup/ { print $2 }' /proc/mounts); do mount -o remount,bind,ro "$m"; done
 	ip link set lo up; ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up
 	for key in id hostkey; do ssh-keygen -q -t ed25519 -N '' -f $key; done
-	kube/bin/kubeadm version -o short | sed 's/[-+].*//' >version
-	write_images
-	write_runc
+	prepare_containers
 	touch up
 	exec sleep infinity
-}
-
-# write_images writes all images as one layer with busybox. The large programs are mounted: see write_runc.
-write_images() (
-	mkdir -p image/root/{bin,lib64}; cd image
-	cp ../node/usr/bin/tini-static "$(find ../node -name busybox -path '*/bin/*')" root/bin
-	for p in sh sleep cat; do ln -s busybox root/bin/$p; done
-	ln -s usr/local/bin/requorum root/requorum
-	cp /lib64/ld-linux-x86-64.so.2 root/lib64
-	tar -C root -cf layer.tar .
-	config='{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:%s"]},
-		"config":{"Env":["PATH=/usr/local/bin:/usr/local/sbin:/bin"],"Entrypoint":[%s]}}'
-	sum=$(sha256sum layer.tar | cut -c -64)
-	printf "$config" "$sum" '"tini-static","--","sleep","99999999"' >pause.json
-	printf "$config" "$sum" '"/requorum"' >requorum.json
-	tags=$(printf '"registry.k8s.io/%s",' etcd:3.6.5-0 kube-{apiserver,controller-manager,scheduler}:"$(<../version)")
-	cat >manifest.json <<-END
-		[{"Config":"pause.json","Layers":["layer.tar"],"RepoTags":[$tags"$pause"]},
-		{"Config":"requorum.json","Layers":["layer.tar"],"RepoTags":["docker.io/library/requorum:latest"]}]
-	END
-	tar -cf ../images.tar layer.tar ./*.json
-)
-
-# write_runc writes a runc that mounts the programs into each container. With --rootless, it accepts read-only cgroups.
-write_runc() {
-	cat >bin/runc <<-'END'
-		#!/bin/sh
-		bind() { printf '{"source":"%s","destination":"%s","type":"bind","options":["bind","ro"]},' "$@"; }
-		for arg; do
-		  [ "$last" != --bundle ] ||
-		    sed -i "s|\"mounts\":\[|&$(bind /mnt/bin /usr/local/bin /mnt/kube/bin /usr/local/sbin)|" "$arg/config.json"
-		  last=$arg
-		done
-		exec /mnt/node/usr/sbin/runc --rootless=true "$@"
-	END
-	chmod +x bin/runc
 }
 
 lab_boot() {
@@ -182,55 +144,10 @@ start_sshd() {
 }
 
 start_containerd() {
-	mkdir -p /etc/cni/net.d /etc/containerd
-	cat >/etc/cni/net.d/10.conflist <<-END
-		{"cniVersion":"0.4.0","name":"pods","plugins":[{"type":"bridge","bridge":"cni0","isGateway":true,
-		"ipam":{"type":"host-local","subnet":"10.244.$1.0/24","routes":[{"dst":"0.0.0.0/0"}]}}]}
-	END
-	cat >/etc/containerd/config.toml <<-END
-		version = 2
-		disabled_plugins = ["io.containerd.internal.v1.opt"]
-		[plugins."io.containerd.grpc.v1.cri"]
-		sandbox_image = "$pause"
-		disable_cgroup = true
-		disable_apparmor = true
-		restrict_oom_score_adj = true
-		cni.bin_dir = "/mnt/node/usr/lib/cni"
-	END
+	configure_containerd "$1"
 	containerd >>/var/log/containerd.log 2>&1 &
 	await test -S /run/containerd/containerd.sock
 	ctr -n k8s.io images import /mnt/images.tar
-}
-
-# Leaders get twice the usual time, so that they keep their Leases on a busy machine.
-write_kubeadm_config() {
-	local patient='{name: leader-elect-lease-duration, value: 30s}, {name: leader-elect-renew-deadline, value: 25s}'
-	cat >/root/kubeadm.yaml <<-END
-		apiVersion: kubeadm.k8s.io/v1beta4
-		kind: InitConfiguration
-		nodeRegistration: {imagePullPolicy: Never, taints: [], ignorePreflightErrors: [all]}
-		skipPhases: [addon]
-		timeouts: {kubernetesAPICall: 4m}
-		---
-		apiVersion: kubelet.config.k8s.io/v1beta1
-		kind: KubeletConfiguration
-		cgroupDriver: cgroupfs
-		cgroupsPerQOS: false
-		enforceNodeAllocatable: [none]
-		failSwapOn: false
-		oomScoreAdj: 0
-		resolvConf: ""
-		imageGCHighThresholdPercent: 100
-		evictionHard: {nodefs.available: "0%", imagefs.available: "0%"}
-		featureGates: {KubeletInUserNamespace: true}
-		---
-		apiVersion: kubeadm.k8s.io/v1beta4
-		kind: ClusterConfiguration
-		kubernetesVersion: $(</mnt/version)
-		controlPlaneEndpoint: 10.77.0.11:6443
-		controllerManager: {extraArgs: [$patient]}
-		scheduler: {extraArgs: [$patient]}
-	END
 }
 
 # write_systemctl writes a systemctl that can only report and restart the kubelet of run_kubelet.
