@@ -1,4 +1,87 @@
 package hosts
 
-// kubernetesInstallations are the installations whose client is Kubernetes.
-var kubernetesInstallations []installation
+import (
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/internal/etcdtest"
+)
+
+var kubernetesInstallations = []installation{
+	kubeadmOn("kubeadm on one node", 1),
+	kubeadmOn("kubeadm on three nodes", 3),
+	kubespray,
+}
+
+const kubernetesClient = "Kubernetes, with encrypted Secrets"
+
+var (
+	kubernetesSetUp  = []string{installPackage, exportLogin, "requorum init dcs --store " + amazonStore + " --encrypt"}
+	kubernetesRepair = instructions{kubernetesEmergency, []string{"requorum repair dcs"}}
+)
+
+// kubeadmOn returns a control plane whose etcd runs in static pods. Only containers have etcd in their PATH.
+func kubeadmOn(name string, hosts int) installation {
+	return installation{
+		name: name, client: kubernetesClient, isInCI: hosts == 1,
+		hosts: hosts, system: debianRoot, install: installKubeadm,
+		equipment: func(t testing.TB) equipment {
+			etcd := etcdtest.Binary(t, "etcd", etcdtest.V36)
+			return withKubernetes(t, equipment{binds: map[string]string{"/mnt/bin/etcd": etcd}})
+		},
+		setUp:  instructions{"setup/kubeadm.md", kubernetesSetUp},
+		repair: kubernetesRepair,
+	}
+}
+
+// kubeadmSettings mount the encryption configuration from a directory of its own.
+const kubeadmSettings = `apiServer:
+  extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/enc/enc.yaml}]
+  extraVolumes: [{name: enc, hostPath: /etc/kubernetes/enc, mountPath: /etc/kubernetes/enc, readOnly: true}]
+`
+
+type kubeadmLayout struct{ *kubeUser }
+
+func installKubeadm(l *life) layout {
+	l.logControlPlane()
+	encryption := newEncryptionConfig("aescbc")
+	for _, h := range l.all {
+		h.installKubelet(l.t)
+		h.file(l.t, "/etc/kubernetes/enc/enc.yaml", encryption, 0o600)
+	}
+	l.all[0].initControlPlane(l.t, kubeadmSettings)
+	for _, h := range l.all[1:] {
+		h.joinControlPlane(l.t, l.all[0])
+	}
+	return kubeadmLayout{newKubeUser(l, len(l.all))}
+}
+
+// loseData returns when the kubelet has started the first member again, as an empty cluster.
+func (k kubeadmLayout) loseData() {
+	k.shell("kill -STOP $(pidof etcd)", k.all...)
+	k.shell("rm -r "+debianData+"/member; kill -KILL $(pidof etcd)", k.all...)
+	until(k.t, "an empty Kubernetes", func() bool {
+		out, _ := k.all[0].try(k.t, "kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf", "--request-timeout=5s",
+			"get", "serviceaccount", "app")
+		return strings.Contains(out, "NotFound")
+	})
+}
+
+func (k kubeadmLayout) comeBack() {
+	const config = " --config /etc/kubernetes/requorum-kubeadm.yaml"
+	const initialize = "kubeadm init" + config
+	k.placeholders = append(k.placeholders, initialize, initialize+withoutPreflight)
+	for _, h := range k.all {
+		h.installKubelet(k.t)
+	}
+	k.follow(instructions{kubernetesEmergency,
+		[]string{installPackage, exportLogin, recoverKubernetes, "requorum restore-files dcs"}})
+	for _, h := range k.all {
+		k.enter(h, kubernetesEmergency, initialize)
+	}
+	k.enter(k.all[0], kubernetesEmergency, "requorum restore dcs")
+	for _, h := range k.all {
+		k.enter(h, kubernetesEmergency, "kubeadm init phase kubelet-finalize all"+config)
+	}
+	k.enter(k.all[0], kubernetesEmergency, "requorum init dcs")
+}

@@ -112,11 +112,7 @@ mount_disk() {
 	for d in etc usr; do mount -t overlay overlay -o "lowerdir=/$d,upperdir=$PWD/$d,workdir=$PWD/$d.work" /$d; done
 	for d in var root tmp; do mount --bind $d /$d; done
 	mount -t tmpfs -o mode=755 tmpfs /run
-	# The kubelet would set these for the real machine.
-	for s in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1} \
-		kernel/keys/{root_maxkeys=1000000,root_maxbytes=25000000}; do
-		echo "${s#*=}" >"/run/${s##*/}"; mount --bind "/run/${s##*/}" "/proc/sys/${s%=*}"
-	done
+	cover_sysctls
 	mount --make-rshared /
 	ln -sf /mnt/bin/requorum /mnt/kube/bin/kube{adm,ctl} /usr/local/bin # for commands through SSH
 	[ -e machine-id ] || tr -d - </proc/sys/kernel/random/uuid >machine-id

@@ -24,6 +24,7 @@ func (n *node) startS3(t *testing.T) {
 // offer the chart or init, so each gets its own bucket and directory.
 func readCommands(page string) (blocks []string) {
 	inLab := strings.NewReplacer("IMAGE", "requorum:latest", "…", "dummy",
+		"apt-get install ./requorum_*.deb", "", "=ACCESS_KEY", "=dummy", "=SECRET_KEY", "=dummy",
 		"requorum init", "mkdir init; cd init; requorum init",
 		"deploy/helm/requorum", chart, "helm ", helm, "bucket=backups", "bucket="+page,
 		"?region=eu-central-1", "?region=us-east-1&path_style=true&endpoint="+s3URL,

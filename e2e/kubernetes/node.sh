@@ -96,3 +96,11 @@ write_kubeadm_config() {
 		scheduler: {extraArgs: [$patient]}
 	END
 }
+
+# cover_sysctls mounts files over the sysctls that the kubelet would set for the real machine.
+cover_sysctls() {
+	for s in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1} \
+		kernel/keys/{root_maxkeys=1000000,root_maxbytes=25000000}; do
+		echo "${s#*=}" >"/run/${s##*/}"; mount --bind "/run/${s##*/}" "/proc/sys/${s%=*}"
+	done
+}
