@@ -220,6 +220,8 @@ func (h *debian) createDisk(t testing.TB) {
 	h.file(t, "/etc/ssh/sshd_config", "HostKey /etc/ssh/hostkey\nAuthorizedKeysFile /etc/ssh/authorized_keys\nUsePAM "+
 		"no\nUseDNS no\nMaxStartups 100\n", 0o644)
 	h.file(t, "/var/log/journal/README", "the journal outlives a reboot\n", 0o644)
+	// An empty file masks a unit. With CAP_NET_ADMIN, this one would delay network-online.target by two minutes.
+	h.file(t, "/etc/systemd/system/systemd-networkd-wait-online.service", "", 0o644)
 }
 
 // sweepDisks unmounts the disks that tests left that were killed.
