@@ -92,6 +92,17 @@ func TestRepairWhileEtcdRefuses(t *testing.T) {
 	}
 }
 
+// After auth enable, the certificate still logs in, and has no rights.
+func TestRepairWithoutRights(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteOptions{etcd: etcdtest.Options{Members: 1, TLS: true}})
+	s.put(1, 3)
+	s.backup()
+	s.EnableAuth(t, "secret")
+	s.run("check").Exits(t, 3, "can take no backup", "grant-role")
+	s.run("repair", "--yes").Exits(t, command.ExitError, "grant-role", "nothing was changed")
+}
+
 func TestRepairWithExpiredCertificates(t *testing.T) {
 	t.Parallel()
 	// expire returns a site whose etcd has a certificate in a directory, which has expired since its start.

@@ -68,6 +68,14 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 	then := slices.DeleteFunc(slices.Clone(plan.Members), func(m Member) bool {
 		return slices.Contains(plan.Lost, m.Name)
 	})
+	if slices.ContainsFunc(then, func(m Member) bool { return slices.Contains(without, m.Name) }) {
+		var flags []string
+		for _, name := range without {
+			flags = append(flags, "--without", name)
+		}
+		return nil, fmt.Errorf("run %s is unfinished, and can continue only with all its members: undo it with %q, and "+
+			"then repeat this command", plan.Run, r.commandLine("rollback", flags...))
+	}
 	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
 		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+
 			"since it was planned: continue with the earlier configuration and --without, or undo the run "+

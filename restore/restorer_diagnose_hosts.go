@@ -191,6 +191,13 @@ func describeOpenRun(cluster string, states map[string]State) *decide.OpenRun {
 		return nil
 	}
 	isExchanged := func(name string) bool { return !states[name].Journal.Here.SwapBegun.IsZero() }
+	journaled := maps.Clone(states)
+	for name, s := range journaled { // their files were not compared, which the command does
+		s.Intact = true
+		journaled[name] = s
+	}
+	isLost := func(name string) bool { return slices.Contains(last.Plan.Lost, name) }
 	return &decide.OpenRun{ID: last.Plan.Run, Resume: last.Plan.resumedBy(decide.Request{Cluster: cluster}),
+		Members: slices.DeleteFunc(last.Plan.memberNames(), isLost), IsOpened: last.Plan.opened(journaled),
 		IsNeedless: last.Plan.Live != nil && !last.Plan.Abandoned && !slices.ContainsFunc(last.Members, isExchanged)}
 }

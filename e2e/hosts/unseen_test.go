@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/halt"
 	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
@@ -48,5 +49,26 @@ func TestRepairComparesPatroniWithoutTheStore(t *testing.T) {
 	r := s.requorum("repair").Exits(t, command.ExitPartly, "Not compared: store main")
 	if strings.Contains(r.Stdout, "the nodes of") || strings.Contains(r.Stderr, "Is it true") {
 		t.Errorf("Patroni was not compared, or seems to know a later state:\n%s", r)
+	}
+}
+
+// A machine dies in the middle of a restore. One repair undoes that run, and restores the others.
+func TestRepairAfterAMachineDiedDuringARestore(t *testing.T) {
+	need.Tier(t, need.Nightly)
+	t.Parallel()
+	s := newScene(t, incident{})
+	s.loseAll()
+	point := halt.AfterStep(t, s.states(), "exchange")
+	run := command.Start(t, s.all[0].login(t, s3Login...), "sh", "-c",
+		"echo $$ >/root/pid; exec requorum restore dcs --yes")
+	point.Await(t, run.Ended(), run.Stderr.String)
+	s.shell("kill -9 $(cat /root/pid)", s.all[0])
+	point.Release()
+	s.all[2].cut(t)
+
+	s.requorum("repair").Exits(t, command.ExitPartly, "nothing answers on h3", "old data on 2 members",
+		"new data on 2 members")
+	if lost := s.countLost(); lost > 0 {
+		t.Errorf("%d acknowledged writes are lost", lost)
 	}
 }

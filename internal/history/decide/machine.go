@@ -46,4 +46,7 @@ type OpenRun struct {
 	Resume advice.Command
 	// IsNeedless means that the run is a live drill that has changed no data. It is no reason to stop a cluster.
 	IsNeedless bool
+
+	Members  []string // that it needs to continue
+	IsOpened bool     // its new cluster may have served
 }

@@ -99,8 +99,13 @@ func (c *cluster) waitForMachines(cause Cause) []Cause {
 	if len(blocked) > 0 {
 		return []Cause{cause}
 	}
-	return []Cause{cause, {Kind: Unreachable, Members: silent, Remedy: new(c.giveUp(silent)),
-		What: "a restore needs every machine, and nothing answers on " + list(silent)}}
+	return []Cause{cause, c.askWhetherGone(silent)}
+}
+
+// askWhetherGone returns the cause for silent machines that a restore needs.
+func (c *cluster) askWhetherGone(silent []string) Cause {
+	return Cause{Kind: Unreachable, Members: silent, Remedy: new(c.giveUp(silent)),
+		What: "a restore needs every machine, and nothing answers on " + list(silent)}
 }
 
 func (d Divergence) String() string {

@@ -29,8 +29,28 @@ func (c *cluster) findUnfinished() []Cause {
 		found.Remedy = new(c.run("rollback").Noting("undoes it, while etcd continues to serve"))
 	case !c.serves():
 		found.What += ": do not start etcd by hand"
+		return c.mindLostMachines(found)
 	}
 	return []Cause{found}
+}
+
+// mindLostMachines holds an unfinished run back until each of its machines answers, or is given up. Without one, a run
+// that has not started its cluster can only be undone.
+func (c *cluster) mindLostMachines(unfinished Cause) []Cause {
+	isNeeded := func(m Member) bool { return slices.Contains(c.Unfinished.Members, m.Name) }
+	gone := c.membersWith(func(m Member) bool { return isNeeded(m) && slices.Contains(c.Gone, m.Name) })
+	silent := c.membersWith(func(m Member) bool {
+		return isNeeded(m) && c.isUnreachable(m) && !slices.Contains(gone, m.Name)
+	})
+	switch {
+	case len(silent) > 0:
+		unfinished.Remedy, unfinished.Otherwise = nil, c.byHand("bring back "+list(silent))
+		return []Cause{unfinished, c.askWhetherGone(silent)}
+	case len(gone) > 0 && !c.Unfinished.IsOpened:
+		unfinished.Remedy = new(c.run("rollback").With(advice.Each("--without", gone...)...).
+			Noting("undoes it on the other members, before the next remedy"))
+	}
+	return []Cause{unfinished}
 }
 
 // orderReplacement puts an unfinished replacement after the remedies that it needs: a quorum, members that run, and

@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/internal/history/state"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/problem"
 	"github.com/requorum/requorum/storage/repository"
 )
 
@@ -50,6 +51,9 @@ func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, f
 	keys, countErr := t.countKeys(ctx, c.Members)
 	if countErr == nil {
 		c.Facts.Deletion, c.Facts.Missing = history.CompareRunning(keys)
+	} else if errors.Is(countErr, cluster.ErrAuth) { // the read that shows a healthy member needs no right
+		c.add(health.Failure(problem.Unknown, health.Access, "etcd refuses to show its keys, so this login can take no "+
+			"backup", countErr))
 	}
 	if err = cmp.Or(err, countErr); err != nil {
 		c.addUnseen("whether keys were deleted: " + err.Error())

@@ -55,9 +55,12 @@ func reverts(p restore.Plan) bool {
 	return slices.ContainsFunc(p.Steps, func(s restore.Step) bool { return s.Kind == restore.StepRevert })
 }
 
+// memberNames returns the members that a plan works on.
 func memberNames(p restore.Plan) (names []string) {
 	for _, m := range p.Members {
-		names = append(names, m.Name)
+		if !slices.Contains(p.Lost, m.Name) {
+			names = append(names, m.Name)
+		}
 	}
 	return names
 }

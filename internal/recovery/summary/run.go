@@ -29,7 +29,7 @@ func (w *Writer) Done(stage, detail string) {
 	if restore.StepKind(stage) == restore.StepStart && detail != "" {
 		w.unstarted = ", but " + detail
 	}
-	members := catalog.Count(len(w.plan.Members), "member")
+	members := catalog.Count(len(memberNames(w.plan)), "member")
 	texts := map[restore.StepKind]string{
 		restore.StepExchange: "new data on " + members,
 		restore.StepRevert:   "old data on " + members,
