@@ -44,6 +44,11 @@ func dial(ctx context.Context, o cluster.Options, seed maphash.Seed) (client, er
 	if o.Dial != nil {
 		config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(o.Dial)}
 	}
+	if o.Username != "" {
+		// Other members can reject a new token until they have applied the login, and the client logs in before each
+		// stream. Without its service config, it stays with one member instead of taking turns.
+		config.DialOptions = append(config.DialOptions, grpc.WithDisableServiceConfig())
+	}
 	c, err := clientv3.New(config)
 	if err != nil {
 		return client{}, fmt.Errorf("connect to %s: %w", strings.Join(o.Endpoints, ", "), err)

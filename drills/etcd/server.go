@@ -128,8 +128,10 @@ func (s *program) Start(ctx context.Context) error {
 	defer log.Close()
 	cmd := exec.Command(s.path, s.args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// The environment can contain settings for another etcd.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") })
+	// The environment can contain settings for another etcd, and the socket at which systemd listens to the service.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "ETCD_") || strings.HasPrefix(v, "NOTIFY_SOCKET=")
+	})
 	done := make(chan struct{})
 	var exit error
 	err = child.Start(cmd, func(err error) {

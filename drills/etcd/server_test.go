@@ -34,9 +34,10 @@ func TestVersion(t *testing.T) {
 // The report of a drill must report why another etcd program did not start.
 func TestProgramRejectsFlags(t *testing.T) {
 	t.Setenv("ETCD_NAME", "of-the-service")
+	t.Setenv("NOTIFY_SOCKET", "of-the-service")
 	dir := t.TempDir()
 	s := &sandbox{Options: Options{Program: script(t,
-		`echo "unknown flag, name from environment: '$ETCD_NAME'"; exit 2`)}}
+		`echo "unknown flag, name from environment: '$ETCD_NAME$NOTIFY_SOCKET'"; exit 2`)}}
 	server := s.newServer(drills.Place{Name: "m1", Dir: dir, DataDir: filepath.Join(dir, "data")})
 	err := server.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "unknown flag, name from environment: ''") {
