@@ -38,6 +38,22 @@ requorum -c /var/lib/requorum/repair/etcd.yaml restore etcd --from file:snapshot
 			"greeting\nhello")
 }
 
+// A new machine gets its password file from etcdctl's variable, but not for another user or an untrusted configuration.
+func TestRecoverWithEtcdctlUser(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `up one 2379; ctl=`+etcdtest.Binary(t, "etcdctl", etcdtest.Latest)+`
+$ctl user add root:secret; $ctl user grant-role root root; $ctl auth enable
+export ETCDCTL_USER=root:secret
+requorum init dcs --store store --encrypt --spool-dir spool --allow-tmpfs-spool
+rm requorum.yaml requorum.password
+recover="requorum config recover dcs --store store"
+$recover -f untrusted.yaml
+ETCDCTL_USER=ann:secret $recover --identity-file requorum.key -f ann.yaml
+test ! -e requorum.password
+$recover --identity-file requorum.key; stat -c 'mode %a' requorum.password
+ETCDCTL_USER= requorum backup dcs`).Exits(t, command.ExitOK, "requorum.password gets the password", "mode 600")
+}
+
 // init finds the authority of Patroni's REST API in the configuration of a node. Without it, the setting is named.
 func TestInitWithPatronisOwnAuthority(t *testing.T) {
 	t.Parallel()

@@ -30,6 +30,8 @@ type Recovery struct {
 	Identities   []age.Identity     // can be empty
 	IdentityFile *seal.IdentityFile // nil if the person gave no such file
 	To           string             // the file that the caller will write, or - for stdout
+	// Username and Password are the person's login to etcd. They can be empty.
+	Username, Password string
 
 	// FindPoint resolves a state in Repository. The recovery closes the finder.
 	FindPoint func(context.Context, state.Request) (*state.Finder, state.Point, error)
@@ -69,6 +71,9 @@ func (r Recovery) recoverText(ctx context.Context, m catalog.Manifest,
 	var keyErr error
 	raw, err := config.Amend(m.Config, func(top, keys map[string]any) {
 		r.recoverIdentity(keys, files)
+		if m.Signed { // else an intruder could have chosen the endpoints that get the password
+			r.recoverPassword(keys, files)
+		}
 		keyErr = r.recoverSigners(keys, files)
 		config.DropListedEndpoints(keys)
 		listStoredFiles(keys, m)

@@ -19,12 +19,17 @@ type RecoveredKeys struct {
 	identityCopy []byte // the text of IdentityFile, if it is a copy for the service
 	signing      string // the file of the new signing key
 	private      []byte
+
+	passwordFile, password string // empty unless the file is new
 }
 
 // Write writes the new key files. Call it only after the configuration is written.
 func (k RecoveredKeys) Write() (err error) {
 	if k.identityCopy != nil {
 		err = disk.WriteNew(k.IdentityFile, k.identityCopy)
+	}
+	if k.passwordFile != "" {
+		err = errors.Join(err, disk.WriteNew(k.passwordFile, []byte(k.password)))
 	}
 	if k.signing == "" {
 		return err
@@ -49,15 +54,31 @@ func (r Recovery) recoverIdentity(keys map[string]any, files *RecoveredKeys) {
 	}
 }
 
+// recoverPassword replaces a password file that this machine lacks, if the person has the password of the same user.
+func (r Recovery) recoverPassword(keys map[string]any, files *RecoveredKeys) {
+	file, _ := keys["password_file"].(string)
+	if file == "" || r.hasFile(file) || r.Password == "" || keys["username"] != r.Username || r.To == "-" {
+		return
+	}
+	files.passwordFile, files.password = UnusedPath(filepath.Join(filepath.Dir(r.To), "requorum"), ".password"), r.Password
+	keys["password_file"] = filepath.Base(files.passwordFile)
+	r.Note("%s gets the password of ETCDCTL_USER", files.passwordFile)
+}
+
+// hasFile reports whether a file that the configuration names is on this machine.
+func (r Recovery) hasFile(path string) bool {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(r.To), path)
+	}
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
+}
+
 // recoverSigners gives a cluster the signers that the person gave. A signing key that this machine lacks is replaced
 // by a new one, because an unsigned backup would look like that of an intruder.
 func (r Recovery) recoverSigners(keys map[string]any, files *RecoveredKeys) (err error) {
 	signers := r.Cluster.Signers
-	key, _ := keys["signing_key_file"].(string)
-	if !filepath.IsAbs(key) {
-		key = filepath.Join(filepath.Dir(r.To), key)
-	}
-	if info, statErr := os.Stat(key); statErr != nil || info.IsDir() {
+	if key, _ := keys["signing_key_file"].(string); !r.hasFile(key) {
 		delete(keys, "signing_key_file")
 		if len(signers) > 0 && r.To != "-" {
 			files.private, files.NewSigner, err = NewSigningKey()

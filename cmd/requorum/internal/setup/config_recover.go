@@ -80,8 +80,13 @@ func runConfigRecover(ctx context.Context, env *wiring.Env, name string, from wi
 	if err != nil {
 		return err
 	}
+	username, password, err := wiring.ReadEtcdctlUser(env.App)
+	if err != nil {
+		return err
+	}
 	got, err := setup.Recovery{
 		Found: t.Config, Cluster: t.Cluster, Repository: repo, Identities: ids, IdentityFile: t.IdentityFile, To: to,
+		Username: username, Password: password,
 		FindPoint: func(ctx context.Context, r state.Request) (*state.Finder, state.Point, error) {
 			return t.FindPointIn(ctx, repo, r)
 		},
