@@ -54,6 +54,21 @@ $recover --identity-file requorum.key; stat -c 'mode %a' requorum.password
 ETCDCTL_USER= requorum backup dcs`).Exits(t, command.ExitOK, "requorum.password gets the password", "mode 600")
 }
 
+// The service runs a drill right after init, with the machine's etcd program. Another init must not find that server.
+func TestInitDuringDrill(t *testing.T) {
+	t.Parallel()
+	inPrivate(t, `up one 2379; $init
+cat >halting <<END
+#!/bin/sh
+[ "\$1" = --version ] || kill -STOP \$PPID
+exec $PWD/etcd "\$@" 2>>$PWD/log
+END
+chmod +x halting; sed -i "s|^    members:|    etcd_binary: $PWD/halting\n&|" requorum.yaml
+: >log; requorum drill dcs &
+timeout 2m sh -c 'until grep -q "ready to serve client" log; do sleep .1; done'
+$init -c second.yaml --path second`).Exits(t, command.ExitOK, "wrote second.yaml")
+}
+
 // init finds the authority of Patroni's REST API in the configuration of a node. Without it, the setting is named.
 func TestInitWithPatronisOwnAuthority(t *testing.T) {
 	t.Parallel()

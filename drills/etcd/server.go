@@ -14,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/drills"
 	"github.com/requorum/requorum/internal/etcd/embedded"
+	"github.com/requorum/requorum/internal/etcd/etcdflags"
 	"github.com/requorum/requorum/internal/sys/child"
 )
 
@@ -132,6 +133,7 @@ func (s *program) Start(ctx context.Context) error {
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "ETCD_") || strings.HasPrefix(v, "NOTIFY_SOCKET=")
 	})
+	cmd.Env = append(cmd.Env, etcdflags.SandboxMark)
 	done := make(chan struct{})
 	var exit error
 	err = child.Start(cmd, func(err error) {

@@ -68,7 +68,7 @@ func serversBeside(ctx context.Context, containers []Server) ([]Server, error) {
 		if slices.ContainsFunc(containers, func(s Server) bool { return s.PID == candidate.PID }) {
 			continue
 		}
-		if proc, ok := readProcess(candidate.PID, ownsServerDirs); ok {
+		if proc, ok := readProcess(candidate.PID, ownsServerDirs); ok && !slices.Contains(proc.env, etcdflags.SandboxMark) {
 			all = append(all, foundServer{serverOf(ctx, proc), proc})
 		}
 	}

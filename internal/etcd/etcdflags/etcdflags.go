@@ -37,6 +37,9 @@ func (s Settings) List(name string) (values []string) {
 	return values
 }
 
+// SandboxMark is in the environment of the temporary servers of a drill, so that no search takes them for a cluster.
+const SandboxMark = "REQUORUM_SANDBOX=1"
+
 // IsServer reports whether the arguments, without the program, start a member and not a proxy.
 func IsServer(args []string) bool {
 	return len(args) == 0 || args[0] != "gateway" && args[0] != "grpc-proxy"
