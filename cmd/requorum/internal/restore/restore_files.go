@@ -178,5 +178,8 @@ func printNextSteps(t *wiring.Target, plan *restorefiles.Plan, f wiring.RestoreF
 		t.PrintNote("warning: install no control plane before etcd has its data: " + harm)
 		t.PrintNote("Next, if etcd is new and empty:\n  %s\nthen install the control plane on %s with its installer",
 			spellRestore(t, f, "--replace-healthy", t.Cluster.Name), strings.Join(plan.Uninstalled, ", "))
+		if len(plan.Uninstalled) > 1 {
+			t.PrintNote("Begin with one machine: kubeadm join refuses the others until kubectl shows them as NotReady.")
+		}
 	}
 }

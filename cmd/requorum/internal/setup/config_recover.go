@@ -130,40 +130,57 @@ func printRecovered(a *cli.App, m catalog.Manifest, missing []string, to string)
 	for _, key := range missing {
 		a.PrintNote("  fill in: %s", safetext.Line(key))
 	}
-	if to != "-" {
-		if !m.Signed {
-			a.PrintNote("warning: the file is untrusted: its head lists the commands and addresses in it")
-		}
-		if setup.ServiceFor(to) != nil {
-			printRestoreSteps(a, m, to)
-		} else {
-			a.PrintNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
-		}
-		if len(m.Files) > 0 {
-			a.PrintNote("or, on new machines: %s", safetext.Command("requorum", "-c", to, "restore-files", m.Cluster))
-		}
+	if to == "-" {
+		return
+	}
+	if !m.Signed {
+		a.PrintNote("warning: the file is untrusted: its head lists the commands and addresses in it")
+	}
+	if setup.ServiceFor(to) != nil {
+		printRestoreSteps(a, m, to)
+		return
+	}
+	a.PrintNote("next, when you have read it: %s", safetext.Command("requorum", "-c", to, "config", "check"))
+	if len(m.Files) > 0 {
+		a.PrintNote("or, on new machines: %s", safetext.Command("requorum", "-c", to, "restore-files", m.Cluster))
 	}
 }
 
 // printRestoreSteps prints what follows when the service has its configuration back.
 func printRestoreSteps(a *cli.App, m catalog.Manifest, file string) {
+	a.PrintNote("next, if machines of the cluster still exist:\n  %s", safetext.Command("requorum", "repair", m.Cluster))
+	a.PrintNote("or, if all are lost and stay off, %s", describeNewMachines(m, file))
+	a.PrintNote("then start the service:\n  %s", safetext.Command("requorum", "init", m.Cluster))
+}
+
+// describeNewMachines returns the steps that bring a backup to new machines. Its files come before its data.
+func describeNewMachines(m catalog.Manifest, file string) string {
+	restoreFiles := "\n  " + safetext.Command("requorum", "restore-files", m.Cluster)
+	if hasKubeadmFiles(m) {
+		return "give the new ones the old names and addresses. Before you install a control plane, run this command, " +
+			"and the steps that it prints:" + restoreFiles
+	}
+	steps := "write the new ones under members in " + file + ", and run:"
+	if len(m.Files) > 0 {
+		steps += restoreFiles
+	}
 	restore := []string{"requorum", "restore", m.Cluster}
 	for _, member := range m.Members {
 		if !member.Learner && member.Name != "" { // one that has never started has no name
 			restore = append(restore, "--fenced", member.Name)
 		}
 	}
-	a.PrintNote("next, if machines of the cluster still exist:\n  %s", safetext.Command("requorum", "repair", m.Cluster))
-	a.PrintNote("or, if all are lost and stay off, write the new ones under members in %s, and run:\n  %s", file,
-		safetext.Command(restore...))
-	a.PrintNote("then start the service:\n  %s", safetext.Command("requorum", "init", m.Cluster))
+	return steps + "\n  " + safetext.Command(restore...)
+}
+
+func hasKubeadmFiles(m catalog.Manifest) bool {
+	return slices.ContainsFunc(m.Files, func(file string) bool { return strings.HasPrefix(file, "/etc/kubernetes/") })
 }
 
 // printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
 // after the restore as that of an intruder.
 func printPodSigners(a *cli.App, m catalog.Manifest, files setup.RecoveredKeys) {
-	isOfKubeadm := func(file string) bool { return strings.HasPrefix(file, "/etc/kubernetes/") }
-	if slices.ContainsFunc(m.Files, isOfKubeadm) && files.NewSigner != "" {
+	if hasKubeadmFiles(m) && files.NewSigner != "" {
 		a.PrintNote("if you use requorum's Helm chart, let it trust this machine after the restore:\n"+
 			"  helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={%s}'",
 			strings.Join(setting.Texts(files.Signers), ","))
