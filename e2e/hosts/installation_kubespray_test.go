@@ -154,8 +154,10 @@ func (k kubesprayLayout) loseData() {
 
 func (k kubesprayLayout) comeBack() {
 	installKubesprayEtcd(k.life)
-	k.follow(instructions{kubernetesEmergency, []string{installPackage, exportLogin, recoverKubernetes,
-		"requorum restore-files dcs", "requorum restore dcs --replace-healthy dcs"}})
+	k.follow(instructions{kubernetesEmergency, []string{installPackage, exportLogin, recoverKubernetes}})
+	const restore = "restore dcs --replace-healthy dcs"
+	k.enter(k.all[0], kubernetesEmergency, "requorum restore-files dcs").Exits(k.t, command.ExitOK, restore, "NotReady")
+	k.enter(k.all[0], kubernetesEmergency, "requorum "+restore)
 	k.shell("test ! -e /etc/kubernetes", k.all[kubesprayAPIServers:]...)
 	initKubesprayControlPlane(k.life)
 	k.placeholders = append(k.placeholders, "OTHERS", k.all[1].name)

@@ -19,6 +19,7 @@ const (
 	withoutPreflight = " --ignore-preflight-errors=all"
 )
 
+// containerdUnit also gives the kubelet stand-ins for what belongs to the real machine.
 const containerdUnit = `[Service]
 Type=notify
 Environment=PATH=/mnt/bin:/mnt/node/usr/bin:/usr/sbin:/usr/bin
