@@ -154,7 +154,8 @@ func (r *backupRun) refuseFile(f snapshotFile, running identity.Cluster) error {
 	case last == nil:
 		return nil
 	case byText.Relate(f.cluster, identity.Stored(*last)) == identity.Other:
-		return refuse(other, "is of %s, and backup %s is of %s", f.cluster, last.ID, identity.Stored(*last))
+		stored := identity.Cluster{Members: identity.Stored(*last).Members} // lineOfFile may have made its id
+		return refuse(other, "is of %s, and backup %s is of %s", f.cluster, last.ID, stored)
 	case f.report.Revision <= f.newest.Revision:
 		return refuse(stale, "has revision %d, and backup %s has %d already", f.report.Revision, f.newest.ID,
 			f.newest.Revision)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/history/readiness"
 )
 
 // orLaterBackup ends the detail of a wrong password. Only a restore has these flags.
@@ -22,7 +23,7 @@ func (pl *planner) checkStoredLogin(src *databaseSource) []Check {
 
 // checkLogin checks that the configured user can log in to the restored cluster. Otherwise nothing could be proven.
 func (pl *planner) checkLogin(p *preparedFile, report dbfile.Report) Check {
-	c := Check{Name: "credentials", Status: CheckOK}
+	c := Check{Name: readiness.LoginCheck, Status: CheckOK}
 	if !report.AuthEnabled {
 		c.Detail = "authentication is off in the source"
 		return c
@@ -47,7 +48,7 @@ func (pl *planner) checkLogin(p *preparedFile, report dbfile.Report) Check {
 
 // failedLogin returns the check for an error of [dbfile.CheckLogin].
 func failedLogin(err error) Check {
-	c := Check{Name: "credentials", Status: CheckFailed,
+	c := Check{Name: readiness.LoginCheck, Status: CheckFailed,
 		Detail: fmt.Sprintf("the restored cluster could not be proven: %v", err)}
 	switch {
 	case errors.Is(err, dbfile.ErrLoginMissing):

@@ -131,6 +131,10 @@ func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Mem
 	if member.WALDir != "" && s.WALFree > 0 && s.WALFree < s.FreeBytes {
 		m.DataDir, m.Free = member.WALDir, &s.WALFree
 	}
+	// Such an etcd can propose a request that the members which serve no longer know, and of which they die.
+	if s.Version != "" && lessVersion(s.Version, disk.Log.Version) && len(o.healthy) > 0 {
+		m.Settings = append(m.Settings, "its program is etcd "+s.Version+", and its data needs "+minor(disk.Log.Version))
+	}
 	m.ForcesNewCluster = findForceNewCluster(s)
 	for _, p := range s.Problems {
 		switch {

@@ -405,7 +405,7 @@ func (s *survey) findingOf(c Check) readiness.Finding {
 	case c.Name == "host" && err != nil: // the detail offers a flag of restore
 		f.What = err.Error()
 		return f.Offering(advice.CheckConfig().After("repair that"))
-	case c.Name == "credentials":
+	case c.Name == readiness.LoginCheck:
 		f.What = strings.TrimSuffix(c.Detail, orLaterBackup)
 		backup := advice.Run("backup", s.Cluster).OnlyIf("the user or the password has changed since the backup")
 		backup.Then = new(advice.CheckConfig())

@@ -146,6 +146,12 @@ func TestFailedStartBesideAQuorum(t *testing.T) {
 			t.Errorf("etcd's last words are missing: %s", r)
 		}
 	}
+
+	must(t, "cp", etcdtest.Binary(t, "etcd", etcdtest.V35), s.all[2].disk("root", "/opt/etcd"))
+	s.changeUnit(s.all[2], "wrong", "ExecStart=\nExecStart=/opt/etcd")
+	if r := s.requorum("repair", "--yes"); !says(r, "its program is etcd 3.5") || !says(r, "nothing was changed") {
+		t.Errorf("an older program must not be started, because it can end the others: %s", r)
+	}
 }
 
 // changeUnit writes a drop-in for etcd.

@@ -48,11 +48,13 @@ func (g Glance) AddTo(ctx context.Context, r *Result) {
 	r.Add(Hosts, g.compareMembers(ctx, r.Cluster)...)
 }
 
-// Correct adds the present failures to a stored result, and removes those of data that a restore has replaced.
+// Correct adds the present failures to a stored result, and removes those that a restore or a backup has outdated.
 func (g Glance) Correct(ctx context.Context, stored *Result) {
-	if data := stored.Part(Data); data.State == Failed {
-		lines, _ := g.Repository.Lines(ctx) // without them, the failure stays
-		*data = data.afterRestore(lines)
+	for _, p := range []*Part{stored.Part(Data), stored.Part(Clients)} { // both were found in the newest backup
+		if p.State == Failed {
+			lines, _ := g.Repository.Lines(ctx) // without them, the failure stays
+			*p = p.afterRestore(lines).afterBackup(g.Backups)
+		}
 	}
 	now := New(stored.Cluster, "", stored.Part(Data).Time)
 	g.AddTo(ctx, now)

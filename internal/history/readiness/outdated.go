@@ -31,13 +31,29 @@ func (p Part) forMembers(digest string) Part {
 	return p
 }
 
-// afterRestore returns a stored answer about the data as not tried, if a restore has replaced that data since.
+// afterRestore returns a stored answer as not tried, if a restore has replaced the data since.
 func (p Part) afterRestore(lines []catalog.Line) Part {
 	if current, _ := catalog.Current(lines); current.Run == "" || p.Time.Unix() > current.Time.Unix() {
 		return p
 	}
 	p.Findings = []Finding{tryAgain("database", "the cluster was restored since the last attempt")}
 	p.isOutdated = true
+	p.judge()
+	return p
+}
+
+// LoginCheck is whether the configured login works in the newest backup.
+const LoginCheck = "credentials"
+
+// afterBackup returns a stored part in which a failed login is not tried, if a later backup has the present users.
+func (p Part) afterBackup(backups []catalog.Snapshot) Part {
+	isLater := func(b catalog.Snapshot) bool { return !b.Imported && !b.Failed() && b.Time.After(p.Time) }
+	p.Findings = slices.Clone(p.Findings)
+	for i, f := range p.Findings {
+		if f.State == Failed && f.Check == LoginCheck && slices.ContainsFunc(backups, isLater) {
+			p.Findings[i], p.isOutdated = tryAgain(f.Check, "they failed in an earlier backup"), true
+		}
+	}
 	p.judge()
 	return p
 }

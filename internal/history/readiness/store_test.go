@@ -81,6 +81,16 @@ func TestResultIsAboutItsMembers(t *testing.T) {
 	}
 }
 
+// After a change of the password, the next backup ends the advice to configure the old one.
+func TestFailedLoginEndsWithTheNextBackup(t *testing.T) {
+	failed := Part{Time: begin, State: Failed, Findings: []Finding{{Check: LoginCheck, State: Failed}}}
+	for after, want := range map[time.Duration]State{-time.Minute: Failed, time.Minute: NotTried} {
+		if got := failed.afterBackup([]catalog.Snapshot{{Time: begin.Add(after)}}).State; got != want {
+			t.Errorf("with a backup %s after the attempt, the data is %s", after, got)
+		}
+	}
+}
+
 func TestStoredResultIsNotBelieved(t *testing.T) {
 	for text, isValid := range map[string]bool{
 		`{"ready": true, "parts": [{"name": "hosts", "state": "proven"}, {"name": "later"}]}`: true,
