@@ -18,6 +18,16 @@ func TestNewMachinesWithoutData(t *testing.T) {
 		// Patroni answers only when etcd has opened.
 		start(newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, nil, nil))
 	})
+	t.Run("the others are cloned before the release", func(t *testing.T) { // with the tag clonefrom, as Pigsty sets it
+		w := newWorld(t, agents.Options{AcceptUnverified: []string{"main"}}, nil, nil, nil)
+		w.r.base.Then = promotion{Timeline: 3, Leader: "db2"}
+		w.nodes["db1"], w.nodes["db2"], w.nodes["db3"] = downAs("primary", "stopped"), withoutData(), withoutData()
+		w.expect(12, "starting")
+		w.nodes["db1"], w.nodes["db2"], w.nodes["db3"] = replicaAt(3, 100), replicaAt(3, 90), replicaAt(3, 100)
+		w.expect(12, "starting", "may have rows") // db2 can have its own volume again
+		w.nodes["db2"] = replicaAt(3, 100)
+		w.expect(12, "db1")
+	})
 	t.Run("etcd first", func(t *testing.T) {
 		w := newWorld(t, agents.Options{}, nil, nil, nil)
 		w.expect(300, "paused", "first restore PostgreSQL on one node")

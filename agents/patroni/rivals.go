@@ -35,6 +35,7 @@ func findRivals(candidate contender, nodes []contender, then promotion) (rivals 
 		isRival := false
 		switch {
 		case !n.Position.isKnown() || n.Position.Timeline > at.Timeline:
+		case n.isGone() && n.Position == at: // a clone of the candidate, even if a node of its name has led
 		case n.Position.Timeline < at.Timeline:
 			hasLed := candidate.Name == then.Leader && n.Position.Timeline <= then.Timeline && n.evidence < primaryData
 			isRival = !isElected && !hasLed || n.undecided && !candidate.chosen && !hasAllRows
