@@ -41,7 +41,7 @@ LABS      := $(if $(SEEDS),6,3)
 WITH      :=
 SHRINK    := yes
 
-# The tier of a lab. `.ci/run` plays the labs of Docker and Kubernetes with TIER=ci.
+# The tier of a lab. `.ci/run` plays the labs of Docker and Kubernetes, and two installations, with TIER=ci.
 TIER      := nightly
 # For nightly: the names of the labs in e2e/nightly.txt that run. The default is all.
 ONLY      :=

@@ -21,7 +21,7 @@ if [ -z "${REQUORUM_DOCKER_LAB:-}" ]; then
 fi
 dir=$REQUORUM_DOCKER_LAB engine=$1 compose=$2 etcd=$3 etcdctl=$4 requorum=$5
 shift 5
-version=$("$etcd" --version | sed -n 's/^etcd Version: //p')
+. "$(dirname "$0")/engine.sh"
 
 # await repeats a command until it succeeds.
 await() {
@@ -56,58 +56,19 @@ isolate() {
 }
 
 start_engine() {
-	ln -s "$engine"/usr/bin/{docker,containerd,containerd-shim-runc-v2,docker-init} \
-		"$engine"/usr/sbin/{dockerd,docker-proxy} "$etcdctl" "$dir/bin"
+	install_engine
+	ln -s "$etcdctl" "$dir/bin"
 	ln -s "$compose" "$dir/client/cli-plugins/docker-compose"
-	cat >"$dir/bin/runc" <<-END
-		#!/bin/sh
-		# Takes the cgroup out of a container's settings.
-		for word; do
-			if [ "\$flag" = --bundle ]; then
-				jq 'del(.linux.cgroupsPath, .linux.resources)' "\$word/config.json" >"\$word/edited"
-				mv "\$word/edited" "\$word/config.json"
-			fi
-			flag=\$word
-		done
-		exec "$engine/usr/sbin/runc" --rootless=true "\$@"
-	END
-	cat >"$dir/bin/iptables" <<-END
-		#!/bin/sh
-		# Docker needs it inside each container, for the names of its networks.
-		export LD_LIBRARY_PATH="$(echo "$engine"/usr/lib/*-linux-gnu)"
-		XTABLES_LIBDIR=\$LD_LIBRARY_PATH/xtables exec "$engine/usr/sbin/xtables-nft-multi" iptables "\$@"
-	END
-	chmod +x "$dir"/bin/{runc,iptables}
-	cat >"$dir/containerd.toml" <<-END
-		version = 2
-		disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.grpc.v1.cri"]
-	END
-	containerd --config "$dir/containerd.toml" >"$dir/containerd.log" 2>&1 &
+	"${containerd[@]}" >"$dir/containerd.log" 2>&1 &
 	await test -S /run/containerd/containerd.sock
-	dockerd --containerd /run/containerd/containerd.sock --iptables=false --ip-masq=false --oom-score-adjust 0 \
-		>"$dir/dockerd.log" 2>&1 &
+	"${dockerd[@]}" >"$dir/dockerd.log" 2>&1 &
 	await docker version
 }
 
 import_images() {
-	local root=$dir/image path='ENV PATH=/usr/local/bin:/bin' program
-	mkdir -p "$root"/{bin,usr/local/bin,bitnami/etcd,opt}
-	cp "$etcd" "$etcdctl" "$root/usr/local/bin"
-	cp "$engine/bin/busybox" "$root/bin"
-	for program in sh sleep cat ls rm; do
-		ln -s busybox "$root/bin/$program"
-	done
-	chown 1001 "$root/bitnami/etcd"
-	cp "${0%/*}/testdata/bitnami-run.sh" "$root/opt/run.sh"
-	chmod -R a+rX "$root"
-	chmod +x "$root/opt/run.sh"
-	tar -C "$root" -c . | docker import -c "$path" -c 'CMD ["etcd"]' - "quay.io/coreos/etcd:v$version"
-	docker commit -c 'USER 1001' -c 'ENV BITNAMI_APP_NAME=etcd' -c 'CMD ["/opt/run.sh"]' \
-		"$(docker create --name model "quay.io/coreos/etcd:v$version")" "bitnami/etcd:$version"
-	docker rm model
+	import_etcd_images
 	tar -C "$dir/bin" -c requorum | docker import -c 'USER 65532:65532' -c 'ENTRYPOINT ["/requorum"]' \
 		-c 'CMD ["-c", "/etc/requorum/requorum.yaml", "serve", "--log-format", "json"]' - requorum:latest
-	rm -r "$root"
 }
 
 add_desk() {

@@ -17,9 +17,10 @@ func TestManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	tour, _, _ := strings.Cut(string(page), "## 4.") // TestInstallations has the package
 	script := "unset COMPOSE_PROJECT_NAME\n"
 	var shown []string
-	for _, block := range regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)^```$").FindAllStringSubmatch(tour, -1) {
 		if block[1] == "sh" {
 			script += block[2]
 		} else {

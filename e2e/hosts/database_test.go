@@ -9,19 +9,17 @@ import (
 	"time"
 )
 
-// A database is Debian's Patroni and PostgreSQL on the hosts of an etcd, with Patroni's default timers. One more host
-// has HAProxy, and a client that inserts rows through it and keeps a ledger.
+// A database is Patroni and PostgreSQL on the hosts of an etcd. One more host has HAProxy, and a client that
+// inserts rows through it and keeps a ledger.
 type database struct {
 	nodes []*debian
 	app   *debian
 }
 
 const (
-	// patroniLayer names the layer in the cache; a change of what is installed needs a new one.
-	patroniLayer    = "debian-patroni-1"
-	patroniPackages = "patroni python3-etcd python3-idna postgresql-15 haproxy"
-
 	psql = "/usr/lib/postgresql/15/bin/psql"
+	// postgresPassword is the client's, where PostgreSQL asks for one.
+	postgresPassword = "client-secret"
 )
 
 // patroniConfig takes the name, the address, and the addresses of etcd.
@@ -69,37 +67,52 @@ done
 // patroniRoot is [debianRoot] with Patroni, PostgreSQL and HAProxy, none of which is enabled.
 func patroniRoot(t testing.TB) string {
 	t.Helper()
+	return debianWith(t, "debian-patroni-1", "patroni python3-etcd python3-idna postgresql-15 haproxy")
+}
+
+// debianWith is [debianRoot] with more packages. name is that of their layer in the cache; other packages need another.
+func debianWith(t testing.TB, name, packages string) string {
+	t.Helper()
 	root := debianRoot(t)
-	layer := cached(t, patroniLayer, func(path string) {
+	layer := cached(t, name, func(path string) {
 		if last, err := runInstaller(t, append([]string{"./layer.sh", root, path},
-			strings.Fields(patroniPackages)...)...); err != nil {
-			t.Fatalf("install %s: %v: %s", patroniPackages, err, last)
+			strings.Fields(packages)...)...); err != nil {
+			t.Fatalf("install %s: %v: %s", packages, err, last)
 		}
 	})
 	return layer + ":" + root
 }
 
-// newDatabase starts Patroni on hosts of [patroniRoot] whose etcd serves. It returns when all others follow the
-// primary, and the client writes.
+// newDatabase configures and starts Patroni on hosts of [patroniRoot] whose etcd serves.
 func (s *site) newDatabase(t testing.TB, nodes []*debian, primary *debian) *database {
 	t.Helper()
-	d := &database{nodes: nodes, app: s.debian(t, patroniRoot(t), 20)}
-	s.hosts = s.hosts[:len(s.hosts)-1] // it has no member
-	t.Cleanup(func() { d.logAfterFailure(t) })
 	var etcd []string
-	servers := ""
 	for _, h := range nodes {
 		etcd = append(etcd, strconv.Quote(h.addr+":2379"))
-		servers += fmt.Sprintf("  server %s %s:5432\n", h.name, h.addr)
 	}
 	for _, h := range nodes {
 		config := fmt.Sprintf(patroniConfig, h.name, h.addr, strings.Join(etcd, ", "))
 		h.file(t, "/etc/patroni/config.yml", config, 0o644)
 		h.exec(t, "install", "-d", "-o", "postgres", "/run/postgresql") // the boot of a busy host has once not made it
 	}
+	return s.startDatabase(t, nodes, primary, "")
+}
+
+// startDatabase starts a configured Patroni, and HAProxy with more options for its checks. It returns when all others
+// follow the primary, and the client writes.
+func (s *site) startDatabase(t testing.TB, nodes []*debian, primary *debian, checkOptions string) *database {
+	t.Helper()
+	d := &database{nodes: nodes, app: s.debian(t, patroniRoot(t), 20)}
+	s.hosts = s.hosts[:len(s.hosts)-1] // it has no member
+	t.Cleanup(func() { d.logAfterFailure(t) })
+	servers := ""
+	for _, h := range nodes {
+		servers += fmt.Sprintf("  server %s %s:5432 %s\n", h.name, h.addr, checkOptions)
+	}
 	primary.exec(t, "systemctl", "enable", "--now", "patroni")
 	d.app.file(t, "/etc/haproxy/haproxy.cfg", haproxyConfig+servers, 0o644)
 	d.app.file(t, "/srv/ledger.sh", ledgerScript, 0o644)
+	d.app.file(t, "/root/.pgpass", "*:*:*:postgres:"+postgresPassword+"\n", 0o600)
 	boot(t, d.app)
 	d.app.exec(t, "systemctl", "start", "haproxy")
 	until(t, primary.name+" to lead", func() bool {

@@ -4,4 +4,6 @@
 //
 // `make incidents` plays outages on hosts with systemd. newScene sets up etcd, the package, serve and S3 for one; if
 // the incident names a primary, it adds Patroni behind HAProxy, with a ledger of rows (newDatabase).
+//
+// `make installations` plays one life on hosts that are laid out as installers do it (installation).
 package hosts

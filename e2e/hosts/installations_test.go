@@ -52,6 +52,15 @@ const (
 	exportLogin    = "export AWS_ACCESS_KEY_ID=ACCESS_KEY AWS_SECRET_ACCESS_KEY=SECRET_KEY"
 	amazonStore    = "'s3://backups/etcd?region=eu-central-1'"
 	minioStore     = "'s3://backups/etcd?endpoint=https://minio.example:9000&path_style=true'"
+	initAtAmazon   = "requorum init dcs --store " + amazonStore + " --encrypt"
+)
+
+// The way back without Kubernetes.
+const (
+	lostPage      = "emergency/all-machines-lost.md"
+	recoverConfig = "requorum config recover dcs --store " + amazonStore + " --identity-file requorum.key"
+	threeFenced   = "--fenced old1 --fenced old2 --fenced old3"
+	restoreFenced = "requorum restore dcs " + threeFenced
 )
 
 var plainRepair = instructions{"emergency/repair.md", []string{"requorum repair dcs"}}
@@ -62,7 +71,8 @@ func TestInstallations(t *testing.T) {
 	built := release(need.Provided(t, "REQUORUM_LAB_RELEASE"))
 	table := "| installation | client | set-up | all data dirs lost | all machines lost |\n" +
 		strings.Repeat("| --- ", 5) + "|\n"
-	for _, i := range slices.Concat(kubernetesInstallations) {
+	for _, i := range slices.Concat(kubernetesInstallations,
+		[]installation{autobase, pigsty, debianPackage, apisix, milvus}) {
 		t.Run(i.name, func(t *testing.T) {
 			if !i.isInCI {
 				need.Tier(t, need.Nightly)
@@ -140,7 +150,7 @@ func (l *life) prepareMachines() {
 		l.letLogIn(l.t, first, l.all...)
 	}
 	l.shell("systemctl set-environment AWS_EC2_METADATA_DISABLED=true", first)
-	first.file(l.t, "/etc/apt/apt.conf.d/no-internet", "APT::Install-Recommends false;\n", 0o644)
+	first.file(l.t, "/etc/apt/apt.conf.d/lab", "APT::Install-Recommends false;\nDpkg::Use-Pty false;\n", 0o644)
 	must(l.t, "cp", l.built.file(runtime.GOARCH, "deb"), first.disk("root", "/root"))
 }
 
@@ -223,11 +233,12 @@ func (l *life) await(isDone func(command.Result) bool, args ...string) {
 func (l *life) awaitDrill() {
 	l.await(func(r command.Result) bool {
 		var drill struct {
-			OK bool
-			By struct{ User string }
+			OK      bool
+			By      struct{ User string }
+			Failure struct{ Found string }
 		}
 		if r.Decode(l.t, &drill); !drill.OK || drill.By.User != "requorum" {
-			l.t.Fatalf("want a passed drill of the service: %s", r)
+			l.t.Fatalf("want a passed drill of the service: %+v", drill)
 		}
 		return true
 	}, "drills", "show", "latest", "-o", "json")

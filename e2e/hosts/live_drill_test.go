@@ -41,12 +41,20 @@ func TestLiveDrills(t *testing.T) {
 	t.Logf("the longest time between two rows was %s\n%s", s.db.longestPause(t), table)
 }
 
+// patroni4 returns a directory with the newest Patroni, whose program is called patroni.
+func patroni4(t testing.TB) string {
+	cache, err := etcdtest.CacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(cache, "patroni-unstable")
+	command.Run(t, command.Options{}, "sh", "../patroni/patroni4.sh", dir).Exits(t, command.ExitOK)
+	return dir
+}
+
 // installPatroni4 makes the hosts run the newest Patroni in the place of Debian's.
 func (s *scene) installPatroni4() {
-	cache, err := etcdtest.CacheDir()
-	s.must(err)
-	dir := filepath.Join(cache, "patroni-unstable")
-	command.Run(s.t, command.Options{}, "sh", "../patroni/patroni4.sh", dir).Exits(s.t, command.ExitOK)
+	dir := patroni4(s.t)
 	for _, h := range s.all {
 		command.Run(s.t, command.Options{}, "cp", "-aT", dir, h.disk("root", "/opt/patroni")).Exits(s.t, command.ExitOK)
 		h.file(s.t, "/etc/systemd/system/patroni.service.d/newest.conf",

@@ -213,15 +213,20 @@ func (a *authority) sign(t *testing.T, template *x509.Certificate) (string, ed25
 
 // issue gives a host a new certificate and the trusted authorities, in files that only etcd may read.
 func (a *authority) issue(t *testing.T, h *debian, trusted string) {
+	a.issueInto(t, h, "/etc/etcd", trusted)
+	h.exec(t, "sh", "-ec", "chown -R etcd: /etc/etcd; chmod 700 /etc/etcd")
+}
+
+// issueInto writes ca.crt, server.crt and server.key into a directory of a host, for root alone.
+func (a *authority) issueInto(t *testing.T, h *debian, dir, trusted string) {
 	cert, key := a.sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: h.name},
-		IPAddresses: []net.IP{net.ParseIP(h.addr)}, KeyUsage: x509.KeyUsageDigitalSignature,
+		IPAddresses: []net.IP{net.ParseIP(h.addr), {127, 0, 0, 1}}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.file(t, "/etc/etcd/ca.crt", trusted, 0o600)
-	h.file(t, "/etc/etcd/server.crt", cert, 0o600)
-	h.file(t, "/etc/etcd/server.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), 0o600)
-	h.exec(t, "sh", "-ec", "chown -R etcd: /etc/etcd; chmod 700 /etc/etcd")
+	h.file(t, dir+"/ca.crt", trusted, 0o600)
+	h.file(t, dir+"/server.crt", cert, 0o600)
+	h.file(t, dir+"/server.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), 0o600)
 }
