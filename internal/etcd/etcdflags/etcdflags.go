@@ -51,6 +51,7 @@ var serverFlags = sync.OnceValue(func() *flag.FlagSet {
 	embed.NewConfig().AddFlags(set)
 	set.String("config-file", "", "")
 	set.String("initial-cluster-state", "", "")
+	set.Int("experimental-max-learners", 0, "")
 	return set
 })
 
@@ -155,6 +156,7 @@ type fileOnly struct {
 	CORSList        string   `json:"cors"`
 	Client          security `json:"client-transport-security"`
 	Peer            security `json:"peer-transport-security"`
+	OldMaxLearners  int      `json:"experimental-max-learners"`
 }
 
 type security struct {
@@ -176,8 +178,9 @@ func ParseFile(data []byte) (Settings, error) {
 		"initial-advertise-peer-urls": f.AdvertisePeer, "advertise-client-urls": f.AdvertiseClient,
 		"heartbeat-interval": fmt.Sprint(f.TickMs), "log-level": f.LogLevel, "log-outputs": strings.Join(f.LogOutputs, ","),
 		"auto-compaction-mode": f.AutoCompactionMode, "auto-compaction-retention": f.AutoCompactionRetention,
-		"listen-metrics-urls": f.ListenMetricsUrlsJSON,
-		"cert-file":           f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
+		"listen-metrics-urls": f.ListenMetricsUrlsJSON, "initial-cluster-state": f.ClusterState,
+		"max-learners": fmt.Sprint(cmp.Or(f.MaxLearners, f.OldMaxLearners)),
+		"cert-file":    f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
 		"client-cert-file": f.Client.ClientCert, "client-key-file": f.Client.ClientKey,
 		"peer-cert-file": f.Peer.Cert, "peer-key-file": f.Peer.Key, "peer-trusted-ca-file": f.Peer.CA,
 	}

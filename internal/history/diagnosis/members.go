@@ -157,7 +157,8 @@ func (c *cluster) explain(v voter) Cause {
 			Otherwise: c.byHand("see the log of its etcd, and remove the cause")}
 	}
 	return Cause{Kind: Unknown, What: c.describeUnknown(v),
-		Otherwise: append(c.byHand("see the log of its etcd, and remove the cause"), replace.OnlyIf("its data is the cause"))}
+		Otherwise: append(c.byHand("restart its etcd if that hangs, or else see its log, and remove the cause"),
+			replace.OnlyIf("its data is the cause"))}
 }
 
 // isLeftOut reports whether the cluster that serves lacks a member. While members of two clusters answer, only the best
