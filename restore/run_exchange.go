@@ -7,9 +7,12 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/dbfile"
+	"github.com/requorum/requorum/internal/etcd/turns"
+	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -181,10 +184,28 @@ func (x *execution) start(ctx context.Context) error {
 			x.noteEvent("%s was started by somebody else before its turn; it runs on its new data dir", name)
 		}
 	}
-	if err := x.applyAll(ctx, ActStart); err != nil {
+	if err := x.startInTurn(ctx, x.targets()); err != nil {
 		return err
 	}
 	return x.spool.remove(x.plan.Run) // every member has its own; it takes a moment, which the members use
+}
+
+// startInTurn starts members as package turns does. Kubernetes decides the order of the pods of a StatefulSet.
+func (x *execution) startInTurn(ctx context.Context, members []Placed) error {
+	var queue []turns.Member
+	for _, m := range members {
+		if strings.HasPrefix(m.Host, kube.PodScheme) {
+			return x.applyTo(ctx, members, ActStart)
+		}
+		queue = append(queue, turns.Member{
+			Start: func(ctx context.Context) error { return m.On.Apply(ctx, x.request(ActStart, m)) },
+			Stage: func(ctx context.Context) turns.Stage {
+				s, _ := m.On.Inspect(ctx, InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
+				return s.Turn
+			},
+		})
+	}
+	return errors.Join(turns.Start(ctx, queue)...)
 }
 
 // revert puts the old dirs of every member back. No member of the new cluster has run.

@@ -99,7 +99,10 @@ func (x restarter) startAgain(ctx context.Context) (string, error) {
 	} else if x.needsHold() {
 		return "", nil
 	}
-	return "", x.applyTo(ctx, ran, ActStart)
+	slices.SortStableFunc(ran, func(a, b Placed) int { // of two members that differ, etcd's check ends the later one
+		return lineage.Log(x.plan.Disks[b.Name]).Compare(lineage.Log(x.plan.Disks[a.Name]))
+	})
+	return "", x.startInTurn(ctx, ran)
 }
 
 // noteUnstarted adds a note on the members that startAgain leaves alone.

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/requorum/requorum/internal/etcd/fatal"
+	"github.com/requorum/requorum/internal/etcd/turns"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
@@ -80,6 +81,8 @@ type InspectRequest struct {
 	Ask bool `json:"ask,omitempty"`
 	// End also reads in the log of the service how etcd has last ended.
 	End bool `json:"end,omitempty"`
+	// Turn asks for nothing but the field of [State] with its name. It may overlap with a start of the member.
+	Turn bool `json:"turn,omitempty"`
 	// File and ControlPlane each ask for nothing but the field of [State] with their name. They also work
 	// on a machine without etcd, whose Member has no data dir.
 	File         string `json:"file,omitempty"`
@@ -248,6 +251,7 @@ type State struct {
 	Listed   []ListedMember `json:"listed,omitempty"`
 	Learners []ListedMember `json:"learners,omitempty"`
 	Answer   *HostAnswer    `json:"answer,omitempty"` // with Ask, if etcd runs
+	Turn     turns.Stage    `json:"turn,omitempty"`   // with Turn
 	// These two contain private keys, and are only set on request.
 	File         *files.File   `json:"file,omitempty"`
 	ControlPlane *kubeadm.Host `json:"control_plane,omitempty"`
@@ -315,6 +319,8 @@ type Flags struct {
 	MaxLearners  int    `json:"max_learners,omitempty"` // 0: etcd's default, one
 	// File is where a person changes these settings: etcd's config file, or the file of its unit that has them.
 	File string `json:"file,omitempty"`
+	// CorruptCheck reports that etcd compares its data with that of its peers at its start.
+	CorruptCheck bool `json:"corrupt_check,omitempty"`
 	// LogFiles are the files among --log-outputs.
 	LogFiles []string `json:"log_files,omitempty"`
 }

@@ -158,14 +158,18 @@ func askEtcd(ctx context.Context, u string, config *tls.Config) *restore.HostAns
 	return unknown(read)
 }
 
+// localPeerURLs returns the URLs at which this machine reaches the member's peer port.
+func (p *memberDirs) localPeerURLs(flags *restore.Flags) []string {
+	if urls := localURLs(flags.ListenPeer); len(urls) > 0 {
+		return urls
+	}
+	return localURLs([]string{p.member.PeerURL})
+}
+
 // answersPeers reports whether etcd answers at a peer URL, with any answer.
 func (p *memberDirs) answersPeers(ctx context.Context, flags *restore.Flags) bool {
-	urls := localURLs(flags.ListenPeer)
-	if len(urls) == 0 {
-		urls = localURLs([]string{p.member.PeerURL})
-	}
-	for _, u := range urls {
-		response, err := get(ctx, u+"/version")
+	for _, u := range p.localPeerURLs(flags) {
+		response, err := get(ctx, u+"/version", insecureTLS())
 		if err == nil {
 			_ = response.Body.Close() // that there is one is the answer
 			return true
@@ -181,7 +185,7 @@ func (p *memberDirs) answersPeers(ctx context.Context, flags *restore.Flags) boo
 // askHealth asks for /health, which etcd serves without a client certificate at its metrics URLs. It returns nil if the
 // answer is not conclusive.
 func askHealth(ctx context.Context, u string) *restore.HostAnswer {
-	response, err := get(ctx, u+"/health")
+	response, err := get(ctx, u+"/health", insecureTLS())
 	if err != nil {
 		return nil
 	}
@@ -206,13 +210,12 @@ func askHealth(ctx context.Context, u string) *restore.HostAnswer {
 }
 
 // get makes a request to an HTTP server on this machine.
-func get(ctx context.Context, u string) (*http.Response, error) {
+func get(ctx context.Context, u string, config *tls.Config) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u, nil)
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DialContext: (&net.Dialer{}).DialContext, TLSClientConfig: insecureTLS(),
-		DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: (&net.Dialer{}).DialContext, TLSClientConfig: config, DisableKeepAlives: true}
 	return (&http.Client{Transport: transport, Timeout: askTimeout}).Do(request)
 }
 

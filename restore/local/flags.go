@@ -197,6 +197,7 @@ func (p *memberDirs) flagsOf(set etcdflags.Settings, o settingsOrigin) (_ *resto
 	f.QuotaBytes, _ = strconv.ParseInt(set["quota-backend-bytes"], 10, 64)
 	f.MaxLearners, _ = strconv.Atoi(cmp.Or(set["max-learners"], set["experimental-max-learners"]))
 	f.MetricsURLs, f.LogFiles = list("listen-metrics-urls"), logs
+	f.CorruptCheck = set.HasCorruptCheck()
 	f.ClientCA = file(set["trusted-ca-file"])
 	if ms, err := strconv.ParseInt(set["election-timeout"], 10, 32); err == nil {
 		f.ElectionTimeout = time.Duration(ms) * time.Millisecond

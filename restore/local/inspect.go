@@ -39,6 +39,9 @@ func (h *Host) Inspect(ctx context.Context, req restore.InspectRequest) (restore
 	if req.ControlPlane {
 		return restore.State{ControlPlane: p.inspectControlPlane()}, nil
 	}
+	if req.Turn {
+		return restore.State{Turn: p.inspectTurn(ctx)}, nil
+	}
 	return h.inspect(ctx, p, req)
 }
 

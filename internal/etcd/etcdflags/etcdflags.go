@@ -37,6 +37,20 @@ func (s Settings) List(name string) (values []string) {
 	return values
 }
 
+// oldCorruptCheck is the flag that a feature gate has replaced in etcd 3.6.
+const oldCorruptCheck = "experimental-initial-corrupt-check"
+
+// HasCorruptCheck reports whether etcd compares its data with that of its peers before it serves.
+func (s Settings) HasCorruptCheck() bool {
+	for _, gate := range s.List("feature-gates") {
+		name, value, _ := strings.Cut(gate, "=")
+		if isOn, _ := strconv.ParseBool(value); isOn && (name == "InitialCorruptCheck" || name == "AllAlpha") {
+			return true
+		}
+	}
+	return s[oldCorruptCheck] == "true"
+}
+
 // SandboxMark is in the environment of the temporary servers of a drill, so that no search takes them for a cluster.
 const SandboxMark = "REQUORUM_SANDBOX=1"
 
@@ -51,6 +65,7 @@ var serverFlags = sync.OnceValue(func() *flag.FlagSet {
 	embed.NewConfig().AddFlags(set)
 	set.String("config-file", "", "")
 	set.String("initial-cluster-state", "", "")
+	set.Bool(oldCorruptCheck, false, "")
 	set.Int("experimental-max-learners", 0, "")
 	return set
 })
@@ -157,6 +172,8 @@ type fileOnly struct {
 	Client          security `json:"client-transport-security"`
 	Peer            security `json:"peer-transport-security"`
 	OldMaxLearners  int      `json:"experimental-max-learners"`
+	OldCorruptCheck bool     `json:"experimental-initial-corrupt-check"`
+	Gates           string   `json:"feature-gates"`
 }
 
 type security struct {
@@ -179,8 +196,9 @@ func ParseFile(data []byte) (Settings, error) {
 		"heartbeat-interval": fmt.Sprint(f.TickMs), "log-level": f.LogLevel, "log-outputs": strings.Join(f.LogOutputs, ","),
 		"auto-compaction-mode": f.AutoCompactionMode, "auto-compaction-retention": f.AutoCompactionRetention,
 		"listen-metrics-urls": f.ListenMetricsUrlsJSON, "initial-cluster-state": f.ClusterState,
-		"max-learners": fmt.Sprint(cmp.Or(f.MaxLearners, f.OldMaxLearners)),
-		"cert-file":    f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
+		"max-learners":  fmt.Sprint(cmp.Or(f.MaxLearners, f.OldMaxLearners)),
+		"feature-gates": f.Gates, oldCorruptCheck: fmt.Sprint(f.OldCorruptCheck),
+		"cert-file": f.Client.Cert, "key-file": f.Client.Key, "trusted-ca-file": f.Client.CA,
 		"client-cert-file": f.Client.ClientCert, "client-key-file": f.Client.ClientKey,
 		"peer-cert-file": f.Peer.Cert, "peer-key-file": f.Peer.Key, "peer-trusted-ca-file": f.Peer.CA,
 	}

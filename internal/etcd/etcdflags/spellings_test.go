@@ -9,3 +9,20 @@ func TestFileHasStateAndLearners(t *testing.T) {
 		t.Errorf("got %v, %v", set, err)
 	}
 }
+
+func TestHasCorruptCheck(t *testing.T) {
+	has := func(set Settings, err error) bool { return err == nil && set.HasCorruptCheck() }
+	for spelling, isRight := range map[string]bool{
+		"variable":         has(Parse(nil, []string{"ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True"})),
+		"flag":             has(Parse([]string{"--experimental-initial-corrupt-check"}, nil)),
+		"gate":             has(Parse([]string{"--feature-gates=LeaseCheckpoint=true,InitialCorruptCheck=true"}, nil)),
+		"file":             has(ParseFile([]byte("experimental-initial-corrupt-check: true"))),
+		"gate in a file":   has(ParseFile([]byte("feature-gates: InitialCorruptCheck=true"))),
+		"gate that is off": !has(Parse([]string{"--feature-gates=InitialCorruptCheck=false"}, nil)),
+		"default":          !has(Parse(nil, nil)),
+	} {
+		if !isRight {
+			t.Errorf("the %s is misread", spelling)
+		}
+	}
+}

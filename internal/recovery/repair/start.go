@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/internal/etcd/turns"
+	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/restore"
 )
@@ -20,19 +23,24 @@ const (
 	startPoll    = 200 * time.Millisecond
 )
 
-// Start starts the named members at the same time, because each may wait for a quorum, and watches them until they
-// serve or end. It returns the error of each start, or "". Whether a start has succeeded is for the next diagnosis to
-// find. An error means that a run has a claim on a member, or that a host was not reached.
-func Start(ctx context.Context, members []restore.Placed, names []string) (map[string]string, error) {
+// Start starts the named members as package turns does, the one with the best raft log first, and watches them until
+// they serve or end. It returns the error of each start, or "". Whether a start has succeeded is for the next diagnosis
+// to find. An error means that a run has a claim on a member, or that a host was not reached.
+func Start(ctx context.Context, members []restore.Placed, names []string, f diagnosis.Facts) (map[string]string,
+	error) {
 	members = slices.DeleteFunc(slices.Clone(members), func(m restore.Placed) bool {
 		return !slices.Contains(names, m.Name)
 	})
-	errs := make([]error, len(members))
-	var wg sync.WaitGroup
-	for i, m := range members {
-		wg.Go(func() { errs[i] = m.On.Apply(ctx, restore.ApplyRequest{Action: restore.ActStart, Member: m.Member}) })
+	logs := map[string]lineage.Log{}
+	for _, m := range f.Members {
+		logs[m.Name] = m.Disk.Log
 	}
-	wg.Wait()
+	slices.SortStableFunc(members, func(a, b restore.Placed) int { return logs[b.Name].Compare(logs[a.Name]) })
+	var queue []turns.Member
+	for _, m := range members {
+		queue = append(queue, turnOf(m))
+	}
+	errs := turns.Start(ctx, queue)
 	started := map[string]string{}
 	for i, m := range members {
 		failure, isOfHost := errors.AsType[*restore.HostError](errs[i])
@@ -48,6 +56,18 @@ func Start(ctx context.Context, members []restore.Placed, names []string) (map[s
 		watchStarts(ctx, members)
 	}
 	return started, cmp.Or(context.Cause(ctx), err)
+}
+
+func turnOf(m restore.Placed) turns.Member {
+	return turns.Member{
+		Start: func(ctx context.Context) error {
+			return m.On.Apply(ctx, restore.ApplyRequest{Action: restore.ActStart, Member: m.Member})
+		},
+		Stage: func(ctx context.Context) turns.Stage {
+			s, _ := m.On.Inspect(ctx, restore.InspectRequest{Member: m.Member, Turn: true}) // the start reports a lost host
+			return s.Turn
+		},
+	}
 }
 
 // A progress is how far the start of a member has come.

@@ -184,7 +184,7 @@ func (r *repairRun) start(ctx context.Context, c diagnosis.Cause, known repair.K
 	if err != nil {
 		return nil, err
 	}
-	started, err := repair.Start(ctx, members, c.Members)
+	started, err := repair.Start(ctx, members, c.Members, r.checked.Facts)
 	if err != nil {
 		return nil, &advice.Error{Err: err, Offer: advice.Of(advice.After(cli.RepairCause))}
 	}

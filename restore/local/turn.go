@@ -1,0 +1,50 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/requorum/requorum/internal/etcd/turns"
+	"github.com/requorum/requorum/restore"
+)
+
+// inspectTurn returns how far the member is from letting the next one start.
+func (p *memberDirs) inspectTurn(ctx context.Context) turns.Stage {
+	if p.child != nil {
+		return turns.Done
+	}
+	running, err := p.processes()
+	if err != nil {
+		return turns.Done
+	}
+	if len(running) == 0 {
+		if lacksCorruptCheck(p.service().forecast(ctx).flags) {
+			return turns.Done
+		}
+		return turns.Stopped
+	}
+	flags, user, err := p.findListeners(ctx, running)
+	if err != nil || lacksCorruptCheck(flags) || !p.keepsPeersWaiting(ctx, flags, user) {
+		return turns.Done
+	}
+	return turns.Loading
+}
+
+// lacksCorruptCheck reports whether settings, which can be nil, prove that etcd has no initial corruption check.
+func lacksCorruptCheck(f *restore.Flags) bool { return f != nil && f.Complete && !f.CorruptCheck }
+
+// keepsPeersWaiting reports whether the peer port is closed, or accepts a request without an answer. It presents
+// etcd's certificate for peers, because etcd rejects any other one before it serves.
+func (p *memberDirs) keepsPeersWaiting(ctx context.Context, flags *restore.Flags, user account) bool {
+	peerPair := flags.KeyPairs[max(0, len(flags.KeyPairs)-1):] // tlsFiles lists it last
+	return slices.ContainsFunc(p.localPeerURLs(flags), func(u string) bool {
+		response, err := get(ctx, u+"/version", clientConfigs(u, user, peerPair)[0])
+		if err == nil {
+			_ = response.Body.Close() // that there is one is the answer
+		}
+		return errors.Is(err, syscall.ECONNREFUSED) || os.IsTimeout(err)
+	})
+}
