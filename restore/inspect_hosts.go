@@ -293,6 +293,24 @@ func (fl *fleet) findVersion(o *observation, src *databaseSource) (version strin
 		"the source: set target_version of cluster %s in the configuration, or give restore --target-version", fl.Cluster)
 }
 
+// survivesKill reports whether members run, and none has a version with a known defect after a crash. The last such
+// defect is etcd-io/etcd#17780, by which the revision can fall.
+func (o *observation) survivesKill() bool {
+	var versions []string
+	for _, s := range o.states {
+		if !s.Stopped() {
+			versions = append(versions, s.Version) // of the program, or empty
+		}
+	}
+	for _, s := range o.statuses {
+		if s.Err == nil {
+			versions = append(versions, s.Version)
+		}
+	}
+	hasDefect := func(v string) bool { return lessVersion(v, "3.4.32") || minor(v) == "3.5" && lessVersion(v, "3.5.14") }
+	return len(versions) > 0 && !slices.ContainsFunc(versions, hasDefect)
+}
+
 func minor(v string) string {
 	parts := strings.SplitN(v, ".", 3)
 	return strings.Join(parts[:min(2, len(parts))], ".")

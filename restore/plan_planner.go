@@ -185,6 +185,7 @@ func (pl *planner) planSource(ctx context.Context, plan *Plan, g *groundwork, ch
 	if g.src == nil {
 		return obstacles(plan.Checks, d, refusals...)
 	}
+	plan.survivesKill = o.survivesKill()
 	plan.Checks = append(plan.Checks, pl.checkVersion(plan, o, g.src))
 	plan.Checks = append(plan.Checks, pl.checkStoredLogin(g.src)...)
 	isOnlyServing := len(o.healthy) > 0 && failedChecks(plan.Checks) == nil &&

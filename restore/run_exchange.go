@@ -114,12 +114,19 @@ func (x *execution) membersToStop() []Placed {
 	})
 }
 
-// stopAll stops all members, also after an error. It stops running ones one after another: if all etcd servers of a
-// cluster stop at the same time, the leader tries for 7 s to transfer its leadership to a follower that stops as well.
+// stopAll stops all members, also after an error. Those that may be killed are stopped at the same time. The others
+// follow one after another, because a leader tries for 7 s to transfer its leadership to a follower that stops as well.
 func (x *execution) stopAll(ctx context.Context, members []Placed) error {
-	err := x.applyTo(ctx, slices.DeleteFunc(slices.Clone(members), x.runs), ActStop)
+	mayKill := func(m Placed) bool { return x.runs(m) && x.plan.survivesKill && m.Service.Systemd != "" }
+	needsFullStop := func(m Placed) bool { return x.runs(m) && !mayKill(m) }
+	together := slices.DeleteFunc(slices.Clone(members), needsFullStop)
+	err := each(ctx, together, func(ctx context.Context, _ int, m Placed) error {
+		stop := x.request(ActStop, m)
+		stop.MayKill = mayKill(m)
+		return m.On.Apply(ctx, stop)
+	})
 	for _, m := range members {
-		if x.runs(m) {
+		if needsFullStop(m) {
 			err = errors.Join(err, m.On.Apply(ctx, x.request(ActStop, m)))
 		}
 	}

@@ -53,6 +53,8 @@ type Plan struct {
 	Disks map[string]RaftLog `json:"disks,omitzero"`
 	// listed are the ids of the backups that the plan saw, and the ends of the streams. A resumed run has none.
 	listed map[string]bool
+	// survivesKill is [observation.survivesKill] at the time of the plan. It is false for a resumed run.
+	survivesKill bool
 
 	LastServed Moment                     `json:"last_served"` // for the RPO
 	Ghosts     []Ghost                    `json:"ghosts"`

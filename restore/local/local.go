@@ -142,6 +142,7 @@ func (h *Host) act(ctx context.Context, p *memberDirs, req restore.ApplyRequest)
 	case restore.ActInhibit:
 		return p.inhibit(ctx)
 	case restore.ActStop:
+		p.mayKill = req.MayKill
 		return p.stop(ctx)
 	case restore.ActExchange:
 		return h.exchange(ctx, p)

@@ -27,6 +27,8 @@ type memberDirs struct {
 	state  string // directory of lock, journals and marker
 	child  Child  // in the place of the service, or nil
 	engine *docker.Engine
+
+	mayKill bool // see [restore.ApplyRequest].MayKill
 }
 
 func newMemberDirs(m restore.Member, run string) (*memberDirs, error) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -36,6 +37,8 @@ const (
 	// proof judges that.
 	startTimeout = 20 * time.Second
 	startPoll    = 100 * time.Millisecond
+	// killGrace is how long an etcd that may be killed gets to end by itself.
+	killGrace = 500 * time.Millisecond
 	// cancelTimeout is how long a failed stop is retried.
 	cancelTimeout = 5 * time.Second
 )
@@ -236,6 +239,13 @@ func (s systemd) stop(ctx context.Context) error {
 	if p.get("LoadState") == "not-found" {
 		return nil // its processes and ports are looked for in any case
 	}
+	if s.mayKill {
+		var killer sync.WaitGroup
+		defer killer.Wait()
+		stopping, stopped := context.WithCancel(ctx)
+		defer stopped()
+		killer.Go(func() { s.killAfterGrace(stopping) })
+	}
 	limit := max(s.timeout(), parseSpan(p.get("TimeoutStopUSec"))+10*time.Second)
 	for begun := time.Now(); ; {
 		if _, err = s.systemctl(ctx, limit, "stop", "--job-mode=ignore-requirements", "--", s.unit); err == nil {
@@ -253,6 +263,24 @@ func (s systemd) stop(ctx context.Context) error {
 		if clock.Sleep(ctx, startPoll) != nil {
 			return err
 		}
+	}
+}
+
+// killAfterGrace kills the unit's etcd once systemd has asked it to end. etcd would wait for its clients' streams,
+// and has each acknowledged write in its raft log. The unit's own stop commands are not cut short.
+func (s systemd) killAfterGrace(ctx context.Context) {
+	for clock.Sleep(ctx, killGrace) == nil {
+		unit, err := s.show(ctx, "SubState", "MainPID")
+		if err != nil || unit.get("SubState") != "stop-sigterm" {
+			continue
+		}
+		running, _ := s.processes() // without them, the stop takes its time
+		for _, p := range running {
+			if isEtcd(p.Command) && strconv.Itoa(p.PID) == unit.get("MainPID") {
+				_ = unix.Kill(p.PID, unix.SIGKILL) // it may have ended
+			}
+		}
+		return
 	}
 }
 
