@@ -16,7 +16,7 @@ var kubernetesInstallations = []installation{
 const kubernetesClient = "Kubernetes, with encrypted Secrets"
 
 var (
-	kubernetesSetUp  = []string{installPackage, exportLogin, "requorum init dcs --store " + amazonStore + " --encrypt"}
+	kubernetesSetUp  = []string{installPackage, exportLogin, initAtAmazon}
 	kubernetesRepair = instructions{kubernetesEmergency, []string{"requorum repair dcs"}}
 )
 
