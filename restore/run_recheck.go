@@ -333,6 +333,9 @@ func (x recheck) putBack(ctx context.Context, refusal overtakenError) (Report, e
 	if q.ReplaceHealthy && q.At == "" && q.From == "" && source.Kind == state.KindStore {
 		back.Backup = source.ref()
 	}
+	if q.At == "" && q.From == "" && source.Kind == "survivor" && !x.resumed && len(x.plan.listed) == 0 {
+		back.WithoutBackup = x.Cluster
+	}
 	for i, kind := range report.PartlyKinds {
 		if kind == "down" {
 			back.IsDown = true

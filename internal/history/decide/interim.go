@@ -172,7 +172,9 @@ type PutBack struct {
 	Revision   int64  // before the change of that key
 	// Backup is the value of --at for the source, if it was chosen because the cluster served.
 	Backup string
-	IsDown bool // etcd stays stopped, because only a restore can hold its agents
+	// WithoutBackup is the cluster if its disk was the source, and no backup could replace it while it serves.
+	WithoutBackup string
+	IsDown        bool // etcd stays stopped, because only a restore can hold its agents
 }
 
 // Amend returns the refusal of the last look with the choices that fit now.
@@ -187,6 +189,8 @@ func (p PutBack) Amend(refusal agents.Refusal) agents.Refusal {
 	case p.IsDown && p.Backup != "":
 		choices = slices.Concat(planAnew("the newest data"), allow(advice.At(p.Backup), sameState, "later writes"))
 		return refusal.Offering(choices...)
+	case p.WithoutBackup != "" && !p.IsDown && len(choices) == 1 && !onlyRepeats:
+		return refusal.Offering(advice.Run("backup", p.WithoutBackup).Noting("stores its data, which no backup has"))
 	case p.Key != "" && onlyRepeats:
 		refusal.Risk += "; and --before may now mean a later change of " + p.Key
 		if p.IsSettings {

@@ -43,3 +43,12 @@ func TestUnfinishedRun(t *testing.T) {
 		}
 	}
 }
+
+// A cluster has come back during a restore from its disk. Without a backup, --replace-healthy would find no source.
+func TestPutBackWithoutBackup(t *testing.T) {
+	serves := Assess(Facts{Cluster: Cluster{Serving: []string{"m1"}}}, Request{Action: Restore, Cluster: "dcs"})
+	offer := PutBack{WithoutBackup: "dcs"}.Amend(serves.Refusals()[0]).Offer
+	if first := offer.Choices[0].Command; first.Verb != "backup" {
+		t.Errorf("the first offer is %v", first)
+	}
+}
