@@ -51,12 +51,12 @@ func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groun
 	if pl.Elsewhere != nil { // another cluster has its own identity, and these files are not written to its hosts
 		c.OtherCA, c.OtherServiceAccountKey, c.Stored = true, true, nil
 	}
-	c.Command = pl.filesCommand(nearest)
+	c.Command = pl.filesCommand(pl.refForFiles(g.src.Source, nearest))
 	c.Fitting = func() string {
 		const most = 200 // backups whose files are fetched
 		for _, snap := range slices.Backward(g.history.snaps[max(0, len(g.history.snaps)-most):]) {
 			if stored, _ := pl.archive.loadFiles(ctx, snap); s.Try(stored.Keys()).Failure == "" {
-				return pl.filesCommand(snap)
+				return pl.filesCommand(snap.ID)
 			}
 		}
 		return ""
@@ -64,9 +64,25 @@ func (pl *planner) compareControlPlane(ctx context.Context, plan *Plan, g *groun
 	return c.Refuse(s), nil
 }
 
-// filesCommand returns the command that writes the files of a backup.
-func (pl *planner) filesCommand(snap catalog.Snapshot) string {
-	return pl.Command + " " + safetext.Command("restore-files", pl.Cluster, "--at", snap.ID)
+// refForFiles returns the --at for the files of a source, or "" for the newest state. restore-files repeats it in the
+// restore that it advises, so it must include the captured changes.
+func (pl *planner) refForFiles(src Source, nearest catalog.Snapshot) string {
+	switch {
+	case pl.At == "" && pl.From == "":
+		return ""
+	case src.Captured > 0:
+		return src.ref()
+	}
+	return nearest.ID
+}
+
+// filesCommand returns the command that writes the files of a state, or of the newest one if at is empty.
+func (pl *planner) filesCommand(at string) string {
+	words := []string{"restore-files", pl.Cluster}
+	if at != "" {
+		words = append(words, "--at", at)
+	}
+	return pl.Command + " " + safetext.Command(words...)
 }
 
 // inspectControlPlanes returns the control planes of the cluster, by machine. It adds a check for each machine that

@@ -27,7 +27,7 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 	}
 	writeFiles := []string{"restore-files", x.Cluster}
 	if x.plan.Source.Kind == "store" {
-		writeFiles = append(writeFiles, "--at", x.plan.Source.ID)
+		writeFiles = append(writeFiles, "--at", x.plan.Source.ref())
 	}
 	for _, c := range all {
 		if !isKubernetes(c) {

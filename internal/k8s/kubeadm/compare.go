@@ -116,7 +116,8 @@ func (h Host) StartOver(writeFiles, restore string) string {
 		return "delete the new control plane with its data, and get the old CA: 1. on each of its machines: " +
 			"kubeadm reset -f; 2. " + writeFiles + "; 3. on each machine: " + InitCommand
 	}
-	reset := []string{"kubeadm", "reset", "-f"}
+	// Without its configuration, that phase deletes /var/lib/etcd, also under an external etcd that runs.
+	reset := []string{"kubeadm", "reset", "--skip-phases=remove-etcd-member", "-f"}
 	if paths := slices.Sorted(maps.Keys(h.CA)); len(paths) > 0 {
 		reset = append(reset, "--cert-dir", path.Dir(paths[0]))
 	}

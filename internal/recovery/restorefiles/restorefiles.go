@@ -134,7 +134,8 @@ func (r Request) refuseOtherCA(machines []machine, listed files.Set) error {
 	return agents.Refusal{
 		What: "Kubernetes on " + strings.Join(names, ", ") + " was set up with another CA than backup " + r.Backup,
 		Risk: "its certificates and kubeconfigs stop working. Instead, " + instead,
-	}.Offering(advice.Repeat(advice.Switch("--other-ca")).Losing("the use of the present certificates"))
+	}.Offering(advice.Repeat(advice.Switch("--other-ca")).OnlyIf("you cannot take these steps").
+		Losing("the use of the present certificates"))
 }
 
 // chooseFor returns the files for a machine. A host that only runs etcd gets none that the API servers on the other

@@ -87,7 +87,8 @@ func TestFilesAfterANewInstallation(t *testing.T) {
 	onlyEtcd := pick(fresh, etcdCA, etcdCert)
 
 	r := request(pick(old, kubernetesCA, kubernetesKey, etcdCA), fresh, onlyEtcd)
-	const order = "kubeadm reset -f --cert-dir /etc/kubernetes/ssl; 2. WRITE FILES; 3. RESTORE; 4. run its installer"
+	const order = "kubeadm reset --skip-phases=remove-etcd-member -f --cert-dir /etc/kubernetes/ssl; " +
+		"2. WRITE FILES; 3. RESTORE; 4. run its installer"
 	if _, err := r.Plan(t.Context()); err == nil || !strings.Contains(err.Error(), order) {
 		t.Errorf("the CA of a running control plane: got %v, want a refusal with the steps %q", err, order)
 	}

@@ -117,10 +117,14 @@ func planFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlags) (*r
 	if t.Cluster.TLS != nil {
 		etcdCA = string(t.Cluster.TLS.CA)
 	}
+	again := []string{"restore-files", t.Cluster.Name}
+	if f.At != "" { // the id of the backup would lead to a restore without its captured changes
+		again = append(again, "--at", f.At)
+	}
 	return restorefiles.Request{Members: members, Paths: setting.Texts(t.Cluster.Files), Backup: snap.ID, Stored: stored,
 		OtherCA: f.ControlPlane.OtherCA, EtcdCA: etcdCA, AreControlPlane: len(t.Cluster.ControlPlane) > 0,
 		Restore: spellRestore(t, f, "--replace-healthy", t.Cluster.Name),
-		Command: t.Command() + " " + safetext.Command("restore-files", t.Cluster.Name, "--at", snap.ID),
+		Command: t.Command() + " " + safetext.Command(again...),
 		Kubeadm: sync.OnceValues(func() (*kubeadm.Config, error) {
 			return restorefiles.ReadKubeadm(ctx, finder, point, stored)
 		})}.Plan(ctx)
