@@ -91,7 +91,10 @@ func (r *backupRun) correctTime(in *importedFile) {
 			}
 		}
 	}
-	if !last.IsZero() && in.modified.Sub(last) > renewedWithin {
+	if last.IsZero() {
+		r.warn("nothing in the snapshot shows its time, so it gets that of the file, %s: a later copy looks newer than it "+
+			"is, unless it keeps that time, as cp -p does", in.modified.UTC().Format(time.RFC3339))
+	} else if in.modified.Sub(last) > renewedWithin {
 		r.warn("the file has the time %s, but the last heartbeat of Kubernetes in it is of %s: the backup gets that time",
 			in.modified.UTC().Format(time.RFC3339), last.UTC().Format(time.RFC3339))
 		in.modified = last
@@ -141,7 +144,8 @@ func (r *backupRun) refuseFile(f snapshotFile, running identity.Cluster) error {
 	const other, stale = "a restore would install another cluster's data", "an old state would look like the newest"
 	keep := advice.Run("import", r.Cluster, r.File).Noting("stores the file apart from the backups")
 	refuse := func(risk, format string, args ...any) error {
-		return agents.Refusal{What: r.File + " " + fmt.Sprintf(format, args...), Risk: risk}.Offering(keep,
+		return agents.Refusal{What: r.File + " " + fmt.Sprintf(format, args...), Risk: risk}.Offering(
+			advice.After("take a new snapshot of this cluster, after a write"), keep,
 			advice.After("give the cluster a new path in the configuration").OnlyIf("it has begun a new history"))
 	}
 	var byText identity.Resolver

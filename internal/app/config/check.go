@@ -188,6 +188,7 @@ func (k *checker) schedules(key string, cl *Cluster) {
 	k.Positive(key+".schedules.deadline", s.Deadline)
 	k.atLeastOne(key+".schedules.verify_count", s.VerifyCount)
 	switch interval := time.Duration(cl.Capture); {
+	case interval == 0 && cl.IsOutOfReach(): // a job of the user hands the snapshots in
 	case interval == 0:
 		k.checkObjective(key, "rpo", o.RPO, "snapshot", s.Snapshot, "a backup counts from the moment it began and exists "+
 			"only when it is done, so leave room for that")

@@ -259,7 +259,8 @@ func (f Facts) readDisks() []advice.Choice {
 	switch f.Hosts.Access {
 	case NoMembers:
 		if d := f.Hosts.Distribution; d != "" {
-			return []advice.Choice{f.run("check").After("start " + string(d) + " on the servers that are down"),
+			return []advice.Choice{f.run("check").After("start " + string(d) + " on the servers that are down").
+				OnlyIf("they still have etcd's data, because one without it can found an empty cluster"),
 				d.Steps(f.Cluster).OnlyIf("most servers have lost their data, or stay off")}
 		}
 		add := f.run("init").After("start no member yet; log in as root on the machine of a member").

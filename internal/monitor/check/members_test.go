@@ -18,7 +18,7 @@ func TestDescribeMembers(t *testing.T) {
 		"2 of 3 members healthy, and 1 learner without an answer": {[]Member{up, up, down, silent},
 			health.ServingYes},
 		"0 of 3 members healthy":      {[]Member{down, down, down}, health.ServingNo},
-		"no member was reached":       {nil, health.ServingUnknown},
+		"no member was asked":         {nil, health.ServingUnknown},
 		"health of 3 members unknown": {[]Member{down, down, down}, health.ServingUnknown},
 	} {
 		if got := DescribeMembers(test.members, test.serving); got != want {

@@ -104,7 +104,7 @@ func (c *Result) Worst() problem.Severity { return health.Worst(c.found) }
 // DescribeMembers returns how many voting members are healthy, and how many learners there are.
 func DescribeMembers(all []Member, serving health.Serving) string {
 	if len(all) == 0 {
-		return "no member was reached"
+		return "no member was asked"
 	}
 	voters, healthy, learners, silent := 0, 0, 0, 0
 	for _, m := range all {
