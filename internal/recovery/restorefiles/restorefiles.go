@@ -52,6 +52,8 @@ type Plan struct {
 	Uninstalled []string `json:"uninstalled,omitempty"`
 	// Kept are the files of etcd's CA that stay on a machine, because etcd's certificates there need them.
 	Kept []string `json:"kept,omitempty"`
+	// StartOver has the steps to a control plane that works, if the files replace the CA of its certificates.
+	StartOver string `json:"-"`
 
 	run string
 }
@@ -86,7 +88,7 @@ func (r Request) Plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.refuseOtherCA(machines, listed); err != nil {
+	if p.StartOver, err = r.mindOtherCA(machines, listed); err != nil {
 		return nil, err
 	}
 	for _, m := range machines {
@@ -119,23 +121,24 @@ func (r Request) inspectMachines(ctx context.Context) (machines []machine, _ err
 	return machines, nil
 }
 
-// refuseOtherCA returns a refusal if the files would replace the CA of a control plane that is set up.
-func (r Request) refuseOtherCA(machines []machine, listed files.Set) error {
+// mindOtherCA finds control planes whose CA the files would replace. It returns the steps by which these start over,
+// and a refusal unless the request allows the replacement.
+func (r Request) mindOtherCA(machines []machine, listed files.Set) (steps string, _ error) {
 	var names []string
-	var instead string
 	for _, m := range machines {
 		if m.controlPlane != nil && kubeadm.HaveOtherKeys(m.controlPlane.CA, listed) {
-			names, instead = append(names, m.Name), m.controlPlane.StartOver(r.Command, r.Restore)
+			names, steps = append(names, m.Name), m.controlPlane.StartOver(r.Command, r.Restore)
 		}
 	}
 	if len(names) == 0 || r.OtherCA {
-		return nil
+		return steps, nil
 	}
-	return agents.Refusal{
+	return steps, agents.Refusal{
 		What: "Kubernetes on " + strings.Join(names, ", ") + " was set up with another CA than backup " + r.Backup,
-		Risk: "its certificates and kubeconfigs stop working. Instead, " + instead,
-	}.Offering(advice.Repeat(advice.Switch("--other-ca")).OnlyIf("you cannot take these steps").
-		Losing("the use of the present certificates"))
+		Risk: "its certificates and kubeconfigs stop working. Instead, " + steps,
+	}.Offering(advice.After("take step 1 above").Losing("the data of the new control plane"),
+		advice.Repeat(advice.Switch("--other-ca")).OnlyIf("you will issue all certificates and kubeconfigs again").
+			Losing("the use of the present certificates"))
 }
 
 // chooseFor returns the files for a machine. A host that only runs etcd gets none that the API servers on the other

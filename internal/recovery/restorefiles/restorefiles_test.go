@@ -95,6 +95,8 @@ func TestFilesAfterANewInstallation(t *testing.T) {
 	r.OtherCA = true
 	if p := expect(r, "h1"+kubernetesCA, "h1"+kubernetesKey); !strings.Contains(p.Text(), etcdCA+" is not written") {
 		t.Errorf("the CA of etcd is not mentioned:\n%s", p.Text())
+	} else if !strings.Contains(p.StartOver, order) {
+		t.Errorf("after a new CA, the next steps are %q", p.StartOver)
 	}
 
 	expect(request(pick(old, etcdCA, etcdCert), onlyEtcd), "h1"+etcdCA, "h1"+etcdCert)

@@ -174,6 +174,9 @@ func spellRestore(t *wiring.Target, f wiring.RestoreFlags, more ...string) strin
 func printNextSteps(t *wiring.Target, plan *restorefiles.Plan, f wiring.RestoreFlags) {
 	const harm = "workers would trust its empty cluster, and end all their pods"
 	switch {
+	case plan.StartOver != "":
+		t.PrintNote("warning: no one can log in to Kubernetes until this CA has issued its certificates and kubeconfigs "+
+			"again. Or %s", plan.StartOver)
 	case len(plan.NewMachines) > 0:
 		t.PrintNote("warning: run no other kubeadm init: " + harm)
 		t.PrintNote("Next, on %s:\n  %s\nthen here:\n  %s\nthen on %[1]s:\n  %[4]s", strings.Join(plan.NewMachines, ", "),
