@@ -215,7 +215,8 @@ func get(ctx context.Context, u string, config *tls.Config) (*http.Response, err
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DialContext: (&net.Dialer{}).DialContext, TLSClientConfig: config, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: (&net.Dialer{}).DialContext, TLSClientConfig: config,
+		DisableKeepAlives: true}
 	return (&http.Client{Transport: transport, Timeout: askTimeout}).Do(request)
 }
 
