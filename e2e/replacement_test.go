@@ -13,6 +13,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/halt"
+	"github.com/requorum/requorum/internal/etcdtest/need"
 )
 
 // loseThird takes the data of the third member, and returns it when the others serve.
@@ -224,4 +225,17 @@ func TestRestoreIsUndoneAfterAMemberWasAdded(t *testing.T) {
 	s.configure()
 	s.run("rollback", "dcs", "--yes").Exits(t, command.ExitOK)
 	s.settled()
+}
+
+// A restore that has exchanged data dirs continues only with all its members. Without one, it names the way back.
+func TestRestoreCannotContinueWithoutAMember(t *testing.T) {
+	need.Tier(t, need.CI)
+	t.Parallel()
+	s := newSite(t, siteOptions{})
+	s.put(1, 3)
+	s.backup()
+	s.lose()
+	s.killed("exchange", "restore", "dcs", "--yes")
+	s.run("restore", "dcs", "--yes", "--without", "etcd3").Exits(t, command.ExitError, "rollback dcs --without etcd3")
+	s.run("restore", "dcs", "--yes").Exits(t, command.ExitOK)
 }

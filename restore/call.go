@@ -73,8 +73,8 @@ func (r *call) fit(plan Plan) (without []string, err error) {
 		for _, name := range without {
 			flags = append(flags, "--without", name)
 		}
-		return nil, fmt.Errorf("run %s is unfinished, and can continue only with all its members: undo it with %q, and "+
-			"then repeat this command", plan.Run, r.commandLine("rollback", flags...))
+		return nil, fmt.Errorf("run %s is unfinished, and can continue only with all its members; if some are lost, undo "+
+			"it with %q, and then repeat this command", plan.Run, r.commandLine("rollback", flags...))
 	}
 	if len(now) != len(then) || slices.ContainsFunc(now, func(m Member) bool { return !slices.Contains(then, m) }) {
 		return nil, fmt.Errorf("run %s is unfinished, and the configured members of cluster %s have changed "+

@@ -111,6 +111,8 @@ func (r *restoration) judgeUnfinished(ctx context.Context, last *HostRun) (*outd
 		return u, nil
 	case plan.Kind != PlanRestore:
 		return nil, nil
+	case !noneExchanged(states) && len(plan.participants(r.without)) > 0: // no answer would let this call continue
+		return nil, nil
 	}
 	c, err := r.collectInterim(ctx, plan, states)
 	if err != nil {
