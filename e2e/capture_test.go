@@ -121,6 +121,34 @@ func TestCapturedRestore(t *testing.T) {
 	etcdtest.MustEqual(t, want, s.rows())
 }
 
+// When capture begins again, its changes can reach the store before its backup. That is no failure of readiness.
+func TestReadinessWaitsForTheBackupOfCapture(t *testing.T) {
+	t.Parallel()
+	s, base, serve := newCapturedSite(t, 1)
+	s.objectWith(s.put(11, 11))
+	s.objectWith(s.put(12, 12)) // so that the next stream begins in a later second than the backup
+	s.killWithQueue(serve)
+	serve = s.start("serve")
+	serve.WaitStderr(t, "capture has needed a backup")
+	s.objectWith(s.put(13, 13))
+	s.killWithQueue(serve)
+	manifests, _ := filepath.Glob(s.storeDir() + "/dcs/snapshots/*/*/manifest.json")
+	if len(manifests) != 2 || !strings.Contains(manifests[0], base) {
+		t.Fatalf("the backups are %v, want %s and a later one", manifests, base)
+	}
+	tool(t, "mv", manifests[1], s.dir+"/late")
+
+	check := s.start("config", "check")
+	select {
+	case <-check.Ended():
+	case <-time.After(3 * time.Second):
+	}
+	tool(t, "mv", s.dir+"/late", manifests[1])
+	if r := check.Wait(t); !strings.Contains(r.Stdout, "data      proven") {
+		t.Errorf("the data is not proven:\n%s", r)
+	}
+}
+
 // An old disk still has all of the backup. Only the captured changes show that the cluster went back.
 func TestCapturedHistoryIsKnown(t *testing.T) {
 	t.Parallel()

@@ -36,6 +36,8 @@ type groundwork struct {
 
 	deletions   *deletion.History // nil if the source is not of the current line
 	deletionErr error             // why they can be incomplete
+
+	captureRestarted time.Time // see [state.Break]
 }
 
 // gather loads the stores and probes the members at the same time, and then asks the members that are not configured.
@@ -102,6 +104,7 @@ func (ga *gatherer) addLatest(ctx context.Context, g *groundwork, latest *databa
 	stores.Latest.Foreign = ga.describeForeign(ctx, g, identity.Stored(m), chosen.Line) != ""
 	if latest.broken.Behind {
 		stores.Break, stores.UnsignedUntil = latest.broken.Why, latest.broken.Unsigned
+		g.captureRestarted = latest.broken.Restarted
 	}
 	imports, newest := g.history.importLines(), map[string]catalog.Snapshot{}
 	var earlier []catalog.Snapshot

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/etcd/cluster"
@@ -17,6 +18,7 @@ import (
 	"github.com/requorum/requorum/internal/k8s/kube"
 	"github.com/requorum/requorum/internal/k8s/roles"
 	"github.com/requorum/requorum/internal/store/seal"
+	"github.com/requorum/requorum/internal/sys/clock"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage"
@@ -33,9 +35,23 @@ func Survey(ctx context.Context, o Options, lacksLogin bool, r *readiness.Result
 	o.setDefaults()
 	o.Members, o.ReplaceHealthy, o.Sandbox = limitHosts(o.Members), o.Cluster, len(o.Members) == 0
 	o.APIServers = limitHosts(o.APIServers)
+	for begun := time.Now(); ; {
+		s := &survey{result: r, lacksLogin: lacksLogin, canWait: time.Since(begun) < baseBackupTime && ctx.Err() == nil}
+		if s.begin(ctx, o); !s.isTooEarly {
+			return
+		}
+		_ = clock.Sleep(ctx, time.Second) // the next survey reports why the context has ended
+	}
+}
+
+// baseBackupTime is how long a survey waits for the backup that the service takes when capture begins again, as it
+// does after each restore. Until then, the new changes continue no backup.
+const baseBackupTime = 30 * time.Second
+
+// begin runs the survey with a new planner.
+func (s *survey) begin(ctx context.Context, o Options) {
 	run := (&Restorer{o}).begin()
-	run.rehearsal = catalog.NewID(catalog.KindRun)
-	s := &survey{planner: run.planner, result: r, lacksLogin: lacksLogin}
+	run.rehearsal, s.planner = catalog.NewID(catalog.KindRun), run.planner
 	defer run.spool.closeProbe()
 	plan, err := s.newPlan(PlanRestore)
 	if err != nil {
@@ -51,10 +67,12 @@ type survey struct {
 	*planner
 	result     *readiness.Result
 	lacksLogin bool
+	canWait    bool
 
-	plan    *Plan
-	g       *groundwork
-	skipped []readiness.Subject
+	isTooEarly bool // it has added nothing to the result, and must be repeated
+	plan       *Plan
+	g          *groundwork
+	skipped    []readiness.Subject
 }
 
 func (s *survey) run(ctx context.Context) {
@@ -66,16 +84,22 @@ func (s *survey) run(ctx context.Context) {
 	}
 	var err error
 	if s.Sandbox {
-		repeatInit := advice.CheckConfig().OnlyIf("init has written this configuration").
-			After("repeat init, which adds the members or names the obstacle")
-		s.skip("this process knows no host of a member, so it only backs the cluster up", repeatInit,
-			readiness.Hosts, readiness.Clients)
 		err = s.gatherStored(ctx, choose)
 	} else {
 		var g *groundwork
 		if g, err = s.gatherer.gather(ctx); err == nil {
 			err = s.planSource(ctx, s.plan, g, choose) // its obstacles are in the plan and in the facts
 		}
+	}
+	if s.canWait && s.g != nil && s.Now().Sub(s.g.captureRestarted) < baseBackupTime {
+		s.isTooEarly = true
+		return
+	}
+	if s.Sandbox {
+		repeatInit := advice.CheckConfig().OnlyIf("init has written this configuration").
+			After("repeat init, which adds the members or names the obstacle")
+		s.skip("this process knows no host of a member, so it only backs the cluster up", repeatInit,
+			readiness.Hosts, readiness.Clients)
 	}
 	if s.g == nil { // such as during a restore
 		s.skip(err.Error(), advice.CheckConfig(), readiness.Subjects...)

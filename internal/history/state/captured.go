@@ -61,6 +61,8 @@ type Break struct {
 	Behind bool // later changes can be read, or may be when a store answers
 	// Unsigned is the revision up to which changes follow whose first one lacks only its signature, or 0.
 	Unsigned int64
+	// Restarted is when capture began again behind the break, if it has no backup to continue yet, or zero.
+	Restarted time.Time
 }
 
 // extend continues a whole backup with the changes up to a revision, as far as they are unbroken.
@@ -105,6 +107,9 @@ func (f *Finder) extend(ctx context.Context, p Point, until int64) (Point, error
 		p.Break = Break{Behind: best.Behind || best.Broken == nil || end.Last > best.Stream.End().Last}
 		p.Break.Why = fmt.Sprintf("changes were captured up to revision %d of %s, but the last good revision is %d: %s",
 			end.Last, end.Time.Format(time.RFC3339), p.Revision, why)
+		if began := listed.Streams[len(listed.Streams)-1].Began; best.Broken == nil && began.After(p.Backup.Time) {
+			p.Break.Restarted = began
+		}
 		if best.EndsAtUnsigned() {
 			p.Break.Unsigned = best.Stream.Reach(catalog.Moment{Revision: p.Revision}).Revision
 		}
