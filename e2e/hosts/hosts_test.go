@@ -134,7 +134,8 @@ func (s *site) powerLoss(t *testing.T, d *desk) {
 	w := s.write(t, client, "/power/")
 	w.atLeast(t, 200)
 	taken := w.acknowledged()
-	d.run(t, "backup", "dcs").Exits(t, command.ExitOK)
+	var backup struct{ ID string }
+	d.run(t, "-o", "json", "backup", "dcs").Exits(t, command.ExitOK).Decode(t, &backup)
 	w.atLeast(t, len(taken)+200)
 	for _, h := range s.hosts {
 		h.off(t)
@@ -143,7 +144,8 @@ func (s *site) powerLoss(t *testing.T, d *desk) {
 	for _, h := range s.hosts {
 		h.on(t)
 	}
-	d.restore(t, command.ExitOK, "--from", "store")
+	// The backup is named, because a restore asks if the clients have written most of the keys since.
+	d.restore(t, command.ExitOK, "--from", "store", "--at", backup.ID)
 	have := map[string]bool{}
 	for _, r := range s.rows(t, s.hosts...) {
 		have[r.Key] = true

@@ -285,12 +285,13 @@ func (s *scene) expirePeers() {
 	s.shell(stopEtcd+"; "+restartEtcd, s.all...)
 }
 
+// shrinkDisk leaves just enough space for a restore, which init checks.
 func (s *scene) shrinkDisk() {
-	s.shell("mkdir "+debianData+"; mount -t tmpfs -o size=200m none "+debianData, s.all...)
+	s.shell("mkdir "+debianData+"; mount -t tmpfs -o size=400m none "+debianData, s.all...)
 }
 
 func (s *scene) fillDisk() {
-	s.shell("head -c 200M /dev/zero >"+debianData+"/debug.log || true", s.all...)
+	s.shell("head -c 400M /dev/zero >"+debianData+"/debug.log || true", s.all...)
 }
 
 func (s *scene) addOldFlag() {
