@@ -128,22 +128,27 @@ func TestReadinessWaitsForTheBackupOfCapture(t *testing.T) {
 	s.objectWith(s.put(11, 11))
 	s.objectWith(s.put(12, 12)) // so that the next stream begins in a later second than the backup
 	s.killWithQueue(serve)
+	etcdtest.Compact(t, s.Client(t), s.put(13, 15))
 	serve = s.start("serve")
 	serve.WaitStderr(t, "capture has needed a backup")
-	s.objectWith(s.put(13, 13))
+	s.objectWith(s.put(16, 16))
 	s.killWithQueue(serve)
 	manifests, _ := filepath.Glob(s.storeDir() + "/dcs/snapshots/*/*/manifest.json")
-	if len(manifests) != 2 || !strings.Contains(manifests[0], base) {
+	if len(manifests) < 2 || !strings.Contains(manifests[0], base) {
 		t.Fatalf("the backups are %v, want %s and a later one", manifests, base)
 	}
-	tool(t, "mv", manifests[1], s.dir+"/late")
+	for i, path := range manifests[1:] {
+		tool(t, "mv", path, fmt.Sprint(s.dir, "/late", i))
+	}
 
 	check := s.start("config", "check")
 	select {
 	case <-check.Ended():
 	case <-time.After(3 * time.Second):
 	}
-	tool(t, "mv", s.dir+"/late", manifests[1])
+	for i, path := range manifests[1:] {
+		tool(t, "mv", fmt.Sprint(s.dir, "/late", i), path)
+	}
 	if r := check.Wait(t); !strings.Contains(r.Stdout, "data      proven") {
 		t.Errorf("the data is not proven:\n%s", r)
 	}
