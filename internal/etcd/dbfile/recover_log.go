@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -244,10 +245,24 @@ func refuseLostEnd(path string, end int64) error {
 	switch _, err := os.Stat(path + ".broken"); {
 	case end >= wal.SegmentSizeBytes:
 		return errors.New("it is full, so a later file may be missing")
-	case info.Size() < wal.SegmentSizeBytes && err != nil:
-		return fmt.Errorf("it was cut to %d bytes", info.Size())
+	case info.Size() >= wal.SegmentSizeBytes, err == nil:
+		return nil
+	case info.Size() == end && regainsSize(path):
+		return nil
 	}
-	return nil
+	return fmt.Errorf("it was cut to %d bytes", info.Size())
+}
+
+// regainsSize reports whether a log file gets its whole size within a second. An etcd that starts cuts the file after
+// its last record, and then extends it with zeros.
+func regainsSize(path string) bool {
+	for range 20 {
+		time.Sleep(50 * time.Millisecond)
+		if info, err := os.Stat(path); err == nil && info.Size() >= wal.SegmentSizeBytes {
+			return true
+		}
+	}
+	return false
 }
 
 // refuseHole returns an error if a log file continues after what etcd takes for its end: a record length or a sector
