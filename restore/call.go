@@ -13,6 +13,7 @@ import (
 
 	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/internal/k8s/application"
+	"github.com/requorum/requorum/internal/text/safetext"
 )
 
 // A call is what a person has asked of a [Restorer]. It never changes the options. What is decided for the run, by them
@@ -183,4 +184,13 @@ func orEmpty[T any](list []T) []T {
 		return []T{}
 	}
 	return list
+}
+
+// filesCommand returns the command that writes the files of a state, or of the newest one if at is empty.
+func (r *call) filesCommand(at string) string {
+	words := []string{"restore-files", r.Cluster}
+	if at != "" {
+		words = append(words, "--at", at)
+	}
+	return r.Command + " " + safetext.Command(words...)
 }

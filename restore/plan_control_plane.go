@@ -14,7 +14,6 @@ import (
 	"github.com/requorum/requorum/internal/k8s/files"
 	"github.com/requorum/requorum/internal/k8s/kubeadm"
 	"github.com/requorum/requorum/internal/sys/patience"
-	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/storage/catalog"
 )
 
@@ -74,15 +73,6 @@ func (pl *planner) refForFiles(src Source, nearest catalog.Snapshot) string {
 		return src.ref()
 	}
 	return nearest.ID
-}
-
-// filesCommand returns the command that writes the files of a state, or of the newest one if at is empty.
-func (pl *planner) filesCommand(at string) string {
-	words := []string{"restore-files", pl.Cluster}
-	if at != "" {
-		words = append(words, "--at", at)
-	}
-	return pl.Command + " " + safetext.Command(words...)
 }
 
 // inspectControlPlanes returns the control planes of the cluster, by machine. It adds a check for each machine that

@@ -25,9 +25,9 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 		}
 		machines = append(machines, m.Name)
 	}
-	writeFiles := []string{"restore-files", x.Cluster}
+	var at string
 	if x.plan.Source.Kind == "store" {
-		writeFiles = append(writeFiles, "--at", x.plan.Source.ref())
+		at = x.plan.Source.ref()
 	}
 	for _, c := range all {
 		if !isKubernetes(c) {
@@ -37,7 +37,7 @@ func (x *execution) skipUninstalled(ctx context.Context) (awaited []agents.Confi
 		skipped = append(skipped, agents.Verdict{Name: c.Name, Verdict: agents.Unknown, OK: true,
 			Checks: []agents.Check{{Name: "API servers are installed",
 				Detail: "no API server is installed on " + strings.Join(machines, ", ") + ", so none was waited for"}},
-			Next: "1. unless it has run: " + x.Command + " " + safetext.Command(writeFiles...) +
+			Next: "1. unless it has run: " + x.filesCommand(at) +
 				"; 2. install the control plane with its installer; 3. " + x.Command + " " +
 				safetext.Command("check", x.Cluster)})
 	}
