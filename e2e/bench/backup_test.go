@@ -94,12 +94,12 @@ func BenchmarkBackupOverLink(b *testing.B) {
 }
 
 // compareBackups compares backups of a cluster: checked, compressed, encrypted and stored by requorum,
-// or as they are by etcdctl.
+// or as they are by etcdctl. The second baseline also compresses, encrypts and stores them; its target is 1.0.
 func compareBackups(b *testing.B, s settings, to backupStore, holds contents, endpoints ...string) *comparison {
 	b.Helper()
 	path := filepath.Join(workDir(b), "snapshot")
 	c := &comparison{what: "back up", of: holds, oursIs: "requorum backup", baseIs: "etcdctl snapshot save", unit: "s",
-		target: 1.15}
+		secondIs: "etcdctl, zstd, age", target: 1.15}
 	var stored, raw int64
 	stages := map[string]series{}
 	c.compareRuns(s.pairs, func() execution {
@@ -120,14 +120,25 @@ func compareBackups(b *testing.B, s settings, to backupStore, holds contents, en
 	}, func() execution {
 		settle(b)
 		e := save(b, endpoints[0], path).run(b)
+		c.second = append(c.second, e.seconds+to.packByHand(b, path).seconds)
 		remove(b, path)
 		return e
 	})
+	c.remark("%-26s %s", "target 1.0 of the second", met(c.ours.median() <= c.second.median()))
 	c.remark("%-26s %.0f MB as %.0f MB, compressed and encrypted", "stored", float64(raw)/1e6, float64(stored)/1e6)
 	for _, stage := range slices.Sorted(maps.Keys(stages)) {
 		c.remark("  %-24s %s", stage, stages[stage].text("s"))
 	}
 	return c
+}
+
+// packByHand compresses and encrypts a snapshot on all processors, and waits until the result is on the disk.
+func (to backupStore) packByHand(b *testing.B, snapshot string) execution {
+	b.Helper()
+	packed := snapshot + ".zst.age"
+	defer remove(b, packed)
+	return run(b, "bash", "-o", "pipefail", "-c", `zstd -q -T0 -c "$1" | age -r "$2" -o "$3" && sync "$3"`, "pack",
+		snapshot, to.identity.Recipient().String(), packed)
 }
 
 func remove(b *testing.B, path string) {

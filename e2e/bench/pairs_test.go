@@ -51,7 +51,8 @@ type comparison struct {
 	what           string
 	of             contents // if set, the database
 	ours, base     series
-	parallel       series // the baseline with its tools at the same time, if measured
+	second         series // a second baseline, if measured
+	secondIs       string
 	oursCPU        series // processor time in seconds, if measured
 	baseCPU        series
 	peak           int64  // the most memory of our processes in bytes, if watched
@@ -102,12 +103,12 @@ func (c *comparison) pairs() (all series) {
 	return all
 }
 
-// parallelRatio is the ratio to the parallel baseline, or "" without one.
-func (c *comparison) parallelRatio() string {
-	if c.parallel == nil {
+// secondRatio is the ratio to the second baseline, or "" without one.
+func (c *comparison) secondRatio() string {
+	if c.second == nil {
 		return ""
 	}
-	other := comparison{ours: c.ours, base: c.parallel}
+	other := comparison{ours: c.ours, base: c.second}
 	return other.pairs().around(other.ratio())
 }
 
@@ -128,8 +129,8 @@ func (c *comparison) report(b *testing.B) {
 	say("  %-26s %s", c.oursIs, c.ours.text(c.unit))
 	say("  %-26s %s", c.baseIs, c.base.text(c.unit))
 	say("  %-26s %s; %s", "ratio of medians", c.pairs().around(c.ratio()), verdict)
-	if c.parallel != nil {
-		say("  %-26s %s, ratio %s", "the tools in parallel", c.parallel.text(c.unit), c.parallelRatio())
+	if c.second != nil {
+		say("  %-26s %s, ratio %s", c.secondIs, c.second.text(c.unit), c.secondRatio())
 	}
 	if c.oursCPU != nil {
 		say("  %-26s %s, baseline %s", "processor time", c.oursCPU.text("s"), c.baseCPU.text("s"))

@@ -46,7 +46,7 @@ func newRestoreSite(b *testing.B, filled backupStore, id string) restoreSite {
 func (r restoreSite) compareRestores(b *testing.B, s settings, holds contents) *comparison {
 	b.Helper()
 	c := &comparison{what: "restore, until three members serve", of: holds, oursIs: "requorum restore",
-		baseIs: "age, zstd, 3 × etcdutl", unit: "s"}
+		baseIs: "age, zstd, 3 × etcdutl", secondIs: "the tools in parallel", unit: "s"}
 	stages := map[string]series{}
 	var order []string
 	var manual stageTimes
@@ -62,7 +62,7 @@ func (r restoreSite) compareRestores(b *testing.B, s settings, holds contents) *
 	}, func() execution {
 		loseMembers(b, r.servers)
 		parallel := stageTimes{isParallel: true}
-		c.parallel = append(c.parallel, parallel.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot).seconds)
+		c.second = append(c.second, parallel.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot).seconds)
 		loseMembers(b, r.servers)
 		return manual.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot)
 	})

@@ -47,7 +47,7 @@ func BenchmarkTools(b *testing.B) {
 			row("restore", d.restoreTarget, func(b *testing.B) *comparison { return site.compareRestores(b, s, holds) })
 		})
 	}
-	say("\n| database | | requorum | etcd's tools | | ratio | to tools in parallel | of processor time | target |")
+	say("\n| database | | requorum | etcd's tools | | ratio | to second baseline | of processor time | target |")
 	say("| --- | --- | --- | --- | --- | --- | --- | --- | --- |")
 	for _, row := range rows {
 		say("%s", row)
@@ -58,6 +58,6 @@ func BenchmarkTools(b *testing.B) {
 func (c *comparison) row(database string) string {
 	return fmt.Sprintf("| %s | %s | %s | %s | `%s` | **%s** | %s | %s | %s |", database, c.what, c.ours.text(c.unit),
 		c.base.text(c.unit), strings.ReplaceAll(c.baseIs, "|", `\|`), c.pairs().around(c.ratio()),
-		c.parallelRatio(), number(c.oursCPU.median()/c.baseCPU.median()),
+		c.secondRatio(), number(c.oursCPU.median()/c.baseCPU.median()),
 		number(c.target))
 }
