@@ -124,9 +124,11 @@ func compareCapturedRestores(b *testing.B, s settings) *comparison {
 	r.awaitStored(b, serve, revision)
 	serve.Kill(b)
 	last := r.backup(b, r.servers.Endpoints()[0]).run(b).taken(b).ID
-	restore := func(at string, captured int64) func() execution {
+	var withChanges, plain restoreStages
+	restore := func(at string, captured int64, stages *restoreStages) func() execution {
 		return func() execution {
 			e := r.restore(b, at)
+			stages.add(e.restored(b))
 			if got := e.restored(b).Source; got.Revision != revision || got.Captured != captured {
 				b.Fatalf("--at %s restores %+v, want revision %d with %d captured", at, got, revision, captured)
 			}
@@ -135,7 +137,10 @@ func compareCapturedRestores(b *testing.B, s settings) *comparison {
 	}
 	c := &comparison{what: "restore, until three members serve", of: holds, oursIs: "backup and changes",
 		baseIs: "backup of the final state", unit: "s", target: 1.3}
-	c.compareRuns(s.pairs, restore(fmt.Sprintf("%s@%d", first, revision), transactions), restore(last, 0))
+	c.compareRuns(s.pairs, restore(fmt.Sprintf("%s@%d", first, revision), transactions, &withChanges),
+		restore(last, 0, &plain))
+	withChanges.remark(c, "")
+	plain.remark(c, "baseline: ")
 	c.remark("serve captured %d puts of random keys, in transactions of %d", transactions*batch, batch)
 	return c
 }

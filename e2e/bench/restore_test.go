@@ -47,17 +47,11 @@ func (r restoreSite) compareRestores(b *testing.B, s settings, holds contents) *
 	b.Helper()
 	c := &comparison{what: "restore, until three members serve", of: holds, oursIs: "requorum restore",
 		baseIs: "age, zstd, 3 × etcdutl", secondIs: "the tools in parallel", unit: "s"}
-	stages := map[string]series{}
-	var order []string
+	var stages restoreStages
 	var manual stageTimes
 	c.compareRuns(s.pairs, func() execution {
 		e := r.restore(b, r.taken.ID)
-		for _, stage := range e.restored(b).Stages {
-			if stages[stage.Name] == nil {
-				order = append(order, stage.Name)
-			}
-			stages[stage.Name] = append(stages[stage.Name], stage.Seconds)
-		}
+		stages.add(e.restored(b))
 		return e
 	}, func() execution {
 		loseMembers(b, r.servers)
@@ -66,13 +60,36 @@ func (r restoreSite) compareRestores(b *testing.B, s settings, holds contents) *
 		loseMembers(b, r.servers)
 		return manual.restore(b, r.servers, r.backupStore, r.taken.ID, r.snapshot)
 	})
-	for _, stage := range order {
-		c.remark("  %-24s %s", stage, stages[stage].text("s"))
-	}
+	stages.remark(c, "")
 	for i, stage := range manual.names {
 		c.remark("  by hand: %-15s %s", stage, manual.seconds[i].text("s"))
 	}
 	return c
+}
+
+// restoreStages collects the times of the stages of several restores.
+type restoreStages struct {
+	order   []string
+	seconds map[string]series
+}
+
+func (s *restoreStages) add(r restored) {
+	if s.seconds == nil {
+		s.seconds = map[string]series{}
+	}
+	for _, stage := range r.Stages {
+		if s.seconds[stage.Name] == nil {
+			s.order = append(s.order, stage.Name)
+		}
+		s.seconds[stage.Name] = append(s.seconds[stage.Name], stage.Seconds)
+	}
+}
+
+// remark adds a line for each stage to the report.
+func (s *restoreStages) remark(c *comparison, prefix string) {
+	for _, stage := range s.order {
+		c.remark("  %-24s %s", prefix+stage, s.seconds[stage].text("s"))
+	}
 }
 
 // loseMembers ends the servers and removes everything that they had.
