@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/sizes"
 )
 
 func TestRefusals(t *testing.T) {
@@ -26,9 +25,9 @@ func TestRefusals(t *testing.T) {
 		{"3.5.16", nil, false, Report{}, "free space is unknown"},
 		{"3.5.17", nil, false, Report{}, "<nil>"},
 		{"3.6.0", little, true, Report{}, "make room"},
-		{"3.6.0", little, false, Report{Live: &Usage{}}, "<nil>"},
-		{"3.6.0", little, false, Report{Live: &Usage{}, Compacted: &Limit{Deletion: "deletion@9"}}, "make room"},
-		{"3.6.0", plenty, true, Report{NoSpace: true, Live: &Usage{Bytes: 1 << 30}}, "--quota-backend-bytes"},
+		{"3.6.0", little, false, Report{Live: &sizes.Live{}}, "<nil>"},
+		{"3.6.0", little, false, Report{Live: &sizes.Live{}, Compacted: &Limit{Deletion: "deletion@9"}}, "make room"},
+		{"3.6.0", plenty, true, Report{NoSpace: true, Live: &sizes.Live{Bytes: 1 << 30}}, "--quota-backend-bytes"},
 	} {
 		c.plan.Members = []Member{{Version: c.version, Free: c.free, InUse: 1 << 30, Quota: 1 << 30}}
 		if got := fmt.Sprint(Options{AcceptRisk: c.accept}.refuse(c.plan)); !strings.Contains(got, c.want) {
@@ -59,20 +58,5 @@ func TestPause(t *testing.T) {
 		if r.addOthers(make([]cluster.Member, c.voters), make([]cluster.MemberStatus, c.serving)); r.Pauses != c.want {
 			t.Errorf("%+v: got %v", c, r.Pauses)
 		}
-	}
-}
-
-func TestLargestPrefixAmongMany(t *testing.T) {
-	usage, err := measureKeys(func(yield func(*mvccpb.KeyValue, error) bool) {
-		for i := range 3 * maxPrefixes {
-			key := fmt.Sprintf("/small/%06d/key", i)
-			if i < 10 {
-				key = fmt.Sprintf("/registry/events/default/%d", i)
-			}
-			yield(&mvccpb.KeyValue{Key: []byte(key)}, nil)
-		}
-	})
-	if err != nil || usage.Largest[0].Prefix != "/registry/events/" || usage.Largest[0].Keys != 10 {
-		t.Errorf("got %v, %v", usage, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/etcd/sizes"
 	"github.com/requorum/requorum/internal/history/lineage"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -39,13 +40,13 @@ type Options struct {
 
 // A Report is the plan, and what was done of it. It is the JSON contract of defrag.
 type Report struct {
-	Cluster string   `json:"cluster"`
-	Members []Member `json:"members"`            // in the order of the work
-	LeftOut []string `json:"left_out,omitempty"` // learners, and members that serve at no configured endpoint
-	Pauses  bool     `json:"pauses"`             // the others are no quorum while one member is defragmented
-	NoSpace bool     `json:"nospace"`            // the alarm was raised at the start
-	Compact bool     `json:"compact"`
-	Live    *Usage   `json:"live,omitempty"` // with Compact
+	Cluster string      `json:"cluster"`
+	Members []Member    `json:"members"`            // in the order of the work
+	LeftOut []string    `json:"left_out,omitempty"` // learners, and members that serve at no configured endpoint
+	Pauses  bool        `json:"pauses"`             // the others are no quorum while one member is defragmented
+	NoSpace bool        `json:"nospace"`            // the alarm was raised at the start
+	Compact bool        `json:"compact"`
+	Live    *sizes.Live `json:"live,omitempty"` // with Compact
 
 	Backup    string   `json:"backup,omitempty"`
 	Compacted *Limit   `json:"compacted,omitempty"`
@@ -146,7 +147,7 @@ func (r *run) measure(ctx context.Context) error {
 	}
 	_, keys, err := r.Client.Scan(ctx, "", "")
 	if err == nil {
-		r.report.Live, err = measureKeys(keys)
+		r.report.Live, err = sizes.MeasureKeys(keys)
 	}
 	return err
 }
