@@ -30,3 +30,15 @@ func addCompletion(a *cli.App, cmd *cobra.Command) {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 }
+
+// alsoComplete adds a word to the completions of a command's first argument.
+func alsoComplete(cmd *cobra.Command, word string) {
+	complete := cmd.ValidArgsFunction
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		words, directive := complete(cmd, args, typed)
+		if len(args) == 0 && strings.HasPrefix(word, typed) {
+			words = append(words, word)
+		}
+		return words, directive
+	}
+}

@@ -79,7 +79,7 @@ func document(w *strings.Builder, c *cobra.Command) {
 	}
 	var rows strings.Builder
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
+		if f.Hidden || f.Name == "help" || f.Name == "dry-run" { // the head of the page explains these two
 			return
 		}
 		name, about := pflag.UnquoteUsage(f)

@@ -13,19 +13,8 @@ import (
 const rootHelp = `requorum backs etcd up, rebuilds a healthy cluster from the backup with one command, and proves that
 Patroni, Kubernetes and other clients have come back.
 
-Start here:
-  requorum demo                    the whole job on this machine, in a minute
-  requorum init                    write the configuration, take the first backup
-  requorum backup CLUSTER          take a proven backup now
-  requorum restore CLUSTER --plan  show what a restore would do
-  requorum restore CLUSTER         do it
-
-The most common of requorum's own words (docs/concepts.md has all):
-  agent     a client of etcd that must come back after a restore, such as a Patroni cluster
-  hold      the time after a restore in which Patroni may promote only the last primary
-  line      one unbroken history of a cluster; each restore begins a new one
-  run       one backup, restore or drill, with an id
-  survivor  a member that has lost its quorum, but still has its data
+In an outage, run "requorum repair". "requorum status" is another name for "requorum check". docs/concepts.md explains
+requorum's own words.
 
 Results go to stdout, messages and progress to stderr. Scripts should use -o json, because the text can change.`
 

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -27,4 +29,46 @@ func TestHelpIsPlainAndFits(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestShortHelpFitsOneScreen(t *testing.T) {
+	listed := regexp.MustCompile(`(?m)^  ([a-z-]+)  `).FindAllStringSubmatch(shortHelp, -1)
+	if lines := strings.Count(shortHelp, "\n"); lines > 40 || len(listed) < 8 || len(listed) > 12 {
+		t.Errorf("the help has %d lines and %d commands, want at most 40 and about ten", lines, len(listed))
+	}
+	root := newRoot(&wiring.Env{App: &cli.App{}})
+	for _, match := range listed {
+		if cmd, _, _ := root.Find(match[1:]); cmd == root {
+			t.Errorf("the help lists %s, which is no command", match[1])
+		}
+	}
+}
+
+func TestEveryCommandIsListed(t *testing.T) {
+	for call, form := range map[string]string{"help all": "\n  %s ", "man": "\n.SS requorum %s", "__complete ": "%s\t"} {
+		var out strings.Builder
+		if err := run(t.Context(), strings.Split(call, " "), cli.Streams{Out: &out, Err: io.Discard}); err != nil {
+			t.Fatal(err)
+		}
+		text := strings.ReplaceAll(out.String(), `\-`, "-")
+		for _, cmd := range newRoot(&wiring.Env{App: &cli.App{}}).Commands() {
+			if !cmd.Hidden && !strings.Contains(text, fmt.Sprintf(form, cmd.Name())) {
+				t.Errorf("requorum %s lacks %s", call, cmd.Name())
+			}
+		}
+	}
+}
+
+func TestPlanIsDryRun(t *testing.T) {
+	var check func(*cobra.Command)
+	check = func(cmd *cobra.Command) {
+		plan, dryRun := cmd.Flag("plan"), cmd.Flag("dry-run")
+		if (plan == nil) != (dryRun == nil) || plan != nil && plan.Value != dryRun.Value {
+			t.Errorf("%s: --plan and --dry-run differ", cmd.CommandPath())
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	check(newRoot(&wiring.Env{App: &cli.App{}}))
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/cmd/requorum/internal/backups"
@@ -28,10 +30,23 @@ func newRoot(env *wiring.Env) *cobra.Command {
 	cli.GroupCommand(root)
 	formatHelp(root)
 	addCommands(env, root)
+	implyCluster(env.App, root)
 	addCompletion(env.App, root)
+	addShortHelp(root)
 	root.SetGlobalNormalizationFunc(cli.OwnFlagName)
 	env.AddAllowUnsigned(root)
 	return root
+}
+
+// implyCluster makes CLUSTER optional for commands that destroy nothing, or ask for the name before they do. Commands
+// such as backup and list give a missing name a meaning themselves.
+func implyCluster(a *cli.App, root *cobra.Command) {
+	for _, name := range []string{"lines", "show", "verify", "keep", "copy", "export", "import", "get", "log", "diff",
+		"open", "kube get", "kube log", "kube diff", "runs acknowledge", "maintenance", "drill", "drills export",
+		"drills verify"} {
+		cmd, _, _ := root.Find(strings.Fields(name))
+		a.ImplyCluster(cmd)
+	}
 }
 
 // addCommands adds all commands, in the groups of the help text.
@@ -40,7 +55,10 @@ func addCommands(env *wiring.Env, root *cobra.Command) {
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"try", "Try it:", []*cobra.Command{setup.NewDemoCommand(env)}},
+		{"restore", "Restore:", []*cobra.Command{
+			repair.NewRepairCommand(env, run), restore.NewRestoreCommand(env), restore.NewRollbackCommand(env),
+			restore.NewReplaceMemberCommand(env), restore.NewDefragCommand(env), restore.NewRestoreFilesCommand(env),
+			restore.NewRunsCommand(env)}},
 		{"backups", "Backups:", []*cobra.Command{
 			backups.NewBackupCommand(env), backups.NewListCommand(env), backups.NewLinesCommand(env),
 			backups.NewShowCommand(env), backups.NewVerifyCommand(env), backups.NewExpireCommand(env),
@@ -49,17 +67,13 @@ func addCommands(env *wiring.Env, root *cobra.Command) {
 		{"keys", "Keys:", []*cobra.Command{
 			keys.NewGetCommand(env), keys.NewLogCommand(env), keys.NewDiffCommand(env), keys.NewOpenCommand(env),
 			keys.NewRestoreKeysCommand(env), keys.NewKubeCommand(env)}},
-		{"restore", "Restore:", []*cobra.Command{
-			repair.NewRepairCommand(env, run), restore.NewRestoreCommand(env), restore.NewRollbackCommand(env),
-			restore.NewReplaceMemberCommand(env), restore.NewDefragCommand(env), restore.NewRestoreFilesCommand(env),
-			restore.NewRunsCommand(env)}},
 		{"watch", "Monitor and rehearse:", []*cobra.Command{
 			monitor.NewServeCommand(env), monitor.NewCheckCommand(env), monitor.NewMaintenanceCommand(env),
 			monitor.NewNotifyCommand(env), drill.NewDrillCommand(env), drill.NewDrillsCommand(env),
 			monitor.NewSchedulesCommand(env)}},
 		{"setup", "Set up:", []*cobra.Command{
 			setup.NewInitCommand(env), setup.NewConfigCommand(env), setup.NewKeygenCommand(env.App),
-			newVersionCommand(env.App)}},
+			setup.NewDemoCommand(env), newVersionCommand(env.App)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {

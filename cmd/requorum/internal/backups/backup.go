@@ -22,7 +22,7 @@ func NewBackupCommand(env *wiring.Env) *cobra.Command {
 	var f wiring.TakeFlags
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:        "backup CLUSTER",
+		Use:        "backup [CLUSTER]",
 		SuggestFor: []string{"snapshot", "save"},
 		Short:      "Take one backup now",
 		Long: `Takes a snapshot from a healthy member, checks all of it, and stores it compressed and, if configured,
@@ -48,7 +48,7 @@ snapshot. It is refused if it is of another cluster, or not newer than the newes
 	flags.BoolVar(&f.Prove, "prove", false, "also compare the snapshot with the HashKV of a running follower")
 	flags.BoolVar(&f.Held, "refuse-held", false, "take no backup while the cluster is being restored; for cron")
 	flags.BoolVar(&f.Unencrypted, "unencrypted", false, "store it unencrypted although earlier backups are encrypted")
-	flags.BoolVar(&dryRun, "dry-run", false, "say which member would be asked and where the backup would go")
+	cli.AddPlan(cmd, &dryRun, "say which member would be asked and where the backup would go")
 	return cmd
 }
 

@@ -22,7 +22,7 @@ func NewCopyCommand(env *wiring.Env) *cobra.Command {
 	var to string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "copy CLUSTER --to STORE",
+		Use:   "copy [CLUSTER] --to STORE",
 		Short: "Copy all backups to another store",
 		Long: `Copies the backups that STORE lacks, and checks them on the way. It does not decrypt them. A protected
 backup is protected in STORE too. After an interruption, the same command continues.`,
@@ -30,7 +30,7 @@ backup is protected in STORE too. After an interruption, the same command contin
 		RunE: func(cmd *cobra.Command, args []string) error { return runCopy(cmd.Context(), env, args[0], to, dryRun) },
 	}
 	cmd.Flags().StringVar(&to, "to", "", "the `STORE`, by its name in the configuration")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be copied")
+	cli.AddPlan(cmd, &dryRun, "say what would be copied")
 	_ = cmd.RegisterFlagCompletionFunc("to", func(_ *cobra.Command, args []string, _ string) ([]string,
 		cobra.ShellCompDirective) {
 		cl, err := env.ReadableConfig().Cluster(strings.Join(args, ""))

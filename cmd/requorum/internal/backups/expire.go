@@ -30,7 +30,7 @@ type expireFlags struct {
 func NewExpireCommand(env *wiring.Env) *cobra.Command {
 	var f expireFlags
 	cmd := &cobra.Command{
-		Use:   "expire CLUSTER",
+		Use:   "expire [CLUSTER]",
 		Short: "Delete old backups, as the retention asks",
 		Long: `Marks the backups that the cluster's retention does not keep, and deletes those that were marked
 retention.delete_after ago, in each store by itself. "requorum list" shows the date, and "requorum keep"
@@ -47,7 +47,7 @@ each kind and result, and all since the newest backup.`,
 			return runExpire(cmd.Context(), env, strings.Join(args, ""), f)
 		},
 	}
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show why each backup stays or goes, and delete nothing")
+	cli.AddPlan(cmd, &f.dryRun, "show why each backup stays or goes, and delete nothing")
 	cmd.Flags().BoolVar(&f.atOnce, "now", false, "delete what is marked, or would be marked, at once")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask before --now deletes")
 	cmd.Flags().BoolVar(&f.acceptUnusual, "accept-unusual", false,

@@ -29,7 +29,7 @@ type exportFlags struct {
 func NewExportCommand(env *wiring.Env) *cobra.Command {
 	var f exportFlags
 	cmd := &cobra.Command{
-		Use:   "export CLUSTER [ID] -f FILE",
+		Use:   "export [CLUSTER] [ID] -f FILE",
 		Short: "Write a backup to a snapshot file for etcdutl",
 		Long: `Writes the database of a backup (default the newest), decrypted and checked, to a file that did not exist.
 It contains all secrets of the cluster. A restore with etcdutl also brings back outdated locks and leader
@@ -39,12 +39,7 @@ With --at and a revision, the file is a snapshot of exactly this revision if a b
 contains it, otherwise the last backup before. Users, roles and leases are the latest ones: etcd has no
 history of them. --before KEY finds the revision before a mistake: the last one before KEY was changed or
 deleted.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return env.MissingArgument(cmd, "CLUSTER")
-			}
-			return cli.MaxArgs(2)(cmd, args)
-		},
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at, before := cmd.Flags().Changed("at"), cmd.Flags().Changed("before")
 			if len(args) == 2 && (at || before) || at && before {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/requorum/requorum/backup"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/storage/catalog"
 	"github.com/requorum/requorum/storage/repository"
@@ -17,7 +18,7 @@ import (
 func NewImportCommand(env *wiring.Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "import CLUSTER FILE",
+		Use:   "import [CLUSTER] FILE",
 		Short: "Store a snapshot of etcdctl, or a member/snap/db, as a backup",
 		Long: `Checks the file as a backup is checked, unpacks it if it is a .gz, .bz2, .zst, .tar or .zip, and stores it.
 A restore uses it only with --at ID. A raw member/snap/db must be a copy, or of a member that is stopped. No
@@ -28,7 +29,7 @@ another program, use backup --from-file.`,
 			return runImport(cmd.Context(), env, args[0], args[1], dryRun)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check the file")
+	cli.AddPlan(cmd, &dryRun, "only check the file")
 	return cmd
 }
 

@@ -19,7 +19,7 @@ import (
 func NewKeepCommand(env *wiring.Env) *cobra.Command {
 	var release bool
 	cmd := &cobra.Command{
-		Use:   "keep CLUSTER ID",
+		Use:   "keep [CLUSTER] ID",
 		Short: "Protect a backup from the retention",
 		Long: `Protects a backup until you release it: no retention deletes it, and it does not count for any rule. If it
 was marked for deletion, it loses that mark. ID is an id or a unique prefix of one, or what "requorum show" takes.

@@ -16,7 +16,7 @@ import (
 
 func NewLinesCommand(env *wiring.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "lines CLUSTER",
+		Use:   "lines [CLUSTER]",
 		Short: "Histories of a cluster, and which are confirmed",
 		Long: `A line is one unbroken history of a cluster. If a backup meets a cluster with an unknown id at other
 addresses, its line is unconfirmed: it may be another cluster whose configuration was copied. So is the line of

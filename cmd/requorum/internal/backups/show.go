@@ -16,31 +16,34 @@ import (
 	"github.com/requorum/requorum/storage/catalog"
 )
 
+type showFlags struct {
+	from  wiring.SourceFlags
+	sizes bool
+}
+
 func NewShowCommand(env *wiring.Env) *cobra.Command {
-	var from wiring.SourceFlags
+	var f showFlags
 	cmd := &cobra.Command{
-		Use:        "show CLUSTER [ID]",
+		Use:        "show [CLUSTER] [ID]",
 		SuggestFor: []string{"info", "describe", "inspect"},
 		Short:      "Show what one backup contains, and how it was checked",
 		Long: `ID is an id or a unique prefix of one, "latest" (the default), a revision, or a moment such as "2h ago",
 "15:10" or 2026-11-22T05:55:00Z (the last backup at or before it).`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 {
-				return nil
-			}
-			return env.ExactArgs("CLUSTER", "ID")(cmd, args)
-		},
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runShow(cmd.Context(), env, from, args[0], append(args, "latest")[1])
+			return runShow(cmd.Context(), env, f, args[0], append(args, "latest")[1])
 		},
 	}
-	from.AddStores(cmd)
-	from.AddIdentity(cmd)
+	cmd.Flags().BoolVar(&f.sizes, "sizes", false,
+		"download it, and show what fills etcd: the largest prefixes and the most rewritten keys")
+	f.from.AddStores(cmd)
+	f.from.AddIdentity(cmd)
+	f.from.AddSpool(cmd)
 	return cmd
 }
 
-func runShow(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name, ref string) error {
-	t, err := env.TargetOr(&from, name)
+func runShow(ctx context.Context, env *wiring.Env, f showFlags, name, ref string) error {
+	t, err := env.TargetOr(&f.from, name)
 	if err != nil {
 		return err
 	}
@@ -48,14 +51,18 @@ func runShow(ctx context.Context, env *wiring.Env, from wiring.SourceFlags, name
 	if err != nil {
 		return err
 	}
-	_, point, err := t.FindPointIn(ctx, repo, state.Request{At: ref, Whole: true})
+	finder, point, err := t.FindPointIn(ctx, repo, state.Request{At: ref, Whole: true})
 	if err != nil {
 		return err
 	}
+	defer finder.Close()
 	snap := point.Backup
 	m, err := repo.Manifest(ctx, snap)
 	if err != nil {
 		return err
+	}
+	if f.sizes {
+		return showSizes(ctx, env.App, finder, point, m)
 	}
 	facts, factsErr := repo.Facts(ctx, snap, m)
 	drill := drilled(snap)

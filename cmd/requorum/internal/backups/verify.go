@@ -31,7 +31,7 @@ func NewVerifyCommand(env *wiring.Env) *cobra.Command {
 	var from wiring.SourceFlags
 	var f verifyFlags
 	cmd := &cobra.Command{
-		Use:   "verify CLUSTER [ID]",
+		Use:   "verify [CLUSTER] [ID]",
 		Short: "Download a backup and check it; --deep also starts etcd on it",
 		Long: `Downloads a backup (default the newest) from every store that has it, and checks its checksum, its database
 and its HashKV. The result is stored beside the backup. A damaged backup does not count for the retention,

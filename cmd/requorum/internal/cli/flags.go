@@ -26,6 +26,12 @@ func (a *App) addGlobalFlags(root *cobra.Command) {
 	flags.BoolVarP(&a.Verbose, "verbose", "v", false, "show every step and every check")
 }
 
+// AddPlan adds --plan and its other name, --dry-run.
+func AddPlan(cmd *cobra.Command, set *bool, usage string) {
+	cmd.Flags().BoolVar(set, "plan", false, usage)
+	cmd.Flags().BoolVar(set, "dry-run", false, "the same as --plan")
+}
+
 // MoreOutputs is the annotation of a command with further values of --output.
 const MoreOutputs = "outputs"
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -136,8 +135,8 @@ func (a *App) meantCluster() []string {
 	if a.Named != "" {
 		return []string{a.Named}
 	}
-	if clusters := a.ReadableConfig().Clusters; len(clusters) == 1 {
-		return slices.Collect(maps.Keys(clusters))
+	if name := a.onlyCluster(); name != "" {
+		return []string{name}
 	}
 	return nil
 }

@@ -30,6 +30,14 @@ func (a *App) ExactArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
+// ClusterAndOptional accepts a CLUSTER, and at most one further argument.
+func (a *App) ClusterAndOptional(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return a.MissingArgument(cmd, "CLUSTER")
+	}
+	return MaxArgs(2)(cmd, args)
+}
+
 // MissingArgument returns the error about a missing argument. For a CLUSTER, it names those in the configuration.
 func (a *App) MissingArgument(cmd *cobra.Command, argument string) error {
 	text := argument + " is missing: " + cmd.UseLine()

@@ -33,7 +33,7 @@ type drillFlags struct {
 func NewDrillCommand(env *wiring.Env) *cobra.Command {
 	var f drillFlags
 	cmd := &cobra.Command{
-		Use:   "drill CLUSTER",
+		Use:   "drill [CLUSTER]",
 		Short: "Rehearse a restore, write the report",
 		Long: `Restores the newest good backup in a sandbox on this machine, with as many members as the cluster has
 and the same code as a real restore. Then it lets probes register as the agents would, compares every key with the
@@ -62,7 +62,7 @@ agents. Patroni's failsafe mode keeps PostgreSQL up meanwhile. Watches and lease
 	flags.BoolVar(&f.live, "live", false, "on the real members, with the real clients")
 	flags.StringVar(&f.confirm, "confirm", "", "with --live: the `NAME` of the cluster, instead of typing it "+
 		"when asked")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be done and change nothing")
+	cli.AddPlan(cmd, &f.dryRun, "show what would be done and change nothing")
 	flags.StringVar(&f.page, "html", "", "also write the page to `FILE`")
 	return cmd
 }

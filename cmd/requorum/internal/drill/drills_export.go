@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/sys/disk"
 	"github.com/requorum/requorum/storage/catalog"
@@ -18,15 +17,12 @@ import (
 func newDrillsExportCommand(env *wiring.Env) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
-		Use:   "export CLUSTER [DRILL]",
+		Use:   "export [CLUSTER] [DRILL]",
 		Short: "Write a report's files to a directory, for an auditor",
 		Long: `Writes the JSON, the page and the signature of a drill (default the newest) to a directory, with the same file
 names as in the store.`,
-		Args: cli.MaxArgs(2),
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return env.MissingArgument(cmd, "CLUSTER")
-			}
 			return exportDrill(cmd.Context(), env, args, dir)
 		},
 	}

@@ -22,7 +22,7 @@ func NewDiffCommand(env *wiring.Env) *cobra.Command {
 	var prefix string
 	var isPrefix bool
 	cmd := &cobra.Command{
-		Use:   "diff CLUSTER A [B] [KEY]",
+		Use:   "diff [CLUSTER] A [B] [KEY]",
 		Short: "Keys that differ between two revisions, moments or backups",
 		Long: `Prints which keys were added, changed and deleted from A to B. Each is a revision, a moment such as
 "2h ago", or the ID of a backup. Without B, it is the running cluster. A key is changed if its value is another one.`,

@@ -30,7 +30,7 @@ type getFlags struct {
 func NewGetCommand(env *wiring.Env) *cobra.Command {
 	var f getFlags
 	cmd := &cobra.Command{
-		Use:   "get CLUSTER KEY",
+		Use:   "get [CLUSTER] KEY",
 		Short: "Keys and values as they were, from a backup",
 		Long: `Prints a key and its value as etcdctl get does, from the newest backup or as they were at --at. A
 backup contains every revision since the last compaction. For a moment, it is the last revision that is

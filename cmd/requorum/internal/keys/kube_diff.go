@@ -17,7 +17,7 @@ func newKubeDiffCommand(env *wiring.Env) *cobra.Command {
 	var k kubeCall
 	var at, to string
 	cmd := &cobra.Command{
-		Use:   "diff CLUSTER KIND[/NAME]",
+		Use:   "diff [CLUSTER] KIND[/NAME]",
 		Short: "How objects have changed, as a diff of their YAML",
 		Long:  `Compares objects at --at with those in the running etcd, or at --to. It needs no API server.`,
 	}

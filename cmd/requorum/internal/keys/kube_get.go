@@ -22,7 +22,7 @@ func newKubeGetCommand(env *wiring.Env) *cobra.Command {
 	var k kubeCall
 	var at string
 	cmd := &cobra.Command{
-		Use:   "get CLUSTER KIND[/NAME]",
+		Use:   "get [CLUSTER] KIND[/NAME]",
 		Short: "Objects as they were",
 		Long: `Prints a table, or with -o yaml or -o json what kubectl get printed at --at. It needs no API server.
 Objects that cannot be decrypted or decoded are named, and give exit code 3.`,

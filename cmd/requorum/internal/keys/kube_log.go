@@ -22,7 +22,7 @@ func newKubeLogCommand(env *wiring.Env) *cobra.Command {
 	var k kubeCall
 	var f kubeLogFlags
 	cmd := &cobra.Command{
-		Use:   "log CLUSTER [KIND[/NAME]]",
+		Use:   "log [CLUSTER] [KIND[/NAME]]",
 		Short: "What was created, changed and deleted, and when",
 		Long: `Prints the changes of objects in all namespaces, or in that of -n. It needs no API server. A change
 happened between the two times that are shown. "deleting" is the beginning of a deletion.`,

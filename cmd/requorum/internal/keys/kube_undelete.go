@@ -65,7 +65,7 @@ objects are not back or not ready.`,
 	flags.StringVar(&k.undo, "undo", "", "undo the --overwrite that saved its objects under this `ID`")
 	k.addShowSecrets(cmd)
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only show the plan")
+	cli.AddPlan(cmd, &f.dryRun, "only show the plan")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "allow the API server of another cluster")
 	flags.DurationVar(&f.timeout, "timeout", 5*time.Minute, "`DURATION` to wait for the workloads")
 	return cmd

@@ -49,18 +49,13 @@ func (p *prefixFlag) Set(value string) error {
 func NewLogCommand(env *wiring.Env) *cobra.Command {
 	var f LogFlags
 	cmd := &cobra.Command{
-		Use:   "log CLUSTER [KEY]",
+		Use:   "log [CLUSTER] [KEY]",
 		Short: "All changes of keys in order, from the backups and the running cluster",
 		Long: `Prints every put and every deletion since the last compaction before the newest backup. With --since,
 earlier backups are read too. Later changes come from a snapshot of the running cluster.
 etcd stores no times: a change happened between the two times that are shown.
 --since and --until also print what may have happened just before or after a moment.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return env.MissingArgument(cmd, "CLUSTER")
-			}
-			return cli.MaxArgs(2)(cmd, args)
-		},
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, keys, err := changedKeys(env.App, f.prefix, args)
 			if err != nil {

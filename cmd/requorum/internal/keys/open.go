@@ -21,7 +21,7 @@ func NewOpenCommand(env *wiring.Env) *cobra.Command {
 	var from wiring.SourceFlags
 	var at string
 	cmd := &cobra.Command{
-		Use:   "open CLUSTER",
+		Use:   "open [CLUSTER]",
 		Short: "An etcd with a copy of a past state, until Ctrl-C",
 		Long: `Starts an etcd of one member on a scratch copy of a backup, for etcdctl and other tools. Only the user who
 runs this command can connect. The copy has no leases and no authentication, and is removed at the end.`,

@@ -78,7 +78,7 @@ the writes.`,
 	flags.StringVar(&f.undo, "undo", "", "undo the run that saved its keys under this `ID`")
 	flags.BoolVar(&f.OtherCluster, "other-cluster", false, "write the keys although they are another cluster's")
 	flags.BoolVar(&f.IgnoreQuota, "ignore-quota", false, "write the keys although etcd can reach its quota")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be written")
+	cli.AddPlan(cmd, &f.dryRun, "only show what would be written")
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask")
 	f.from.AddIdentity(cmd)
 	f.from.AddSpool(cmd)

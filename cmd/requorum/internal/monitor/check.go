@@ -31,11 +31,12 @@ var checkCodes = map[problem.Severity]int{
 func NewCheckCommand(env *wiring.Env) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
-		Use:        "check CLUSTER",
-		SuggestFor: []string{"status", "health", "doctor", "info"},
+		Use:        "check [CLUSTER]",
+		Aliases:    []string{"status"},
+		SuggestFor: []string{"health", "doctor", "info"},
 		Short:      "Check the members, the agents and the age of the backups",
 		Long: `For people and for monitoring systems. It only reads, and writes a summary line first. The exit code is
-0 ok, 1 warning, 2 critical, 3 unknown.`,
+0 ok, 1 warning, 2 critical, 3 unknown. "requorum status" is the same command.`,
 		Args: cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runCheck(cmd.Context(), env, args, wait) },
 	}

@@ -21,7 +21,7 @@ func NewMaintenanceCommand(env *wiring.Env) *cobra.Command {
 	var length string
 	var end bool
 	cmd := &cobra.Command{
-		Use:   "maintenance CLUSTER",
+		Use:   "maintenance [CLUSTER]",
 		Short: "Announce that members will be stopped one after the other",
 		Long: `serve reports a member that has been stopped for five minutes. During announced maintenance it does not,
 as long as the cluster serves without that member; a lost quorum is reported all the same. The announcement is

@@ -57,8 +57,7 @@ Without a configuration, run it as root on the machine of a member.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.plan, "plan", false, "show the causes and the plan of the first remedy, and change nothing")
-	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
+	cli.AddPlan(cmd, &f.plan, "show the causes and the plan of the first remedy, and change nothing")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask for the name of the cluster; answers no other question")
 	flags.StringVar(&f.from, "from", "", "`SOURCE` if a restore is needed, such as file:PATH for a snapshot of etcdctl")
 	wiring.AddGone(flags, &f.gone)

@@ -27,7 +27,7 @@ type defragFlags struct{ compact, plan, yes, acceptRisk bool }
 func NewDefragCommand(env *wiring.Env) *cobra.Command {
 	var f defragFlags
 	cmd := &cobra.Command{
-		Use:        "defrag CLUSTER",
+		Use:        "defrag [CLUSTER]",
 		SuggestFor: []string{"compact", "defragment"},
 		Short:      "Free space in the databases, and end a NOSPACE alarm",
 		Long: `Checks disk space and the version of etcd, takes a proven backup, and defragments one member at a time. The
@@ -47,8 +47,7 @@ interruption, repeat the command.`,
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.compact, "compact", false, "first compact the history, and end a NOSPACE alarm afterwards")
-	flags.BoolVar(&f.plan, "plan", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.plan, "dry-run", false, "the same as --plan")
+	cli.AddPlan(cmd, &f.plan, "show what would be done and change nothing")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "do not ask before a pause; overrides no refusal")
 	flags.BoolVar(&f.acceptRisk, "accept-risk", false, "defragment a version of etcd that has a known defect in this")
 	return cmd

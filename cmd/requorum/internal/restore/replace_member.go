@@ -22,13 +22,11 @@ It refuses (exit code 14) to replace a healthy member. After an interruption, th
 and "requorum rollback" abandons the replacement.`,
 		Args: env.ExactArgs("CLUSTER", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.Plan = f.Plan || f.DryRun
 			return runReplaceMember(cmd.Context(), env, args[0], args[1], f)
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.Plan, "plan", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "the same as --plan")
+	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.TakeOver, "take-over", "", "continue in place of `RUN`, whose process is dead")

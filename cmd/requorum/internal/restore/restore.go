@@ -36,7 +36,6 @@ command that continues. --yes does not override that. After an interruption, the
 			return env.ExactArgs("CLUSTER")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.Plan = f.Plan || f.DryRun
 			return runRestore(cmd.Context(), env, args[0], f)
 		},
 	}
@@ -48,8 +47,7 @@ command that continues. --yes does not override that. After an interruption, the
 	flags.StringVar(&f.From, "from", "",
 		"`SOURCE`: store, store:NAME, survivor:MEMBER or file:PATH "+
 			"(default the freshest of backups and, without a quorum, members' own data)")
-	flags.BoolVar(&f.Plan, "plan", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "the same as --plan")
+	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.Resume, "resume", false, "continue an unfinished run, and do not begin a new one")
 	flags.StringVar(&f.ReplaceHealthy, "replace-healthy", "",
 		"replace the healthy cluster `NAME`; what it wrote since the backup is lost")

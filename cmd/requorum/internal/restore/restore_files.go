@@ -46,7 +46,7 @@ gets a configuration for kubeadm init.`,
 	wiring.AddAt(cmd, &f.At)
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.Yes, "yes", "y", false, "do not ask for the name of the cluster; overrides no refusal")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "show the paths, and write nothing")
+	cli.AddPlan(cmd, &f.Plan, "show the paths, and write nothing")
 	flags.StringArrayVar(&f.Without, "without", nil, "leave the member or the machine `NAME` out; may be repeated")
 	flags.BoolVar(&f.ControlPlane.OtherCA, "other-ca", false, "replace the CA of a control plane that is set up")
 	return cmd
@@ -59,7 +59,7 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 		return err
 	}
 	fmt.Fprint(t.Err, plan.Text())
-	if !f.DryRun && !f.Yes && len(plan.Files) > 0 {
+	if !f.Plan && !f.Yes && len(plan.Files) > 0 {
 		if !cli.IsTerminal(t.In) {
 			return cli.NeedsYes("these files must be confirmed: there is no terminal to ask on, so give --yes")
 		}
@@ -67,13 +67,13 @@ func runRestoreFiles(ctx context.Context, t *wiring.Target, f wiring.RestoreFlag
 			return cmp.Or(err, restore.ErrDeclined)
 		}
 	}
-	if !f.DryRun {
+	if !f.Plan {
 		if err := plan.Apply(ctx); err != nil {
 			return err
 		}
 		printNextSteps(t, plan, f)
 	}
-	if len(plan.Missing) > 0 && !f.DryRun {
+	if len(plan.Missing) > 0 && !f.Plan {
 		err = fmt.Errorf("%w: backup %s lacks %s", restore.ErrPartly, plan.Backup, strings.Join(plan.Missing, ", "))
 	}
 	if t.JSON() {

@@ -22,19 +22,13 @@ Otherwise it restores the cluster from the old data dirs, and refuses (exit code
 since. Of an unfinished replace-member, it removes the learner.
 
 If there is nothing to undo, the exit code is 10. To undo a rollback, give its RUN.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return env.MissingArgument(cmd, "CLUSTER")
-			}
-			return cli.MaxArgs(2)(cmd, args)
-		},
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runRollback(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.Plan, "dry-run", false, "show what would be done and change nothing")
-	flags.BoolVar(&f.Plan, "plan", false, "the same as --dry-run")
+	cli.AddPlan(cmd, &f.Plan, "show what would be done and change nothing")
 	flags.BoolVar(&f.DiscardWrites, "discard-writes", false, "give up what clients wrote to the new cluster")
 	flags.BoolVar(&f.WithoutHold, "without-hold", false,
 		"let etcd start on the old data dirs, although a replica that lacks rows may be promoted")

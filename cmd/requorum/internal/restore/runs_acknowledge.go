@@ -23,7 +23,7 @@ import (
 func newAcknowledgeCommand(env *wiring.Env) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "acknowledge CLUSTER RUN",
+		Use:   "acknowledge [CLUSTER] RUN",
 		Short: "End the warning about an incomplete restore, a suspicious backup or a mass deletion",
 		Long: `After a restore or rollback that did not prove everything - an agent lost data, may have lost data, or is not
 back, a member or a backup is missing - "requorum check" and serve warn until somebody acknowledges the run. A member
@@ -41,7 +41,7 @@ Who acknowledged what, and when, is stored beside its record, and "requorum runs
 			return runAcknowledge(cmd.Context(), env, args[0], args[1], dryRun)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be acknowledged")
+	cli.AddPlan(cmd, &dryRun, "say what would be acknowledged")
 	return cmd
 }
 

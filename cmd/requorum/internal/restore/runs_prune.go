@@ -28,18 +28,13 @@ func newPruneCommand(env *wiring.Env) *cobra.Command {
 A data dir with keys, users or roles that no backup has is first saved as a backup, which is kept for 30 days and is
 never "latest". If that fails, it refuses (exit code 14). It also refuses to remove the data dirs of a run that did not
 end well, until "requorum runs acknowledge" confirms that run.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return env.MissingArgument(cmd, "CLUSTER")
-			}
-			return cli.MaxArgs(2)(cmd, args)
-		},
+		Args: env.ClusterAndOptional,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runPrune(cmd.Context(), env, args[0], strings.Join(args[1:], ""), f)
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.dryRun, "dry-run", false, "say what would be saved and removed")
+	cli.AddPlan(cmd, &f.dryRun, "say what would be saved and removed")
 	flags.BoolVar(&f.discardWrites, "discard-writes", false, "do not save data dirs with writes that no backup has")
 	flags.BoolVar(&f.unproven, "unproven", false, "also remove the data dirs of runs that did not end well")
 	return cmd

@@ -41,7 +41,7 @@ It changes nothing in etcd. The exit code is 3 if a host could not be inspected:
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show the difference, and change nothing")
+	cli.AddPlan(cmd, &f.dryRun, "show the difference, and change nothing")
 	flags.StringSliceVar(&f.endpoints, "endpoints", nil, "client `URLS` to ask, if no configured member is left")
 	flags.BoolVar(&f.otherCluster, "other-cluster", false, "take the members although none of them is configured")
 	flags.StringArrayVar(&f.forget, "forget", nil, "REST `URL` of a Patroni node that is gone for ever; may be repeated")

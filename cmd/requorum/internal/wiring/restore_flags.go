@@ -16,22 +16,22 @@ import (
 
 // RestoreFlags are the flags of restore, rollback and replace-member.
 type RestoreFlags struct {
-	At, Before, From  string
-	Plan, DryRun, Yes bool
-	Resume            bool
-	TakeOver          string
-	Without           []string
-	Fenced, Gone      []string
-	ReplaceHealthy    string
-	OtherCluster      bool
-	SetPassword       bool
-	ControlPlane      kubeadm.Answers
-	DiscardWrites     bool
-	WithoutHold       bool
-	targetVersion     string
-	KeepLeased        []string
-	DropLeased        []string
-	agentDeadline     time.Duration
+	At, Before, From string
+	Plan, Yes        bool
+	Resume           bool
+	TakeOver         string
+	Without          []string
+	Fenced, Gone     []string
+	ReplaceHealthy   string
+	OtherCluster     bool
+	SetPassword      bool
+	ControlPlane     kubeadm.Answers
+	DiscardWrites    bool
+	WithoutHold      bool
+	targetVersion    string
+	KeepLeased       []string
+	DropLeased       []string
+	agentDeadline    time.Duration
 
 	scopeFlags
 	emptyFlags
