@@ -30,7 +30,7 @@ To begin:
   demo          Watch a backup, a disaster and a restore on this machine
   init          Write the configuration, and take the first backup
 
-With one cluster, only commands that replace data need its name.
+With one cluster, its name is optional, except for commands such as restore and rollback.
 Add --plan to see what a command would change, -v for every step, or -o json for scripts.
 
 More:
