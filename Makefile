@@ -54,7 +54,7 @@ LEFTOUT   := bin/leftout
 RACED     := ./...
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test test-full test-rest test-left-out race race-short race-concurrent
+.PHONY: help build demo readme check test test-full test-rest test-left-out race race-short race-concurrent
 .PHONY: lint lint-api lint-workflow fmt vet clean packages servers
 
 help: ## list the targets
@@ -65,6 +65,9 @@ build: ## build bin/requorum, one static binary
 
 demo: build ## the whole job on this machine in a minute, nothing else needed
 	./bin/requorum demo
+
+readme: servers ## record the repair that README shows
+	REQUORUM_TIER=nightly $(GO) test $(TESTFLAGS) -timeout 10m -run '^TestReadme$$' ./e2e -update
 
 check: build fmt vet ## the inner loop: build, gofmt, vet, tests that start no servers
 	$(GO) test -short -timeout 5m ./...

@@ -196,3 +196,33 @@ func TestMessages(t *testing.T) {
 		t.Errorf("only %d parts of messages were found", found)
 	}
 }
+
+// README has few links, and the index leads to every page.
+func TestIndex(t *testing.T) {
+	all := pages(t)
+	if links := link.FindAllString(all["../README.md"], -1); len(links) > 12 {
+		t.Errorf("README.md has %d links, not at most 12", len(links))
+	}
+	for path := range all {
+		page, isManual := strings.CutPrefix(path, "../docs/")
+		if isManual && strings.Contains(page, "/") && !strings.Contains(all["../docs/README.md"], "]("+page+")") {
+			t.Errorf("docs/README.md has no link to %s", page)
+		}
+	}
+}
+
+// A person who is paged needs no glossary, and cannot follow a link on paper.
+func TestEmergencyPages(t *testing.T) {
+	forReference := regexp.MustCompile(
+		`(?i)\b(agent|survivor|witness|verdict|spool|queue|census|manifest|marker|probe|proof|baseline|readiness)s?\b`)
+	all := pages(t)
+	for path, text := range all {
+		prose := link.ReplaceAllString(code.ReplaceAllString(text, ""), "")
+		if word := forReference.FindString(prose); word != "" && strings.HasPrefix(path, "../docs/emergency/") {
+			t.Errorf("%s has the word %q, which belongs to the reference", path, word)
+		}
+	}
+	if found := link.FindString(all["../docs/emergency/first-page.md"]); found != "" {
+		t.Errorf("the page to print has the link %s", found)
+	}
+}

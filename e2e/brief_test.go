@@ -14,7 +14,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest/command"
 )
 
-var _ = flag.Bool("update", false, "write the golden files")
+var update = flag.Bool("update", false, "write the golden files")
 
 // varying replaces what differs between two runs.
 var varying = []struct{ pattern, by string }{

@@ -25,11 +25,16 @@ func commands(text string) (blocks []string) {
 	return blocks
 }
 
-// follow runs all commands of a page as they are printed, and returns the output of the terminal and the home
-// directory. Network and processes are separate from this machine, so the commands can use the usual ports and end what
-// they started. The name of the cluster is typed when requorum asks for it. Each command must succeed, except those in
-// fails, which must not.
+// follow runs all commands of a page as they are printed: see runInTerminal.
 func follow(t *testing.T, page string, fails ...string) (shown, home string) {
+	t.Helper()
+	return runInTerminal(t, strings.Join(commands(string(read(t, filepath.Join("..", page)))), "\n"), "dcs", fails...)
+}
+
+// runInTerminal runs a script, and returns the output of the terminal and the home directory. Network and processes are
+// separate from this machine, so the commands can use the usual ports and end what they started. The name of the
+// cluster is typed when requorum asks for it. Each command must succeed, except those in fails, which must not.
+func runInTerminal(t *testing.T, script, cluster string, fails ...string) (shown, home string) {
 	t.Helper()
 	need.Programs(t, "bash", "script", "unshare", "ip")
 	apart := []string{"unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"}
@@ -44,7 +49,6 @@ func follow(t *testing.T, page string, fails ...string) (shown, home string) {
 			t.Fatal(err)
 		}
 	}
-	script := strings.Join(commands(string(read(t, filepath.Join("..", page)))), "\n")
 	// The temporary directory may be in memory, which people's directories are not.
 	script = strings.Replace(script, "--spool-dir spool\n", "--spool-dir spool --allow-tmpfs-spool\n", 1)
 	script = `trap 'echo "FAILED: $BASH_COMMAND"' ERR` + "\n" + script
@@ -52,14 +56,15 @@ func follow(t *testing.T, page string, fails ...string) (shown, home string) {
 	env := []string{"HOME=" + home, "PATH=" + programs + ":" + os.Getenv("PATH"), "TERM=dumb", "REQUORUM_DETAIL=",
 		"ETCDCTL_DIAL_TIMEOUT=2m", "ETCDCTL_COMMAND_TIMEOUT=2m"}
 	r := command.Start(t, command.Options{Dir: home, Env: env, Through: apart}, "sh", "-c",
-		`ip link set lo up && echo dcs | script -qec "bash '`+filepath.Join(programs, "page")+`'" /dev/null`).Wait(t)
+		`ip link set lo up && echo `+cluster+` | script -qec "bash '`+filepath.Join(programs, "page")+`'" /dev/null`).
+		Wait(t)
 	shown = strings.ReplaceAll(r.Stdout, "\r", "") + r.Stderr
 	var failed []string
 	for _, m := range regexp.MustCompile(`(?m)^FAILED: (.*)$`).FindAllStringSubmatch(shown, -1) {
 		failed = append(failed, m[1])
 	}
 	if !slices.Equal(failed, fails) {
-		t.Errorf("these commands of %s failed: %q, want %q\n%s", page, failed, fails, shown)
+		t.Errorf("these commands failed: %q, want %q\n%s", failed, fails, shown)
 	}
 	return shown, home
 }
@@ -77,12 +82,25 @@ func shows(t *testing.T, text string, patterns ...string) {
 	}
 }
 
-// A new user takes a first backup and restores it with nothing but the README.
+// README's two commands bring back a cluster that has lost all disks. With -update, it records the repair in README.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	shown, _ := follow(t, "README.md")
-	shows(t, shown, `dcs: backup b\w+ at revision 2: 1 key, `, `Restore dcs from backup b\w+ `, `dcs is restored`,
-		`\ngreeting\nhello\n`)
+	readme := string(read(t, "../README.md"))
+	setUp, repair, _ := strings.Cut(commands(readme)[0], "\n")
+	setUp = regexp.MustCompile(`'s3://.*'`).ReplaceAllString(setUp, "backups --spool-dir spool --allow-tmpfs-spool")
+	shown, home := runInTerminal(t, fmt.Sprintf("readme_init() {\n%s\n}\nreadme_repair() {\n%s}\n%s", setUp, repair,
+		read(t, "testdata/readme.sh")), "etcd")
+	steps := []string{`\$ requorum repair\n`, `Restore etcd from `, `Type etcd to continue`,
+		`ok  etcd is healthy`, `etcd is repaired`}
+	shows(t, shown, append(steps, `\nafter-the-backup\n`)...)
+	if *update && !t.Failed() {
+		recorded := regexp.MustCompile(`(?s)(\$ requorum repair\n.*)\$ etcdctl get`).FindStringSubmatch(shown)[1]
+		// The name was typed ahead, so the terminal has shown it too early.
+		recorded = strings.NewReplacer(home, "~", "to continue: ", "to continue: etcd\n").Replace(recorded)
+		readme = regexp.MustCompile("(?s)```console\n.*?```").ReplaceAllLiteralString(readme, "```console\n"+recorded+"```")
+		write(t, "../README.md", []byte(readme))
+	}
+	shows(t, readme, steps...)
 }
 
 // docs/setup/start.md leads from nothing to a restored cluster of three members, and leaves nothing behind.
