@@ -58,8 +58,8 @@ $(STAGE)/share: FORCE
 	cp deploy/grafana/requorum.json $(DOC)/grafana
 	cp deploy/prometheus/rules.yml $(DOC)/prometheus
 	sed -i -E -e 's,\]\((\.\./)?(docs/|deploy/)?,](,g; s,\]\(LICENSE,](copyright,g' \
-	  -e 's,\]\(([a-z/]*DESIGN|CONTRIBUTING),](https://github.com/requorum/requorum/blob/$(COMMIT)/\1,g' $(DOC)/*.md
-	sed -i -E -e 's,\]\(\.\./\.\./([a-z/]*DESIGN|CONTRIBUTING),](https://github.com/requorum/requorum/blob/$(COMMIT)/\1,g' \
+	  -e 's,\]\(([a-z0-9/]*DESIGN|CONTRIBUTING),](https://github.com/requorum/requorum/blob/$(COMMIT)/\1,g' $(DOC)/*.md
+	sed -i -E -e 's,\]\(\.\./\.\./([a-z0-9/]*DESIGN|CONTRIBUTING|deploy/helm),](https://github.com/requorum/requorum/blob/$(COMMIT)/\1,g' \
 	  -e 's,\]\(\.\./\.\./(docs/|deploy/)?,](../,g' $(DOC)/*/*.md
 	GOOS= GOARCH= $(BUILD) -o $(STAGE)/native ./cmd/requorum
 	$(STAGE)/native man | gzip -9n >$@/man/man1/requorum.1.gz
