@@ -27,6 +27,7 @@ func readCommands(page string) (blocks []string) {
 		"apt-get install ./requorum_*.deb", "", "=ACCESS_KEY", "=dummy", "=SECRET_KEY", "=dummy",
 		"requorum init", "mkdir init; cd init; requorum init",
 		"deploy/helm/requorum", chart, "helm ", helm, "bucket=backups", "bucket="+page,
+		"s3://backups/etcd", "s3://backups/"+page,
 		"?region=eu-central-1", "?region=us-east-1&path_style=true&endpoint="+s3URL,
 		"store.s3.region=eu-central-1", "store.s3.region=us-east-1,store.s3.path_style=true,store.s3.endpoint="+s3URL,
 		"generic bucket", "generic bucket --from-literal AWS_EC2_METADATA_DISABLED=true")
