@@ -55,13 +55,24 @@ func reservePort() (port int, release func(), err error) {
 		if err != nil {
 			return 0, nil, fmt.Errorf("reserve a port: %w", err)
 		}
-		if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
-			if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-				l.Close()
-				return port, func() { f.Close() }, nil
-			}
+		if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil && isFree(port) {
+			return port, func() { f.Close() }, nil
 		}
 		f.Close()
 	}
 	return 0, nil, fmt.Errorf("reserve a port: no port from %d to %d is free", firstPort, lastPort)
+}
+
+// isFree reports whether a program could listen on a port. No child process may start meanwhile, because its
+// copy of the socket would keep the port until its exec.
+func isFree(port int) bool {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return false
+	}
+	defer syscall.Close(socket)
+	return syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
+		syscall.Bind(socket, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}) == nil
 }
