@@ -153,8 +153,8 @@ func TestDrill(t *testing.T) {
 	s.run("drills", "show", r.ID, "--html", "stored.html").Exits(t, command.ExitOK,
 		"drill "+r.ID+" of dcs: restore proven", "predict")
 	s.run("drills", "quarter").Exits(t, command.ExitOK, "restore proven")
-	if predict := r.Step("predict"); predict == nil || predict.Seconds < 0.05 {
-		t.Errorf("an etcd cannot start and stop in the time of the step: %+v", predict)
+	if predict := r.Step("predict"); predict == nil || predict.Seconds <= 0 || len(predict.Evidence) == 0 {
+		t.Errorf("the trial start has no time or no evidence: %+v", predict)
 	}
 	if late := s.drill(command.ExitOK, "--dry-run", "--lost-at",
 		again.Source.Time.Add(time.Second).Format(time.RFC3339)); late.RPOSeconds > 2 || late.ReactionSeconds < 5 {
