@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"syscall"
 )
 
-// ErrNotServing means that no member of a cluster has answered with a leader, and that one is known to have none.
+// ErrNotServing means that no member of a cluster has answered with a leader, and that too few can have one.
 var ErrNotServing = errors.New("it does not serve")
 
 // AskOther returns nil if a member of another cluster, at one of its URLs, has a leader. It connects with the TLS
@@ -33,18 +32,21 @@ func (c *Client) AskOther(ctx context.Context, urls []string) error {
 		})
 	}
 	all.Wait()
-	var down, unknown error
+	var down, unknown []error
 	for _, err := range errs {
-		switch {
+		switch answer := AnswerOf(err); {
 		case err == nil:
 			return nil
-		case errors.Is(err, ErrNoLeader), errors.Is(err, ErrSilent), errors.Is(err, syscall.ECONNREFUSED):
-			down = cmp.Or(down, fmt.Errorf("%w: %w", ErrNotServing, err))
+		case answer == AnswerNoLeader, answer == AnswerNothingListens:
+			down = append(down, err)
 		default:
-			unknown = cmp.Or(unknown, err)
+			unknown = append(unknown, err)
 		}
 	}
-	return cmp.Or(down, unknown)
+	if len(down) == 0 || len(unknown) > len(down) {
+		return cmp.Or(unknown...)
+	}
+	return fmt.Errorf("%w: %w", ErrNotServing, down[0])
 }
 
 // askLeader returns nil if the member at a URL has a leader.
