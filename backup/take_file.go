@@ -26,7 +26,7 @@ const (
 	// raisedBy is a distance between revisions that only a restore explains.
 	raisedBy = 500_000_000
 	// renewedWithin is how old the last heartbeat in a snapshot of Kubernetes can be, with clocks that differ.
-	renewedWithin = 5 * time.Minute
+	renewedWithin = time.Minute
 )
 
 // A snapshotFile is a checked snapshot, with what is known about its cluster.
