@@ -74,7 +74,7 @@ func (fl *fleet) probeMembers(ctx context.Context, run string, deep bool) (*obse
 		if err := fl.askQuorum(ctx, c, run, o); err != nil {
 			return nil, err
 		}
-		if len(o.healthy) > 0 || !fl.configuredVoters(o).MayElect() || time.Since(begun) > o.patience() {
+		if len(o.healthy) > 0 || !fl.configuredVoters(o).MayElect() || time.Since(begun) > fl.electionWait(o) {
 			return o, nil
 		}
 		if err := clock.Sleep(ctx, electionPoll); err != nil {
@@ -106,10 +106,23 @@ func (fl *fleet) noteLeaderless(ctx context.Context) {
 	}
 	defer func() { _ = c.Close() }() // only reads
 	asked := time.Now()
-	statuses, _ := c.Status(ctx)
-	if slices.ContainsFunc(statuses, func(s cluster.MemberStatus) bool { return s.Err == nil && s.Leader == 0 }) {
+	statuses, _ := c.Status(cluster.WithoutElectionWait(ctx))
+	if slices.ContainsFunc(statuses, lacksLeader) {
 		fl.leaderlessAt = cmp.Or(fl.leaderlessAt, asked)
 	}
+}
+
+func lacksLeader(s cluster.MemberStatus) bool {
+	return s.Err == nil && s.Leader == 0 || errors.Is(s.Err, cluster.ErrNoLeader)
+}
+
+// electionWait is [observation.patience], but only one round of the election if the quorum is unknown because hosts
+// are silent. A longer wait could not prove that it is lost.
+func (fl *fleet) electionWait(o *observation) time.Duration {
+	if timeout := o.electionTimeout(); timeout > 0 && len(o.errs) >= lineage.Majority(fl.size()) {
+		return 2 * timeout
+	}
+	return o.patience()
 }
 
 // patience is how long members that run without a leader may be electing one.
@@ -158,7 +171,7 @@ func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o
 			}
 		}
 	})
-	statuses, _ := c.Status(fromHere) // the error is that of fromHere
+	statuses, _ := c.Status(cluster.WithoutElectionWait(fromHere)) // the error is that of fromHere
 	close(answered)
 	healthy, err := fl.findServing(ctx, statuses)
 	if len(healthy) > 0 || err != nil {
@@ -182,15 +195,17 @@ func (fl *fleet) askQuorum(ctx context.Context, c *cluster.Client, run string, o
 	return context.Cause(ctx)
 }
 
-// findServing returns the endpoints that serve with a quorum. It asks only those that answered a status request.
+// findServing returns the endpoints that serve with a quorum. It asks only those that answered a status request, and
+// only if one of them may have a leader.
 func (fl *fleet) findServing(ctx context.Context, statuses []cluster.MemberStatus) ([]string, error) {
 	var endpoints []string
+	mayServe := false
 	for _, s := range statuses {
 		if s.Err == nil || errors.Is(s.Err, cluster.ErrAuth) {
-			endpoints = append(endpoints, s.Endpoint)
+			endpoints, mayServe = append(endpoints, s.Endpoint), mayServe || !lacksLeader(s)
 		}
 	}
-	if len(endpoints) == 0 {
+	if !mayServe {
 		return nil, context.Cause(ctx)
 	}
 	c, err := fl.Connect(endpoints)

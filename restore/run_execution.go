@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/internal/sys/silence"
 )
 
 // parts do the work of one call. Each uses only those before it.
@@ -70,6 +71,7 @@ type execution struct {
 
 // confirm asks the ordinary question and, if the answer is yes, executes the plan.
 func (x *execution) confirm(ctx context.Context) (Report, error) {
+	ctx = waitInFull(ctx)
 	if x.Confirm != nil {
 		err := x.preparer.awaitPrediction(ctx, x.plan, x.prepared) // it is part of what is asked about
 		if err == nil {
@@ -95,6 +97,10 @@ func (x *execution) confirm(ctx context.Context) (Report, error) {
 	return x.execute(ctx)
 }
 
+// waitInFull returns a context in which a silent agent is waited for each time, because a hold must notice at once
+// that a node has returned.
+func waitInFull(ctx context.Context) context.Context { return silence.With(ctx, nil) }
+
 // giveUp removes the files of a run that has changed nothing, and returns the reason.
 func (x *execution) giveUp(ctx context.Context, reason error) error {
 	reason = errors.Join(reason, x.keepLastCopy(ctx))
@@ -104,6 +110,7 @@ func (x *execution) giveUp(ctx context.Context, reason error) error {
 
 // execute locks every member, does the steps that are not done, and returns the report.
 func (x *execution) execute(ctx context.Context) (Report, error) {
+	ctx = waitInFull(ctx)
 	if x.DryRun && x.resumed && x.Confirm != nil { // a run that continues has asked no question
 		_, err := x.Confirm(ctx, x.plan.shown())
 		return Report{}, errors.Join(err, ErrDeclined)

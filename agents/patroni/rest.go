@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	remembered "github.com/requorum/requorum/internal/sys/silence"
 )
 
 const (
@@ -70,9 +72,7 @@ func newClient(opt Options) *client {
 	c.hasCA = opt.TLS != nil && opt.TLS.RootCAs != nil
 	dial, connect := opt.Dial, askTimeout
 	if dial == nil {
-		dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
-		}
+		dial = remembered.Dial
 	} else {
 		connect = loginTimeout
 		c.patience += loginTimeout

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/store/azure"
+	"github.com/requorum/requorum/internal/store/silent"
+	"github.com/requorum/requorum/internal/sys/silence"
 	"github.com/requorum/requorum/internal/text/setting"
 	"github.com/requorum/requorum/storage"
 	"github.com/requorum/requorum/storage/file"
@@ -56,11 +58,15 @@ func (s *Store) Open(ctx context.Context) (storage.Store, error) {
 	return opened, nil
 }
 
-// OpenRetrying is like Open, but the requests of the store are repeated after errors that may pass.
+// OpenRetrying is like Open, but the requests of the store are repeated after errors that may pass. If ctx has a
+// memory of package silence, an unreachable store is waited for only once.
 func (s *Store) OpenRetrying(ctx context.Context) (storage.Store, error) {
 	opened, err := s.Open(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if memory := silence.In(ctx); memory != nil {
+		return silent.WaitOnce(opened, memory, s.Name), nil
 	}
 	return storage.Retry(opened, storage.RetryOptions{}), nil
 }

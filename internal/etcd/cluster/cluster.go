@@ -269,7 +269,7 @@ func (c *Client) authenticate(ctx context.Context, e *endpoint) error {
 	if c.options.Username == "" || e.token.isSet() {
 		return nil
 	}
-	answer, err := pb.NewAuthClient(e.conn).Authenticate(ctx, &pb.AuthenticateRequest{
+	answer, err := pb.NewAuthClient(e.conn).Authenticate(forQuorum(ctx), &pb.AuthenticateRequest{
 		Name: c.options.Username, Password: c.options.Password,
 	})
 	if isAuthDisabled(err) {

@@ -55,7 +55,7 @@ func (e *endpoint) peek(ctx context.Context) Peek {
 	p := Peek{Endpoint: e.name}
 	scheme := "http"
 	transport := &http.Transport{ // without the proxies in environment variables, and with HTTP/1.1
-		DialContext:       (&net.Dialer{}).DialContext,
+		DialContext:       func(_ context.Context, _, addr string) (net.Conn, error) { return e.dial(ctx, addr) },
 		DisableKeepAlives: true,
 	}
 	if e.secure {

@@ -44,7 +44,7 @@ func (c *Client) Health(ctx context.Context) []MemberHealth {
 func (c *Client) read(ctx context.Context, e *endpoint) error {
 	return c.call(ctx, e, "linearizable read", c.options.DialTimeout, func(ctx context.Context) error {
 		read := func() error {
-			_, err := pb.NewKVClient(e.conn).Range(ctx, &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
+			_, err := pb.NewKVClient(e.conn).Range(forQuorum(ctx), &pb.RangeRequest{Key: []byte("health"), CountOnly: true})
 			return rpctypes.Error(err)
 		}
 		err := read()

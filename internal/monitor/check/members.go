@@ -37,12 +37,16 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 		return false
 	}
 	defer client.Close()
+	var asking sync.WaitGroup
+	if t.Repair != nil { // which needs the hosts in any case
+		asking.Go(func() { c.hosts = t.askHosts(ctx) })
+	}
 	o, err := t.observe(ctx, client)
-	if err != nil {
+	if asking.Wait(); err != nil {
 		return false // interrupted
 	}
 	isStopped := func(m health.Member) bool { return m.Proves == cluster.AnswerNothingListens }
-	if t.Repair != nil || o.Serving() != health.ServingYes || slices.ContainsFunc(o.Members, isStopped) {
+	if t.Repair == nil && (o.Serving() != health.ServingYes || slices.ContainsFunc(o.Members, isStopped)) {
 		c.hosts = t.askHosts(ctx)
 	}
 	if hasRecovered(o, c.hosts) { // such as after an election
@@ -95,6 +99,9 @@ func hasRecovered(o health.Observation, hosts diagnosis.Facts) bool {
 // observe asks the members for their state. While members may be electing a leader, it asks again, unless the hosts
 // are asked next. The only error is that of ctx.
 func (t Target) observe(ctx context.Context, client *cluster.Client) (health.Observation, error) {
+	if t.Restorer != nil {
+		ctx = cluster.WithoutElectionWait(ctx)
+	}
 	details := sync.OnceValue(func() health.Details { return health.ReadDetails(ctx, client, time.Now()) })
 	for first := time.Now(); ; {
 		now := time.Now()

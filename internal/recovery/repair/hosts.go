@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/requorum/requorum/internal/sys/silence"
 	"github.com/requorum/requorum/restore"
 )
 
@@ -41,7 +42,7 @@ func findAnswers(ctx context.Context, members []restore.Placed, gone []string) m
 		})
 		for _, u := range urlsOf(m.Member) {
 			wg.Go(func() {
-				conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
+				conn, err := silence.Dial(ctx, u.Host)
 				if err == nil {
 					_ = conn.Close()
 					add(m.Name, "a program listens at "+u.Host)

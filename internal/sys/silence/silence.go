@@ -1,4 +1,4 @@
-// Package silence remembers which machines do not answer, so that a command waits for each only once.
+// Package silence remembers which machines and stores do not answer, so that a command waits for each only once.
 package silence
 
 import (
@@ -21,6 +21,7 @@ const (
 type Memory struct {
 	mu       sync.Mutex
 	entries  map[string]*entry
+	attempts map[*attempt]struct{}
 	isClosed bool
 	watchers sync.WaitGroup
 }
@@ -29,6 +30,42 @@ type entry struct {
 	err   error
 	asked time.Time
 	stop  context.CancelFunc
+}
+
+// An attempt is a call of [Memory.Try] that still waits.
+type attempt struct {
+	address string
+	stop    context.CancelCauseFunc
+}
+
+// Try calls ask, unless the address is known to be silent. If that becomes known meanwhile, because an earlier attempt
+// has timed out, the context of ask ends. In both cases, the error is that of the earlier attempt.
+func (m *Memory) Try(ctx context.Context, address string, ask func(context.Context) error) error {
+	asking, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	defer m.register(&attempt{address, stop})()
+	if err := m.Err(address); err != nil {
+		return err
+	}
+	err := ask(asking)
+	if err != nil && asking.Err() != nil && ctx.Err() == nil {
+		return context.Cause(asking)
+	}
+	return err
+}
+
+func (m *Memory) register(a *attempt) (remove func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.attempts == nil {
+		m.attempts = map[*attempt]struct{}{}
+	}
+	m.attempts[a] = struct{}{}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.attempts, a)
+	}
 }
 
 // Err returns the error with which an address was added, or nil if the address is not known to be silent.
@@ -56,6 +93,11 @@ func (m *Memory) Add(address string, err error, isSilent func(context.Context) b
 	ctx, stop := context.WithCancel(context.Background())
 	e := &entry{err: err, asked: time.Now(), stop: stop}
 	m.entries[address] = e
+	for a := range m.attempts {
+		if a.address == address {
+			a.stop(err)
+		}
+	}
 	m.watchers.Go(func() {
 		defer m.remove(address)
 		defer stop()

@@ -3,7 +3,9 @@ package silence
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,5 +33,32 @@ func TestMemory(t *testing.T) {
 			expect("asked", os.ErrDeadlineExceeded)
 		}
 		expect("unasked", nil)
+	})
+}
+
+// The second caller begins later, and the third after the timeout.
+func TestCallersShareOneWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 5 * time.Second
+		var m Memory
+		defer m.Close()
+		begun := time.Now()
+		connect := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			_, err := m.Connect(ctx, "off", func(ctx context.Context) (net.Conn, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			})
+			if !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != timeout {
+				t.Errorf("after %s: %v", time.Since(begun), err)
+			}
+		}
+		var first sync.WaitGroup
+		first.Go(connect)
+		time.Sleep(timeout / 2)
+		connect()
+		first.Wait()
+		connect()
 	})
 }

@@ -58,6 +58,12 @@ func runCheck(ctx context.Context, env *wiring.Env, args []string, wait time.Dur
 	if wait < 0 {
 		return cli.Usage("--wait %s: it cannot be negative", wait)
 	}
+	if cli.IsTerminal(safetext.Raw(env.Out)) { // a monitoring system reads the first line, also of both streams
+		t.SayAsking()
+	}
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
+	t.AskAhead(ctx)
 	c, err := check.Run(ctx, t.CheckTarget(), wait)
 	if err != nil {
 		return err

@@ -32,8 +32,8 @@ type repairFlags struct {
 	dataDir   string
 }
 
-// A Program runs a whole command line, and reports its error.
-type Program func(ctx context.Context, args []string, std cli.Streams) error
+// A Program runs a whole command line with the connections of a repair, and reports its error.
+type Program func(ctx context.Context, args []string, std cli.Streams, repairing *wiring.Target) error
 
 // NewRepairCommand returns the command repair. Its remedies go through run, so that they meet the same refusals as
 // commands that a person types.
@@ -95,6 +95,10 @@ func (r *repairRun) run(ctx context.Context, env *wiring.Env) (err error) {
 			return err
 		}
 	}
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
+	r.SayAsking()
+	r.AskAhead(ctx)
 	result, err := repair.Repair{
 		Gone: r.gone, Plan: r.plan,
 		Gather: r.gather, Show: r.showRemedy, Ask: r.askWhether, CheckGone: r.CheckGone, Apply: r.apply,
@@ -234,7 +238,7 @@ func (r *repairRun) runCommand(ctx context.Context, c diagnosis.Cause, command a
 		args, std.Out = append(args, "-o", "json"), &output
 	}
 	var err error
-	r.Reporter.Aside(func() { err = r.program(ctx, args, std) })
+	r.Reporter.Aside(func() { err = r.program(ctx, args, std, r.Target) })
 	step := repairStep{Cause: c, Command: r.Spell(command), Code: cli.ExitCode(err, 0)}
 	_ = json.NewDecoder(&output).Decode(&step.Result) // without JSON, there is none
 	if r.steps = append(r.steps, step); step.Code != cli.ExitOK && step.Code != cli.ExitPartly {

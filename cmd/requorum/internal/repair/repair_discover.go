@@ -60,6 +60,7 @@ func discoverUnlessConfigured(ctx context.Context, env *wiring.Env, f repairFlag
 	if flags.Username != "" && flags.Password == "" {
 		return nil, cli.Usage("ETCDCTL_USER has no password: write NAME:PASSWORD, or set ETCDCTL_PASSWORD")
 	}
+	env.Reporter.Say("Searching for etcd on this machine ...")
 	found, err := env.InspectCluster(ctx, flags, search)
 	if errors.Is(err, cluster.ErrAuth) {
 		return nil, fmt.Errorf("there is no configuration, so give the login of etcd's root user as "+

@@ -52,6 +52,10 @@ func runReplaceMember(ctx context.Context, env *wiring.Env, name, member string,
 	healthy := f.ReplaceHealthy
 	f.ReplaceHealthy = "" // of a restore it is the cluster's name
 	t.OutliveHangup(t.Spool().Dir, t.Cluster.Name)
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
+	t.SayAsking()
+	t.AskAhead(ctx)
 	t.Narrate()
 	r, err := t.Restorer(ctx, f)
 	if err != nil {

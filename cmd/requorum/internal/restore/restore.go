@@ -88,6 +88,8 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.Spool().Ready(0); err != nil {
 		return nil, nil, err
 	}
+	t.SayAsking()
+	t.AskAhead(ctx)
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
@@ -97,6 +99,8 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 }
 
 func runRestore(ctx context.Context, env *wiring.Env, name string, f wiring.RestoreFlags) error {
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
 	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
 		return err

@@ -38,6 +38,8 @@ If there is nothing to undo, the exit code is 10. To undo a rollback, give its R
 }
 
 func runRollback(ctx context.Context, env *wiring.Env, name, run string, f wiring.RestoreFlags) error {
+	ctx, end := wiring.WaitOnce(ctx)
+	defer end()
 	t, r, err := prepareRestore(ctx, env, name, f)
 	if err != nil {
 		return err

@@ -28,8 +28,11 @@ type Env struct {
 	Resumes       bool // the command may resume an unfinished run
 	AllowUnsigned bool // see AddAllowUnsigned
 
-	SSH     *ssh.Hosts // that members live on; nil until one is asked for
-	tunnels *tunnels   // through members' machines
+	SSH        *ssh.Hosts // that members live on; nil until one is asked for
+	tunnels    *tunnels   // through members' machines
+	transfers  *transfers // of SSH
+	lender     *Target    // see Borrow; usually nil
+	stopAsking func()     // see AskAhead; nil before
 }
 
 // A Build describes this program. It is the JSON contract of version.

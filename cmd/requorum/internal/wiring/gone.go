@@ -50,9 +50,18 @@ func (t *Target) CheckGone(ctx context.Context, gone []string) error {
 			return err
 		}
 	}
-	members, err := t.MemberHosts()
+	machines, err := t.machines()
 	if err != nil {
 		return err
+	}
+	return machines.CheckGone(ctx, gone)
+}
+
+// machines returns the members with their hosts, and the Patroni nodes. It opens no connection.
+func (t *Target) machines() (repair.Cluster, error) {
+	members, err := t.MemberHosts()
+	if err != nil {
+		return repair.Cluster{}, err
 	}
 	var scopes []repair.Scope
 	for _, a := range t.Cluster.Agents {
@@ -60,5 +69,5 @@ func (t *Target) CheckGone(ctx context.Context, gone []string) error {
 			scopes = append(scopes, repair.Scope{Name: a.Name(), REST: setting.Texts(a.Patroni.REST)})
 		}
 	}
-	return repair.Cluster{Name: t.Cluster.Name, Members: members, Scopes: scopes}.CheckGone(ctx, gone)
+	return repair.Cluster{Name: t.Cluster.Name, Members: members, Scopes: scopes}, nil
 }

@@ -108,13 +108,18 @@ func (env *Env) PrepareHosts(cfg *config.Config, reporter *progress.Reporter) er
 	if env.SSH != nil {
 		return nil
 	}
+	if l := env.lender; l != nil && l.SSH != nil {
+		env.SSH = l.SSH
+		l.transfers.reporter.Store(reporter)
+		return nil
+	}
 	if err := cfg.Require("ssh"); err != nil {
 		return err
 	}
 	o := env.sshOptions(cfg)
-	if reporter != nil {
-		o.Progress = reporter
-	}
+	env.transfers = new(transfers)
+	env.transfers.reporter.Store(reporter)
+	o.Progress = env.transfers
 	var err error
 	if env.SSH, err = ssh.New(o); err != nil {
 		return cli.Usage("ssh: %v", err)
@@ -141,6 +146,9 @@ type tunnels struct {
 
 // sshTunnel returns the tunnel for the target's configuration. It opens no connection.
 func (t *Target) sshTunnel() *ssh.Tunnel {
+	if t.lender != nil {
+		return t.lender.sshTunnel()
+	}
 	ts := t.tunnels
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -164,6 +172,9 @@ func (ts *tunnels) close() {
 
 // DisconnectHosts ends the SSH connections.
 func (env *Env) DisconnectHosts() {
+	if env.stopAsking != nil {
+		env.stopAsking()
+	}
 	env.tunnels.close()
 	if err := env.tunnels.pods.close(); err != nil {
 		env.Log().Warn("remove the helper pods", "error", err)
@@ -175,7 +186,9 @@ func (env *Env) closeSSH() {
 	if env.SSH == nil {
 		return
 	}
-	if err := env.SSH.Close(); err != nil {
+	if l := env.lender; l != nil && l.SSH == env.SSH {
+		l.transfers.reporter.Store(l.Reporter)
+	} else if err := env.SSH.Close(); err != nil {
 		env.Log().Warn("leave the hosts", "error", err)
 	}
 	env.SSH = nil

@@ -1,0 +1,54 @@
+package wiring
+
+import (
+	"context"
+	"strings"
+	"sync"
+
+	"github.com/requorum/requorum/internal/sys/silence"
+	"github.com/requorum/requorum/storage/catalog"
+)
+
+// WaitOnce returns a context in which a silent store or agent is waited for only once. The caller must call end.
+func WaitOnce(ctx context.Context) (_ context.Context, end func()) {
+	if silence.In(ctx) != nil { // that of a repair
+		return ctx, func() {}
+	}
+	memory := new(silence.Memory)
+	return silence.With(ctx, memory), memory.Close
+}
+
+// AskAhead begins to wait for all machines, agents and stores at the same time, in a context of [WaitOnce].
+// DisconnectHosts ends that. Errors are reported by the steps that need the answers.
+func (t *Target) AskAhead(ctx context.Context) {
+	if t.lender != nil { // which has asked
+		return
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var asking sync.WaitGroup
+	t.stopAsking = func() {
+		stop()
+		asking.Wait()
+	}
+	if machines, err := t.machines(); err == nil {
+		asking.Go(func() { machines.AskAhead(ctx) })
+	}
+	if repo, err := t.Repository(ctx); err == nil {
+		asking.Go(func() { _, _ = repo.Holds(ctx) }) // the shortest listing
+	}
+}
+
+// SayAsking prints what the command waits for first. A remedy prints nothing, because its repair has.
+func (t *Target) SayAsking() {
+	if t.lender != nil {
+		return
+	}
+	asked := []string{"etcd"}
+	if t.Restorable() {
+		asked = append(asked, "the hosts of "+catalog.Count(len(t.Cluster.Members), "member"))
+	}
+	if len(t.Cluster.Scopes()) > 0 {
+		asked = append(asked, "Patroni")
+	}
+	t.Reporter.Say("Asking %s and store %s ...", strings.Join(asked, ", "), strings.Join(t.Cluster.Stores, ", "))
+}

@@ -1,0 +1,78 @@
+// Package silent lets a command wait only once for a store that does not answer. Unlike a circuit breaker, it keeps
+// asking in the background, so the store is used again as soon as it answers.
+package silent
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/requorum/requorum/internal/sys/silence"
+	"github.com/requorum/requorum/storage"
+)
+
+// WaitOnce returns opened with repeated attempts. After a listing has not reached the store, reads fail at once with
+// the same error, in all stores with this memory and name. Writes are always tried.
+func WaitOnce(opened storage.Store, m *silence.Memory, name string) storage.Store {
+	return &store{Store: storage.Retry(opened, storage.RetryOptions{}), opened: opened, memory: m, name: "store " + name}
+}
+
+type store struct {
+	storage.Store
+	opened storage.Store // without repeated attempts
+	memory *silence.Memory
+	name   string
+}
+
+// knock returns the error of the first request of a listing.
+func knock(ctx context.Context, s storage.Store, prefix string) error {
+	for _, err := range s.List(ctx, prefix, "") {
+		return err
+	}
+	return nil
+}
+
+func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
+	isSilent := func(ctx context.Context) bool { return errors.Is(knock(ctx, s.opened, prefix), storage.ErrUnreachable) }
+	return func(yield func(storage.Object, error) bool) {
+		err := s.memory.Try(ctx, s.name, func(ctx context.Context) error {
+			for o, err := range s.Store.List(ctx, prefix, after) {
+				if errors.Is(err, storage.ErrUnreachable) && ctx.Err() == nil {
+					s.memory.Add(s.name, err, isSilent)
+				}
+				if err != nil || !yield(o, nil) {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			yield(storage.Object{}, err)
+		}
+	}
+}
+
+func (s *store) Get(ctx context.Context, key string, offset int64) (io.ReadCloser, error) {
+	if err := s.memory.Err(s.name); err != nil {
+		return nil, err
+	}
+	return s.Store.Get(ctx, key, offset)
+}
+
+func (s *store) Confirm(ctx context.Context, key string, want storage.Want) (string, error) {
+	return storage.Confirm(ctx, s.Store, key, want)
+}
+
+func (s *store) Unfinished(ctx context.Context, prefix string) iter.Seq2[storage.Unfinished, error] {
+	return storage.AsSweeper(s.Store).Unfinished(ctx, prefix)
+}
+
+func (s *store) Abort(ctx context.Context, u storage.Unfinished) error {
+	return storage.AsSweeper(s.Store).Abort(ctx, u)
+}
+
+func (s *store) Now(ctx context.Context) (time.Time, error) {
+	return storage.AsSweeper(s.Store).Now(ctx)
+}
