@@ -6,12 +6,13 @@
 # requorum_problem also knows of announced maintenance, that a member may need five minutes for a reboot, and that runs fail
 # only because a store or the cluster is down, which has an alert of its own.
 groups:
-  - name: requorum
+  # Wake a person for these: route the label page="true".
+  - name: requorum-page
     rules:
       - alert: RequorumDown
         expr: absent(up{job="requorum"} == 1)
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, page: "true"}
         annotations:
           summary: No replica of requorum serve answers
           description: Nothing is backed up, verified or watched by schedule.
@@ -20,7 +21,7 @@ groups:
       - alert: RequorumNoReplicaLeads
         expr: max by (cluster) (requorum_election_role{role!="follower"}) == 0
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, page: "true"}
         annotations:
           summary: "{{ $labels.cluster }}: no replica works for this cluster"
           description: All of them wait for another one to do it.
@@ -40,12 +41,73 @@ groups:
           or on (cluster)
           (max by (cluster) (requorum_objective_seconds{objective=~"rpo|backup_age"}) unless on (cluster) max by (cluster) (requorum_backup_last_timestamp_seconds))
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, page: "true"}
         annotations:
           summary: "{{ $labels.cluster }}: no proven backup within the objective"
           description: The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#no-proven-backup-within-the-objective
 
+      - alert: RequorumQuorumLost
+        expr: max by (cluster) (requorum_cluster_quorum_margin) < 0
+        for: 1m
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: the cluster has stopped"
+          description: So many voting members are stopped or have no leader that the others are no quorum. Start no member by hand. Run requorum repair.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-lost
+
+      - alert: RequorumQuorumUnknown
+        expr: max by (cluster) (requorum_problem{name="quorum", severity="unknown"}) and on (cluster) max by (cluster) (requorum_cluster_healthy_voters) == 0
+        for: 2m
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: it is unknown whether the cluster serves"
+          description: Its members cannot be asked. They may be destroyed, or well, with only requorum's way to them broken.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-cannot-be-asked
+
+      - alert: RequorumNoSpace
+        expr: max by (cluster) (requorum_cluster_alarm{type="NOSPACE"}) == 1
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: NOSPACE, the cluster takes no writes"
+          description: The database has reached its quota. Run requorum repair.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#nospace
+
+      - alert: RequorumCorrupt
+        expr: max by (cluster) (requorum_cluster_alarm{type="CORRUPT"}) == 1
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: CORRUPT, members hold different data"
+          description: Nobody knows whose data is right. Do not disarm the alarm by hand. Run requorum repair.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#corrupt
+
+      - alert: RequorumMembersDiverged
+        expr: max by (cluster) (requorum_problem{name="diverged"}) == 1
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: members have different data"
+          description: Run requorum repair.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data
+
+      - alert: RequorumClusterWentBack
+        expr: max by (cluster) (requorum_problem{name="went_back"}) == 1
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: the cluster lacks what its latest backup has"
+          description: It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
+
+      - alert: RequorumBackupsTampered
+        expr: max by (cluster) (requorum_problem{name="tampered"}) == 1
+        labels: {severity: critical, page: "true"}
+        annotations:
+          summary: "{{ $labels.cluster }}: backups were hidden, replaced, planted or removed"
+          description: Someone else may have the keys of a store. requorum check names the backups.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with
+
+  # These can wait for working hours.
+  - name: requorum
+    rules:
       - alert: RequorumChangesNotStored
         expr: max by (cluster, name) (requorum_problem{name=~"capture|capture_gap"})
         labels: {severity: warning}
@@ -101,14 +163,6 @@ groups:
           summary: "{{ $labels.cluster }}: the last backup is suspicious: shrunken, or of another cluster"
           description: The cluster may have lost its data, or a fresh one may answer in its place. Retention must not age out the good backups.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-backup-shrank-or-is-foreign
-
-      - alert: RequorumBackupGrown
-        expr: max by (cluster) (requorum_backup_last_database_bytes) > 3 * min by (cluster) (min_over_time(requorum_backup_last_database_bytes[1d])) and max by (cluster) (requorum_backup_last_database_bytes) > 2.5e8
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}: the database has grown to more than three times its size of the last day"
-          description: Something writes without bounds, or compaction has stopped. The quota comes next.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-grew
 
       - alert: RequorumBackupFailedVerification
         expr: max by (cluster) (requorum_backups_failed_verification) > 0
@@ -180,7 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}: a restore did not prove everything"
-          description: An agent lost data, may have lost data, or is not back, or something is missing. It stays until somebody acknowledges the run.
+          description: A client lost data, may have lost data, or is not back, or something is missing. It stays until somebody acknowledges the run.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-did-not-prove-everything
 
       - alert: RequorumConfigurationRefused
@@ -211,119 +265,6 @@ groups:
           summary: "{{ $labels.instance }}: a receiver takes no notifications"
           description: Whoever relies on it does not learn of problems.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#notifications-do-not-arrive
-
-  - name: requorum-clusters
-    rules:
-      - alert: RequorumQuorumLost
-        expr: max by (cluster) (requorum_cluster_quorum_margin) < 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: the cluster has stopped"
-          description: So many voting members are stopped or have no leader that the others are no quorum. Start no member before requorum check has read the disks.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-lost
-
-      - alert: RequorumQuorumUnknown
-        expr: max by (cluster) (requorum_problem{name="quorum", severity="unknown"}) and on (cluster) max by (cluster) (requorum_cluster_healthy_voters) == 0
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: it is unknown whether the cluster serves"
-          description: Its members cannot be asked. They may be destroyed, or well, with only requorum's way to them broken.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-cannot-be-asked
-
-      - alert: RequorumNoLeader
-        expr: max by (cluster) (requorum_cluster_has_leader) == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: no member knows a leader"
-          description: The cluster takes no writes and answers no linearizable reads.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#there-is-no-leader
-
-      - alert: RequorumQuorumAtRisk
-        expr: max by (cluster) (requorum_problem{name="quorum", severity="critical"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) == 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: one more failed member stops the cluster"
-          description: All voting members that are left are needed for the quorum.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk
-
-      - alert: RequorumMemberDown
-        expr: |
-          max by (cluster) (requorum_problem{name="member_down"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) > 0
-          or on (cluster)
-          max by (cluster) (requorum_problem{name="quorum", severity="unknown"}) and on (cluster) max by (cluster) (requorum_cluster_healthy_voters) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}: a member does not serve, or cannot be asked"
-          description: The cluster goes on without it.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk
-
-      - alert: RequorumNoSpace
-        expr: max by (cluster) (requorum_cluster_alarm{type="NOSPACE"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: NOSPACE, the cluster takes no writes"
-          description: The database has reached its quota.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#nospace
-
-      - alert: RequorumCorrupt
-        expr: max by (cluster) (requorum_cluster_alarm{type="CORRUPT"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: CORRUPT, members hold different data"
-          description: Nobody knows whose data is right. Do not disarm the alarm before that is known.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#corrupt
-
-      - alert: RequorumMembersDiverged
-        expr: max by (cluster) (requorum_problem{name="diverged"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: members have different data"
-          description: requorum check names the member and the command that replaces it.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data
-
-      - alert: RequorumClusterWentBack
-        expr: max by (cluster) (requorum_problem{name="went_back"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: the cluster lacks what its latest backup has"
-          description: It may have been started empty. requorum check names the command that restores it.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back
-
-      - alert: RequorumBackupsTampered
-        expr: max by (cluster) (requorum_problem{name="tampered"}) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: backups were hidden, replaced, planted or removed"
-          description: Someone else may have the keys of a store. requorum check names the backups.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#backups-were-tampered-with
-
-      - alert: RequorumDatabaseNearQuota
-        expr: |
-          max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)
-          and on (cluster)
-          max by (cluster) (requorum_problem{name="database_size", severity="warning"})
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}: the database has reached {{ $value | humanizePercentage }} of its quota"
-          description: At 100 % the cluster takes no writes.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota
-
-      - alert: RequorumDatabaseAtQuota
-        expr: |
-          max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)
-          and on (cluster)
-          max by (cluster) (requorum_problem{name="database_size", severity="critical"})
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: the database has reached {{ $value | humanizePercentage }} of its quota"
-          description: At 100 % the cluster takes no writes.
-          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota
 
       - alert: RequorumCertificateExpiring
         expr: |
@@ -365,3 +306,67 @@ groups:
           summary: "{{ $labels.cluster }}: {{ $labels.name }}"
           description: requorum check says what was found and what to try.
           runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#other-problems
+
+  # These repeat etcd's own alerts. Remove the group if you have those.
+  - name: requorum-clusters
+    rules:
+      - alert: RequorumBackupGrown
+        expr: max by (cluster) (requorum_backup_last_database_bytes) > 3 * min by (cluster) (min_over_time(requorum_backup_last_database_bytes[1d])) and max by (cluster) (requorum_backup_last_database_bytes) > 2.5e8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: the database has grown to more than three times its size of the last day"
+          description: Something writes without bounds, or compaction has stopped. The quota comes next.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-grew
+
+      - alert: RequorumNoLeader
+        expr: max by (cluster) (requorum_cluster_has_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: no member knows a leader"
+          description: The cluster takes no writes and answers no linearizable reads.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#there-is-no-leader
+
+      - alert: RequorumQuorumAtRisk
+        expr: max by (cluster) (requorum_problem{name="quorum", severity="critical"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: one more failed member stops the cluster"
+          description: All voting members that are left are needed for the quorum.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk
+
+      - alert: RequorumMemberDown
+        expr: |
+          max by (cluster) (requorum_problem{name="member_down"}) and on (cluster) max by (cluster) (requorum_cluster_quorum_margin) > 0
+          or on (cluster)
+          max by (cluster) (requorum_problem{name="quorum", severity="unknown"}) and on (cluster) max by (cluster) (requorum_cluster_healthy_voters) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: a member does not serve, or cannot be asked"
+          description: The cluster goes on without it.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-at-risk
+
+      - alert: RequorumDatabaseNearQuota
+        expr: |
+          max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)
+          and on (cluster)
+          max by (cluster) (requorum_problem{name="database_size", severity="warning"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: the database has reached {{ $value | humanizePercentage }} of its quota"
+          description: At 100 % the cluster takes no writes. requorum show --sizes shows what fills it.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota
+
+      - alert: RequorumDatabaseAtQuota
+        expr: |
+          max by (cluster) (requorum_member_database_bytes / requorum_member_database_quota_bytes)
+          and on (cluster)
+          max by (cluster) (requorum_problem{name="database_size", severity="critical"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: the database has reached {{ $value | humanizePercentage }} of its quota"
+          description: At 100 % the cluster takes no writes. requorum show --sizes shows what fills it.
+          runbook_url: https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota

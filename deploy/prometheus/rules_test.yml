@@ -79,7 +79,7 @@ tests:
       - eval_time: 18m
         alertname: RequorumDown
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {page: "true", severity: critical}
             exp_annotations:
               summary: 'No replica of requorum serve answers'
               description: 'Nothing is backed up, verified or watched by schedule.'
@@ -97,7 +97,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: warning}
             exp_annotations:
               summary: 'dcs: a restore did not prove everything'
-              description: 'An agent lost data, may have lost data, or is not back, or something is missing. It stays until somebody acknowledges the run.'
+              description: 'A client lost data, may have lost data, or is not back, or something is missing. It stays until somebody acknowledges the run.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#a-restore-did-not-prove-everything'
 
   - name: the newest backup is older than the objective
@@ -110,7 +110,7 @@ tests:
       - eval_time: 68m
         alertname: RequorumNoProvenBackup
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
               description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
@@ -127,7 +127,7 @@ tests:
       - eval_time: 128m
         alertname: RequorumNoProvenBackup
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
               description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
@@ -156,7 +156,7 @@ tests:
       - eval_time: 30m
         alertname: RequorumNoProvenBackup
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
               description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
@@ -179,7 +179,7 @@ tests:
       - eval_time: 6m
         alertname: RequorumNoProvenBackup
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: no proven backup within the objective'
               description: 'The newest backup is older than objectives.rpo or, without that, than twice the longest gap of its schedule.'
@@ -573,10 +573,10 @@ tests:
       - eval_time: 8m
         alertname: RequorumQuorumLost
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: the cluster has stopped'
-              description: 'So many voting members are stopped or have no leader that the others are no quorum. Start no member before requorum check has read the disks.'
+              description: 'So many voting members are stopped or have no leader that the others are no quorum. Start no member by hand. Run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-quorum-is-lost'
 
   - name: no member can be asked
@@ -591,7 +591,7 @@ tests:
       - eval_time: 9m
         alertname: RequorumQuorumUnknown
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: it is unknown whether the cluster serves'
               description: "Its members cannot be asked. They may be destroyed, or well, with only requorum's way to them broken."
@@ -690,10 +690,10 @@ tests:
       - eval_time: 7m
         alertname: RequorumNoSpace
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: NOSPACE, the cluster takes no writes'
-              description: 'The database has reached its quota.'
+              description: 'The database has reached its quota. Run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#nospace'
 
   - name: CORRUPT
@@ -705,10 +705,10 @@ tests:
       - eval_time: 7m
         alertname: RequorumCorrupt
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: CORRUPT, members hold different data'
-              description: 'Nobody knows whose data is right. Do not disarm the alarm before that is known.'
+              description: 'Nobody knows whose data is right. Do not disarm the alarm by hand. Run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#corrupt'
 
   - name: members have different data
@@ -720,10 +720,10 @@ tests:
       - eval_time: 7m
         alertname: RequorumMembersDiverged
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: members have different data'
-              description: 'requorum check names the member and the command that replaces it.'
+              description: 'Run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#members-have-different-data'
 
   - name: the cluster lacks what its latest backup has
@@ -735,10 +735,10 @@ tests:
       - eval_time: 7m
         alertname: RequorumClusterWentBack
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: the cluster lacks what its latest backup has'
-              description: 'It may have been started empty. requorum check names the command that restores it.'
+              description: 'It may have been started empty. FIRST, if the last primary of Patroni is away or was replaced, stop Patroni and PostgreSQL there, and copy its data directory. Then run requorum repair.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-cluster-went-back'
 
   - name: backups were tampered with
@@ -750,7 +750,7 @@ tests:
       - eval_time: 7m
         alertname: RequorumBackupsTampered
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: backups were hidden, replaced, planted or removed'
               description: 'Someone else may have the keys of a store. requorum check names the backups.'
@@ -770,7 +770,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: warning}
             exp_annotations:
               summary: 'dcs: the database has reached 80% of its quota'
-              description: 'At 100 % the cluster takes no writes.'
+              description: 'At 100 % the cluster takes no writes. requorum show --sizes shows what fills it.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota'
 
   - name: at the quota
@@ -787,7 +787,7 @@ tests:
           - exp_labels: {cluster: dcs, severity: critical}
             exp_annotations:
               summary: 'dcs: the database has reached 95% of its quota'
-              description: 'At 100 % the cluster takes no writes.'
+              description: 'At 100 % the cluster takes no writes. requorum show --sizes shows what fills it.'
               runbook_url: 'https://github.com/requorum/requorum/blob/main/docs/alerts.md#the-database-is-near-its-quota'
 
   - name: a member's certificate ends in twenty days
@@ -864,7 +864,7 @@ tests:
       - eval_time: 12m
         alertname: RequorumNoReplicaLeads
         exp_alerts:
-          - exp_labels: {cluster: dcs, severity: critical}
+          - exp_labels: {cluster: dcs, page: "true", severity: critical}
             exp_annotations:
               summary: 'dcs: no replica works for this cluster'
               description: 'All of them wait for another one to do it.'

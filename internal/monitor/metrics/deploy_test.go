@@ -68,6 +68,7 @@ func anchors(markdown string) []string {
 func TestRules(t *testing.T) {
 	var file struct {
 		Groups []struct {
+			Name  string
 			Rules []struct {
 				Alert, Expr         string
 				Labels, Annotations map[string]string
@@ -79,8 +80,14 @@ func TestRules(t *testing.T) {
 	}
 	doc := readFile(t, alerts)
 	sections, tests := anchors(doc), readFile(t, strings.TrimSuffix(rules, ".yml")+"_test.yml")
-	for _, g := range file.Groups {
+	if g := file.Groups[0]; g.Name != "requorum-page" || len(g.Rules) > 10 {
+		t.Errorf("the first group is %s with %d rules, want at most ten that page", g.Name, len(g.Rules))
+	}
+	for i, g := range file.Groups {
 		for _, r := range g.Rules {
+			if pages := r.Labels["page"] == "true"; pages != (i == 0) {
+				t.Errorf("%s in group %s pages: %t", r.Alert, g.Name, pages)
+			}
 			checkNames(t, r.Alert, r.Expr)
 			page, section, _ := strings.Cut(r.Annotations["runbook_url"], "#")
 			if !strings.HasSuffix(page, "/docs/alerts.md") || !slices.Contains(sections, section) {
