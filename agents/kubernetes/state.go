@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/requorum/requorum/storage/catalog"
 )
 
 // recently is the largest age of a lease's renewal, compared with the newest renewal of all leases, at which the holder
@@ -188,10 +190,10 @@ func (s state) describe() string {
 			leases++
 		}
 	}
-	text := fmt.Sprintf("in the backup %d API servers, %d leases being renewed and %d nodes", len(s.servers),
-		leases, nodes)
+	text := fmt.Sprintf("in the backup %s, %s being renewed and %s", catalog.Count(len(s.servers), "API server"),
+		catalog.Count(leases, "lease"), catalog.Count(nodes, "node"))
 	if unread > 0 {
-		text += fmt.Sprintf(", and %d leases that cannot be read", unread)
+		text += ", and " + catalog.Count(unread, "lease") + " that cannot be read"
 	}
 	return text
 }
