@@ -116,8 +116,8 @@ func (fl *fleet) addEnds(ctx context.Context, o *observation) {
 // describeMachine returns what the host of a member has shown.
 func (fl *fleet) describeMachine(ctx context.Context, o *observation, member Member, s State,
 	disk diagnosis.Disk) *decide.Machine {
-	m := &decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.Kept, Running: !s.Stopped(), Status: s.StatusOutput,
-		Exits: s.Exits, LastEnd: s.LastEnd, Damage: disk.Log.DBDamage, Start: describeStart(member),
+	m := &decide.Machine{Name: s.Host, DataDir: s.DataDir, Kept: s.KeptOnFullest, Running: !s.Stopped(),
+		Status: s.StatusOutput, Exits: s.Exits, LastEnd: s.LastEnd, Damage: disk.Log.DBDamage, Start: describeStart(member),
 		Blank: disk.State == diagnosis.NoData || disk.State == diagnosis.Read && disk.IsWhole() && disk.IsBlank(),
 		WasAt: fl.findOldAddress(ctx, member.Name, s)}
 	// A service manager that has given up keeps its count, and only a new start shows whether the cause is still there.

@@ -231,6 +231,9 @@ type State struct {
 	Dead     bool     `json:"dead,omitempty"` // the lock's owner is proven gone
 	Journal  *Journal `json:"journal,omitempty"`
 
+	// KeptOnFullest, with Deep, are those of Kept with a dir on the fuller file system of FreeBytes and WALFree.
+	KeptOnFullest []string `json:"kept_on_fullest,omitempty"`
+
 	FreeBytes   int64     `json:"free_bytes"`        // where the data dir would be staged
 	Device      string    `json:"device,omitempty"`  // with Deep: the file system that FreeBytes is of
 	DirID       string    `json:"dir_id,omitempty"`  // with Deep: the same only for the same data dir, by any address

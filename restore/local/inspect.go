@@ -211,6 +211,16 @@ func problem(check, format string, args ...any) restore.Problem {
 	return restore.Problem{Check: check, Detail: fmt.Sprintf(format, args...)}
 }
 
+// keptOn returns those of the runs that have left an old dir on the file system of a directory.
+func (p *memberDirs) keptOn(dir string, runs []string) []string {
+	return slices.DeleteFunc(slices.Clone(runs), func(run string) bool {
+		return !slices.ContainsFunc([]string{p.data, filepath.Join(p.data, "member"), p.wal}, func(unit string) bool {
+			var here, old unix.Stat_t
+			return unix.Stat(dir, &here) == nil && unix.Stat(unit+".before-"+run, &old) == nil && here.Dev == old.Dev
+		})
+	})
+}
+
 // inspectPlaces finds the free space where the member's dirs are staged, and what keeps them from being exchanged.
 func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem) {
 	add := func(check, format string, args ...any) { problems = append(problems, problem(check, format, args...)) }
@@ -233,6 +243,9 @@ func (p *memberDirs) inspectPlaces(s *restore.State) (problems []restore.Problem
 		if s.WALFree, err = disk.Free(beside); err != nil {
 			add("disk space", "%v", err)
 		}
+	}
+	if s.KeptOnFullest = p.keptOn(beside, s.Kept); s.WALFree > 0 && s.WALFree < s.FreeBytes {
+		s.KeptOnFullest = p.keptOn(filepath.Dir(p.wal), s.Kept)
 	}
 	if mount, err := isMountPoint(p.wal); err == nil && mount {
 		add("wal dir", "%s is a mount point, so it cannot be exchanged, and etcd could not make it "+

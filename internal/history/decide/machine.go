@@ -16,7 +16,7 @@ type Machine struct {
 	Name    string // its own
 	DataDir string
 	Free    *int64   // bytes on the file system of the data dir or of the raft log, whichever has fewer; nil if unknown
-	Kept    []string // the runs whose old data dirs are there
+	Kept    []string // the runs whose old data dirs are on the file system of DataDir
 
 	// Settings and Certificates are the checks of a restore that have failed.
 	Settings, Certificates []string

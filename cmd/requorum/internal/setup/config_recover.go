@@ -180,8 +180,9 @@ func hasKubeadmFiles(m catalog.Manifest) bool {
 // printPodSigners prints how the Helm chart gets to trust the new signing key. Until then, its pod reports the backup
 // after the restore as that of an intruder.
 func printPodSigners(a *cli.App, m catalog.Manifest, files setup.RecoveredKeys) {
-	if hasKubeadmFiles(m) && files.NewSigner != "" {
-		a.PrintNote("if you use requorum's Helm chart, let it trust this machine after the restore:\n"+
+	const chartKey = "/run/requorum/signing/" // where the chart mounts it
+	if hasKubeadmFiles(m) && strings.Contains(string(m.Config), chartKey) && files.NewSigner != "" {
+		a.PrintNote("let requorum's Helm chart trust this machine after the restore:\n"+
 			"  helm upgrade RELEASE CHART -n NAMESPACE --reuse-values --set 'signers={%s}'",
 			strings.Join(setting.Texts(files.Signers), ","))
 	}
