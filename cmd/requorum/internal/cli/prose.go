@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/requorum/requorum/internal/text/safetext"
+	"github.com/requorum/requorum/storage"
 )
 
 // advised matches the beginning of a command in a message, if the command reads a configuration and names none.
@@ -27,22 +28,32 @@ func (a *App) finishText(text string) string {
 }
 
 var (
-	// storeFailure matches the error of a store, unless it is about an existing object, whose name matters.
-	storeFailure = regexp.MustCompile(`\b(?:put|list) \S+ in (\w+://\S+): ((?:[^;·\n()]|\([^()\n]*\))+)`)
+	// storeFailure matches the error of a store, unless it is about an existing object, whose name matters. Its groups
+	// are the separator from an earlier error, the name of the store, its URL and the cause.
+	storeFailure = regexp.MustCompile(`(?:(\n| · )?\b(?:listing )?\w+ of [^\s:]+: (store \S+: ))?` +
+		`\b(?:put|list) \S+ in (\w+://\S+(?: at \S+)?): ((?:[^;·\n()]|\([^()\n]*\))*(?:[^;·\s()]|\([^()\n]*\)))`)
 	// particulars matches what differs between two failures with one cause: the path or URL, and the request.
-	particulars = regexp.MustCompile(`\w+ "?(?:https?:)?/\S*: |, request [\w-]+`)
+	particulars = regexp.MustCompile(`\w+ "?(?:https?:)?/\S*: |, request [\w-]+| \(tried \d+ times\)`)
+	// wrongKey matches the answers of S3 that only repeat the kind of the failure.
+	wrongKey = regexp.MustCompile(`: (?:SignatureDoesNotMatch|InvalidAccessKeyId)[^(]*\(HTTP [^)]*\)`)
 )
 
-// shortenCauses leaves only the kind of a store's failure, such as "access denied", if its cause was printed before.
+// shortenCauses prints the cause of a store's failure once. Of a later failure, it leaves only the kind, such as
+// "access denied", or nothing if that follows another error.
 func (a *App) shortenCauses(text string) string {
 	return storeFailure.ReplaceAllStringFunc(text, func(failure string) string {
 		found := storeFailure.FindStringSubmatch(failure)
-		store, cause := found[1], particulars.ReplaceAllString(found[2], "")
-		if !a.repeats(store + cause) {
+		separator, name, url, cause := found[1], found[2], found[3], particulars.ReplaceAllString(found[4], "")
+		switch isFirst := !a.repeats(url + cause); {
+		case isFirst && (name == "" || strings.HasPrefix(cause, storage.ErrDenied.Error())): // rights depend on the key
 			return failure
+		case isFirst:
+			return separator + name + url + ": " + wrongKey.ReplaceAllString(found[4], "")
+		case separator != "":
+			return ""
 		}
 		kind, _, _ := strings.Cut(cause, ": ")
-		return kind
+		return name + kind
 	})
 }
 

@@ -1,0 +1,32 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// A command lists several prefixes of a store. Their common failure is printed once.
+func TestWrongSecretIsPrintedOnce(t *testing.T) {
+	var requests atomic.Int64
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Amz-Request-Id", fmt.Sprint("R", requests.Add(1)))
+		http.Error(w, "<Error><Code>SignatureDoesNotMatch</Code><Message>The request signature we calculated does not "+
+			"match the signature you provided. Check your key and signing method.</Message></Error>", http.StatusForbidden)
+	}))
+	defer bucket.Close()
+	s := newSingleSite(t)
+	s.store = "{s3: {bucket: backups, region: us-east-1, endpoint: '" + bucket.URL + "'}}"
+	s.configure()
+	s.lose()
+	for line, code := range map[string]int{"check dcs": 2, "restore dcs -y": 10, "repair dcs -y": 10} {
+		text := s.typed("AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=wrong requorum "+line, code)
+		t.Log(text)
+		if strings.Count(text, "s3://backups") != 1 || strings.Contains(text, "we calculated") {
+			t.Errorf("%s must name the failure once, and briefly:\n%s", line, text)
+		}
+	}
+}
