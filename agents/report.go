@@ -25,6 +25,8 @@ type Report struct {
 	Leaderless bool
 	// Held reports that a restore keeps the programs from electing a leader, until it has ended.
 	Held bool
+	// Paused reports that a person has switched the failover off.
+	Paused bool
 	// Leftover describes a setting that a restore has left for a person to remove, and Remedy how; or both are "".
 	Leftover, Remedy string
 }

@@ -115,7 +115,7 @@ func (r *backupRun) doubtLine(s *clusterState, m cluster.MemberStatus) {
 		return
 	}
 	s.line.Empty = true
-	r.alert("the line is unconfirmed: " + identity.Continuity{Line: s.line}.Advice(r.Cluster))
+	r.alert("the new backup does not become the latest: " + identity.Continuity{Line: s.line}.Advice(r.Cluster))
 }
 
 // isElsewhere reports whether a line may be another cluster's.

@@ -187,9 +187,9 @@ func TestCheckComparesWithTheQueue(t *testing.T) {
 	s.takeAway(s.storeDir())
 	s.putQueued()
 	serve.Kill(t)
-	mustLack(t, s.run("check"), "gone back")
+	mustLack(t, s.run("check"), "may have lost data")
 	s.restartEmpty()
-	s.run("check").Exits(t, 2, "may have gone back", "bring the store back")
+	s.run("check").Exits(t, 2, "may have lost data", "bring the store back")
 }
 
 // A store that is away has unknown backups, and the ranges include what waits for it.

@@ -129,7 +129,7 @@ func TestTwoClustersUnderOneName(t *testing.T) {
 	other.cluster = "    retention: {last: 1, minimum: 1, delete_after: 0s}\n"
 	other.configure()
 	other.run("expire", "dcs").Exits(t, command.ExitRefused, "another cluster", "lines accept dcs "+theirs.Line)
-	s.run("check", "dcs").Exits(t, 1, "nobody has confirmed line "+theirs.Line)
+	s.run("check", "dcs").Exits(t, 1, "nobody has confirmed history "+theirs.Line)
 	pause(theirs)
 	latest := other.backup()
 	s.run("show", "dcs", "latest").Exits(t, command.ExitOK, mine.Line)

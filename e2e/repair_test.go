@@ -114,7 +114,7 @@ func TestRepairAfterTwoEmptyStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	command.Run(t, command.Options{Dir: s.dir}, "sh", "-c", s.program+" repair --yes <"+terminal).
-		Exits(t, command.ExitOK, "went back by accident", "dcs is repaired")
+		Exits(t, command.ExitOK, "lost data by accident", "dcs is repaired")
 	etcdtest.MustEqual(t, want, s.rows())
 }
 

@@ -71,7 +71,7 @@ func TestRepairWhileTheStoreIsAway(t *testing.T) {
 		"Not compared: store main does not answer")
 	mustLack(t, r, "loses nothing")
 	bringBack()
-	s.repairConfirming().Exits(t, command.ExitOK, "went back by accident")
+	s.repairConfirming().Exits(t, command.ExitOK, "lost data by accident")
 	etcdtest.MustEqual(t, want, s.rows())
 }
 

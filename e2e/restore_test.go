@@ -287,7 +287,7 @@ func TestPartialEnds(t *testing.T) {
 	// check reports what a restore did not prove until it is acknowledged, although the cluster is healthy again.
 	s.cluster = ""
 	s.configure()
-	left := s.run("check", "dcs").Exits(t, 1, "did not prove everything: agent leased /app/: NOT BACK").Stdout
+	left := s.run("check", "dcs").Exits(t, 1, "did not prove everything: leased /app/: NOT BACK").Stdout
 	if strings.Contains(left, leftOut) {
 		t.Errorf("the second restore has included the member:\n%s", left)
 	}

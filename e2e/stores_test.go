@@ -413,5 +413,5 @@ func TestCheckReportsLostBackups(t *testing.T) {
 	s.restartEmpty()
 	s.backup()
 	tool(t, "rm", "-r", filepath.Join(s.storeDir(), "dcs", "snapshots", first.Line))
-	s.run("check", "dcs").Exits(t, 2, "the line before it has no good backup")
+	s.run("check", "dcs").Exits(t, 2, "its earlier data has no good backup")
 }

@@ -68,7 +68,7 @@ func (ar *archive) loadRepository(ctx context.Context, repo Repository) (*stored
 }
 
 func (h *storedHistory) describe(ctx context.Context, store string, queue changes.Queue) string {
-	s := catalog.Count(len(h.snaps), "backup") + " in " + catalog.Count(len(h.lines), "line")
+	s := catalog.Count(len(h.snaps), "backup")
 	if store != "" {
 		s += " of store " + store
 	}

@@ -21,7 +21,7 @@ var (
 	// ErrLocked means that another run has the lock of a member. The error is a [*LockedError] if the owner is known.
 	ErrLocked = errors.New("another run holds the lock")
 	// ErrAgents means that etcd is proven healthy but not all agents are back. The [Report] contains their verdicts.
-	ErrAgents = errors.New("etcd is healthy, but not every agent is back")
+	ErrAgents = errors.New("etcd is healthy, but not every client is back")
 	// ErrPartly means that the cluster is rebuilt and proven, but that something else is missing: members were left
 	// out, or the first backup failed. The [Report] has the details.
 	ErrPartly = errors.New("partly done")
@@ -41,7 +41,7 @@ type suspectedLoss struct{}
 
 func (suspectedLoss) Unwrap() error { return ErrAgents }
 func (suspectedLoss) Error() string {
-	return "etcd is healthy, but an agent may have lost data: " + agents.DataLossSuspected
+	return "etcd is healthy, but a client may have lost data: " + agents.DataLossSuspected
 }
 
 // A Refusal is an operation that was not done because it could do harm. It has the risk, and the flag that allows the

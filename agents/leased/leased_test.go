@@ -178,7 +178,7 @@ func TestVerify(t *testing.T) {
 			play: func(ctx context.Context, live *agentstest.Cluster) {
 				live.Put("/app/a", "here", live.Grant(0, time.Hour))
 			},
-			want: []string{"0 of 1", "/app/a (registered anew, but lease", "has not been seen renewed yet"},
+			want: []string{"0 of 1", "/app/a (reconnected, but lease", "has not been seen renewed yet"},
 		},
 		{
 			name: "registered, gone, and back", opt: leased.Options{Count: 1},
@@ -210,7 +210,7 @@ func TestVerify(t *testing.T) {
 				live.Put("/app/a", "here", live.Grant(0, time.Minute))
 				live.Restore("/app/b", "ghost", 50, 7)
 			},
-			want: []string{"1 registered anew so far, 3 were in the backup", "none was waited for"},
+			want: []string{"1 reconnected so far, 3 were in the backup", "none was waited for"},
 		},
 	}
 	for _, test := range tests {

@@ -108,12 +108,12 @@ func (p *proof) readKeys(ctx context.Context) (map[string]keyState, error) {
 				return nil, err
 			}
 			if !s.renewed {
-				s.why = "registered anew, but " + s.why
+				s.why = "reconnected, but " + s.why
 			}
 		}
 		key := string(k.Key)
 		if s.renewed && taken[agents.Directory(key)] {
-			s.renewed, s.why = false, "registered anew, but it waits for the lock"
+			s.renewed, s.why = false, "reconnected, but it waits for the lock"
 		}
 		keys[key] = s
 		if _, known := p.provenAt[key]; s.renewed && !known {
@@ -206,7 +206,7 @@ func (p *proof) reportOnly(ctx context.Context) (agents.Verdict, error) {
 			anew++
 		}
 	}
-	detail := fmt.Sprintf("%d registered anew so far", anew)
+	detail := fmt.Sprintf("%d reconnected so far", anew)
 	if p.done.Backup != nil {
 		detail += fmt.Sprintf(", %d were in the backup", len(p.before))
 	}

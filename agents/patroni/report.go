@@ -44,7 +44,7 @@ func (a *Scope) Report(keys func(prefix string) iter.Seq[*mvccpb.KeyValue]) agen
 		problems = append(problems, "paused")
 	}
 	report := agents.Report{Leader: leader, Problem: strings.Join(problems, ", "), Held: s.isHeld(),
-		Leaderless: leader == "" && !s.config.isPaused() && s.systemID() != ""}
+		Leaderless: leader == "" && !s.config.isPaused() && s.systemID() != "", Paused: s.config.isPaused() && !s.isHeld()}
 	if config := s.value("config"); s.config != nil && !s.isHeld() && protectsSlots(config) {
 		report.Leftover = "ignore_slots covers all replication slots, as a restore sets it. So Patroni drops none, " +
 			"and an unused slot fills the disk"

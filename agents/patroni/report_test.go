@@ -28,7 +28,7 @@ func TestReport(t *testing.T) {
 		"stopped": {healthy().Put(scopeDir+"members/db2", member("stopped"), 2),
 			agents.Report{Leader: "db1", Problem: "db2: stopped"}},
 		"paused": {healthy().Put(scopeDir+"config", `{"pause": true}`, 0),
-			agents.Report{Leader: "db1", Problem: "paused"}},
+			agents.Report{Leader: "db1", Problem: "paused", Paused: true}},
 		"no leader": {healthy().Put(scopeDir+"leader", "", 0), agents.Report{Problem: "no leader"}},
 		"one node": {agentstest.NewBackup().Put(scopeDir+"leader", "db1", 1).
 			Put(scopeDir+"members/db1", member("running"), 1),

@@ -111,10 +111,11 @@ func (a *Scope) only(wanted func(url string) bool) *Scope {
 }
 
 // unreadNote is the note on settings that cannot be read. It is the same for all scopes, so that it is shown once.
-const unreadNote = "the settings cannot be read from every node, or differ, so older ones may be used, also for " +
-	"synchronous_mode, standby_cluster and slots. " + protectedNote + ". When a restore begins, --patroni-config " +
-	"SCOPE=FILE takes them from a node's patroni.dynamic.json: copy that file before you start its Patroni, which " +
-	"overwrites it"
+const unreadNote = "older settings may be used, also for synchronous_mode, unless you give --patroni-config. Check " +
+	"them afterwards with `patronictl edit-config`" + advice.InDetail + "the settings cannot be read from every node, " +
+	"or differ. They include standby_cluster and slots. " + protectedNote + ". When a restore begins, " +
+	"--patroni-config SCOPE=FILE takes them from a node's patroni.dynamic.json: copy that file before you start its " +
+	"Patroni, which overwrites it"
 
 const protectedNote = "The restore sets ignore_slots, so that Patroni keeps the replication slots that they do not " +
 	"name: check the settings with `patronictl edit-config`, and remove it there"

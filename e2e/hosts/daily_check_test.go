@@ -43,7 +43,8 @@ func TestDailyCheck(t *testing.T) {
 	h.typeIn(t, sudo+"requorum -c other.yaml init --ssh-user bob --unencrypted --store '"+s3Store+"' || cat other.yaml",
 		"user bob is not let in", "host: ssh://bob@", "--preserve-env=SSH_AUTH_SOCK", keep)
 	h.typeIn(t, sudo+keep+initialize, "SSH keys of ann", byService, "a restore would work", "the daily check is enabled")
-	h.typeIn(t, "systemctl is-enabled requorum-readiness.timer; requorum check dcs", "enabled", "OK: dcs", " 0 problems\n")
+	h.typeIn(t, "systemctl is-enabled requorum-readiness.timer; requorum check dcs", "enabled", "OK: dcs",
+		" 0 problems; not seen: the free disk space")
 
 	const timer = "/etc/systemd/system/requorum-readiness.timer.d/soon.conf"
 	h.file(t, timer, "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n", 0o644)

@@ -128,8 +128,8 @@ func TestCheckAfterFailedStart(t *testing.T) {
 	s.changeUnit(h, "unit", never)
 	s.revertDisk(h)
 	s.startAndFail(h)
-	if r := s.requorum("check"); !says(r, "panic: tocommit(") || !says(r, "replace-member dcs h3") || says(r, "is whole") {
-		t.Errorf("check must name the panic, and advise a replacement: %s", r)
+	if r := s.requorum("check"); !says(r, "panic: tocommit(") || !says(r, "do not start it") || says(r, "is whole") {
+		t.Errorf("check must name the panic, and advise no start: %s", r)
 	}
 }
 

@@ -73,7 +73,7 @@ func (s *site) isTrue(o command.Offer) bool {
 }
 
 // trueConditions hold in every story. Nothing but its data keeps a member from starting.
-var trueConditions = []string{"the run is dead", "the backup is right", "went back by accident", "data is the cause"}
+var trueConditions = []string{"the run is dead", "the backup is right", "lost data by accident", "data is the cause"}
 
 // follow runs an offer of a call. The first true offer of a refused restore must work: this is half of invariant 6.
 func (s *site) follow(c *call, o command.Offer) *call {

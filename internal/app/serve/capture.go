@@ -59,6 +59,7 @@ type captureAlert struct {
 
 	behind []string
 	what   string
+	outage time.Time // when the cluster was last the only obstacle
 }
 
 func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem {
@@ -90,6 +91,12 @@ func (a *captureAlert) judge(s capture.Status, now time.Time) []problem.Problem 
 		return nil
 	}
 	p := problem.Problem{Name: health.Capture, Severity: problem.Warning, What: a.what, Cause: cause}
+	if cause != "" {
+		a.outage = now
+	} else { // after an outage, capture may need a backup first
+		_, reason := classify(obstacle)
+		p.Fading = reason == daemon.Other && now.Sub(a.outage) < a.patience
+	}
 	return []problem.Problem{p.Offering(advice.Run("check", a.cluster))}
 }
 

@@ -61,6 +61,8 @@ type clusterWork struct {
 	events   *events
 	wentBack *atomic.Bool  // capture has recorded that, and the watcher does not know it yet
 	listed   chan struct{} // see [daemon.Cluster.Listed]
+	progress *runProgress
+	interval time.Duration // between observations
 }
 
 // clusters returns the clusters of a configuration for the service. They share the open stores.
@@ -79,7 +81,8 @@ func (s *server) clusters(ctx context.Context, cfg *config.Config) ([]daemon.Clu
 		opened, err := s.Open(ctx, cfg, cl, stores)
 		var c daemon.Cluster
 		if err == nil {
-			c, err = clusterWork{opened, s.Options, s.events, new(atomic.Bool), make(chan struct{}, 1)}.serviceCluster(cfg)
+			c, err = clusterWork{Cluster: opened, program: s.Options, events: s.events, wentBack: new(atomic.Bool),
+				listed: make(chan struct{}, 1)}.serviceCluster(cfg)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cluster %s: %w", cl.Name, err)
@@ -97,6 +100,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 		return daemon.Cluster{}, errors.New("serve needs endpoints: add them, or run backup --from-file, expire and check " +
 			"from cron, with a configuration of their own")
 	}
+	c.progress, c.interval = newRunProgress(), time.Duration(cfg.Serve.Watch)
 	jobs, err := c.jobs()
 	if err != nil {
 		return daemon.Cluster{}, err
@@ -119,7 +123,7 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 		RPO:  time.Duration(cl.Objectives.RPO),
 		Name: cl.Name, Settings: settings, Repository: repo, Jobs: jobs,
 		Jitter: time.Duration(cl.Schedules.Jitter), Deadline: time.Duration(cl.Schedules.Deadline),
-		Interval: time.Duration(cfg.Serve.Watch),
+		Interval: c.interval,
 		// One observation sends each request to all members at once, but asks one after the other for the member list.
 		// A member that hangs costs the whole timeout, and some seconds to find out why.
 		Patience: time.Duration(len(cl.Endpoints)+3) * (time.Duration(cl.Snapshot.DialTimeout) +
@@ -137,7 +141,11 @@ func (c clusterWork) serviceCluster(cfg *config.Config) (daemon.Cluster, error) 
 			if now.Sub(s.Starting) < 2*time.Duration(cl.Capture)+capturePatience { // the cluster may have been idle
 				found.Changes.Stored = now
 			}
-			all := serviceProblems(found.Judge(cl.Name, now, c.Check.Objectives))
+			all := serviceProblems(cl.Name, found.Judge(cl.Name, now, c.Check.Objectives))
+			hasStalled := c.progress.hasStalled(s)
+			for i, p := range all {
+				all[i].Quiet = p.Name == health.Held && !hasStalled
+			}
 			// The service itself reports the stores that do not answer, once for all clusters.
 			if len(repository.StoreErrors(errors.Join(s.Err, s.HoldsErr))) > 0 {
 				all = slices.DeleteFunc(all, func(p problem.Problem) bool { return p.Name == daemon.Stores })

@@ -10,10 +10,8 @@ import (
 )
 
 const (
-	// countInterval is the least time between two counts of the keys.
+	// countInterval is the least time between two counts of the keys, unless five observations take less.
 	countInterval = 30 * time.Second
-	// searchInterval is the time between two searches of the stores while a deletion is open or undecided.
-	searchInterval = time.Minute
 	// searchPatience limits a count with its search.
 	searchPatience = 10 * time.Second
 )
@@ -23,6 +21,8 @@ const (
 type deletionWatch struct {
 	count  func(ctx context.Context, endpoint string) (int64, error)
 	search func(ctx context.Context, statuses []cluster.MemberStatus, keys int64) ([]health.Finding, error)
+	// interval is the time between two counts, and half of that between two searches for an open or undecided deletion.
+	interval time.Duration
 
 	countedAt  time.Time
 	revision   int64 // at the last count
@@ -33,7 +33,7 @@ type deletionWatch struct {
 }
 
 func (c clusterWork) newDeletionWatch(client *cluster.Client) *deletionWatch {
-	return &deletionWatch{count: client.CountKeys,
+	return &deletionWatch{count: client.CountKeys, interval: min(countInterval, 5*c.interval),
 		search: func(ctx context.Context, statuses []cluster.MemberStatus, keys int64) ([]health.Finding, error) {
 			return c.Check.FindDeletion(ctx, c.Repository, statuses, keys)
 		}}
@@ -47,8 +47,8 @@ func (d *deletionWatch) update(ctx context.Context, o health.Observation) []heal
 			newest = m
 		}
 	}
-	isRepeated := (!d.isDecided || len(d.open) > 0) && o.Time.Sub(d.searchedAt) >= searchInterval
-	mayHaveFallen := newest.Revision != d.revision && o.Time.Sub(d.countedAt) >= countInterval
+	isRepeated := (!d.isDecided || len(d.open) > 0) && o.Time.Sub(d.searchedAt) >= 2*d.interval
+	mayHaveFallen := newest.Revision != d.revision && o.Time.Sub(d.countedAt) >= d.interval
 	if !newest.Healthy || len(o.ClusterIDs) > 1 || !isRepeated && !mayHaveFallen {
 		return d.open
 	}

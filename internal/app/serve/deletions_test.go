@@ -14,7 +14,8 @@ func TestDeletionWatch(t *testing.T) {
 	var keys int64
 	var isAway, hasSearched bool
 	d := deletionWatch{
-		count: func(context.Context, string) (int64, error) { return keys, nil },
+		interval: countInterval,
+		count:    func(context.Context, string) (int64, error) { return keys, nil },
 		search: func(_ context.Context, _ []cluster.MemberStatus, keys int64) ([]health.Finding, error) {
 			switch hasSearched = true; {
 			case isAway:
@@ -40,7 +41,7 @@ func TestDeletionWatch(t *testing.T) {
 		{name: "more work", keys: 960},
 	} {
 		keys, isAway, hasSearched = step.keys, step.isAway, false
-		o.Time = o.Time.Add(searchInterval)
+		o.Time = o.Time.Add(2 * countInterval)
 		o.Members[0].Revision++
 		if alerts := len(d.update(t.Context(), o)) > 0; alerts != step.alerts || hasSearched != step.searches {
 			t.Errorf("%s: alerts %t, searches %t", step.name, alerts, hasSearched)

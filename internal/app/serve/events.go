@@ -1,11 +1,13 @@
 package serve
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/backup"
 	"github.com/requorum/requorum/internal/app/config"
 	"github.com/requorum/requorum/internal/monitor/daemon"
@@ -35,7 +37,8 @@ func newEvents(o Options, cfg *config.Config) (*events, error) {
 		return nil, err
 	}
 	e.notifier = notify.New(notify.Options{Audience: e.receivers.Audience, Host: o.Host,
-		Sent: e.metrics.Notified, Failing: e.reportFailures, Log: o.Log})
+		Confirm: func(ctx context.Context, cluster string) { e.service.ConfirmOutage(ctx, cluster) },
+		Sent:    e.metrics.Notified, Failing: e.reportFailures, Log: o.Log})
 	e.setClusters(cfg)
 	e.metrics.Reloaded(true, time.Now())
 	return e, nil
@@ -128,6 +131,11 @@ func (e *events) StateChanged(s daemon.State) {
 		e.metrics.Forget(s.Cluster)
 		e.notifier.Forget(s.Cluster)
 	}
+	if s.Changing {
+		e.notifier.Pause(s.Cluster)
+	} else {
+		e.notifier.Resume(s.Cluster)
+	}
 	if s.Role == "" {
 		return
 	}
@@ -184,8 +192,10 @@ func (e *events) Alerted(a daemon.Alert) {
 		return
 	}
 	e.notifier.Problem(notify.Alert{Cluster: a.Cluster, Problem: a.Problem, Since: a.Since,
-		Happens:   strings.HasSuffix(a.Name, "_failed") || strings.HasSuffix(a.Name, "_partly"),
-		Urgent:    a.Name == health.Quorum,
-		Receivers: a.Name == daemon.Notifications,
+		Happens:      strings.HasSuffix(a.Name, "_failed") || strings.HasSuffix(a.Name, "_partly"),
+		Drifts:       a.Name == health.WentBack || a.Name == health.Deletion || a.Name == health.NoSpace,
+		Irreversible: strings.Contains(a.What, agents.DataLossSuspected),
+		Urgent:       a.Name == health.Quorum || a.First != "",
+		Receivers:    a.Name == daemon.Notifications,
 	})
 }

@@ -33,10 +33,7 @@ type lossWatch struct {
 
 // newLossWatch returns nil if no Patroni scope is configured.
 func (c clusterWork) newLossWatch(configured []agents.Configured) *lossWatch {
-	scopes := slices.DeleteFunc(slices.Clone(configured), func(a agents.Configured) bool {
-		_, isConfigured := a.Agent.(agents.Reporter)
-		return a.Kind != "patroni" || !isConfigured
-	})
+	scopes := check.PatroniScopes(configured)
 	if len(scopes) == 0 {
 		return nil
 	}

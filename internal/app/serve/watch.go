@@ -64,13 +64,14 @@ type watcher struct {
 	wentBack   *atomic.Bool // see clusterWork
 	historyDue time.Time    // when the cluster is compared with its backups again; zero: only after a sign
 
+	runs      runWatch
 	members   memberWatch
 	deletions *deletionWatch // nil: none is searched for
 	losses    *lossWatch     // nil without Patroni
 
 	repo     *repository.Repository
 	readAt   time.Time      // when readStores was last called
-	restores []catalog.Hold // that run, when they were last read
+	restores []catalog.Hold // that run, while members are missing
 	log      *slog.Logger
 }
 
@@ -92,6 +93,7 @@ func (c clusterWork) watch() (daemon.Watcher, func(), error) {
 	var w daemon.Watcher = &watcher{name: name, client: client, tracker: health.NewTracker(name, thresholds),
 		names: c.Check.MemberNames, agents: configured, repo: c.Repository, log: log, quota: thresholds.Quota,
 		wentBack: c.wentBack, deletions: c.newDeletionWatch(client), losses: losses,
+		runs: runWatch{progress: c.progress, cluster: name, settle: thresholds.Streak},
 		accepted: func(o health.Observation) {
 			c.events.metrics.Observed(name, o)
 			c.Observed(o)
@@ -120,15 +122,20 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	o.Rename(w.names)
 	o.Recall(w.voters)
 	w.voters = o.Voters
-	switch {
-	case o.Healthy+o.Unasked >= o.Voters:
-		w.restores = nil
-	case now.Sub(w.readAt) >= time.Minute:
+	isComplete := o.Healthy+o.Unasked >= o.Voters
+	if w.runs.needsHolds(o) || !isComplete && now.Sub(w.readAt) >= time.Minute {
 		w.readAt = now
 		w.readStores(ctx, now)
 	}
+	if w.restores = w.runs.holds; isComplete {
+		w.restores = nil
+	}
 	w.compare(ctx, &o)
-	w.tracker.Replace(o, func(id string) (bool, error) { return w.isRestored(ctx, id) })
+	w.tracker.Replace(o, func(id string) (bool, error) {
+		isRestored, err := w.isRestored(ctx, id)
+		w.runs.isMoving = w.runs.isMoving || isRestored // the whole run can lie between two observations
+		return isRestored, err
+	})
 	facts := w.gatherFacts(ctx, o)
 	found := slices.Concat(health.JudgeHistory(facts), w.tracker.Add(o, facts))
 	if w.deletions != nil && len(w.restores) == 0 {
@@ -137,13 +144,15 @@ func (w *watcher) Observe(ctx context.Context) (daemon.Observation, error) {
 	if w.losses != nil { // nothing is more urgent: the only copy of the rows may be rewound
 		found = slices.Concat(w.losses.update(ctx, w.history), found)
 	}
+	check.AddFirstStep(found, w.agents)
 	w.detailsValid = detailsValidFor(found)
-	out := daemon.Observation{Problems: serviceProblems(found), Undecided: w.tracker.Undecided,
+	out := daemon.Observation{Problems: serviceProblems(w.name, found), Undecided: w.tracker.Undecided,
 		Down:        o.Serving() != health.ServingYes && hasProblem(found, health.Quorum),
 		Quorum:      quorums[o.Serving()],
 		Accepted:    func() { w.accepted(o) },
 		NeedsBackup: w.history.WentBack == "" && w.members.needsBackup(ctx, w.repo, o),
 	}
+	w.runs.update(&out, now)
 	if o.Answered() && len(o.ClusterIDs) == 1 { // endpoints of several clusters have no common history
 		out.Seen = &catalog.Seen{ClusterID: o.ClusterIDs[0], Revision: o.Revision, RaftTerm: o.RaftTerm,
 			Time: now.UTC()}
@@ -331,7 +340,7 @@ func (w *watcher) readStores(ctx context.Context, now time.Time) {
 		w.log.Warn("whether a restore runs is unknown", "error", err)
 	}
 	if err == nil || len(restores) > 0 {
-		w.restores = restores
+		w.runs.holds = restores
 	}
 }
 
@@ -366,12 +375,19 @@ func hasProblem(found []health.Finding, name string) bool {
 	return slices.ContainsFunc(found, func(p health.Finding) bool { return p.Name == name })
 }
 
+// causes has the problem that explains another one, by the name of that other one.
+var causes = map[string]string{
+	health.MemberDown: health.Quorum, health.Rebuilt: health.WentBack, health.Database: health.NoSpace,
+}
+
 // serviceProblems returns one problem for each name among the findings.
-func serviceProblems(found []health.Finding) (all []problem.Problem) {
+func serviceProblems(cluster string, found []health.Finding) (all []problem.Problem) {
+	found = slices.Clone(found)
+	for i, f := range found {
+		found[i] = f.ByRepair(cluster)
+	}
 	for _, f := range health.ByName(found) {
-		if f.Name == health.MemberDown { // the problem of the quorum names the members
-			f.Cause = health.Quorum
-		}
+		f.Cause = causes[f.Name]
 		all = append(all, f.Problem)
 	}
 	return all

@@ -49,7 +49,7 @@ func TestLostQuorumDuringRestore(t *testing.T) {
 	target.Connect = func([]string) (*cluster.Client, error) {
 		return cluster.Dial(cluster.Options{Endpoints: []string{endpoint}})
 	}
-	work := clusterWork{program: Options{Log: slog.New(slog.DiscardHandler)}, Cluster: Cluster{
+	work := clusterWork{program: Options{Log: slog.New(slog.DiscardHandler)}, progress: newRunProgress(), Cluster: Cluster{
 		Config: &config.Cluster{Name: "dcs"}, Check: target, Repository: repo,
 		Agents: func() ([]agents.Configured, error) { return nil, nil }}}
 	advice := func() (byCheck, byServe string) {

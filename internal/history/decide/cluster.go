@@ -89,7 +89,7 @@ func (f Facts) describeWentBack(r Request) Finding {
 	back := f.Cluster.WentBack
 	found := Finding{
 		What:    fmt.Sprintf("cluster %s serves, but %s", r.Cluster, back.What),
-		Risk:    "what was written since it went back is lost",
+		Risk:    "what was written since it lost its data is lost too",
 		answers: allow(replaceHealthy(r.Cluster), "", "what only the running cluster has"),
 		otherwise: []advice.Choice{{Command: r.Command("lines accept", back.Line), If: "the cluster was reset on purpose",
 			Keeps: "what runs now", Loses: "what only the backups have"}},

@@ -81,7 +81,7 @@ func (c *cluster) findGoneBack() []Cause {
 		choices = []advice.Choice{compare, back.Accept}
 	}
 	if first := choices[0]; first.Command.Verb == string(decide.Restore) && first.First == "" {
-		found.Remedy, choices = new(first.OnlyIf("the cluster went back by accident")), choices[1:]
+		found.Remedy, choices = new(first.OnlyIf("etcd has lost data by accident")), choices[1:]
 	}
 	found.Otherwise = choices
 	return c.waitForMachines(found)

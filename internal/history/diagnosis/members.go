@@ -174,7 +174,7 @@ func (c *cluster) describeOtherWrites(v voter, what string) Cause {
 	found := Cause{Kind: DataUnfit, What: what, Remedy: new(c.replaceHealthy(v.Name).
 		OnlyIf("no one needs the writes that only " + v.Name + " has").Losing("these writes"))}
 	if v.standing == forked {
-		found.Otherwise = []advice.Choice{c.restoreFrom(v.Name).OnlyIf("the cluster went back by accident")}
+		found.Otherwise = []advice.Choice{c.restoreFrom(v.Name).OnlyIf("etcd has lost data by accident")}
 	}
 	return found
 }

@@ -54,6 +54,6 @@ func (f Facts) CompareWithQueue() string {
 	if len(f.Stores.Unseen) == 0 || served == 0 || queued <= served {
 		return ""
 	}
-	return fmt.Sprintf("the cluster is at revision %d, and the queue on this machine has %d, so it may have gone back",
+	return fmt.Sprintf("the cluster is at revision %d, and the queue on this machine has %d, so it may have lost data",
 		served, queued)
 }

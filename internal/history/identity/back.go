@@ -37,13 +37,7 @@ type Continuity struct {
 
 // Advice returns the two commands between which a person must choose if the cluster with this name went back.
 func (h Continuity) Advice(name string) string {
-	return advice.Of(OfferComparison(name), h.OfferAccept(name)).Sentence()
-}
-
-// OfferComparison returns the choice for a cluster that went back, if a member that does not serve may have more than
-// the stores.
-func OfferComparison(name string) advice.Choice {
-	return advice.Run("restore", name).Noting("compares the disks with the backup, and names the best source")
+	return advice.Of(advice.Run("repair", name), h.OfferAccept(name)).Sentence()
 }
 
 // OfferRestore returns the choice to undo that the cluster with this name went back, if all its members serve.
@@ -215,7 +209,7 @@ func compareWithLatest(ctx context.Context, c *cluster.Client, statuses []cluste
 	if h.New {
 		h.Line.Empty = BeganEmpty(r.MemberStatus) || h.Reached > latest.Revision // capture takes a backup at once
 	}
-	how := "went back"
+	how := "has lost data"
 	if h.Line.Empty {
 		how = "was started empty, or on an old copy of its disk"
 	}

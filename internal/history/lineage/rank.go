@@ -112,8 +112,8 @@ func DescribeGap(ranked []Disk, voters int) string {
 	case witnesses == 0:
 		return "no member's raft log could be read to its end: acknowledged writes in the missing parts are lost"
 	}
-	return fmt.Sprintf("the raft logs of only %d of %d members could be read to their ends: what the others "+
-		"acknowledged without them is lost", witnesses, voters)
+	return fmt.Sprintf("the raft logs of only %d of %d members were read in full: writes that they lack are lost",
+		witnesses, voters)
 }
 
 // Table compares disks for a person. Each row begins with a line break.

@@ -60,11 +60,7 @@ func (t Target) verifyAgents(ctx context.Context, c *Result, configured []agents
 		c.add(health.NewFinding(problem.Warning, health.Agents, w, ""))
 	}
 	reports, _ := agents.Reports(look, configured, client) // the verdicts report an etcd that does not answer
-	for _, r := range reports {
-		if r.Leftover != "" {
-			c.add(health.NewFinding(problem.Warning, health.Agents, "agent "+r.Name+": "+r.Leftover, r.Remedy))
-		}
-	}
+	c.addReports(reports)
 	verdicts, err := agents.Verify(look, configured, bases,
 		agents.Restored{HealthyAt: time.Now(), Live: client, Gone: c.gone})
 	if err != nil {
@@ -89,10 +85,22 @@ func (t Target) verifyAgents(ctx context.Context, c *Result, configured []agents
 	}
 }
 
+// addReports adds the settings of agents that a person should know of.
+func (c *Result) addReports(reports []agents.Report) {
+	for _, r := range reports {
+		if r.Leftover != "" {
+			c.add(health.NewFinding(problem.Warning, health.Agents, r.Name+": "+r.Leftover, r.Remedy))
+		}
+		if r.Paused {
+			c.Notes = append(c.Notes, r.Name+" is paused, so there is no failover until `patronictl resume`")
+		}
+	}
+}
+
 // describeFailed returns the problem of a verdict that is not OK.
 func describeFailed(v agents.Verdict) health.Finding {
 	return health.NewFinding(problem.Critical, health.Agents, DescribeVerdict(v),
-		cmp.Or(v.Next, "look at the agents themselves; etcd may be healthy without them")).About(v.Name)
+		cmp.Or(v.Next, "read the logs of these clients; etcd may be healthy without them")).About(v.Name)
 }
 
 // AdviseRelease returns the choice for agents that an unfinished run holds. repo can be nil.

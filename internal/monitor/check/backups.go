@@ -159,16 +159,16 @@ func missingBackups(ctx context.Context, repo *repository.Repository, name strin
 	switch lost := repo.LostBackup(ctx, lines, snaps); {
 	case slices.ContainsFunc(lines, isUndecided) && !slices.ContainsFunc(snaps, isGood):
 		problems = append(problems, health.NewFinding(problem.Critical, health.Stores,
-			"etcd was started empty in line "+newest.Line+", and the line before it has no good backup", "").
-			Offering(advice.Run("restore", name).After("put the backups of that line back"),
+			"etcd was started empty, and its earlier data has no good backup", "").
+			Offering(advice.Run("restore", name).After("put the earlier backups back"),
 				advice.Run("lines accept", name, newest.Line).OnlyIf("the earlier data is given up on purpose").
 					Keeping("what runs now")))
 	case current.Accepted && !slices.ContainsFunc(snaps, isGood):
 		problems = append(problems, warning(health.Rebuilt,
-			"the accepted line "+current.Line+" has no good backup", advice.Run("backup", name)))
+			"the accepted history "+current.Line+" has no good backup", advice.Run("backup", name)))
 	case lost != "":
 		problems = append(problems, warning(health.Stores,
-			"backup "+lost+" was taken after the others of its line, and is in no store",
+			"backup "+lost+" was taken after the others, and is in no store",
 			advice.Run("backup", name).After("find out what has removed it, and put it back if you can")))
 	}
 	marks, _ := repo.Marks(ctx) // Marked has warned
@@ -192,7 +192,7 @@ func unconfirmedLines(name string, lines []catalog.Line) (problems []health.Find
 		return nil
 	}
 	return []health.Finding{warning(health.Rebuilt,
-		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed line %s, whose members have other "+
+		fmt.Sprintf("two clusters are backed up as %s: nobody has confirmed history %s, whose members have other "+
 			"addresses", name, strings.Join(ids, ", ")),
 		advice.Run("check", name).After("correct the configuration of the other cluster"),
 		advice.Run("lines accept", name, ids[0]).OnlyIf(name+" was moved to these addresses"))}

@@ -111,7 +111,7 @@ func (t Target) checkCapture(ctx context.Context, repo *repository.Repository, a
 		warn(advice.Run("backup", t.Name),
 			"changes were captured up to revision %d, but the last good revision is %d", end, c.Revision)
 	case at.line != "" && at.line != c.newest.Line:
-		warn(advice.Run("backup", t.Name), "line %s has no backup that changes can follow", at.line)
+		warn(advice.Run("backup", t.Name), "the present data has no backup that changes can follow")
 	case c.behind:
 		warn(advice.Run("check", t.Name).After("start requorum serve, or read its log"),
 			"changes since revision %d of %s are not being stored", c.Revision, c.Time.UTC().Format(time.RFC3339))

@@ -60,13 +60,17 @@ func Run(ctx context.Context, t Target, wait time.Duration) (*Result, error) {
 	}
 	switch {
 	case t.HasNoEndpoints:
-		c.addUnseen("etcd itself, because the configuration has no endpoints")
+		c.addUnseen("etcd itself", ", because the configuration has no endpoints")
 	case wait <= 0 || t.Agents == nil:
 	case serving:
 		t.checkAgents(ctx, c, wait)
 	default:
 		c.add(health.NewFinding(problem.Unknown, health.Agents,
-			"agents: they cannot be judged while no member is healthy", ""))
+			"clients cannot be checked while no member is healthy", ""))
+	}
+	if t.Agents != nil {
+		configured, _ := t.Agents() // checkAgents and a restore report the error
+		AddFirstStep(c.found, configured)
 	}
 	c.finish(t.Command)
 	return c, context.Cause(ctx)

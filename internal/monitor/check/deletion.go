@@ -56,7 +56,7 @@ func (t Target) findDeletion(ctx context.Context, repo *repository.Repository, f
 			"backup", countErr))
 	}
 	if err = cmp.Or(err, countErr); err != nil {
-		c.addUnseen("whether keys were deleted: " + err.Error())
+		c.addUnseen("whether keys were deleted", ": "+err.Error())
 	}
 }
 

@@ -28,11 +28,11 @@ func TestMachinesAreGoneUntilReplaced(t *testing.T) {
 func TestFailedCheckIsNoStatement(t *testing.T) {
 	v := agents.Verdict{Name: "main", Verdict: agents.Converged, OK: true,
 		Checks: []agents.Check{{Name: "all nodes are back", Detail: "gone: m2"}}}
-	if got := DescribeVerdict(v); got != "agent main: CONVERGED; gone: m2" {
+	if got := DescribeVerdict(v); got != "main: CONVERGED; gone: m2" {
 		t.Errorf("the verdict is %q", got)
 	}
 	v.Verdict, v.OK = agents.NotBack, false
-	if got := DescribeVerdict(v); got != "agent main: NOT BACK; 'all nodes are back' is not proven: gone: m2" {
+	if got := DescribeVerdict(v); got != "main: NOT BACK; 'all nodes are back' is not proven: gone: m2" {
 		t.Errorf("the verdict is %q", got)
 	}
 }

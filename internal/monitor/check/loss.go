@@ -26,6 +26,25 @@ func BeforeBreak(h identity.Continuity) catalog.Snapshot {
 	return catalog.Snapshot{}
 }
 
+// PatroniScopes returns the Patroni scopes that the configuration names.
+func PatroniScopes(configured []agents.Configured) []agents.Configured {
+	return slices.DeleteFunc(slices.Clone(configured), func(a agents.Configured) bool {
+		_, isConfigured := a.Agent.(agents.Reporter)
+		return a.Kind != "patroni" || !isConfigured
+	})
+}
+
+// AddFirstStep adds what cannot wait if a cluster with these agents went back. Patroni elects any node then, and
+// rewinds the last primary when that returns, which can be before the nodes were compared.
+func AddFirstStep(found []health.Finding, configured []agents.Configured) {
+	for i, f := range found {
+		if f.Name == health.WentBack && len(PatroniScopes(configured)) > 0 {
+			found[i].First = "if the last primary is away or was replaced, stop Patroni and PostgreSQL there, and copy " +
+				"its data directory: Patroni would delete its newest rows"
+		}
+	}
+}
+
 // FindLosses returns the problems that [Run] reports of these agents if they lack data which the stores have recorded.
 // It watches them for at most wait. undecided are the agents that may show a loss later.
 func (t Target) FindLosses(ctx context.Context, repo *repository.Repository, configured []agents.Configured,
@@ -85,7 +104,7 @@ func (t Target) readRecords(ctx context.Context, c *Result, repo *repository.Rep
 	source.Captured = repo.Changes().WithQueue().List(ctx, lines, backup.Revision)
 	records, err := source.Read(ctx, configured)
 	if err = errors.Join(errFacts, err); err != nil {
-		c.add(health.NewFinding(problem.Warning, health.Agents, "whether the agents have lost data since backup "+
+		c.add(health.NewFinding(problem.Warning, health.Agents, "whether the clients have lost data since backup "+
 			backup.ID+" is unknown: "+err.Error(), ""))
 	}
 	return records

@@ -69,7 +69,7 @@ func (t Target) checkMembers(ctx context.Context, c *Result) (serving bool) {
 	c.observed, c.Serving, c.Facts = o, o.Serving(), o.Facts(t.Name)
 	c.Facts.Kubernetes = t.Kubernetes
 	if n := o.Unaskable(); n > 0 {
-		c.addUnseen(fmt.Sprintf("%d of %d voting members, which listen only on their own machines", n, o.Voters))
+		c.addUnseen(fmt.Sprintf("%d of %d voting members", n, o.Voters), ", which listen only on their own machines")
 	}
 	return o.Healthy > 0
 }

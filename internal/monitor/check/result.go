@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -28,6 +29,12 @@ type Result struct {
 	Readiness *readiness.Result `json:"readiness,omitempty"`
 	// Unseen is what could not be examined, and why; or "".
 	Unseen string `json:"unseen,omitempty"`
+	// UnseenParts is Unseen without the reasons.
+	UnseenParts []string `json:"-"`
+	// First is a step that cannot wait, or "".
+	First string `json:"first,omitempty"`
+	// Notes are worth knowing, and are no problems.
+	Notes []string `json:"notes,omitempty"`
 	// Facts are all that was gathered for the diagnosis.
 	Facts diagnosis.Facts `json:"-"`
 
@@ -72,6 +79,8 @@ type Entry struct {
 	What     string           `json:"what"`
 	Advice   string           `json:"advice,omitempty"`
 	Offer    *advice.Offer    `json:"choices,omitempty"`
+	// Brief is Offer with requorum repair in the place of the command that repair would run.
+	Brief *advice.Offer `json:"-"`
 }
 
 func (c *Result) add(problems ...health.Finding) { c.found = append(c.found, problems...) }
@@ -89,11 +98,14 @@ func warning(name, what string, choices ...advice.Choice) health.Finding {
 func (c *Result) finish(command string) {
 	slices.SortStableFunc(c.found, func(a, b health.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
 	for _, f := range c.found {
+		var brief *advice.Offer
 		if f.Offer != nil { // advice must work as it is printed
+			brief = f.ByRepair(c.Cluster).Offer.Through(command)
 			f.Advise(f.Offer.Through(command).Choices...)
 		}
 		c.Problems = append(c.Problems,
-			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer})
+			Entry{Severity: f.Severity, Name: f.Name, What: f.What, Advice: f.Advice, Offer: f.Offer, Brief: brief})
+		c.First = cmp.Or(c.First, f.First)
 	}
 	c.OK = c.Worst() == ""
 }

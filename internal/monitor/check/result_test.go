@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/agents/patroni"
 	"github.com/requorum/requorum/internal/history/diagnosis"
+	"github.com/requorum/requorum/internal/history/identity"
 	"github.com/requorum/requorum/internal/monitor/health"
 	"github.com/requorum/requorum/storage/catalog"
 )
@@ -31,5 +34,33 @@ func TestAdviceNamesTheConfiguration(t *testing.T) {
 			advice[health.RPO] != "/opt/requorum -c a.yaml backup dcs" {
 			t.Errorf("with the stored command %q the advice is %q", stored, advice)
 		}
+	}
+}
+
+func TestEmptyEtcdUnderPatroni(t *testing.T) {
+	scope, err := patroni.New(patroni.Options{Scope: "main"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, isUrgent := range map[string]bool{"patroni": true, "kubernetes": false} {
+		c := Result{Cluster: "dcs"}
+		c.add(health.JudgeHistory(diagnosis.Facts{Cluster: "dcs", Members: []diagnosis.Member{{Answer: diagnosis.Serves}},
+			WentBack: health.WentBackFact("dcs", identity.Continuity{WentBack: "started empty"})})...)
+		AddFirstStep(c.found, []agents.Configured{{Kind: kind, Agent: scope}})
+		if c.finish(""); strings.Contains(c.First, "stop Patroni") != isUrgent {
+			t.Errorf("with %s, the first step is %q", kind, c.First)
+		}
+		if p := c.Problems[0]; p.Brief.Choices[0].String() != "requorum repair dcs" ||
+			!strings.Contains(p.Advice, "--replace-healthy") {
+			t.Errorf("people get %q, and programs %q", p.Brief, p.Advice)
+		}
+	}
+}
+
+func TestPauseIsANote(t *testing.T) {
+	var c Result
+	c.addReports([]agents.Report{{Name: "one", Paused: true}, {Name: "two"}})
+	if c.finish(""); !c.OK || len(c.Notes) != 1 || !strings.HasPrefix(c.Notes[0], "one is paused") {
+		t.Errorf("ok is %t, with the notes %q", c.OK, c.Notes)
 	}
 }

@@ -48,7 +48,7 @@ func (t Target) addFreeSpace(ctx context.Context, c *Result) {
 		plan := advice.Of(advice.Run("repair", t.Name).With(advice.Switch("--plan"))).Through(t.Command)
 		next = plan.Choices[0].Command.String() + " reads it"
 	}
-	c.addUnseen("the free disk space of " + strings.Join(unseen, ", ") + " (" + next + ")")
+	c.addUnseen("the free disk space of "+strings.Join(unseen, ", "), " ("+next+")")
 }
 
 // readFreeSpace returns this machine with the fullest of some directories. Free is nil if none can be read.
@@ -65,6 +65,8 @@ func readFreeSpace(dirs ...string) (m decide.Machine) {
 	return m
 }
 
-func (c *Result) addUnseen(what string) {
-	c.Unseen = strings.TrimPrefix(c.Unseen+"; "+what, "; ")
+// addUnseen adds what was not examined. why continues that phrase, and begins with its punctuation.
+func (c *Result) addUnseen(what, why string) {
+	c.UnseenParts = append(c.UnseenParts, what)
+	c.Unseen = strings.TrimPrefix(c.Unseen+"; "+what+why, "; ")
 }

@@ -22,7 +22,7 @@ func TestFreeSpaceWithoutLogin(t *testing.T) {
 	target := Target{Name: "dcs", Restorer: func(context.Context) (*restore.Restorer, error) { return r, nil }}
 	target.addFreeSpace(t.Context(), c)
 	local := c.Facts.Members[0].Machine
-	if local == nil || !strings.HasPrefix(c.Unseen, "the free disk space of m2 (") {
+	if local == nil || !strings.HasPrefix(c.Unseen, "the free disk space of m2 (") || len(c.UnseenParts) != 1 {
 		t.Fatalf("seen: %+v; not seen: %s", local, c.Unseen)
 	}
 	*local.Free = 0

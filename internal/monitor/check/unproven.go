@@ -42,7 +42,7 @@ func DescribeUnproven(r catalog.Run, others []catalog.Run, backups []catalog.Sna
 	}
 	var report restore.Report
 	if err := json.Unmarshal(r.Detail, &report); err != nil {
-		return "its report cannot be read, so it is unknown whether the agents are back"
+		return "its report cannot be read, so it is unknown whether the clients are back"
 	}
 	var open []string
 	lacksBaseline := func(c agents.Check) bool { return c.Name == agents.CheckBaseline && !c.OK }
@@ -95,17 +95,21 @@ func Suspicion(r catalog.Run) string {
 	return strings.Join(texts, "; ")
 }
 
+// plainNames explains the names of checks, which stored records and JSON keep.
+var plainNames = strings.NewReplacer(agents.CheckBaseline, "no rows are lost", "registered anew", "reconnected",
+	"agents", "nodes")
+
 // DescribeVerdict returns the verdict on an agent with the checks that failed. The name of a check states what
 // should be true, so it is left out beside a good verdict.
 func DescribeVerdict(v agents.Verdict) string {
-	what := "agent " + v.Name + ": " + v.Verdict
+	what := v.Name + ": " + v.Verdict
 	for _, check := range v.Checks {
 		switch {
 		case check.OK:
 		case v.OK && check.Detail != "":
 			what += "; " + check.Detail
 		default:
-			what += "; " + safetext.Unproven(check.Name, check.Detail)
+			what += "; " + safetext.Unproven(plainNames.Replace(check.Name), check.Detail)
 		}
 	}
 	return what

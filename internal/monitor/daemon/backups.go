@@ -151,8 +151,8 @@ func (u *unit) listRegularly(ctx context.Context, stop <-chan struct{}, c Cluste
 
 // waitListing waits until the stores must be listed again: after the duration next, or on request. It waits for at most
 // a minute if the backups have a critical problem or the readiness has failed, which a person or another replica may
-// solve, or if a person has acknowledged a restore or a suspicious backup. It returns false if stop is closed or ctx
-// ends.
+// solve, while a restore runs, or if a person has acknowledged a restore or a suspicious backup. It returns false if
+// stop is closed or ctx ends.
 func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c Cluster, next time.Duration) bool {
 	due := time.After(next)
 	tick := time.NewTicker(retryInterval)
@@ -169,8 +169,8 @@ func (u *unit) waitListing(ctx context.Context, stop <-chan struct{}, c Cluster,
 			return true
 		case <-tick.C:
 			stored := u.current().Stored
-			isNotReady := stored != nil && stored.Readiness.HasFailed()
-			if isNotReady || u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
+			mayEnd := stored != nil && (stored.Readiness.HasFailed() || len(stored.Holds) > 0)
+			if mayEnd || u.s.problems.critical(c.Name, backupSource) || u.acknowledged(ctx, c) {
 				return true
 			}
 		}

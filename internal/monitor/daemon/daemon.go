@@ -165,6 +165,8 @@ func (s *Service) reportAlert(a Alert) {
 		level, text = slog.LevelInfo, "problem is no longer watched, and may still exist"
 	case a.Over:
 		level, text = slog.LevelInfo, "problem has ended"
+	case a.Fading:
+		level, text = slog.LevelDebug, "problem seems to be ending"
 	case slices.ContainsFunc(Kinds, isRunProblem):
 		level = slog.LevelDebug // the run has logged it
 	}

@@ -437,7 +437,7 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 		s, j, stop := serve(t, Options{}, c)
 		time.Sleep(12 * time.Hour)
 		if open := s.problems.list("dcs"); len(open) != 1 || open[0].Name != SuspiciousBackup ||
-			!strings.Contains(open[0].What, "b1: the key count fell") || j.told() != SuspiciousBackup {
+			!strings.Contains(open[0].What, "b1: the key count fell") || j.told() != suspicion {
 			t.Errorf("after twelve hours %+v is open, told %q", open, j.told())
 		}
 		stop()
@@ -449,11 +449,11 @@ func TestSuspiciousBackupsStayReported(t *testing.T) {
 			t.Errorf("the next leader reports %+v", open)
 		}
 		time.Sleep(13 * time.Hour) // since the first, and not since the last that showed it
-		if j.told() != SuspiciousBackup {
+		if j.told() != suspicion {
 			t.Errorf("a day after the first: %q", j.told())
 		}
 		time.Sleep(3 * time.Hour)
-		if j.told() != SuspiciousBackup+", "+SuspiciousBackup+" over" {
+		if j.told() != suspicion+", "+SuspiciousBackup+" over" {
 			t.Errorf("a day after the last: %q", j.told())
 		}
 	})
@@ -476,7 +476,7 @@ func TestRestoreEndsSuspicion(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
-		if want := SuspiciousBackup + ", " + SuspiciousBackup + " over"; j.told() != want {
+		if want := suspicion + ", " + SuspiciousBackup + " over"; j.told() != want {
 			t.Errorf("it has reported %q, want %q", j.told(), want)
 		}
 	})
@@ -512,7 +512,7 @@ func TestSuspiciousBackupIsAcknowledged(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
-		if want := SuspiciousBackup + ", " + SuspiciousBackup + " over"; j.told() != want {
+		if want := suspicion + ", " + SuspiciousBackup + " over"; j.told() != want {
 			t.Errorf("two minutes after somebody acknowledged it told %q, want %q", j.told(), want)
 		}
 		stop()
@@ -636,7 +636,7 @@ func TestReturnedClusterKeepsProblems(t *testing.T) {
 		if open := s.problems.list("dcs"); len(open) != 1 || open[0].Name != SuspiciousBackup {
 			t.Errorf("after the old run ended, %+v is open", open)
 		}
-		if want := "cluster_removed, cluster_removed over, " + SuspiciousBackup; j.told() != want {
+		if want := "cluster_removed, cluster_removed over, " + suspicion; j.told() != want {
 			t.Errorf("reported %q, want %q", j.told(), want)
 		}
 	})
@@ -964,3 +964,6 @@ func TestDemand(t *testing.T) {
 		}
 	})
 }
+
+// suspicion is how the journal shows a suspicious backup, with its possible cause.
+const suspicion = SuspiciousBackup + " by " + wentBack

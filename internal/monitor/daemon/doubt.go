@@ -132,11 +132,12 @@ func suspicious(cluster string, doubts map[string]doubt) []problem.Problem {
 	}
 	slices.Sort(texts)
 	slices.Sort(backups)
-	choices := []advice.Choice{advice.Run("check", cluster).Noting("compares the cluster with its backups")}
+	choices := []advice.Choice{advice.Run("repair", cluster).Noting("compares the cluster with its backups")}
 	for _, id := range slices.Compact(backups) {
 		choices = append(choices, advice.Run("runs acknowledge", cluster, id).OnlyIf("it was intended"))
 	}
-	p := problem.Problem{Name: SuspiciousBackup, Severity: problem.Critical, What: strings.Join(texts, "; ")}
+	p := problem.Problem{Name: SuspiciousBackup, Severity: problem.Critical, What: strings.Join(texts, "; "),
+		Cause: wentBack}
 	return []problem.Problem{p.Offering(choices...)}
 }
 

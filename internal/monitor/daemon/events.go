@@ -109,11 +109,12 @@ const (
 
 // State is what the service knows of a cluster.
 type State struct {
-	Cluster string
-	Role    Role
-	Held    bool               // a restore is under way
-	Next    map[Kind]time.Time // the next due run of each scheduled kind, jitter included; empty for a follower
-	Stored  *Stored            // nil until the stores were listed
+	Cluster  string
+	Role     Role
+	Held     bool               // a restore is under way
+	Changing bool               // see [Observation]
+	Next     map[Kind]time.Time // the next due run of each scheduled kind, jitter included; empty for a follower
+	Stored   *Stored            // nil until the stores were listed
 	// Captured is the last moment at which the capture of this replica knew everything to be stored, or zero.
 	Captured time.Time
 }
@@ -278,8 +279,9 @@ func partlyName(k Kind) string { return string(k) + "_partly" }
 
 // The names of problems that others find and the service knows.
 const (
-	quorum = "quorum"
-	rpo    = "rpo"
+	quorum   = "quorum"
+	rpo      = "rpo"
+	wentBack = "went_back"
 )
 
 // An Alert reports that a problem began, changed or has ended.
@@ -327,6 +329,12 @@ type Observation struct {
 
 	// NeedsBackup reports that a restore would miss something about the cluster until the next backup.
 	NeedsBackup bool
+
+	// Changing reports that a restore or a replacement makes progress, or has just ended. Notifications wait for it.
+	Changing bool
+
+	// NeedsListing reports that such a run has ended, which outdates what is known of the stores.
+	NeedsListing bool
 
 	// Undecided reports whether a problem that is not among Problems may still exist: the watcher has not looked for
 	// long enough. nil: no other problem exists.

@@ -102,6 +102,7 @@ func TestClusterPageShowsPast(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		for _, report := range []string{`{"outcome":"ok","rto_seconds":14}`, `{"outcome":"partly"}`,
+			`{"outcome":"partly","failure":{"step":"finish"}}`,
 			`{"outcome":"failed","failure":{"found":"<script>"}}`, `{"outcome":"ok"`} {
 			d := catalog.Drill{ID: catalog.NewID(catalog.KindDrill), Time: time.Now().UTC()}
 			err = errors.Join(err, repo.StoreDrill(t.Context(), d, map[string][]byte{catalog.DrillJSON: []byte(report)}))
@@ -113,7 +114,7 @@ func TestClusterPageShowsPast(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		page := pageShows(t, s, "/clusters/dcs", "Failed runs", errOdd.Error(),
 			"Restores", "did not finish", "&lt;script", "bob", "with warnings", "ann", "succeeded",
-			"Drills", "result unknown", "FAILED", "&lt;script", "missed an objective", "passed", "RTO 14 s")
+			"Drills", "result unknown", "FAILED", "&lt;script", "partly done", "missed an objective", "passed", "RTO 14 s")
 		if n := strings.Count(page, ">failed<"); n != 2 {
 			t.Errorf("2 runs have failed, and the page shows %d", n)
 		}

@@ -131,6 +131,7 @@ func (u *unit) drillEvent(ctx context.Context, repo *repository.Repository, d re
 		RPO     float64 `json:"rpo_seconds"`
 		RTO     float64 `json:"rto_seconds"`
 		Failure struct {
+			Step  string `json:"step"`
 			Found string `json:"found"`
 		} `json:"failure"`
 	}
@@ -145,6 +146,8 @@ func (u *unit) drillEvent(ctx context.Context, repo *repository.Repository, d re
 		return e
 	case report.Outcome == OK:
 		e.Result, e.Detail = word{"passed", "good"}, measured
+	case report.Outcome == Partly && report.Failure.Step == "finish":
+		e.Result, e.Detail = word{"restored, but only partly done", "fair"}, report.Failure.Found
 	case report.Outcome == Partly:
 		e.Result, e.Detail = word{"restored, but missed an objective", "fair"}, measured
 	case report.Outcome == Failed:

@@ -90,9 +90,7 @@ func (s *Stored) cannotList(stores []string) bool {
 // reportRuns reports the problems of the last runs. A run that only lacked stores that are away by the listing after it
 // is not reported, because the outage is. Neither is a run that found no member, if the cluster is reported as down.
 func (u *unit) reportRuns(c Cluster, stored *Stored, now time.Time) {
-	u.mu.Lock()
-	down := u.seen.Down
-	u.mu.Unlock()
+	down := u.isDown()
 	for _, kind := range Kinds {
 		u.s.problems.withSource(u.name, runSource(kind), func(s *sourceProblems) {
 			if s.run == nil {

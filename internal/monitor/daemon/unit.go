@@ -19,7 +19,10 @@ type unit struct {
 	listNow chan struct{} // asks for the stores to be listed
 	drills  sync.Map      // events for the page, by the IDs of drills
 
+	observeNow chan chan struct{} // asks for an observation, after which the sent channel is closed
+
 	capturing sync.Mutex // the capture of a new configuration continues where the last one has ended
+	reporting sync.Mutex // keeps the reports of states in order; locked before mu
 
 	mu      sync.Mutex
 	cluster Cluster
@@ -43,7 +46,7 @@ type unit struct {
 
 func newUnit(s *Service, c Cluster) *unit {
 	return &unit{s: s, name: c.Name, stop: make(chan struct{}), cluster: c, changed: make(chan struct{}),
-		started: map[Kind]time.Time{}, listNow: make(chan struct{}, 1),
+		started: map[Kind]time.Time{}, listNow: make(chan struct{}, 1), observeNow: make(chan chan struct{}),
 		state: State{Cluster: c.Name, Role: Follower, Next: map[Kind]time.Time{}}}
 }
 
@@ -193,6 +196,8 @@ func (u *unit) endTerm(number int) {
 
 // update changes the state and reports it.
 func (u *unit) update(change func(*State)) {
+	u.reporting.Lock()
+	defer u.reporting.Unlock()
 	u.mu.Lock()
 	change(&u.state)
 	state := u.state

@@ -27,6 +27,7 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 	timer := time.NewTimer(c.Interval/2 + spread(c.Name, c.Interval/2))
 	defer timer.Stop()
 	failed := 0 // observations in a row
+	var awaited chan struct{}
 	for {
 		limited, cancel := context.WithTimeout(ctx, c.Patience)
 		o, err := watcher.Observe(limited)
@@ -49,6 +50,10 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 				_ = u.s.Demand(c.Name) // the watcher asks again if another backup is in the way
 			}
 		}
+		if awaited != nil {
+			close(awaited)
+			awaited = nil
+		}
 		revisions.writeIfDue(ctx)
 		select {
 		case <-ctx.Done():
@@ -56,9 +61,34 @@ func (u *unit) watch(ctx context.Context, stop <-chan struct{}, c Cluster, term 
 		case <-stop:
 			return
 		case <-timer.C:
-			timer.Reset(c.Interval)
+		case awaited = <-u.observeNow:
 		}
+		timer.Reset(c.Interval)
 	}
+}
+
+// ConfirmOutage observes a cluster that is reported as down once more. It returns when the problems are up to date, or
+// ctx ends.
+func (s *Service) ConfirmOutage(ctx context.Context, cluster string) {
+	u, err := s.unit(cluster)
+	if err != nil || !u.isDown() {
+		return
+	}
+	done := make(chan struct{})
+	select {
+	case <-ctx.Done():
+	case u.observeNow <- done:
+	}
+	select {
+	case <-ctx.Done():
+	case <-done:
+	}
+}
+
+func (u *unit) isDown() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.seen.Down
 }
 
 // The sources of the problems that watch finds.
@@ -99,11 +129,24 @@ func notWatched(c Cluster) problem.Problem {
 
 // accept records an observation and its problems. The caller is in the term.
 func (u *unit) accept(o Observation) {
+	if o.Changing { // before its problems can be sent
+		u.reportChanging(o)
+	}
 	u.s.problems.set(u.name, observationSource)
 	u.s.problems.update(u.name, watchSource, o.Undecided, o.Problems)
 	u.setObservation(o)
+	u.reportChanging(o)
+	if o.NeedsListing {
+		signal(u.listNow)
+	}
 	if o.Accepted != nil {
 		o.Accepted()
+	}
+}
+
+func (u *unit) reportChanging(o Observation) {
+	if u.current().Changing != o.Changing {
+		u.update(func(s *State) { s.Changing = o.Changing })
 	}
 }
 
@@ -117,6 +160,7 @@ func (u *unit) setObservation(o Observation) {
 
 // forgetMembers makes the pages show the cluster as unknown, instead of its last answers.
 func (u *unit) forgetMembers() {
+	u.reportChanging(Observation{})
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.seen.Quorum, u.seen.Members, u.seen.Agents = QuorumUnknown, nil, nil

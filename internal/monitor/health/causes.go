@@ -111,11 +111,11 @@ func FinishRun(run catalog.Hold) advice.Choice {
 // those of [Judge], they need no second observation.
 func JudgeHistory(f diagnosis.Facts) (problems []Finding) {
 	if back := f.DescribeGoneBack(); back != nil {
-		problems = append(problems, NewFinding(problem.Critical, WentBack, back.What, "").Offering(back.Choices()...))
+		problems = append(problems, NewFinding(problem.Critical, WentBack, back.What, "").causedBy(*back))
 	}
 	for _, c := range diagnosis.Find(f).Causes {
 		if c.Kind == diagnosis.Deletion {
-			problems = append(problems, NewFinding(problem.Warning, Deletion, c.What, "").Offering(c.Choices()...))
+			problems = append(problems, NewFinding(problem.Warning, Deletion, c.What, "").causedBy(c))
 		}
 	}
 	return problems
@@ -159,7 +159,7 @@ func (j *judgement) machines() {
 		}
 		if name != "" {
 			j.problems = append(j.problems,
-				NewFinding(problem.Warning, name, c.What, "").About(c.Members[0]).Offering(c.Choices()...))
+				NewFinding(problem.Warning, name, c.What, "").About(c.Members[0]).causedBy(c))
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (j *judgement) clusters() {
 	switch {
 	case exists:
 		j.problems = append(j.problems, NewFinding(problem.Critical, Mixed,
-			strings.Join(append(found, cause.What), "; "), "").Offering(cause.Choices()...))
+			strings.Join(append(found, cause.What), "; "), "").causedBy(cause))
 	case len(found) > 0:
 		j.add(problem.Critical, Mixed, "", found[0], "correct endpoints in the configuration; if a member was started "+
 			"as a cluster of its own, stop it, and check again")
@@ -190,5 +190,5 @@ func (j *judgement) difference(d *diagnosis.Divergence) {
 	f := NewFinding(problem.Critical, Diverged, d.String(), "")
 	f.members = slices.Sorted(slices.Values(d.Outvoted))
 	cause, _ := j.causeOf(diagnosis.Diverged) // another cause can come first
-	j.problems = append(j.problems, f.Offering(cause.Choices()...))
+	j.problems = append(j.problems, f.causedBy(cause))
 }

@@ -11,10 +11,12 @@ package health
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcd/cluster"
+	"github.com/requorum/requorum/internal/history/diagnosis"
 	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/problem"
 )
@@ -72,6 +74,8 @@ type Finding struct {
 	degree  int      // of two with the same severity, the higher one is worse
 	members []string // that What names
 	serving bool     // the problem is that members do not serve, and the cluster serves without them
+
+	hasRemedy bool // repair applies the first choice
 }
 
 // NewFinding returns a finding without a subject. try is a step by hand; commands go to [Finding.Offering].
@@ -83,6 +87,22 @@ func NewFinding(severity problem.Severity, name, what, try string) Finding {
 func (f Finding) Offering(choices ...advice.Choice) Finding {
 	f.Advise(choices...)
 	return f
+}
+
+// causedBy returns the finding with the choices of a cause as its advice.
+func (f Finding) causedBy(c diagnosis.Cause) Finding {
+	f.hasRemedy = c.Remedy != nil
+	return f.Offering(c.Choices()...)
+}
+
+// ByRepair returns the finding with requorum repair in the place of the command that repair would run.
+func (f Finding) ByRepair(cluster string) Finding {
+	if !f.hasRemedy || f.Offer.Choices[0].Command.Verb == "repair" {
+		return f
+	}
+	choices := slices.Clone(f.Offer.Choices)
+	choices[0] = advice.Run("repair", cluster).OnlyIf(choices[0].If)
+	return f.Offering(choices...)
 }
 
 // About returns the finding with a subject.
@@ -115,7 +135,7 @@ func ByName(problems []Finding) []Finding {
 			continue
 		}
 		o := &out[i]
-		o.Subject = ""
+		o.Subject, o.Fading = "", o.Fading && p.Fading
 		o.What += "; " + p.What
 		switch {
 		case o.Advice == "":

@@ -99,6 +99,7 @@ func (j *judgement) alarms() {
 		switch a.Type {
 		case cluster.AlarmNoSpace:
 			full := NewFinding(problem.Critical, NoSpace, what+": the cluster takes no writes", "").About(a.Member)
+			full.hasRemedy = true
 			j.problems = append(j.problems, full.Offering(advice.Run("defrag", j.name).With(advice.Switch("--compact"))))
 		case cluster.AlarmCorrupt:
 			corrupt := NewFinding(problem.Critical, Corrupt, what+": etcd has found different data, and takes no writes", "")
@@ -130,7 +131,8 @@ func (j *judgement) database() {
 	makeRoom := []advice.Choice{
 		advice.Run("defrag", j.name).With(advice.Switch("--compact")).
 			Noting("frees the space of old revisions, before the cluster takes no more writes"),
-		advice.Run("check", j.name).After("find out what grows, or raise --quota-backend-bytes"),
+		advice.Run("show", j.name).With(advice.Switch("--sizes")).
+			Noting("shows what fills etcd; delete that, or raise --quota-backend-bytes"),
 	}
 	switch {
 	case j.above(full, j.t.DatabaseCritical, problem.Critical, Database, ""):

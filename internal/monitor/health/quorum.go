@@ -61,7 +61,7 @@ func (j *judgement) memberDown(m Member) Finding {
 		}
 	}
 	if len(causes) > 0 && (j.hasAskedHosts || p.Advice == "") {
-		p.Advise(causes[0].Choices()...)
+		p = p.causedBy(causes[0])
 	}
 	p.serving = p.Name == MemberDown && j.d.Quorum == decide.QuorumYes
 	return p
@@ -80,11 +80,10 @@ func (j *judgement) quorum() {
 		return
 	}
 	cause := j.d.OfQuorum()
-	choices := cause.Choices()
-	if len(choices) == 0 { // an earlier cause must be removed first
-		choices = j.d.Causes[0].Choices()
+	f := NewFinding(problem.Critical, Quorum, cause.What, "").causedBy(cause)
+	if f.Offer == nil { // an earlier cause must be removed first
+		f = f.causedBy(j.d.Causes[0])
 	}
-	f := NewFinding(problem.Critical, Quorum, cause.What, "").Offering(choices...)
 	if cause.Kind == diagnosis.Stopped {
 		f.What = "quorum lost: " + f.What
 	}
@@ -117,7 +116,7 @@ func (j *judgement) margin() {
 		if cause.Kind == diagnosis.Unconfigured {
 			f.What = cause.What
 		}
-		j.problems = append(j.problems, f.Offering(cause.Choices()...))
+		j.problems = append(j.problems, f.causedBy(cause))
 		return
 	}
 	margin, known := j.Margin()
@@ -137,22 +136,22 @@ func (j *judgement) margin() {
 			Offering(advice.CheckConfig().After("make every member reachable")))
 	case margin > 0:
 		what := fmt.Sprintf("%s%d more may fail%s", found, margin, until)
-		j.quorumProblem(0, NewFinding(problem.Warning, Quorum, what, "").Offering(j.bringBack()...))
+		j.quorumProblem(0, NewFinding(problem.Warning, Quorum, what, "").causedBy(j.causeOfMissing()))
 	default:
 		what := found + "no more may fail" + until
-		j.quorumProblem(0, NewFinding(problem.Critical, Quorum, what, "").Offering(j.bringBack()...))
+		j.quorumProblem(0, NewFinding(problem.Critical, Quorum, what, "").causedBy(j.causeOfMissing()))
 	}
 }
 
-// bringBack returns the choices of the first cause that concerns a missing member.
-func (j *judgement) bringBack() []advice.Choice {
+// causeOfMissing returns the first cause that concerns a missing member, or the zero value.
+func (j *judgement) causeOfMissing() diagnosis.Cause {
 	isMissing := func(name string) bool { return slices.Contains(names(j.missing()), name) }
 	for _, c := range j.d.Causes {
 		if c.Kind == diagnosis.NotStarted || slices.ContainsFunc(c.Members, isMissing) {
-			return c.Choices()
+			return c
 		}
 	}
-	return nil
+	return diagnosis.Cause{}
 }
 
 func names(members []Member) (all []string) {

@@ -36,6 +36,7 @@ type Tracker struct {
 	doubted     time.Time // since when the origin of another cluster id is unknown, or zero
 	rebuiltAt   time.Time
 	rebuiltWhat string
+	isRestored  bool // a restore has ended all that the tracker knew, or had missed, of the cluster before
 	revision    int64
 	term        uint64
 	below       int // observations in a row below these
@@ -84,6 +85,7 @@ func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) (bool
 	switch restored, err := isRestored(o.ClusterIDs[0]); {
 	case restored:
 		k.clusterID, k.leader, k.revision, k.term, k.below = "", "", 0, 0, 0
+		k.changes, k.rebuiltWhat, k.isRestored = nil, "", true
 	case err != nil && doubted.IsZero():
 		k.doubted = o.Time
 	case err != nil && o.Time.Sub(doubted) < doubtTime:
@@ -94,7 +96,8 @@ func (k *Tracker) Replace(o Observation, isRestored func(clusterID string) (bool
 // Undecided reports whether a problem with this name may exist although the last call of Add did not return it, because
 // it needs more observations.
 func (k *Tracker) Undecided(name string) bool {
-	if k.observations < k.t.Streak || (name == Leaders || name == Rebuilt) && k.last.Sub(k.began) < window {
+	knowsWindow := k.isRestored || k.last.Sub(k.began) >= window
+	if k.observations < k.t.Streak || (name == Leaders || name == Rebuilt) && !knowsWindow {
 		return true
 	}
 	return slices.ContainsFunc(k.order, func(s subject) bool { return s.name == name && !k.known[s].raised })
@@ -144,10 +147,10 @@ func (k *Tracker) present(key subject, p Finding) {
 		k.order = append(k.order, key)
 	}
 	if s.raised {
-		s.streak = 0
+		s.streak, s.Fading = 0, p.serving && !s.serving
 		switch change := cmp.Or(p.Severity.Rank()-s.Severity.Rank(), p.degree-s.degree); {
 		case change == 0 && slices.Equal(p.members, s.members):
-			s.better = 0
+			s.better, s.Fading = 0, false
 		case change <= 0 && s.better+1 < k.t.Streak && !slices.Contains(sudden, key.name):
 			s.better++
 		default:
@@ -172,7 +175,7 @@ func (k *Tracker) present(key subject, p Finding) {
 func (k *Tracker) absent(key subject) {
 	s := k.known[key]
 	if s.raised {
-		s.streak++
+		s.streak, s.Fading = s.streak+1, true
 	}
 	if !s.raised || s.streak >= k.t.Streak || slices.Contains(sudden, key.name) {
 		delete(k.known, key)
@@ -207,9 +210,9 @@ func (k *Tracker) remember(o Observation) {
 		k.below++
 		return
 	case o.Revision < k.revision:
-		what = fmt.Sprintf("the revision went back from %d to %d", k.revision, o.Revision)
+		what = fmt.Sprintf("the revision has fallen from %d to %d", k.revision, o.Revision)
 	default:
-		what = fmt.Sprintf("the raft term went back from %d to %d", k.term, o.RaftTerm)
+		what = fmt.Sprintf("the raft term has fallen from %d to %d", k.term, o.RaftTerm)
 	}
 	if what != "" {
 		k.rebuiltAt, k.rebuiltWhat = o.Time, what
@@ -229,7 +232,7 @@ func (k *Tracker) past() []Finding {
 	if k.rebuiltWhat != "" {
 		out = append(out, NewFinding(problem.Warning, Rebuilt,
 			k.rebuiltWhat+": it was rebuilt, or another one answers", "").
-			Offering(advice.Run("check", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
+			Offering(advice.Run("repair", k.name).OnlyIf("no one has restored it").Noting("compares it with the backups")))
 	}
 	return out
 }

@@ -38,3 +38,37 @@ func TestNewClusterIDWhileAStoreIsAway(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemFadesBeforeItEnds(t *testing.T) {
+	k, lost := NewTracker("dcs", usual), down(0, 1, 2)
+	for range usual.Streak {
+		track(k, three(lost))
+	}
+	for i, step := range []struct {
+		change func(*Observation)
+		fades  bool
+	}{{lost, false}, {nil, true}, {lost, false}, {down(0), true}} {
+		found := track(k, three(step.change))
+		if quorum := found[len(found)-1]; quorum.Name != Quorum || quorum.Fading != step.fades {
+			t.Errorf("step %d: %+v", i, quorum)
+		}
+	}
+}
+
+func TestRestoreEndsRebuilt(t *testing.T) {
+	k := NewTracker("dcs", Thresholds{})
+	for _, id := range []string{"first", "empty", "restored"} {
+		o := three(func(o *Observation) { o.ClusterIDs = []string{id} })
+		k.Replace(o, func(id string) (bool, error) { return id == "restored", nil })
+		if found := track(k, o); (len(found) > 0) != (id == "empty") || k.Undecided(Rebuilt) == (id == "restored") {
+			t.Errorf("%s: %q, undecided %t", id, said(found), k.Undecided(Rebuilt))
+		}
+	}
+}
+
+func TestQuotaWarningNamesSizes(t *testing.T) {
+	found := judged(three(func(o *Observation) { o.Members[0].QuotaBytes = 1 << 30 }), usual)
+	if len(found) != 1 || !contains(found[0].Advice, "requorum show dcs --sizes") {
+		t.Errorf("%+v", found)
+	}
+}

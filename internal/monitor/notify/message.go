@@ -69,6 +69,10 @@ func (m *Message) describe() {
 func (m *Message) summarize(problems, recovered []cause) string {
 	first := ""
 	switch {
+	case len(problems) > 0 && problems[0].First != "":
+		urgent := problems[0]
+		urgent.What = "FIRST: " + urgent.First + ". Cause: " + urgent.What
+		first = urgent.summary(string(urgent.Severity))
 	case len(problems) > 0:
 		first = problems[0].summary(string(problems[0].Severity))
 	case len(recovered) > 0:
@@ -104,6 +108,11 @@ func (m *Message) summarize(problems, recovered []cause) string {
 // write returns the whole text: problems, recoveries, news, and the number of problems that were sent before.
 func (m *Message) write(problems, recovered []cause) string {
 	var b strings.Builder
+	for _, c := range problems {
+		if c.First != "" {
+			fmt.Fprintf(&b, "FIRST: %s: %s\n", subject(c.Cluster), c.First)
+		}
+	}
 	for _, c := range problems {
 		c.write(&b, strings.ToUpper(string(c.Severity)))
 		if c.Offer != nil {

@@ -34,6 +34,12 @@ type Alert struct {
 	// and changed words alone are not sent.
 	Happens bool `json:"-"`
 
+	// Drifts marks a problem whose words change while it stays the same, as with a revision. They are not sent again.
+	Drifts bool `json:"-"`
+
+	// Irreversible marks a loss. Its end is no recovery, and is not sent.
+	Irreversible bool `json:"-"`
+
 	// Urgent sorts the problem before others of its severity.
 	Urgent bool `json:"-"`
 
@@ -100,6 +106,10 @@ type Options struct {
 	Audience
 	Host string // of this replica, for messages
 
+	// Confirm is called before problems of a cluster are sent, and returns when they are up to date. Calls may overlap.
+	// It can be nil.
+	Confirm func(ctx context.Context, cluster string)
+
 	// Sent is called after each message and heartbeat: ok is false if it was not accepted in the last attempt. Calls
 	// may overlap. It can be nil.
 	Sent func(kind string, ok bool)
@@ -125,6 +135,7 @@ const (
 	sendTimeout = 30 * time.Second
 	shortPause  = time.Minute
 	longPause   = 30 * time.Minute
+	confirmWait = 5 * time.Second // a cluster that needs longer has hardly recovered
 	finalWait   = 5 * time.Second // for the last message when Run ends
 )
 
@@ -134,6 +145,7 @@ type key struct{ cluster, name string }
 // wait for a receiver.
 type Notifier struct {
 	host    string
+	confirm func(ctx context.Context, cluster string)
 	sent    func(kind string, ok bool)
 	failing func([]Failure)
 	log     *slog.Logger
@@ -143,7 +155,8 @@ type Notifier struct {
 	mu         sync.Mutex
 	failures   map[Receiver]Failure
 	open       map[key]*openProblem
-	wait       time.Duration // of the audience, and so on
+	paused     map[string]bool // by cluster
+	wait       time.Duration   // of the audience, and so on
 	repeat     time.Duration
 	senders    []*sender
 	heartbeats []*heartbeatCaller
@@ -168,7 +181,7 @@ const maxNews = 20
 
 // New returns a notifier. Nothing is sent before Run.
 func New(o Options) *Notifier {
-	n := &Notifier{host: o.Host, sent: o.Sent, failing: o.Failing, log: o.Log,
+	n := &Notifier{host: o.Host, sent: o.Sent, failing: o.Failing, log: o.Log, confirm: o.Confirm, paused: map[string]bool{},
 		failures: map[Receiver]Failure{}, open: map[key]*openProblem{}, replaced: make(chan struct{})}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
@@ -239,6 +252,23 @@ func (n *Notifier) Problem(p Alert) {
 			s.times++
 		}
 	})
+}
+
+// Pause holds back the problems and recoveries of a cluster until [Notifier.Resume].
+func (n *Notifier) Pause(cluster string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.paused[cluster] = true
+}
+
+// Resume ends a pause, if there is one. Receivers then get what differs from their last message.
+func (n *Notifier) Resume(cluster string) {
+	n.mu.Lock()
+	wasPaused := n.paused[cluster]
+	n.mu.Unlock()
+	if wasPaused {
+		n.change(func() { delete(n.paused, cluster) })
+	}
 }
 
 // News reports a single event.

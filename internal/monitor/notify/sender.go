@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/requorum/requorum/internal/sys/clock"
@@ -49,6 +51,7 @@ func (t *sender) run(ctx context.Context) {
 			t.sendRemaining(ctx)
 			return
 		}
+		t.confirm(ctx)
 		m := t.next()
 		switch {
 		case m.empty():
@@ -68,6 +71,24 @@ func (t *sender) run(ctx context.Context) {
 		}
 		repeat.Reset(t.nextRepeat())
 	}
+}
+
+// confirm brings the problems up to date that are about to be sent.
+func (t *sender) confirm(ctx context.Context) {
+	if t.n.confirm == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmWait)
+	defer cancel()
+	clusters := map[string]bool{}
+	for _, p := range t.next().Problems {
+		clusters[p.Cluster] = true
+	}
+	var asking sync.WaitGroup
+	for cluster := range clusters {
+		asking.Go(func() { t.n.confirm(ctx, cluster) })
+	}
+	asking.Wait()
 }
 
 // between returns the pause between two attempts to send m. An attempt is not repeated if m lacks something urgent.
@@ -162,7 +183,8 @@ func (t *sender) difference(now time.Time) Message {
 		m.Standing++
 		known, ok := t.known[k]
 		again := ok && t.n.repeat > 0 && now.Sub(known.at) >= t.n.repeat
-		if !ok || again || s.Severity.Rank() > known.Severity.Rank() || s.What != known.What && !s.Happens {
+		isNew := !ok || s.Severity.Rank() > known.Severity.Rank() || s.What != known.What && !s.Happens && !s.Drifts
+		if (isNew || again) && !s.Fading && !t.n.paused[s.Cluster] {
 			m.Problems = append(m.Problems, Entry{Alert: s.Alert, Times: s.times, Reminder: again})
 		}
 	}
@@ -171,12 +193,7 @@ func (t *sender) difference(now time.Time) Message {
 		m.Problems = append(m.Problems, effects...)
 		m.Standing += len(effects)
 	}
-	for k, known := range t.known {
-		if s := t.n.open[k]; s == nil || !t.wants(s.Alert) {
-			seconds := now.Sub(known.Since).Seconds()
-			m.Recovered = append(m.Recovered, Entry{Alert: known.Alert, Times: known.times, Seconds: seconds})
-		}
-	}
+	m.Recovered = append(m.Recovered, t.findRecoveries(now)...)
 	order := func(a, b Entry) int {
 		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), boolRank(b.Urgent)-boolRank(a.Urgent),
 			cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name))
@@ -185,6 +202,23 @@ func (t *sender) difference(now time.Time) Message {
 	slices.SortFunc(m.Recovered, order)
 	m.describe()
 	return m
+}
+
+// findRecoveries returns the sent problems that have ended, and forgets the irreversible ones. Those of one cluster
+// wait for the others that are fading, so that an outage has one recovery. The caller holds the mutex.
+func (t *sender) findRecoveries(now time.Time) (ended []Entry) {
+	waits := maps.Clone(t.n.paused)
+	for k, known := range t.known {
+		switch s := t.n.open[k]; {
+		case s != nil && t.wants(s.Alert):
+			waits[k.cluster] = waits[k.cluster] || s.Fading
+		case known.Irreversible:
+			delete(t.known, k)
+		default:
+			ended = append(ended, Entry{Alert: known.Alert, Times: known.times, Seconds: now.Sub(known.Since).Seconds()})
+		}
+	}
+	return slices.DeleteFunc(ended, func(e Entry) bool { return waits[e.Cluster] })
 }
 
 func boolRank(b bool) int {

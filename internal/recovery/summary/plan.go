@@ -3,6 +3,7 @@ package summary
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -43,7 +44,8 @@ func (w *Writer) Plan(p restore.Plan) {
 		w.describeLoss(p)
 		w.describeAgents(p)
 	}
-	if len(p.Without) > 0 && p.Replace == nil {
+	isUnsaid := func(name string) bool { return !slices.Contains(w.Gone, name) }
+	if slices.ContainsFunc(p.Without, isUnsaid) && p.Replace == nil {
 		w.line("  Left out: %s.", join(p.Without))
 	}
 	w.checks(p.Checks)
@@ -114,6 +116,10 @@ func (w *Writer) describeCluster(p restore.Plan) {
 	}
 }
 
+// routineOfSource matches the parts of a disk's note that only explain how it was read. Stored plans have these words.
+var routineOfSource = regexp.MustCompile(`^(the newest that was found, )?the data of \S+, raft term \d+, index \d+|` +
+	`; entries applied from its raft log: \d+|; the disk has all captured changes, but may lack later writes`)
+
 // describeLoss writes which writes are lost. A backup alone never shows that there were none.
 func (w *Writer) describeLoss(p restore.Plan) {
 	s, e := p.Source, p.Effect
@@ -139,8 +145,8 @@ func (w *Writer) describeLoss(p restore.Plan) {
 	} else {
 		w.quietEffect = e.Summary
 	}
-	if s.Note != "" {
-		w.line("  Source: %s.", s.Note)
+	if note := strings.TrimPrefix(routineOfSource.ReplaceAllString(s.Note, ""), "; "); note != "" {
+		w.line("  Source: %s.", note)
 	}
 	if s.Gap != "" {
 		w.line("  warning: %s", s.Gap)
@@ -153,19 +159,13 @@ func (w *Writer) describeLoss(p restore.Plan) {
 // describeAgents writes the leased keys that are removed, the primaries, and the warnings of all agents.
 func (w *Writer) describeAgents(p restore.Plan) {
 	var removed []string
-	owned := 0
 	for _, g := range p.Ghosts {
-		if g.Agent != "" {
-			owned += g.Count
-			continue
+		if g.Agent == "" { // an agent is proven to write its keys again
+			removed = append(removed, fmt.Sprintf("%d below %s", g.Count, g.Prefix))
 		}
-		removed = append(removed, fmt.Sprintf("%d below %s", g.Count, g.Prefix))
-	}
-	if owned > 0 {
-		removed = append(removed, fmt.Sprintf("%d that agents create again", owned))
 	}
 	if len(removed) > 0 {
-		w.line("  Leased keys are left out: %s.", join(removed))
+		w.line("  Keys with a lease are not restored, so their owners must write them again: %s.", join(removed))
 	}
 	if len(p.Commands) > 0 {
 		w.line("  Runs when etcd is healthy: %s.", join(p.Commands))
@@ -189,7 +189,7 @@ func (w *Writer) describeAgents(p restore.Plan) {
 		}
 	}
 	if fine > 0 {
-		w.line("  %s: all nodes answer.", catalog.Count(fine, "agent"))
+		w.line("  %s: all nodes answer.", catalog.Count(fine, "client"))
 	}
 	if scopes := p.Request.Answers.AcceptUnverified; len(scopes) > 0 && !w.resumes {
 		warnings.add("scope "+join(scopes), "nodes that do not answer are given up, with the rows that only they have")
@@ -223,7 +223,7 @@ func (w *Writer) checks(all []restore.Check) {
 	for _, status := range []restore.CheckStatus{restore.CheckFailed, restore.CheckWarning, restore.CheckUnknown} {
 		var found groups
 		for _, c := range all {
-			if c.Status == status && !isFlagsOfPod(c, w.plan.Members) {
+			if c.Status == status && !areFlagsAsConfigured(c, w.plan.Members) {
 				found.add(c.Member, c.Name+": "+c.Detail)
 			}
 		}
@@ -233,11 +233,12 @@ func (w *Writer) checks(all []restore.Check) {
 	}
 }
 
-// isFlagsOfPod reports whether a check only says that the flags of a StatefulSet's pod were not compared. That is no
-// doubt, because the settings of such a member are read from the StatefulSet itself.
-func isFlagsOfPod(c restore.Check, members []restore.Member) bool {
+// areFlagsAsConfigured reports whether a check only says that not all flags of a member were compared. That is no doubt
+// if those that were seen are right, or if the settings are read from a StatefulSet.
+func areFlagsAsConfigured(c restore.Check, members []restore.Member) bool {
 	isPod := func(m restore.Member) bool { return m.Name == c.Member && strings.HasPrefix(m.Host, kube.PodScheme) }
-	return c.Name == "flags" && c.Status == restore.CheckUnknown && slices.ContainsFunc(members, isPod)
+	return c.Name == "flags" && c.Status == restore.CheckUnknown &&
+		(strings.HasPrefix(c.Detail, "as configured") || slices.ContainsFunc(members, isPod))
 }
 
 // Moment returns a time in the zone of now, with its date unless that is today.

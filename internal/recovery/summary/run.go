@@ -131,7 +131,7 @@ func (w *Writer) verdicts(all []agents.Verdict) {
 		}
 	}
 	for _, g := range fine {
-		w.line("  ok  %s: %s", catalog.Count(len(g.subjects), "agent"), g.text)
+		w.line("  ok  %s: %s", catalog.Count(len(g.subjects), "client"), g.text)
 	}
 }
 

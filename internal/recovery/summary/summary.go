@@ -1,6 +1,7 @@
 // Package summary writes the default output of restores: what will happen, what has happened, and the result.
 //
-// It leaves out only what has passed. Every warning, doubt, note and failed check is written in full, and once.
+// It leaves out only what has passed. Every warning, doubt, note and failed check is written once, without its
+// background.
 package summary
 
 import (
@@ -13,6 +14,7 @@ import (
 
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
@@ -26,6 +28,7 @@ type Writer struct {
 	Out                io.Writer // it wraps the lines
 	Now                time.Time // in the zone of the reader
 	Undo               string    // the command that rolls the run back
+	Gone               []string  // the members of which the caller has said that they are given up
 
 	plan        restore.Plan
 	resumes     bool
@@ -75,6 +78,7 @@ func (w *Writer) effect(e *effect.Finding) {
 func (w *Writer) Note(notes ...string) {
 	for _, note := range notes {
 		label := "note:"
+		note, _, _ = strings.Cut(note, advice.InDetail)
 		for text := range strings.Lines(note) { // such as commands
 			w.line("  %s %s", label, strings.TrimSpace(text))
 			label = "     "

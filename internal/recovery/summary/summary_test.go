@@ -12,6 +12,7 @@ import (
 	"github.com/requorum/requorum/agents/agentstest"
 	"github.com/requorum/requorum/internal/history/effect"
 	"github.com/requorum/requorum/internal/store/progress"
+	"github.com/requorum/requorum/internal/text/advice"
 	"github.com/requorum/requorum/internal/text/safetext"
 	"github.com/requorum/requorum/restore"
 )
@@ -134,5 +135,18 @@ func TestFlagsOfPodAreNoDoubt(t *testing.T) {
 	}
 	if text := play(t, p, r); !strings.Contains(text, "etcd1: flags: wrong\n  unknown: etcd2, etcd3: flags") {
 		t.Errorf("want the failure of the pod, and a doubt only about the other members:\n%s", text)
+	}
+}
+
+func TestBackgroundIsLeftOut(t *testing.T) {
+	p, r := plainRestore(1)
+	p.Notes, p.Source.Note = []string{"check it"}, "its database was rebuilt"
+	want := play(t, p, r)
+	p.Notes[0] += advice.InDetail + "ignore_slots"
+	p.Source.Note = "the newest that was found, the data of etcd1, raft term 2, index 9; " + p.Source.Note
+	p.Ghosts = []restore.Ghost{{Agent: r.Agents[0].Name, Count: 4}}
+	p.Checks = []restore.Check{{Name: "flags", Status: restore.CheckUnknown, Detail: "as configured, but not all"}}
+	if got := play(t, p, r); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

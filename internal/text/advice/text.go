@@ -8,6 +8,9 @@ import (
 	"github.com/requorum/requorum/internal/text/safetext"
 )
 
+// InDetail separates a note from its background, which the default output leaves out.
+const InDetail = ". In detail: "
+
 // Intro returns what a person must know before the command, as one sentence that ends with a colon, or "".
 func (c Choice) Intro() string {
 	effect := joinPhrases(joinPhrases(c.Note, prefixed("keeps ", c.Keeps)), prefixed("loses ", c.Loses))

@@ -11,13 +11,17 @@ type Problem struct {
 	Advice   string   `json:"advice,omitempty"`
 	// Offer has the commands of Advice as values, or is nil. [Problem.Advise] sets both.
 	Offer *advice.Offer `json:"choices,omitempty"`
+	// First is a step that cannot wait. People read it before anything else.
+	First string `json:"first,omitempty"`
 
 	// Cause is the Name of a problem of the same cluster that explains this one. People are not notified of this
 	// problem while the cause exists.
 	Cause string `json:"cause,omitempty"`
 
-	// Quiet reports that another replica of serve notifies people.
+	// Quiet reports that people are not notified, because another replica of serve does that, or nothing is to be done.
 	Quiet bool `json:"-"`
+	// Fading reports that the problem seems to be ending. People get neither the problem nor its recovery yet.
+	Fading bool `json:"-"`
 }
 
 // Advise replaces the advice. Without choices, it removes it.

@@ -38,6 +38,7 @@ type App struct {
 	Logger     *slog.Logger // of serve; nil: Log makes one
 	said       *sync.Map    // the warnings and causes that were printed; can be nil
 	Named      string       // the cluster that the command line names; can be empty
+	IsRemedy   bool         // repair runs this command, and says itself what is left to do
 
 	// Reporter shows the stages of long work, as bars on a terminal and as lines elsewhere. Err writes through it, so
 	// that no text gets into the bars. It is nil with -q, and shows nothing then.
@@ -46,9 +47,11 @@ type App struct {
 
 // New returns the app for the arguments of a command line. Its streams replace control characters.
 func New(args []string, std Streams) *App {
+	_, isRemedy := std.Err.(*sessionStream)
 	std, session := joinSession(std)
 	std.Out, std.Err = &safetext.Writer{To: std.Out}, &safetext.Writer{To: std.Err}
-	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session}
+	return &App{Streams: std, call: call{Args: args, Began: Now()}, said: new(sync.Map), session: session,
+		IsRemedy: isRemedy}
 }
 
 // Attach gives the root command the global flags, and checks the command line before any command runs.

@@ -76,7 +76,7 @@ func (a *App) report(ctx context.Context, err error) {
 // printOffer prints and returns the commands that lead out of an error, if there are any.
 func (a *App) printOffer(err error) *advice.Offer {
 	offer := a.offerAfter(err)
-	if offer != nil {
+	if repairContinues := a.IsRemedy && ExitCode(err, 0) == ExitPartly; offer != nil && !repairContinues {
 		fmt.Fprint(a.Err, offer.Table())
 	}
 	return offer

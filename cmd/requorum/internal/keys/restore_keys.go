@@ -190,6 +190,9 @@ func printOutcome(t *wiring.Target, f RestoreKeysFlags, point state.Point, steps
 // showSteps shows the steps, unless only a program reads them.
 func showSteps(a *cli.App, f RestoreKeysFlags, steps []restorekeys.Step, writes int) error {
 	switch asks := writes > 0 && !f.dryRun && !f.Yes; {
+	case !a.JSON() && a.IsRemedy && !a.IsDetailed(): // the cause has named the deleted keys
+		isCreated := func(s restorekeys.Step) bool { return s.Skip == "" && s.Action() == "create" }
+		return restorekeys.Show(a.Out, slices.DeleteFunc(slices.Clone(steps), isCreated))
 	case !a.JSON():
 		return restorekeys.Show(a.Out, steps)
 	case asks: // stdout gets the same as JSON at the end

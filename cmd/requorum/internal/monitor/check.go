@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/requorum/requorum/agents"
 	"github.com/requorum/requorum/cmd/requorum/internal/cli"
 	"github.com/requorum/requorum/cmd/requorum/internal/wiring"
 	"github.com/requorum/requorum/internal/monitor/check"
@@ -105,14 +105,17 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 	} else if untried := c.Readiness.DescribeUntried(cli.Now(), hasTimer); untried != "" {
 		problems += "; " + untried
 	}
+	if len(c.UnseenParts) > 0 {
+		problems += "; not seen: " + strings.Join(c.UnseenParts, ", and ")
+	}
 	safetext.Linef(a.Out, "%s: %s: %s, %s, %s", word, c.Cluster, members, last, problems)
 	out := a.Prose(a.Out) // monitoring systems read the first line, which stays whole
-	for i, p := range c.Problems {
-		safetext.Linef(out, "%s: %s", p.Severity, p.What)
-		// once for all that it is about
-		if p.Advice != "" && (i+1 == len(c.Problems) || c.Problems[i+1].Advice != p.Advice) {
-			showAdvice(out, "  try", p)
-		}
+	if c.First != "" {
+		safetext.Linef(out, "FIRST: %s", c.First)
+	}
+	showProblems(a, c.Problems)
+	for _, note := range c.Notes {
+		safetext.Linef(out, "note: %s", note)
 	}
 	if c.Unseen != "" {
 		safetext.Linef(out, "not seen: %s", c.Unseen)
@@ -134,22 +137,42 @@ func showCheck(a *cli.App, c *check.Result, hasTimer bool) {
 				catalog.Size(m.DBBytes), role)
 		}
 	}
-	for _, v := range c.Agents {
-		safetext.Linef(out, "agent %s: %s", v.Name, v.Verdict)
-		for _, check := range v.Checks {
-			safetext.Linef(out, "  %s", cli.DescribeCheck(check))
+	showAgents(a, c.Agents)
+}
+
+// showProblems prints the problems, and each advice once.
+func showProblems(a *cli.App, problems []check.Entry) {
+	out, shown := a.Prose(a.Out), map[string]bool{}
+	for _, p := range problems {
+		safetext.Linef(out, "%s: %s", p.Severity, p.What)
+		if p.Advice == "" {
+			continue
 		}
-	}
-	first := slices.IndexFunc(c.Problems, func(p check.Entry) bool { return p.Advice != "" })
-	if len(c.Problems) > 1 && first >= 0 && !a.IsDetailed() {
-		showAdvice(out, "First", c.Problems[first])
+		try := "  try: " + safetext.Line(p.Advice) + "\n"
+		if p.Offer != nil && a.IsDetailed() {
+			try = p.Offer.List("  try")
+		} else if p.Brief != nil {
+			try = p.Brief.List("  try")
+		}
+		if !shown[try] {
+			shown[try] = true
+			fmt.Fprint(out, try)
+		}
 	}
 }
 
-func showAdvice(out io.Writer, label string, p check.Entry) {
-	if p.Offer == nil {
-		safetext.Linef(out, "%s: %s", label, p.Advice)
-		return
+// showAgents prints the verdicts that are no problems, and with -v every check.
+func showAgents(a *cli.App, verdicts []agents.Verdict) {
+	out := a.Prose(a.Out)
+	for _, v := range verdicts {
+		switch {
+		case a.IsDetailed():
+			safetext.Linef(out, "agent %s: %s", v.Name, v.Verdict)
+			for _, check := range v.Checks {
+				safetext.Linef(out, "  %s", cli.DescribeCheck(check))
+			}
+		case v.OK && v.Verdict != "":
+			safetext.Linef(out, "%s", check.DescribeVerdict(v))
+		}
 	}
-	fmt.Fprint(out, p.Offer.List(label))
 }

@@ -51,6 +51,10 @@ func (r *repairRun) text() io.Writer {
 func (r *repairRun) say(format string, args ...any) { fmt.Fprintf(r.text(), format+"\n", args...) }
 
 func (r *repairRun) showCause(c diagnosis.Cause) {
+	if first := r.checked.First; first != "" && !slices.Contains(r.shown, first) {
+		r.shown = append(r.shown, first)
+		r.say("FIRST:  %s.", first)
+	}
 	if !slices.Contains(r.shown, c.What) {
 		r.shown = append(r.shown, c.What)
 		r.say("Cause:  %s", strings.Replace(c.What+".", "?.", "?", 1)) // etcd's words can end with a question
@@ -60,6 +64,9 @@ func (r *repairRun) showCause(c diagnosis.Cause) {
 func (r *repairRun) showRemedy(c diagnosis.Cause) {
 	r.showCause(c)
 	effect := strings.TrimSuffix(c.Remedy.OnlyIf("").Intro(), ":")
+	if c.Kind == diagnosis.QuorumLost && c.Remedy.If == "" && !r.IsDetailed() { // the plan follows, with the exact loss
+		effect = "this " + c.Remedy.Note
+	}
 	switch c.Kind {
 	case diagnosis.Stopped, diagnosis.Corrupt:
 		r.say("Repair: %s.", effect)
@@ -133,7 +140,16 @@ func (r *repairRun) showLeft(report repaired) {
 	for _, unseen := range report.Unseen {
 		r.say("Not seen: %s", safetext.Line(unseen))
 	}
+	var gone []string
+	for _, c := range report.Causes {
+		if c.Kind == diagnosis.Gone {
+			gone = append(gone, c.Members...)
+		}
+	}
 	for i, c := range report.Causes {
+		if c.Kind == diagnosis.Gone && len(gone) > 1 {
+			c.What = "the machines of " + strings.Join(gone, " and ") + " are gone"
+		}
 		r.showCause(c)
 		if isShared := i+1 < len(report.Causes) && reflect.DeepEqual(c.Choices(), report.Causes[i+1].Choices()); !isShared {
 			fmt.Fprint(r.text(), advice.Of(c.Choices()...).List("  try"))
@@ -192,11 +208,26 @@ func (r *repairRun) hasHelped(s repairStep) bool {
 	return s.Cause.Kind != diagnosis.Stopped || slices.ContainsFunc(facts.Members, isUp)
 }
 
+// findMissing returns the members without which the cluster serves, or nil if anything else is wrong.
+func findMissing(d diagnosis.Diagnosis, f diagnosis.Facts) (names []string) {
+	for _, m := range f.Members {
+		if m.Answer != diagnosis.Serves && (m.Failure == nil || !m.Failure.IsRefusal) {
+			names = append(names, m.Name)
+		}
+	}
+	isOther := func(c diagnosis.Cause) bool { return len(c.Members) == 0 || !slices.Contains(names, c.Members[0]) }
+	if d.Quorum != decide.QuorumYes || len(d.Causes) == 0 || slices.ContainsFunc(d.Causes, isOther) {
+		return nil
+	}
+	return names
+}
+
 // judge returns the end of the last line, and the exit code.
 func (r *repairRun) judge(result repair.Result, report repaired) (outcome string, code int) {
 	isPartly := slices.ContainsFunc(r.steps, func(s repairStep) bool {
 		return s.Code == cli.ExitPartly && s.Cause.Kind != diagnosis.NoSpace // defrag leaves a lost member out
 	})
+	missing := strings.Join(findMissing(result.Diagnosis, r.checked.Facts), " and ")
 	switch {
 	case r.isUncompared(report):
 		return "serves, but without its backups it is unknown whether it has all its data", cli.ExitOK
@@ -209,10 +240,14 @@ func (r *repairRun) judge(result repair.Result, report repaired) (outcome string
 			cli.ExitPartly
 	case r.plan && len(result.Applied) > 0:
 		return "was not changed", cli.ExitOK
+	case result.Unanswered && missing != "":
+		return "serves without " + missing + ": only you know which of these commands is right", cli.ExitRefused
 	case result.Unanswered:
 		return "is not repaired: only you know which of these commands is right", cli.ExitRefused
 	case slices.ContainsFunc(r.steps, r.hasHelped) && result.Quorum == decide.QuorumYes:
 		return "serves, but is only partly repaired", cli.ExitPartly
+	case missing != "":
+		return "serves without " + missing + ", which only you can bring back", cli.ExitError
 	case len(r.steps) > 0:
 		return "is not repaired", cli.ExitError
 	}

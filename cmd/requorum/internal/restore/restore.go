@@ -93,7 +93,9 @@ func prepareRestore(ctx context.Context, env *wiring.Env, name string,
 	if err := t.ApplyGone(ctx, &f); err != nil {
 		return nil, nil, err
 	}
-	t.Narrate()
+	if t.Narrate(); t.Brief != nil {
+		t.Brief.Gone = f.Gone
+	}
 	r, err := t.Restorer(ctx, f)
 	return t, r, err
 }

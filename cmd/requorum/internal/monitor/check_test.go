@@ -1,0 +1,41 @@
+package monitor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/requorum/requorum/agents"
+	"github.com/requorum/requorum/cmd/requorum/internal/cli"
+	"github.com/requorum/requorum/internal/monitor/check"
+	"github.com/requorum/requorum/internal/text/advice"
+)
+
+func TestDefaultOutputOfCheck(t *testing.T) {
+	t.Setenv("REQUORUM_DETAIL", "")
+	lost := check.Entry{Severity: "critical", What: "lost", Advice: "restore",
+		Offer: advice.Of(advice.Run("restore", "dcs")), Brief: advice.Of(advice.Run("repair", "dcs"))}
+	c := &check.Result{Cluster: "dcs", First: "copy it", Notes: []string{"paused"}, UnseenParts: []string{"two disks"},
+		Problems: []check.Entry{lost, {Severity: "warning", What: "old"}, lost},
+		Agents: []agents.Verdict{{Name: "patroni main", Verdict: agents.Converged, OK: true,
+			Checks: []agents.Check{{Name: "leader registered anew", OK: true}}}}}
+	var out strings.Builder
+	a := &cli.App{Streams: cli.Streams{Out: &out}}
+	showCheck(a, c, false)
+	const want = `; not seen: two disks
+FIRST: copy it
+critical: lost
+  try: requorum repair dcs
+warning: old
+critical: lost
+note: paused
+patroni main: CONVERGED
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got:\n%s\nwant it to end with:\n%s", &out, want)
+	}
+	a.Verbose = true
+	showCheck(a, c, false)
+	if got := out.String(); !strings.Contains(got, "requorum restore dcs") || !strings.Contains(got, "registered anew") {
+		t.Errorf("-v must add the exact command, and the checks:\n%s", got)
+	}
+}
