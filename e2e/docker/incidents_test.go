@@ -13,71 +13,84 @@ import (
 
 var three = []string{"etcd1", "etcd2", "etcd3"}
 
-// Ordinary outages end with requorum repair. `make incidents` runs this, too.
+// Ordinary outages end with requorum repair, and with one alert and one recovery. `make incidents` runs this, too.
 func TestIncidents(t *testing.T) {
 	t.Run("Docker, a lost volume", func(t *testing.T) {
 		s := newSite(t).up("apisix.yaml", "etcd")
-		s.sh(initCommand)
+		service := s.startService(quorumAlert)
 		s.sh("docker compose down -v")
+		service.awaitOutage()
 		s.try("requorum repair dcs --yes 2>&1 | tr -s '\n ' ' '").Exits(t, 0, "docker compose up --no-start")
 		s.sh("docker compose up --no-start; requorum repair dcs --yes")
 		s.has("hello", "etcd")
 		s.sh("stat -c %u /var/lib/docker/volumes/app_data/_data/data/{.,member/snap/db}", "1001\n1001\n")
+		service.awaitRecovery()
 	})
 	t.Run("Docker, a lost bind mount with its parent", func(t *testing.T) {
 		s := newSite(t).up("milvus.yaml", "etcd")
-		s.sh(initCommand)
-		s.sh("docker compose down; rm -r volumes; docker compose up --no-start; requorum repair dcs --yes")
+		service := s.startService(quorumAlert)
+		s.sh("docker compose down; rm -r volumes; docker compose up --no-start")
+		service.awaitOutage()
+		s.sh("requorum repair dcs --yes")
 		s.has("hello", "etcd")
+		service.awaitRecovery()
 	})
 	t.Run("Docker, a lost volume and an empty start", func(t *testing.T) {
 		s := newSite(t).up("apisix.yaml", "etcd")
-		s.sh(initCommand)
+		service := s.startService(emptyAlert)
 		s.sh("docker compose down -v; docker compose up -d")
 		s.until("etcdctl endpoint health")
+		service.awaitOutage()
 		r := s.try("requorum repair dcs --yes").Exits(t, command.ExitRefused, "was started empty")
 		s.sh(regexp.MustCompile(`requorum restore .*`).FindString(r.Stdout+r.Stderr) + " --yes")
 		s.has("hello", "etcd")
+		service.awaitRecovery()
 	})
 	t.Run("Docker, one of three volumes", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
-		s.sh(initCommand)
+		service := s.startService(noAlert)
 		s.sh("docker compose rm -sf etcd2; docker volume rm app_data2; docker compose up -d")
 		s.put("etcd1", "later")
 		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
 		s.sh("requorum repair dcs --yes", "replace-member")
 		s.has("later", three...)
+		service.awaitRecovery()
 	})
 	t.Run("Docker, a volume that was reverted", func(t *testing.T) {
 		const member = "/var/lib/docker/volumes/app_data2/_data/member"
 		s := newSite(t).up("three.yaml", "etcd1")
-		s.sh(initCommand)
+		service := s.startService(noAlert)
 		s.sh("docker compose stop etcd2; cp -a " + member + " old; docker compose start etcd2")
 		s.put("etcd1", "later")
 		s.until("docker compose exec -T etcd2 etcdctl endpoint health")
 		s.sh("docker compose stop etcd2; rm -r " + member + "; mv old " + member)
 		s.sh("requorum repair dcs --yes", "tocommit", "replace-member")
 		s.has("later", three...)
+		service.awaitRecovery()
 	})
 	t.Run("Docker, a lost quorum", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
-		s.sh(initCommand)
+		service := s.startService(quorumAlert)
 		s.put("etcd1", "later")
 		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up --no-start")
+		service.awaitOutage()
 		s.sh("requorum repair dcs --yes", "etcd1")
 		s.has("later", three...)
+		service.awaitRecovery()
 	})
 	t.Run("Docker, a lost quorum with containers that keep restarting", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")
-		s.sh(initCommand)
+		service := s.startService(quorumAlert)
 		s.put("etcd1", "later")
 		s.sh("docker compose rm -sf etcd2 etcd3; docker volume rm app_data2 app_data3; docker compose up -d")
 		s.until("docker inspect -f '{{.RestartCount}}' app-etcd2-1 | grep -qv '^[0-4]$'")
 		if r := s.try("requorum check dcs").Exits(t, 2, "quorum is lost"); strings.Contains(r.Stdout, "--replace-healthy") {
 			t.Errorf("check does not know that the containers have ended: %s", r)
 		}
+		service.awaitOutage()
 		s.sh("requorum repair dcs --yes", "etcd1")
 		s.has("later", three...)
+		service.awaitRecovery()
 	})
 	t.Run("Docker, stopped containers without a configuration", func(t *testing.T) {
 		s := newSite(t).up("three.yaml", "etcd1")

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/requorum/requorum/internal/etcdtest/command"
+	"github.com/requorum/requorum/internal/etcdtest/pager"
 )
 
 // A scene is the site of one incident. The person who is paged logs in on the first host.
@@ -22,6 +23,7 @@ type scene struct {
 	all    []*debian
 	etcd   *clientv3.Client
 	ledger []string // the keys whose writes were acknowledged
+	pager  pager.Pager
 
 	db       *database // nil without Patroni
 	primary  *debian   // the node that must lead after the repair
@@ -96,7 +98,11 @@ func (s *scene) trustHosts() {
 func (s *scene) setUpBackups() {
 	s.startS3(s.t, "incidents-secret")
 	s.requorum("init", "dcs", "--encrypt", "--store", s3Store).Exits(s.t, command.ExitOK, byService)
-	s.shell("sed -i 's/capture: 5s/capture: 1s/' "+packagedConfig+" && systemctl reload requorum", s.all[0])
+	// A drill or a backup that happens to be due in an outage has findings of its own.
+	text := strings.NewReplacer("capture: 5s", "capture: 1s", " drill: ", " # drill: ", "@hourly", "@weekly").
+		Replace(s.all[0].read(s.t, packagedConfig))
+	s.must(os.WriteFile(s.all[0].disk("root", packagedConfig), []byte(text+"\n"+pager.Settings(s.startPager())), 0o600))
+	s.reloadService()
 }
 
 // record writes keys, and adds them to the ledger.

@@ -12,15 +12,15 @@ var twoGone = []string{"--gone", "h2", "--gone", "h3"}
 // patroniIncidents are rows 7 to 10 with Patroni behind HAProxy.
 var patroniIncidents = []incident{
 	{row: 7, name: "all data lost with Patroni", primary: "h2", happen: (*scene).loseAllUnderPatroni,
-		cause: "h1 has lost its data", check: "restore dcs"},
+		cause: "h1 has lost its data", check: "try: requorum repair dcs", alert: quorumAlert},
 	{row: 8, name: "started empty with Patroni", primary: "h2", happen: (*scene).startEmptyUnderPatroni,
-		cause: "empty", check: "restore dcs"},
+		cause: "empty", check: "FIRST: if the last primary is away", alert: emptyAlert},
 	{row: 9, name: "two replicas gone with Patroni", primary: "h1", happen: (*scene).destroyReplicas, flags: twoGone,
-		cause: "the quorum is lost", code: command.ExitPartly},
+		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 36},
 	{row: 9, name: "primary gone with Patroni", primary: "h2", happen: (*scene).destroyPrimary, flags: twoGone,
-		cause: "the quorum is lost", code: command.ExitPartly},
+		cause: "the quorum is lost", code: command.ExitPartly, alert: goneAlert, lines: 45},
 	{row: 10, name: "no space with Patroni", primary: "h2", prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
-		cause: "NOSPACE", check: "NOSPACE"},
+		cause: "NOSPACE", check: "NOSPACE", alert: spaceAlert},
 }
 
 // awaitPage waits until the outage has reached the clients of the database, as it has when a person logs in.

@@ -25,6 +25,7 @@ import (
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
 	"github.com/requorum/requorum/internal/etcdtest/need"
+	"github.com/requorum/requorum/internal/etcdtest/pager"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -41,11 +42,14 @@ type incident struct {
 
 	prepare func(*scene) // before etcd's first start; can be nil
 	happen  func(*scene)
-	flags   []string // of repair
+	flags   []string     // of repair
+	finish  func(*scene) // what the person does after the repair; can be nil
 
+	alert pager.Outage
 	cause string // a part of what repair must print
 	check string // the same for check, or ""
 	code  int    // of repair
+	lines int    // the most that repair may print, without those about waits; 0 means 25
 }
 
 const (
@@ -56,38 +60,43 @@ const (
 
 var incidents = []incident{
 	{row: 1, name: "member lost", isInCI: true, happen: (*scene).loseMember, cause: "h2 has lost its data",
-		check: "replace-member dcs h2"},
-	{row: 2, name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed"},
+		check: "try: requorum repair dcs", alert: noAlert},
+	{row: 2, name: "member removed", happen: (*scene).removeMember, cause: "h2 was removed", check: "h2 was removed",
+		alert: pager.Outage{Problem: "not_ready"}},
 	{row: 3, name: "own cluster", happen: (*scene).reinstallAlone, cause: "h2 runs as a cluster of its own",
-		check: "replace-member dcs h2"},
+		check: "requorum repair dcs", alert: pager.Outage{Problem: "mixed_clusters"}},
 	{row: 4, name: "bad page", isInCI: true, members: 1, happen: (*scene).damagePage, cause: "its database is damaged",
-		check: "damaged"},
+		check: "damaged", alert: quorumAlert},
 	{row: 5, name: "bad page and never set up", members: 1, unconfigured: true, happen: (*scene).damagePage,
 		cause: "its database is damaged"},
 	{row: 6, name: "one disk left and never set up", unconfigured: true, isInCI: true, happen: (*scene).leaveOneDisk,
 		cause: "the quorum is lost"},
 	{row: 7, name: "all data lost", isInCI: true, happen: (*scene).loseAll, cause: "h1 has lost its data",
-		check: "restore dcs"},
-	{row: 8, name: "started empty", isInCI: true, happen: (*scene).startEmpty, cause: "empty", check: "restore dcs"},
+		check: "try: requorum repair dcs", alert: quorumAlert},
+	{row: 8, name: "started empty", isInCI: true, happen: (*scene).startEmpty, cause: "empty",
+		check: "requorum repair dcs", alert: emptyAlert},
 	{row: 9, name: "two machines gone", happen: (*scene).destroyTwo, cause: "nothing answers on h2 and h3",
-		code: command.ExitPartly},
+		code: command.ExitPartly, alert: goneAlert},
 	{row: 10, name: "no space", isInCI: true, prepare: (*scene).lowerQuota, happen: (*scene).reachQuota,
-		cause: "NOSPACE", check: "NOSPACE"},
+		cause: "NOSPACE", check: "NOSPACE", alert: spaceAlert},
 	{row: 11, name: "keys deleted", members: 1, isInCI: true, happen: (*scene).deleteKeys,
-		cause: `deleted below "/app/`, check: "restore-keys dcs"},
-	{row: 12, name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed"},
+		cause: `deleted below "/app/`, check: "requorum repair dcs", alert: pager.Outage{Problem: "deletion"}},
+	{row: 12, name: "addresses changed", happen: (*scene).changeAddresses, cause: "the addresses have changed",
+		finish: (*scene).reloadService, alert: quorumAlert},
 	{row: 13, name: "peer certificate", prepare: (*scene).securePeers, happen: (*scene).expirePeers,
-		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError},
+		cause: peerCertificate + ": the certificate of CN=peer expired", code: command.ExitError,
+		alert: pager.Outage{Problem: "quorum", Left: []string{"certificate"}}},
 	{row: 14, name: "disk full", members: 1, prepare: (*scene).shrinkDisk, happen: (*scene).fillDisk,
-		cause: "the file system of " + debianData, code: command.ExitError},
+		cause: "the file system of " + debianData, code: command.ExitError, alert: noAlert},
 	{row: 15, name: "unknown flag", members: 1, isInCI: true, happen: (*scene).addOldFlag,
-		cause: "does not know --enable-v2", check: "does not know --enable-v2", code: command.ExitError},
+		cause: "does not know --enable-v2", check: "does not know --enable-v2", code: command.ExitError,
+		alert: quorumAlert},
 	{row: 16, name: "slow disk", members: 1, happen: (*scene).slowDisk, cause: "the disk of h1 is slow",
-		check: "the disk of h1 is slow", code: command.ExitError},
+		check: "the disk of h1 is slow", code: command.ExitError, alert: pager.Outage{Problem: "slow_disk"}},
 }
 
 // TestIncidents types `requorum repair` once in each outage, and compares every member with the ledger. Where only a
-// person can help, no run may begin.
+// person can help, no run may begin. The service sends one message for the outage, and one for the recovery.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
 	table := "| outage | cause named | commands that repair ran | exit code | seconds | lost writes in etcd " +
@@ -115,6 +124,10 @@ func (i incident) play(t *testing.T) string {
 			t.Errorf("check must report %q: %s", i.check, r)
 		}
 	}
+	page := s.pager.AwaitOutage(t, i.alert)
+	if isUrgent := s.db != nil && i.alert.Problem == emptyAlert.Problem; isUrgent != strings.HasPrefix(page, "FIRST: ") {
+		t.Errorf("a step that cannot wait must come first: %t, in:\n%s", isUrgent, page)
+	}
 	begun := time.Now()
 	r := s.requorum(append([]string{"repair"}, i.flags...)...)
 	took := time.Since(begun)
@@ -124,6 +137,10 @@ func (i incident) play(t *testing.T) string {
 	}
 	if r.Exits(t, i.code); !says(r, i.cause) || i.unconfigured && !says(r, "requorum init") {
 		t.Errorf("repair must name %q, and init if there is no configuration: %s", i.cause, r)
+	}
+	i.checkWords(t, r)
+	if i.finish != nil {
+		i.finish(s)
 	}
 	var commands []string
 	for _, found := range remedy.FindAllStringSubmatch(r.Stdout, -1) {
@@ -139,8 +156,31 @@ func (i incident) play(t *testing.T) string {
 	if s.db != nil {
 		rows = s.auditRows(r)
 	}
+	if i.unconfigured || i.code == command.ExitError {
+		s.pager.ExpectSilence(t, i.alert)
+	} else {
+		s.pager.AwaitRecovery(t, i.alert, s.alerts)
+	}
 	return fmt.Sprintf("%t | %s | %d | %.0f | %s | %s", says(r, i.cause), cmp.Or(strings.Join(commands, ", "), "none"),
 		r.Code, took.Seconds(), lost, rows)
+}
+
+var (
+	// waits matches the lines whose number depends on the speed of the machine.
+	waits = regexp.MustCompile(`(?m)^  waiting for .*\n(    \S.*\n)*`)
+	// jargon matches the words of our own that need -v.
+	jargon = regexp.MustCompile(`\b(line|baseline|anew|went back|agents?|verdict|ghosts?|survivor|witness|ignore_slots)\b`)
+)
+
+// checkWords checks that the output of repair is short and plain, as it appears on a terminal.
+func (i incident) checkWords(t *testing.T, r command.Result) {
+	text := waits.ReplaceAllString(r.Stdout+question.ReplaceAllString(r.Stderr, "$0\n"), "")
+	if lines, most := strings.Count(text, "\n"), cmp.Or(i.lines, 25); lines > most {
+		t.Errorf("repair prints %d lines, more than %d", lines, most)
+	}
+	if words := jargon.FindAllString(text, -1); words != nil {
+		t.Errorf("repair uses the words %q", words)
+	}
 }
 
 // says reports whether a command has printed a text, wherever its lines were broken.
@@ -180,6 +220,7 @@ func (s *scene) damagePage() {
 	zeroPages(s.t, h.disk("root", debianData, "member/snap/db"), s.ledger[100])
 	s.shell(restartEtcd, h)
 	s.awaitCrashes(h)
+	s.shell("test ! -e "+packagedConfig+" || systemctl start requorum", h)
 }
 
 func (s *scene) leaveOneDisk() {
@@ -314,6 +355,7 @@ func (s *scene) slowDisk() {
 		log, _ := os.ReadFile(filepath.Join(s.dir, "strace.log"))
 		return bytes.Count(log, []byte("DELAYED")) >= 10
 	})
+	s.shell("systemctl restart requorum", s.all[0]) // it measures disks at its start, and then every ten minutes
 }
 
 // Without a configuration and without a data dir, a snapshot of etcdctl names the members and has the keys.

@@ -5,21 +5,16 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/requorum/requorum/internal/etcdtest"
 	"github.com/requorum/requorum/internal/etcdtest/command"
-	"github.com/requorum/requorum/internal/monitor/notify"
 )
 
 const packagedKey = "/etc/requorum/requorum.key"
@@ -30,14 +25,14 @@ type year struct {
 	machines  []*debian // the first members, their replacement, and those after the loss of all
 	authority *authority
 	s3        *etcdtest.Program
-	pager     *pager
+	webhook   string // the URL of the pager
 	safe      string // the copy of the identity file that is kept elsewhere
 }
 
 func newYear(t *testing.T) *year {
 	y := &year{scene: &scene{t: t}, authority: newAuthority(t)}
 	y.site, y.machines = newDebians(t, 7)
-	y.all, y.pager = y.machines[:3], y.newPager(t)
+	y.all, y.webhook = y.machines[:3], y.startPager()
 	for _, h := range y.all {
 		y.install(h, y.all, "new", etcdtest.V36)
 	}
@@ -133,49 +128,15 @@ func (y *year) awaitCalm() {
 	}
 }
 
-// A pager is the webhook of the person on call.
-type pager struct {
-	url    string
-	mu     sync.Mutex
-	alarms []string
-}
-
-func (s *site) newPager(t *testing.T) *pager {
-	p := &pager{}
-	server := &httptest.Server{Config: &http.Server{Handler: p, ReadHeaderTimeout: time.Minute}}
-	if err := inNetwork(s.desk, func() (err error) {
-		server.Listener, err = net.Listen("tcp", deskAddr+":0")
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	server.Start()
-	t.Cleanup(server.Close)
-	p.url = server.URL
-	return p
-}
-
-// ServeHTTP records the problems of a message. That something is left to do is no false alarm.
-func (p *pager) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	var m notify.Message
-	err := json.NewDecoder(r.Body).Decode(&m)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err != nil {
-		p.alarms = append(p.alarms, err.Error())
-	}
-	for _, problem := range m.Problems {
-		if problem.Name != "not_ready" {
-			p.alarms = append(p.alarms, problem.Name+": "+problem.What)
+// takeAlarms returns the problems that were sent since the last call. That something is left to do is no false alarm.
+func (y *year) takeAlarms() (alarms []string) {
+	for _, m := range y.pager.Take() {
+		for _, problem := range m.Problems {
+			if problem.Name != "not_ready" {
+				alarms = append(alarms, problem.Name+": "+problem.What)
+			}
 		}
 	}
-}
-
-// take returns the alarms since the last call.
-func (p *pager) take() (alarms []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	alarms, p.alarms = p.alarms, nil
 	return alarms
 }
 

@@ -44,7 +44,7 @@ func playYear(t *testing.T) {
 		step.play()
 		y.record(fmt.Sprintf("/year/%d/", i))
 		y.mustBeReady()
-		if alarms := y.pager.take(); len(alarms) > 0 {
+		if alarms := y.takeAlarms(); len(alarms) > 0 {
 			t.Errorf("false alarms while %s:\n%s", step.name, strings.Join(alarms, "\n"))
 		}
 		if lost := y.countLost(); lost > 0 {
@@ -70,7 +70,7 @@ func (y *year) begin() {
 }
 
 func (y *year) switchAlertsOn() {
-	y.all[0].file(y.t, "/etc/requorum/webhook", y.pager.url, 0o644)
+	y.all[0].file(y.t, "/etc/requorum/webhook", y.webhook, 0o644)
 	y.edit("\nstores:", "\nnotify: {wait: 1s, to: [{webhook: {url_file: webhook}}]}\nstores:")
 	y.shell("systemctl reload requorum", y.all[0])
 }
@@ -114,7 +114,7 @@ func (y *year) loseData() {
 	y.requorum("restore", "dcs").Exits(y.t, command.ExitOK)
 	y.connect()
 	y.awaitCalm()
-	y.pager.take()
+	y.takeAlarms()
 }
 
 func (y *year) renewSecret() {
